@@ -56,7 +56,7 @@ func (t Trigger) Text() string {
 // The outcomes of a record, besides RolledBack.
 const (
 	Confirmed = "Confirmed" // it ran
-	Replaced  = "Replaced"  // by a newer commit, while it was being rolled back or was unhealthy
+	Replaced  = "Replaced"  // by a newer commit, while it was being rolled back or was unhealthy; also a repair of an edit that had to stop
 	Healed    = "Healed"    // what somebody had changed by hand was put right
 	Adopted   = "Adopted"   // it was in place already
 )

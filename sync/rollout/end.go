@@ -115,6 +115,15 @@ func (r *Rollout) stuck(t *transaction, unhealthy error) (Outcome, error) {
 			"look at the node, or push a fix. What is wrong: %w", t.To.Short(), unhealthy), r.save(t))
 }
 
+// leave ends a change that only undid what somebody did by hand, since an upgrade came in between or etcd cannot spare its member.
+// What is left to be put right the next poll finds.
+func (r *Rollout) leave(t *transaction, why error) (Outcome, error) {
+	state := r.History.State()
+	state.InProgress = nil
+	state.Add(t.record(history.Replaced))
+	return Held, errors.Join(why, r.end(state, r.History.Own()))
+}
+
 // interrupted leaves the change for the next start. Being asked to stop is no fault, so this start does not count.
 func (r *Rollout) interrupted(t *transaction) (Outcome, error) {
 	t.Starts, t.Away = 0, t.away()

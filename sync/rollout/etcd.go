@@ -61,52 +61,63 @@ func (r *Rollout) askEtcd(ctx context.Context, member manifestdir.Change) ([]gua
 }
 
 // waitForQuorum returns once etcd can spare the member that a change takes down: since the transaction was begun other Pods may have been changed, or the power may
-// have been cut, and other members have gone. After a minute in which it cannot the change is rolled back. The revision is not to blame, and is begun again when etcd
-// allows it. What only undoes somebody's edit has nowhere to roll back to, and was asked for a moment ago.
+// have been cut, and other members have gone. After a minute in which it cannot, the change ends; it is begun again when etcd allows it.
 //
-// Others may wait for the same, or reach their member at the same moment. Where no slot says who is first each goes on at a time of its own, and asks again.
+// Etcd's answer is always the last thing before the write. So it is asked again after a snapshot, and after the wait for the member's own time: where no
+// slot says who is first, others may reach their members at the same moment.
 func (r *Rollout) waitForQuorum(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	if r.Etcd == nil || !takesEtcdDown(change) || t.From.Digest == t.To.Digest {
+	if r.Etcd == nil || !takesEtcdDown(change) || t.From.Digest == t.To.Digest && !t.heals() { // the last is a revert, which ends a rollback
 		return nil
 	}
-	end, told, isFirst := time.Now().Add(longestWithoutQuorum), false, t.hasSlot
+	isFirst, isSaved := t.hasSlot, false
 	for {
+		waited, err := r.pollQuorum(ctx, t, change)
+		if err != nil {
+			return err
+		}
+		if waited {
+			isFirst, isSaved = false, false
+		}
+		switch {
+		case !isSaved && r.snapshotLate(ctx, t, *change.Old):
+			isSaved = true
+		case !isFirst && r.stagger(ctx, *change.Old):
+			isFirst, isSaved = true, true
+		default:
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// pollQuorum asks etcd until it can spare a member, and reports whether it had to ask more than once.
+func (r *Rollout) pollQuorum(ctx context.Context, t *transaction, change manifestdir.Change) (waited bool, err error) {
+	for end := time.Now().Add(longestWithoutQuorum); ; waited = true {
 		objections, err := r.askEtcd(ctx, change)
 		if err == nil {
 			err = guard.Refusal(guard.Standing(objections, t.Overrides))
 		}
 		switch {
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case err == nil && !isFirst && r.stagger(ctx, *change.Old):
-			isFirst, end = true, time.Now().Add(longestWithoutQuorum)
-			continue
-		case err == nil:
-			return r.saved(ctx, t, *change.Old)
+		case ctx.Err() != nil || err == nil:
+			return waited, context.Cause(ctx)
 		case !time.Now().Before(end):
-			return &blameless{fmt.Sprintf("Pod %s is left as it is, since etcd cannot spare its member any more: %v", change.Old, err)}
-		case !told:
+			return waited, &blameless{fmt.Sprintf("Pod %s is left as it is, since etcd cannot spare its member any more: %v", change.Old, err)}
+		case !waited:
 			r.Log.WithError(err).WithField("pod", change.Pod()).Warn("waiting with this Pod until etcd can spare its member")
 			r.progress("waiting until etcd can spare its member: " + err.Error())
 		}
-		told, isFirst = true, false
 		pause.For(ctx, askEtcdSoon)
 	}
 }
 
-// saved keeps the data of a member that did not run when the change was begun, and does by now.
-func (r *Rollout) saved(ctx context.Context, t *transaction, member render.Manifest) error {
-	if len(t.Left) > 0 || r.Etcd.Saved(member).After(t.Started.Add(-longestUnsaved)) { // a cure waits for no copy
-		return nil
+// snapshotLate keeps the data of a member that did not run when the change was begun, and does by now. It reports whether it has tried to.
+func (r *Rollout) snapshotLate(ctx context.Context, t *transaction, member render.Manifest) bool {
+	if t.heals() || len(t.Left) > 0 || r.Etcd.Saved(member).After(t.Started.Add(-longestUnsaved)) { // a repair waits for no copy
+		return false
 	}
-	err := r.Etcd.Snapshot(ctx, member)
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	if err != nil {
+	if err := r.Etcd.Snapshot(ctx, member); err != nil && ctx.Err() == nil {
 		r.Log.WithError(err).WithField("pod", member.String()).Warn("going on without a snapshot: the change is in progress")
 	}
-	return nil
+	return true
 }
 
 // longestUnsaved is how old a snapshot may be when a change begins: it was taken for that one, which then waited for its slot.

@@ -145,7 +145,50 @@ func TestWhatSomebodyChangedByHandIsPutRightOnlyIfEtcdCanBearIt(t *testing.T) {
 	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), rollout.Held) //nolint:errcheck // the outcome tells
 	*etcd = member{}
 	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
-	etcd.said(t, "may edited:1 become etcd:3.6.1", "may edited:1 become etcd:3.6.1")
+	may := "may edited:1 become etcd:3.6.1"
+	etcd.said(t, may, may, may) // the last time as its manifest is replaced
+}
+
+// Other Pods may be put right first, or the power is cut: what etcd said at the beginning is old by then.
+func TestAnEditIsNotUndoneAtTheCostOfQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := withEtcd(t)
+		m.write("etcd.yaml", pod("etcd", "edited:1"))
+		healthy := m.Etcd.MayChange
+		m.Etcd.MayChange = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
+			if m.History.State().InProgress == nil {
+				return nil, nil
+			}
+			return []guard.Objection{{Reason: "member cp-2 has died meanwhile"}}, nil
+		}
+		outcome, err := m.Heal(t.Context())
+		no, waits := errors.AsType[*rollout.No](err)
+		if outcome != rollout.Held || !waits || no.For != rollout.ForEtcd || image(m.read("etcd.yaml")) != "edited:1" || m.History.State().InProgress != nil {
+			t.Fatalf("%s with %s: %v", outcome, m.files(), err)
+		}
+		m.Etcd.MayChange = healthy
+		if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed || image(m.read("etcd.yaml")) != "etcd:3.6.1" {
+			t.Errorf("%s with %s: %v", outcome, m.files(), err)
+		}
+	})
+}
+
+// A snapshot of some gigabytes takes minutes.
+func TestEtcdIsAskedAgainAfterALateSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, etcd := withEtcd(t)
+		m.Etcd.Snapshot = func(context.Context, render.Manifest) error {
+			if m.History.State().InProgress != nil {
+				etcd.objection = &guard.Objection{Reason: "member cp-2 has died meanwhile"}
+			}
+			return nil
+		}
+		before := m.read("etcd.yaml").Stamp
+		has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), rollout.RolledBack), "died meanwhile")
+		if m.read("etcd.yaml").Stamp != before {
+			t.Error("the member was restarted")
+		}
+	})
 }
 
 func TestAMemberThatComesBackMeanwhileIsKeptAsWell(t *testing.T) {
@@ -153,7 +196,7 @@ func TestAMemberThatComesBackMeanwhileIsKeptAsWell(t *testing.T) {
 	etcd.down = true
 	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
 	may, snapshot := "may etcd:3.6.1 become etcd:3.6.2", "snapshot of etcd:3.6.1"
-	etcd.said(t, may, snapshot, may, may, snapshot)
+	etcd.said(t, may, snapshot, may, may, snapshot, may)
 }
 
 func TestTheCureOfANodeDoesNotWaitForASnapshot(t *testing.T) {

@@ -199,6 +199,8 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 			return r.interrupted(t)
 		case len(upgraded) > 0 && t.From.Digest == t.To.Digest:
 			return r.leave(t, meanwhile(upgraded))
+		case t.heals() && t.Stuck == "" && errors.As(unhealthy, new(*blameless)):
+			return r.leave(t, etcdWaits(unhealthy.Error()))
 		case !r.hasWayBack(t):
 			return r.stuck(t, unhealthy)
 		case len(upgraded) > 0: // which is why it is unhealthy, whatever it looks like

@@ -21,6 +21,9 @@ type transaction struct {
 	metered  func() health.Away // ends the measuring of its API server; nil: nothing is measured
 }
 
+// heals reports whether the change only undoes what somebody did by hand.
+func (t *transaction) heals() bool { return t.From.Digest == t.To.Digest && len(t.Left) == 0 }
+
 // inProgress is what is on record of the change in progress, or nil.
 func (r *Rollout) inProgress() *history.Transaction {
 	if r.open != nil {

@@ -148,11 +148,3 @@ func (r *Rollout) keepUpgraded(t *transaction) {
 		r.Log.WithError(err).Error("what somebody has changed cannot be recorded; leaving it all the same")
 	}
 }
-
-// leave ends a change that only undid what somebody did by hand, since an upgrade came in between. What is left to be put right the next poll finds.
-func (r *Rollout) leave(t *transaction, why error) (Outcome, error) {
-	state := r.History.State()
-	state.InProgress = nil
-	state.Add(t.record(history.Replaced))
-	return Held, errors.Join(why, r.end(state, r.History.Own()))
-}
