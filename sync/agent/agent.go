@@ -132,7 +132,7 @@ func (a *Agent) syncBy(ctx context.Context, commit string) (rollout.Outcome, err
 	a.record()
 	a.publish(&this)
 	a.settle(ctx)
-	a.Rollout.RenewMirrors(ctx)
+	a.renewMirrors(ctx)
 	return outcome, err
 }
 
@@ -165,7 +165,7 @@ func text(err error) string {
 	return err.Error()
 }
 
-// steeredSync syncs, anew if an operator comes in between: who waits for what he wants waits for that. So it does if a way back was let go in vain.
+// steeredSync restarts the sync when an operator changes the target, or when a rollback was stopped for a revision that could not be begun.
 func (a *Agent) steeredSync(ctx context.Context, q request) (rollout.Outcome, error) {
 	for {
 		if a.Began != nil {

@@ -61,12 +61,20 @@ func (a *Agent) wait(ctx context.Context, next time.Time, asked, changed <-chan 
 				return // a schedule of once a day is for new commits
 			}
 			a.askAgain(ctx)
-			a.Rollout.RenewMirrors(ctx)
+			a.renewMirrors(ctx)
 			if len(a.drift.seen) > 0 && !a.ReportDrift && time.Now().After(a.drift.again) {
 				a.healNow(ctx)
 			}
 		}
 	}
+}
+
+// renewMirrors may take half a minute. An operator who wants another revision does not wait for it.
+func (a *Agent) renewMirrors(ctx context.Context) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	a.steering.attend(cancel)
+	a.Rollout.RenewMirrors(ctx)
 }
 
 // healNow heals between two syncs, and brings the record of the last one up to date. That a manifest was put right changes nothing about a commit

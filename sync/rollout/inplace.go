@@ -57,10 +57,7 @@ const (
 // RenewMirrors has the API server show Pods as they are that were updated in place. It is called when nothing else is to be done: no Pod restarts for
 // it. Once the mirrors are known to be right it costs nothing. Where somebody works by hand no manifest is written.
 func (r *Rollout) RenewMirrors(ctx context.Context) {
-	if r.Mirrors == nil || r.mirrored || r.inProgress() != nil {
-		return
-	}
-	if holds := r.History.Holds(); holds.Node != nil && holds.Node.Revision == "" || len(holds.Pods) > 0 {
+	if r.Mirrors == nil || r.mirrored || r.inProgress() != nil || r.isWorkedOn() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, longestRenewal)
@@ -81,6 +78,12 @@ func (r *Rollout) RenewMirrors(ctx context.Context) {
 	}
 }
 
+// isWorkedOn reports whether somebody holds the node or a Pod to work on it by hand.
+func (r *Rollout) isWorkedOn() bool {
+	holds := r.History.Holds()
+	return holds.Node != nil && holds.Node.Revision == "" || len(holds.Pods) > 0
+}
+
 // renewMirror returns nil once a Pod's mirror is right, or will be without perch.
 func (r *Rollout) renewMirror(ctx context.Context, manifest render.Manifest) error {
 	uid, digest, err := r.Mirrors.Find(ctx, manifest)
@@ -90,7 +93,7 @@ func (r *Rollout) renewMirror(ctx context.Context, manifest render.Manifest) err
 	if err := r.Mirrors.Delete(ctx, manifest, uid); err != nil {
 		return err
 	}
-	for i := range renewals {
+	for i := 0; i < renewals && !r.isWorkedOn(); i++ {
 		if err := r.touch(manifest); err != nil {
 			return err
 		}
@@ -107,12 +110,12 @@ func (r *Rollout) renewMirror(ctx context.Context, manifest render.Manifest) err
 // touch writes a manifest with another perch/attempt, for which the kubelet looks at the Pod again, and does no more.
 func (r *Rollout) touch(manifest render.Manifest) error {
 	scan, err := r.Dir.Scan()
-	if err != nil || !has(scan.Of(render.Manifests{manifest}), manifest) { // somebody has put something else there since
+	if err != nil {
 		return err
 	}
 	attempt, err := r.newAttempt(scan, 1)
 	if err != nil {
 		return err
 	}
-	return r.Dir.Carry(manifestdir.Change{Action: manifestdir.Replace, File: manifest.File, Old: &manifest, New: &manifest, UID: manifest.Stamp.UID}, attempt)
+	return r.carryAgain(manifestdir.Change{Action: manifestdir.Replace, File: manifest.File, Old: &manifest, New: &manifest, UID: manifest.Stamp.UID}, attempt)
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -201,6 +202,23 @@ func TestTheMirrorOfAPodThatWasOnlyFoundIsRenewedToo(t *testing.T) {
 	if m.renew(); len(server.deleted) != 1 {
 		t.Errorf("deleted are %q", server.deleted)
 	}
+}
+
+func TestAHoldEndsTheRenewalOfMirrors(t *testing.T) {
+	m, _ := newUpdating(t)
+	m.Mirrors = &mirrors{dir: m.dir, late: 100, shown: map[string]string{"old": m.read("web.yaml").Digest}}
+	m.apply(revision("c2", "web=web:2", "dns=dns:1"), rollout.Confirmed)
+	synctest.Test(t, func(t *testing.T) {
+		var renewal sync.WaitGroup
+		renewal.Go(func() { m.RenewMirrors(t.Context()) })
+		synctest.Wait()
+		m.hold(func(h *history.Holds) { h.Node = &history.Hold{} })
+		held := m.read("web.yaml").Stamp
+		renewal.Wait()
+		if now := m.read("web.yaml").Stamp; now != held {
+			t.Errorf("the manifest was written on a held node: %+v, was %+v", now, held)
+		}
+	})
 }
 
 func (m *machine) renew() {
