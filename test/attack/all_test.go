@@ -19,6 +19,7 @@ func TestNoAttackChangesTheNode(t *testing.T) {
 		{"links", settings{}, links(o)},
 		{"rewrites", settings{source: "history: ff-only"}, rewrites()},
 		{"packs", settings{source: smallLimits}, packs()},
+		{"slow packs", settings{source: smallLimits, timeout: maxWork / 2}, slowPacks()},
 		{"sizes", settings{}, sizes()},
 		{"yaml", settings{}, yamls()},
 		{"renders", settings{}, renders()},

@@ -103,7 +103,6 @@ func packs() []attack {
 			p.Write(zeros(1024))
 			return p.end(p.count)
 		}), "Failed", "limit", []string{"bytes in one object"}},
-		{"1,900 blobs of 8 MiB in 16 MB", sent(repeatedBlob(8<<20-1, 1900)), "Failed", "|limit", nil},
 		{"a delta bomb: 30 deltas on each other, each twice the last", sent(deltaChain(64<<10, 18, 2)), "Failed", "limit", []string{"bytes in one object"}},
 		{"a delta bomb: 20,000 deltas of 8 MiB on one blob", sent(wideDeltas(20_000, 127)), "Failed", "limit", nil},
 		{"a delta bomb: 1,000 deltas of 30 MiB on one blob", sent(wideDeltas(1000, 480)), "Failed", "limit", []string{"bytes in one object"}},
@@ -112,6 +111,11 @@ func packs() []attack {
 		{"4,294,967,295 objects are announced", sent(func(p *madePack) []byte { return p.end(1<<32 - 1) }), "Failed", "limit", []string{"objects"}},
 	}
 	return append(append(bombs, brokenPacks()...), endlessAnswers()...)
+}
+
+// slowPacks take half a minute of a processor until they meet a limit. source.timeout has to end that work.
+func slowPacks() []attack {
+	return []attack{{"1,900 blobs of 8 MiB in 16 MB", sent(repeatedBlob(8<<20-1, 1900)), "Failed", "|limit", nil}}
 }
 
 func brokenPacks() []attack {

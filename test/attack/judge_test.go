@@ -28,6 +28,9 @@ func (a *arena) judge(row attack, s synced, result line) {
 	if result.peak > maxPeak {
 		a.t.Errorf("the agent's memory was up to %d MiB", result.peak)
 	}
+	if result.worked > maxWork && !row.isEndless() {
+		a.t.Errorf("the sync took %s of a processor", result.worked)
+	}
 	if result.took > a.maxTook {
 		a.t.Errorf("the sync took %s", result.took)
 	}

@@ -6,6 +6,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // resetPeak makes the kernel forget the most memory that a process has had (proc_pid_clear_refs(5)).
@@ -18,6 +21,21 @@ func resetPeak(t testing.TB, pid int) {
 
 // peak is the most memory that a process has had since, in MiB.
 func peak(t testing.TB, pid int) int { return statusField(t, pid, "VmHWM") / 1024 }
+
+// worked is the processor time of a process, and of its children that have ended.
+func worked(t testing.TB, pid int) time.Duration {
+	t.Helper()
+	process, err := procfs.NewProc(pid)
+	if err != nil {
+		t.Fatalf("the agent is gone: %v", err)
+	}
+	stat, err := process.Stat()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const tick = 10 * time.Millisecond // proc_pid_stat(5)
+	return time.Duration(int(stat.UTime+stat.STime)+stat.CUTime+stat.CSTime) * tick
+}
 
 func statusField(t testing.TB, pid int, name string) int {
 	t.Helper()

@@ -2,6 +2,7 @@ package attack
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,15 +11,14 @@ import (
 // maxPeak bounds the memory of an agent under attack, in MiB: an agent at rest has 60 or so.
 const maxPeak = 400
 
+// maxWork bounds the processor time of a sync under attack. Other jobs on the machine do not add to it, as they do to the time on the clock.
+const maxWork = 10 * time.Second
+
 // sourceTimeout is source.timeout in the configurations of the attacks, of which the slowest keep a processor busy for a second or two. A busy machine may take far longer.
 const sourceTimeout = time.Minute
 
-// The bounds on how long an attack may keep a sync: a poll of Git has three steps of source.timeout each (contact, list, download), and
-// rendering has 30 s. The rest is for a busy machine.
-const (
-	maxLook   = 3*sourceTimeout + 15*time.Second
-	maxRender = maxLook + 30*time.Second
-)
+// maxSync bounds for how long an attack may keep a sync, also on a busy machine.
+const maxSync = 75 * time.Second
 
 // attack is one row of the table.
 type attack struct {
@@ -62,7 +62,7 @@ type settings struct {
 
 func newArena(t testing.TB, s settings) *arena {
 	t.Helper()
-	a := &arena{t: t, repository: newRepository(t), publish: s.publish, patience: 10, maxTook: maxRender}
+	a := &arena{t: t, repository: newRepository(t), publish: s.publish, patience: 10, maxTook: maxSync}
 	if a.publish == nil {
 		a.publish = func(a *arena, h hash) { a.repository.point(mainBranch, h) }
 	}
@@ -158,12 +158,14 @@ func (a *arena) attack(row attack, result *line) (usable bool) {
 		counted = nil // it was started anew
 	}
 	resetPeak(a.t, a.agent.pid())
-	s := a.agent.sync()
-	for range a.patience {
-		if !row.unseen(s.Error) {
+	var s synced
+	for range 1 + a.patience {
+		before := worked(a.t, a.agent.pid())
+		s = a.agent.sync()
+		result.worked = worked(a.t, a.agent.pid()) - before
+		if !row.unseen(s.Error) || result.worked > maxWork {
 			break
 		}
-		s = a.agent.sync()
 	}
 	result.outcome, result.took, result.text = s.Outcome, s.took, s.Error
 	if !a.agent.alive() {
@@ -185,10 +187,14 @@ func (a *arena) attack(row attack, result *line) (usable bool) {
 
 // unseen reports whether a busy machine has been too slow for source.timeout or for rendering, so that nobody has looked at the attack yet.
 func (row attack) unseen(text string) bool {
-	const slow = "took too long"
-	silent, endless := row.want == "Failed" && row.reason == "", strings.Contains(strings.Join(row.says, "|"), slow) // which is the attack
-	return strings.Contains(text, "not done within") && !silent || strings.Contains(text, slow) && !endless
+	silent := row.want == "Failed" && slices.Contains(strings.Split(row.reason, "|"), "") // which is the attack
+	return strings.Contains(text, "not done within") && !silent || strings.Contains(text, tooLong) && !row.isEndless()
 }
+
+const tooLong = "took too long"
+
+// isEndless reports whether the attack may keep kustomize busy until its time is over.
+func (row attack) isEndless() bool { return strings.Contains(strings.Join(row.says, "|"), tooLong) }
 
 const failedPolls = `perch_source_polls_total{result="failed"}`
 

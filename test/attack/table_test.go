@@ -14,7 +14,8 @@ type line struct {
 	name, outcome string
 	reasons       []string
 	took          time.Duration
-	peak          int // MiB
+	worked        time.Duration // of a processor
+	peak          int           // MiB
 	text          string
 }
 
@@ -32,10 +33,10 @@ func (all *table) add(l *line) {
 
 func (all *table) print(t *testing.T) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n%-58s %-10s %-22s %6s %5s  %s\n", "name", "outcome", "reason", "s", "MiB", "text")
+	fmt.Fprintf(&b, "\n%-58s %-10s %-22s %6s %6s %5s  %s\n", "name", "outcome", "reason", "s", "CPU s", "MiB", "text")
 	for _, l := range all.lines {
 		text := strings.Join(strings.Fields(l.text), " ")
-		fmt.Fprintf(&b, "%s %-10s %-22s %6.1f %5d  %s\n", padded(l.name, 58), l.outcome, strings.Join(l.reasons, ","), l.took.Seconds(), l.peak, cut(text, 120))
+		fmt.Fprintf(&b, "%s %-10s %-22s %6.1f %6.1f %5d  %s\n", padded(l.name, 58), l.outcome, strings.Join(l.reasons, ","), l.took.Seconds(), l.worked.Seconds(), l.peak, cut(text, 120))
 	}
 	t.Log(b.String())
 }
