@@ -89,6 +89,8 @@ func (s *search) play(t *testing.T) {
 		if _, before := s.told.LoadOrStore(promise(broken), true); !before {
 			after := time.Since(s.began).Round(time.Second)
 			t.Errorf("%s\nfound after %d sequences and %s", s.shortest(t, seed, events, broken), n+1, after)
+		} else {
+			t.Errorf("%s\nseed %d", broken, seed) // it may have another cause
 		}
 	}
 }
