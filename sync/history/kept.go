@@ -43,17 +43,29 @@ func Find(dir, prefix string) (Origin, error) {
 	if err != nil {
 		return Origin{}, err
 	}
-	names := func(known, origin Origin) bool {
-		return known.Digest == origin.Digest && known.Commit != "" && strings.HasPrefix(known.Commit, prefix)
+	known := slices.Clone(kept) // each names the commit that brought it first
+	for _, record := range state.Records {
+		known = append(known, record.Origin)
+	}
+	if state.Confirmed != nil {
+		known = append(known, *state.Confirmed)
 	}
 	var found []Origin
+	meant := map[string]bool{} // the digests and commits that begin so
 	for _, origin := range kept {
-		recorded := slices.ContainsFunc(state.Records, func(r Record) bool { return names(r.Origin, origin) })
-		if strings.HasPrefix(origin.Digest, prefix) || names(origin, origin) || recorded || state.Confirmed != nil && names(*state.Confirmed, origin) {
+		is := false
+		for _, other := range known {
+			for _, name := range []string{other.Digest, other.Commit} {
+				if other.Digest == origin.Digest && name != "" && strings.HasPrefix(name, prefix) {
+					is, meant[name] = true, true
+				}
+			}
+		}
+		if is {
 			found = append(found, origin)
 		}
 	}
-	if len(found) > 1 && !slices.ContainsFunc(found, func(o Origin) bool { return o.Commit != found[0].Commit || strings.HasPrefix(o.Digest, prefix) }) {
+	if len(meant) == 1 {
 		found = []Origin{state.ranLast(found)}
 	}
 	switch len(found) {

@@ -136,3 +136,25 @@ func TestOfOneCommitTheRevisionIsMeantThatRanLast(t *testing.T) {
 		}
 	}
 }
+
+// The first revision was kept under an earlier commit, which made the same of the node.
+func TestAWholeCommitIsNeverAmbiguous(t *testing.T) {
+	dir := t.TempDir()
+	store := open(t, dir)
+	alone, withFound := revision(t, "etcd:1"), revision(t, "etcd:1", "api:1")
+	alone.Commit, withFound.Commit = "beef1", "beef2"
+	stage(t, store, alone)
+	stage(t, store, withFound)
+	state := store.State()
+	state.Add(history.Record{Origin: alone.Origin, Outcome: history.Adopted})
+	state.Confirmed = &history.Origin{Digest: alone.Digest, Commit: "beef2"}
+	if err := store.Save(state); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := history.Find(dir, "beef2"); err != nil || got.Digest != alone.Digest {
+		t.Errorf("it is %.12s, want %.12s (%v)", got.Digest, alone.Digest, err)
+	}
+	if got, err := history.Find(dir, "beef"); err == nil {
+		t.Errorf("the beginning of two commits is %.12s", got.Digest)
+	}
+}
