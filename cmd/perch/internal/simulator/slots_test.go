@@ -49,7 +49,8 @@ func (n *simNode) besides(inProgress history.Transaction, other *simNode, theirs
 	}
 	for _, r := range theirs.Rejected {
 		runs := func(c history.Record) bool { return c.Outcome == history.Confirmed && c.Ended.After(r.RejectedAt) }
-		looks := !w.lost(other.name) && !slices.ContainsFunc(theirs.Records, runs) // at another commit first
+		reverted := theirs.Confirmed != nil && theirs.Confirmed.Time.After(r.Time)              // which changes nothing there, and leaves no record
+		looks := !w.lost(other.name) && !reverted && !slices.ContainsFunc(theirs.Records, runs) // at another commit first
 		same := r.Commit == inProgress.To.Commit || r.Digest == inProgress.To.Digest && looks
 		repairs := len(inProgress.Left) > 0 // and asks, but waits for no answer
 		heard := !repairs || inProgress.Started.Sub(r.RejectedAt) > time.Minute && w.speaks(n) && w.speaks(other)
