@@ -136,7 +136,7 @@ func (s *site) sync(want rollout.Outcome) string {
 	return s.log.String()
 }
 
-func sickWith(image string) func(health.Want) error {
+func unhealthyWith(image string) func(health.Want) error {
 	return func(want health.Want) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image == image {
 			return &health.UnhealthyError{Reason: image + " does not start"}
@@ -173,7 +173,7 @@ func TestABadRevisionIsRolledBackOnceAndItsFixGoesThrough(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
-	s.judge = sickWith("etcd:2")
+	s.judge = unhealthyWith("etcd:2")
 	s.push("etcd:2")
 	s.sync(rollout.RolledBack)
 	s.sync(rollout.Refused)
@@ -192,7 +192,7 @@ func TestANodeThatGetsHealthyAgainIsNotBrokenAgainAtOnce(t *testing.T) {
 		t.Errorf("logged again: %s", log)
 	}
 	s.judge = func(want health.Want) error { // a person has mended the node; etcd:2 would break it
-		return sickWith("etcd:2")(want)
+		return unhealthyWith("etcd:2")(want)
 	}
 	s.sync(rollout.RolledBack)
 	s.sync(rollout.Refused)
@@ -240,7 +240,7 @@ func TestWithoutGitTheNodeStaysAsItIsAndAChangeIsFinished(t *testing.T) {
 	if err := os.Rename(s.bare, s.bare+".away"); err != nil {
 		t.Fatal(err)
 	}
-	s.judge = sickWith("none")
+	s.judge = unhealthyWith("none")
 	s.sync(rollout.Failed)
 	if state := s.History.State(); state.Confirmed.Subject != "etcd:2" || state.InProgress != nil {
 		t.Errorf("state %+v", state)

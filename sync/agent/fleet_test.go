@@ -115,7 +115,7 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 		t.Errorf("it is well again: %+v", got)
 	}
 	s.push("etcd:3")
-	s.judge = sickWith("etcd:3")
+	s.judge = unhealthyWith("etcd:3")
 	s.sync(rollout.RolledBack)
 	if got := last(); !got.AtRest() || s.History.State().Rejection(got.Wanted.Digest) == nil {
 		t.Errorf("it has taken it back: %+v", got)
@@ -253,7 +253,7 @@ func TestADegradedNodeDoesNotBeginWhatAnotherOneHasBlocked(t *testing.T) {
 			s.judge = unhealthy
 			s.push("etcd:2")
 			s.sync(rollout.Degraded)
-			s.judge = sickWith("etcd:1")
+			s.judge = unhealthyWith("etcd:1")
 			o.objects(&rule.Refused{Reason: "node b has blocked it"})
 			s.push("etcd:3")
 			s.sync(rollout.Degraded)

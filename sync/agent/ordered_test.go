@@ -100,7 +100,7 @@ func TestARollbackFurtherBackLeavesABadRevisionBlocked(t *testing.T) {
 			s.hold(at(first))
 			s.Steer()
 		}
-		return sickWith("etcd:bad")(want)
+		return unhealthyWith("etcd:bad")(want)
 	}
 	s.push("etcd:bad")
 	s.sync(rollout.Confirmed)

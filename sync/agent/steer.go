@@ -103,7 +103,7 @@ func (s *steering) attend(cancel context.CancelCauseFunc) {
 
 // obey does what an operator wants before anything else: revisions are to be tried again, or a node in the middle of a change is to go to another revision.
 // That one replaces a change that goes forward: to return first could take a whole deadline, and restarts Pods once more. What was in the way of that is said
-// after the change has returned. One that is on its way back is let go for it once its images are there; see lookOut. It reports whether the revision was begun.
+// after the change has returned. One that is on its way back is let go for it once its images are there; see pollForFix. It reports whether the revision was begun.
 func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollout.Outcome, err error) {
 	state := a.History.State()
 	if err := a.tryAgain(q.retry); err != nil && state.InProgress == nil { // else the change comes to its end first: it may be what has filled the disk

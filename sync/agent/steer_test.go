@@ -146,7 +146,7 @@ func TestABlockedRevisionIsTriedAgainWhenAnOperatorAsks(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
-	s.judge = sickWith("etcd:2")
+	s.judge = unhealthyWith("etcd:2")
 	s.push("etcd:2")
 	s.sync(rollout.RolledBack)
 	s.sync(rollout.Refused)
@@ -171,7 +171,7 @@ func TestARetryIsNotAboutWhatIsRolledBackAfterIt(t *testing.T) {
 		if s.Rollout.Failing() != nil {
 			s.retry()
 		}
-		return sickWith("etcd:2")(want)
+		return unhealthyWith("etcd:2")(want)
 	}
 	s.push("etcd:2")
 	s.sync(rollout.RolledBack)
@@ -184,7 +184,7 @@ func TestARetryIsDoneOnceWhateverTheDiskDoes(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
-	s.judge = sickWith("etcd:2")
+	s.judge = unhealthyWith("etcd:2")
 	s.push("etcd:2")
 	s.sync(rollout.RolledBack)
 	lock := filepath.Join(s.state(), "holds.lock")
@@ -243,7 +243,7 @@ func TestARetryThatCannotBeRecordedDoesNotStopAWayBack(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
-	s.judge = sickWith("etcd:2")
+	s.judge = unhealthyWith("etcd:2")
 	s.push("etcd:2")
 	s.sync(rollout.RolledBack)
 	blocked := s.History.State().Rejected[0].Digest
@@ -253,7 +253,7 @@ func TestARetryThatCannotBeRecordedDoesNotStopAWayBack(t *testing.T) {
 	if outcome, err := s.Sync(ctx); outcome != rollout.Interrupted {
 		t.Fatal(outcome, err)
 	}
-	s.node.wait = func(_ context.Context, want health.Want) error { return sickWith("etcd:3")(want) }
+	s.node.wait = func(_ context.Context, want health.Want) error { return unhealthyWith("etcd:3")(want) }
 	s.retry(blocked)
 	defer func() { durable.Fault = nil }()
 	durable.Fault = func(path string) error {

@@ -51,12 +51,12 @@ type Cluster struct {
 	standing status.Standing
 	events   []Event
 
-	busy     chan struct{} // holds one, of who uses the rest
-	memory   memory
-	said     said      // nil until it is known what this node's Node says
-	late     time.Time // until when a request may arrive that has failed; zero: none can
-	looked   bool      // for slots that this process does not know of
-	refusals int       // in a row, to hear where this node stands
+	busy      chan struct{} // holds one, of who uses the rest
+	memory    memory
+	published published // nil until it is known what this node's Node says
+	late      time.Time // until when a request may arrive that has failed; zero: none can
+	looked    bool      // for slots that this process does not know of
+	refusals  int       // in a row, to hear where this node stands
 
 	unsure  time.Time // when a write of a slot had no answer, and may be done still; zero once nothing of it can be left
 	view    view
@@ -76,7 +76,7 @@ func New(c Config, dir string) *Cluster {
 	if dir != "" {
 		t.memory = readMemory(dir)
 	}
-	if t.memory.Turn { // an agent may have died over it
+	if t.memory.MayHoldSlot { // an agent may have died over it
 		t.unsure = time.Now()
 	}
 	return t

@@ -69,7 +69,7 @@ func TestOneConnectionServesAWait(t *testing.T) {
 		if _, err := c.nodes(t.Context(), LabelGroup); err != nil {
 			t.Fatal(err)
 		}
-		if err := new(Cluster).tell(t.Context(), c, said{"labels": {LabelGroup: "cp"}}); err != nil {
+		if err := new(Cluster).tell(t.Context(), c, published{"labels": {LabelGroup: "cp"}}); err != nil {
 			t.Fatal(err)
 		}
 		l.answered(time.Second)

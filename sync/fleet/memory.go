@@ -15,9 +15,9 @@ import (
 type memory struct {
 	path string
 
-	Turn  bool      `json:"turn"`  // this node may hold a slot
-	Runs  string    `json:"runs"`  // the commit that it was last said to run
-	Since time.Time `json:"since"` // since when
+	MayHoldSlot bool      `json:"turn"`  // this node may hold a slot
+	Runs        string    `json:"runs"`  // the commit that it was last said to run
+	Since       time.Time `json:"since"` // since when
 
 	RolledBack []rule.RolledBack `json:"rolledBack,omitempty"` // on this node, the newest first
 }
@@ -43,11 +43,11 @@ func (m memory) save() error {
 
 // remember makes it durable whether this node may hold a slot: before it does, and after it has.
 func (t *Cluster) remember(holds bool) error {
-	if t.memory.Turn == holds {
+	if t.memory.MayHoldSlot == holds {
 		return nil
 	}
 	next := t.memory
-	next.Turn = holds
+	next.MayHoldSlot = holds
 	if err := next.save(); err != nil {
 		return err
 	}

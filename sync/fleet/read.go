@@ -129,7 +129,7 @@ func (t *Cluster) readMembers(ctx context.Context, c *client) error {
 		return err
 	}
 	if !slices.ContainsFunc(members, func(m Member) bool { return m.Name == c.Node }) {
-		t.said = nil // its Node was made anew
+		t.published = nil // its Node was made anew
 	}
 	own := v.Groups[v.group]
 	own.Members = ruleNodes(members)

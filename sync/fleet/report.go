@@ -87,11 +87,11 @@ func (t *Cluster) Serve(ctx context.Context) {
 const loudAfter = 3
 
 // due is what is to be reported now. Events that the API server would not keep any more are not.
-func (t *Cluster) due() (said, []Event) {
+func (t *Cluster) due() (published, []Event) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	t.events = slices.DeleteFunc(t.events, func(e Event) bool { return time.Since(e.Time) > oldest })
-	next := said{"annotations": forPeople(t.standing)}
+	next := published{"annotations": forPeople(t.standing)}
 	if t.dir != "" || len(next["annotations"]) == 0 || t.says(next) {
 		next = nil
 	}
@@ -99,7 +99,7 @@ func (t *Cluster) due() (said, []Event) {
 }
 
 // report says all of it over one connection, which it does not keep.
-func (t *Cluster) report(ctx context.Context, next said, events []Event) error {
+func (t *Cluster) report(ctx context.Context, next published, events []Event) error {
 	c, err := connect(t.config, t.pace.request)
 	if err != nil {
 		return err

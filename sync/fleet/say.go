@@ -17,11 +17,11 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// said is what a Node says of its agent: by "labels" and "annotations", and by key. An empty value is none.
-type said map[string]map[string]string
+// published is what a Node says of its agent: by "labels" and "annotations", and by key. An empty value is none.
+type published map[string]map[string]string
 
 // saying is what this node's Node is to say. Reasons are bounded: a Node is sent, whole and at each of its changes, to all who watch Nodes.
-func (t *Cluster) saying(now status.Node, block *rule.Block) said {
+func (t *Cluster) saying(now status.Node, block *rule.Block) published {
 	running := commitOf(now.Confirmed)
 	t.mutex.Lock()
 	annotations := forPeople(t.standing)
@@ -57,7 +57,7 @@ func (t *Cluster) saying(now status.Node, block *rule.Block) said {
 		}
 		labels[LabelGroup], annotations[AnnotationPlace] = group.Name, text(place)
 	}
-	return said{"labels": labels, "annotations": annotations}
+	return published{"labels": labels, "annotations": annotations}
 }
 
 // forPeople are the annotations that say where a node stands, as far as that is known. Who may read Nodes may read them.
@@ -114,7 +114,7 @@ func text(value any) string {
 
 // tell has this node's Node say something, if it does not already. It is a merge patch, which touches nothing else. Server-side apply would make a Node that
 // is not there, without the taints and labels that its kubelet registers it with.
-func (t *Cluster) tell(ctx context.Context, c *client, next said) error {
+func (t *Cluster) tell(ctx context.Context, c *client, next published) error {
 	if t.says(next) {
 		return nil
 	}
@@ -133,17 +133,17 @@ func (t *Cluster) tell(ctx context.Context, c *client, next said) error {
 		t.late = time.Now().Add(arrives)
 		return err
 	}
-	t.said = next
+	t.published = next
 	return nil
 }
 
 // says reports whether this node's Node says that. A request that has failed may still arrive: it would undo what the Node was told since, and others would go
 // by that for ever. So all is said again once that cannot happen any more.
-func (t *Cluster) says(next said) bool {
+func (t *Cluster) says(next published) bool {
 	if !t.late.IsZero() && !time.Now().Before(t.late) {
-		t.late, t.said = time.Time{}, nil
+		t.late, t.published = time.Time{}, nil
 	}
-	return reflect.DeepEqual(t.said, next)
+	return reflect.DeepEqual(t.published, next)
 }
 
 // apiServer is the host and port of the kubeconfig's server.

@@ -26,7 +26,7 @@ func (t *Cluster) Settle(ctx context.Context, now status.Node) (again time.Durat
 	defer t.leave()
 	block := t.blockedBy(now)
 	next := t.saying(now, block)
-	releases := now.AtRest() && (t.memory.Turn || !t.looked)
+	releases := now.AtRest() && (t.memory.MayHoldSlot || !t.looked)
 	retries := wantsBlocked(now, block) && time.Since(t.asked) > askRetry
 	if t.says(next) && !releases && !retries {
 		return 0
@@ -35,7 +35,7 @@ func (t *Cluster) Settle(ctx context.Context, now status.Node) (again time.Durat
 		return wait
 	}
 	if retries { // and somebody may have removed what others have to know
-		t.said = nil
+		t.published = nil
 	}
 	switch err := t.settle(bounded, now, next, block, releases); {
 	case err != nil && ctx.Err() != nil: // nobody waits for it any more, which says nothing about the cluster
@@ -49,7 +49,7 @@ func (t *Cluster) Settle(ctx context.Context, now status.Node) (again time.Durat
 		t.line.answered(0)
 	}
 	t.refusals = 0
-	if now.AtRest() && t.memory.Turn { // it is not sure that it holds none
+	if now.AtRest() && t.memory.MayHoldSlot { // it is not sure that it holds none
 		return max(time.Second, time.Until(t.unsure.Add(t.arrives)))
 	}
 	return 0
@@ -88,7 +88,7 @@ func (t *Cluster) mention(err error) {
 	t.config.Log.WithError(err).Debug("the cluster could not be told where this node stands; it is tried again")
 }
 
-func (t *Cluster) settle(ctx context.Context, now status.Node, next said, block *rule.Block, releases bool) error {
+func (t *Cluster) settle(ctx context.Context, now status.Node, next published, block *rule.Block, releases bool) error {
 	c, err := t.line.open(t.config, t.pace.request)
 	if err != nil {
 		return err
@@ -98,9 +98,9 @@ func (t *Cluster) settle(ctx context.Context, now status.Node, next said, block 
 	}
 	if releases {
 		err = t.release(ctx, c, commitOf(now.Confirmed), block)
-	} else if t.memory.Turn && block != nil {
+	} else if t.memory.MayHoldSlot && block != nil {
 		if err = t.judge(ctx, c, *block); err != nil {
-			t.said = nil // else nothing seems to be left to say
+			t.published = nil // else nothing seems to be left to say
 		}
 	}
 	if err != nil || !wantsBlocked(now, block) {

@@ -45,7 +45,7 @@ func (t *Cluster) Acquire(ctx context.Context, now status.Node, etcd bool) error
 }
 
 // MayHoldSlot reports whether this node holds a slot, or that is not certain. It is asked while nobody else uses the Cluster.
-func (t *Cluster) MayHoldSlot() bool { return t.memory.Turn }
+func (t *Cluster) MayHoldSlot() bool { return t.memory.MayHoldSlot }
 
 // enter waits for who else asks for this node: others are told in the middle of a change, too. It is to be left again unless there is an error.
 func (t *Cluster) enter(ctx context.Context) error {

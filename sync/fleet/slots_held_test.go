@@ -20,7 +20,7 @@ func TestEverySlotThatANodeHoldsIsGivenBack(t *testing.T) {
 	a.Settle(t.Context(), in(cp, c1), true)
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
 	goes(t, a.Acquire(t.Context(), in(other, c2)))
-	if a.Settle(t.Context(), in(other, c2).ran(), true); c.holder("cp-0") != "-" || c.holder("workers-0") != "-" || a.memory.Turn {
+	if a.Settle(t.Context(), in(other, c2).ran(), true); c.holder("cp-0") != "-" || c.holder("workers-0") != "-" || a.memory.MayHoldSlot {
 		t.Errorf("%s and %s have them", c.holder("cp-0"), c.holder("workers-0"))
 	}
 
@@ -38,12 +38,12 @@ func TestEverySlotThatANodeHoldsIsGivenBack(t *testing.T) {
 	c.fails(nil)
 	goes(t, later(a).Acquire(t.Context(), in(two, c1)))
 	c.patch(leasesPath+"/two-1", `{"metadata": {"labels": {"perch/group": "two"}}, "spec": {"holderIdentity": "a"}}`) // what had no answer
-	if again := a.Settle(t.Context(), in(two, c1).ran(), true).Again; c.holder("two-0") != "-" || c.holder("two-1") != "-" || again < 50*time.Second || !readMemory(dir).Turn {
+	if again := a.Settle(t.Context(), in(two, c1).ran(), true).Again; c.holder("two-0") != "-" || c.holder("two-1") != "-" || again < 50*time.Second || !readMemory(dir).MayHoldSlot {
 		t.Errorf("%s and %s have them, and it looks again after %s", c.holder("two-0"), c.holder("two-1"), again)
 	}
 	c.patch(leasesPath+"/two-1", `{"spec": {"holderIdentity": "a"}}`)
 	a.unsure = time.Now().Add(-time.Hour)
-	if settled := a.Settle(t.Context(), in(two, c1).ran(), true); c.holder("two-1") != "-" || settled != (outcome{}) || readMemory(dir).Turn || !a.unsure.IsZero() {
+	if settled := a.Settle(t.Context(), in(two, c1).ran(), true); c.holder("two-1") != "-" || settled != (outcome{}) || readMemory(dir).MayHoldSlot || !a.unsure.IsZero() {
 		t.Errorf("%s has it: %+v", c.holder("two-1"), settled)
 	}
 }
@@ -60,7 +60,7 @@ func TestASlotOfAnEarlierProcess(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, dir := newCluster(t, "a"), t.TempDir()
 			goes(t, c.agent("a", dir).Acquire(t.Context(), in(cp, c1)))
-			if !readMemory(dir).Turn {
+			if !readMemory(dir).MayHoldSlot {
 				t.Fatal("it is not on the disk")
 			}
 			if err := damage(filepath.Join(dir, memoryFile)); err != nil {
@@ -70,7 +70,7 @@ func TestASlotOfAnEarlierProcess(t *testing.T) {
 			if a.Settle(t.Context(), in(cp, c1), false); c.holder("cp-0") != "a" {
 				t.Fatal("it is given back in the middle of the change")
 			}
-			if a.Settle(t.Context(), in(cp, c1).ran(), true); c.holder("cp-0") != "-" || readMemory(dir).Turn {
+			if a.Settle(t.Context(), in(cp, c1).ran(), true); c.holder("cp-0") != "-" || readMemory(dir).MayHoldSlot {
 				t.Errorf("%s has it", c.holder("cp-0"))
 			}
 		})

@@ -135,7 +135,7 @@ func TestABlockCountsThatCameWhileTheSlotsWereRead(t *testing.T) {
 			}
 			return false
 		})
-		if err := b.Acquire(t.Context(), in(cp, c1)); err == nil || c.holder("cp-0") != "" || b.memory.Turn {
+		if err := b.Acquire(t.Context(), in(cp, c1)); err == nil || c.holder("cp-0") != "" || b.memory.MayHoldSlot {
 			t.Errorf("%s does not count: %v, %s", what, err, c.holder("cp-0"))
 		}
 	}

@@ -26,7 +26,7 @@ type view struct {
 const oldestMembers = 30 * time.Second
 
 // decide reads one part of the fleet after the other, until it is clear whether this node may change. Others hear what it is about by then.
-func (t *Cluster) decide(ctx context.Context, c *client, want rule.Want, next said) (rule.Decision, error) {
+func (t *Cluster) decide(ctx context.Context, c *client, want rule.Want, next published) (rule.Decision, error) {
 	v := &t.view
 	v.refresh(want, time.Now())
 	want.Since = v.since

@@ -135,7 +135,7 @@ func TestAGroupThatACommitDoesNotChangeOpensNothing(t *testing.T) {
 				t.Errorf("%s has the slot", c.holder("cp-0"))
 			}
 			c.patch(nodesPath+"/x", `{"status": {"conditions": [{"type": "Ready", "status": "True"}]}}`)
-			x.said, a.view = nil, view{}
+			x.published, a.view = nil, view{}
 			x.Settle(t.Context(), in(story.canary, c1).ran(), true)
 			c.patch(nodesPath+"/x", fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, AnnotationSoaking, time.Now().Add(-2*time.Hour).Format(time.RFC3339)))
 			goes(t, a.Acquire(t.Context(), in(cp, c1, story.canary, edge)))

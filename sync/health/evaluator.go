@@ -10,7 +10,7 @@ import (
 // restarted, or boots slowly, is nothing that a revision can be blamed for.
 type evaluator struct {
 	soak     time.Duration
-	deadline time.Duration // of seeing the node ill
+	deadline time.Duration // of seeing the node unhealthy
 	dark     time.Duration // of seeing nothing
 	relists  time.Duration // how long the kubelet may take to see a file without inotify
 

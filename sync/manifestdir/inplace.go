@@ -26,7 +26,7 @@ func (c Change) GoesInPlace() bool {
 
 // replacesContainers reports whether the kubelet would replace each container whose image differs between two specs that are the same otherwise. One that
 // need not run for ever may have ended, and would not be started again. A sidecar with a startup probe is left alone until that
-// has succeeded (pkg/kubelet/kuberuntime/kuberuntime_container.go, computeInitContainerActions): a bad image could not be taken back.
+// has succeeded (pkg/kubelet/kuberuntime/kuberuntime_container.go, computeInitContainerActions): a bad image could not be rolled back.
 func replacesContainers(old, next corev1.PodSpec) bool {
 	if next.RestartPolicy != "" && next.RestartPolicy != corev1.RestartPolicyAlways {
 		return false

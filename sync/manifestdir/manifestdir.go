@@ -15,7 +15,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Dir is a staticPodPath. One goroutine uses it.
+// Dir is a staticPodPath. Not safe for concurrent use.
 type Dir struct {
 	// Parse reads a manifest, and Text is what one is written as. They are package render's, unless somebody has many folders that hold the same files.
 	Parse func(file string, data []byte) (render.Manifest, error)

@@ -27,20 +27,20 @@ func (a *Agent) attended(ctx context.Context, q request, do func(context.Context
 		return do(ctx, q)
 	}
 	looking, stop := context.WithCancel(ctx)
-	var lookout sync.WaitGroup
-	lookout.Go(func() { a.lookOut(looking, cancel, q.alone) })
+	var polling sync.WaitGroup
+	polling.Go(func() { a.pollForFix(looking, cancel, q.alone) })
 	outcome, err := do(ctx, q)
 	stop()
-	lookout.Wait()
+	polling.Wait()
 	if outcome == rollout.Interrupted && errors.Is(context.Cause(ctx), errNewer) {
 		err = fmt.Errorf("%w: %w", errNewer, err)
 	}
 	return outcome, err
 }
 
-// lookOut cancels with errNewer once there is a revision that may replace a failing change, and that can be begun. Other nodes have a say in that, but where
+// pollForFix cancels with errNewer once there is a revision that may replace a failing change, and that can be begun. Other nodes have a say in that, but where
 // this one goes alone.
-func (a *Agent) lookOut(ctx context.Context, cancel context.CancelCauseFunc, alone bool) {
+func (a *Agent) pollForFix(ctx context.Context, cancel context.CancelCauseFunc, alone bool) {
 	for pause.For(ctx, a.RollbackPoll) {
 		failing := a.Rollout.Failing()
 		if failing == nil {
