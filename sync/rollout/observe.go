@@ -38,7 +38,21 @@ func (o *observation) step(ctx context.Context, wave int, changed []string, pend
 	if err == nil && !o.in.RolledBack() {
 		return o.r.passed(o.in.transaction, set)
 	}
+	if i := slices.IndexFunc(pending, o.in.repairs); i >= 0 && errors.As(err, new(*health.UnhealthyError)) { // not wrapped: the revision only backs off
+		return fmt.Errorf("%v; the cause may be Pod %s, which was still as an earlier change had left it", err, pending[i].Pod())
+	}
 	return err
+}
+
+// repairs reports whether a change is about a file that a replaced transaction has written or removed.
+func (t *transaction) repairs(change manifestdir.Change) bool {
+	if len(t.Left) == 0 {
+		return false
+	}
+	if change.Old == nil {
+		return t.from.Of(change.File) != nil
+	}
+	return !has(t.from, *change.Old)
 }
 
 // passes sees those Pods healthy whose data do not go back, each by itself, before the whole set is judged: if another Pod is

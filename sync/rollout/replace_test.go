@@ -1,0 +1,39 @@
+package rollout_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/rollout"
+)
+
+// A fix changes one Pod after the other. What the bad revision has done to a later one may keep the first from getting healthy.
+func TestAFixIsNotBlockedForWhatItHasNotRepairedYet(t *testing.T) {
+	for name, bad := range map[string][]string{
+		"a Pod was changed": {"etcd=etcd:1", "proxy=proxy:bad"},
+		"a Pod was added":   {"etcd=etcd:1", "proxy=proxy:1", "web=web:bad"},
+		"a Pod was removed": {"etcd=etcd:1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			m.apply(revision("c1", "etcd=etcd:1", "proxy=proxy:1"), rollout.Confirmed)
+			ctx, stop := context.WithCancel(t.Context())
+			m.judge = func(context.Context, health.Want) error {
+				if stop(); !strings.HasSuffix(m.files(), "proxy:1") {
+					return &health.UnhealthyError{Reason: "etcd reaches nobody"}
+				}
+				return nil
+			}
+			if outcome, err := m.Apply(ctx, revision("c2", bad...)); outcome != rollout.Interrupted {
+				t.Fatal(outcome, err)
+			}
+			fix := revision("c3", "etcd=etcd:2", "proxy=proxy:1")
+			has(t, m.apply(fix, rollout.RolledBack), "etcd reaches nobody", "as an earlier change had left it")
+			if state := m.History.State(); state.Rejection(fix.Digest) != nil || !state.Deferred.Has(fix.Digest) {
+				t.Errorf("blocked are %+v, backing off %+v", state.Rejected, state.Deferred)
+			}
+		})
+	}
+}
