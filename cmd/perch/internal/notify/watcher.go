@@ -69,13 +69,14 @@ func (w *Watcher) Next(now status.Node) []Event {
 		return nil
 	}
 	w.now, w.events = now, nil
+	reported := w.memory.Confirmed
 	w.rolledBack()
 	w.confirmed()
 	w.health()
 	w.refusals()
 	w.staleness()
 	w.updateStanding()
-	return w.events
+	return append(w.missed(reported), w.events...)
 }
 
 func (w *Watcher) emit(kind Kind, at time.Time, reason, message string, about *Revision) {
@@ -119,6 +120,28 @@ func (w *Watcher) confirmed() {
 		w.emit(Confirmed, w.at(), "", w.unchecked(), revisionOf(runs))
 	}
 	w.memory.Confirmed = digestOf(runs)
+}
+
+// missed returns the events for revisions that were confirmed after the one reported last, and have none yet, the oldest first: an agent may die
+// before it reports one, and the next agent goes on to a newer commit.
+func (w *Watcher) missed(reported string) (missed []Event) {
+	runs := digestOf(w.now.Confirmed)
+	if reported == runs {
+		return nil
+	}
+	for _, r := range slices.Backward(w.now.Records) {
+		if r.Outcome == history.Confirmed && r.Digest != reported && (r.Digest != runs || w.emitted(Confirmed) == nil) {
+			ran := revisionOf(&r.Origin)
+			missed = slices.Insert(missed, 0, newEvent(w.now.Name, Confirmed, r.Ended, "", w.unchecked(), ran, ran))
+		}
+		if r.Digest == reported || r.From == reported {
+			return missed
+		}
+	}
+	if reported != "" { // the records do not say what came after it
+		return nil
+	}
+	return missed
 }
 
 // wentForward reports whether the last change reached its target, and was not rolled back.

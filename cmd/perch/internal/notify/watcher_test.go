@@ -62,6 +62,12 @@ func (s Seen) arrived() Seen {
 	return s
 }
 
+// went adds the record of a change.
+func (s Seen) went(from, to, outcome string) Seen {
+	s.Records = append(slices.Clone(s.Records), history.Record{Origin: *origin(to), From: origin(from).Digest, Outcome: outcome, Ended: start})
+	return s
+}
+
 // unhealthy is a degraded node, after a change or without one.
 func (s Seen) unhealthy(change string) Seen {
 	s = s.synced(func(l *history.LastSync) { l.Outcome, l.Error = "Degraded", "all is unhealthy" })
@@ -105,6 +111,11 @@ var stories = []struct {
 	{"a node that stays well says nothing", []step{{seen: healthy("a")}, {healthy("a"), "", "Confirmed d-a"}, {healthy("a"), "", ""}}},
 	{"its first revision", []step{{seen: empty}, {empty.failed(), "", "Waiting "}, {healthy("a"), "Confirmed", "Confirmed d-a"}, {healthy("a"), "", ""}}},
 	{"another revision", []step{{seen: healthy("a")}, {healthy("b"), "Confirmed", "Confirmed d-b"}, {healthy("b"), "", ""}}},
+	{"an agent died before it reported a revision, and the next one goes on", []step{{seen: healthy("a")},
+		{healthy("c").went("y", "z", "Confirmed").went("a", "b", "Confirmed").went("b", "c", "Confirmed"), "Confirmed Confirmed", "Confirmed d-c"},
+		{healthy("c").went("a", "b", "Confirmed").went("b", "c", "Confirmed"), "", ""}}},
+	{"or rolls a newer one back", []step{{seen: healthy("a")},
+		{healthy("b").went("a", "b", "Confirmed").went("b", "c", "RolledBack").back("c", 1), "Confirmed RolledBack", "RolledBack d-b"}}},
 	{"another commit that changes nothing here", []step{{seen: healthy("a")},
 		{runs(&history.Origin{Digest: "d-a", Commit: "c-z"}), "", "Confirmed d-a"}}},
 	{"what was found on the node is nobody's revision", []step{{seen: empty},
