@@ -30,7 +30,10 @@ const filePerm = 0o600
 //
 // The temporary file lies in the same folder, since a rename into a bind mount fails with EXDEV even within one file
 // system, and its name starts with a dot, since the kubelet reads every other name.
-func WriteFile(path string, data []byte) error {
+func WriteFile(path string, data []byte) error { return WriteFileIf(path, data, nil) }
+
+// WriteFileIf is WriteFile unless check, which may be nil, returns an error. It is asked between fsync(2) and the rename: a busy disk takes seconds for the former.
+func WriteFileIf(path string, data []byte, check func() error) error {
 	if err := fault(path); err != nil {
 		return err
 	}
@@ -39,11 +42,17 @@ func WriteFile(path string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	defer file.Cleanup() //nolint:errcheck // a no-op after the rename; before it, the first error is the one to report
-	if _, err := file.Write(data); err != nil {
-		return err
+	if _, err = file.Write(data); err == nil {
+		err = errors.Join(file.Sync(), file.Close())
 	}
-	if err := file.CloseAtomicallyReplace(); err != nil {
+	if err == nil && check != nil {
+		err = check()
+	}
+	if err == nil {
+		err = os.Rename(file.Name(), path)
+	}
+	if err != nil {
+		file.Cleanup() //nolint:errcheck // the first error is the one to report
 		return err
 	}
 	return SyncDir(dir)

@@ -44,6 +44,23 @@ func TestWriteFileThatFailsKeepsTheOldFile(t *testing.T) {
 	}
 }
 
+func TestTheCheckComesAfterTheWriteAndBeforeTheRename(t *testing.T) {
+	dir := t.TempDir()
+	err := durable.WriteFileIf(filepath.Join(dir, "etcd.yaml"), []byte("new"), func() error {
+		names := list(t, dir)
+		if len(names) != 1 || !durable.IsTemporary(names[0], "etcd.yaml") {
+			t.Fatalf("the folder holds %v", names)
+		}
+		if got, err := os.ReadFile(filepath.Join(dir, names[0])); string(got) != "new" {
+			t.Errorf("written is %q, %v", got, err)
+		}
+		return os.ErrExist
+	})
+	if names := list(t, dir); !os.IsExist(err) || len(names) > 0 {
+		t.Errorf("%v, and the folder holds %v", err, names)
+	}
+}
+
 func TestSweepRemovesOnlyOurTemporaryFiles(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{".etcd.yaml4027308122", ".etcd.yaml.swp", ".etcd.yaml", ".other.yaml123", "etcd.yaml1"} {

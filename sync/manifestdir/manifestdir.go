@@ -40,6 +40,11 @@ func (d *Dir) Path() string { return d.path }
 // Carry carries out one change and returns once it is on the disk. A manifest that is written says, by its annotations,
 // which content it is and which attempt wrote it. Where the file system refuses that, the manifest has its old content or its new one, whole.
 func (d *Dir) Carry(change Change, attempt int) error {
+	return d.CarryIf(change, attempt, func() error { return nil })
+}
+
+// CarryIf is Carry unless check returns an error, which is asked at the last moment before the kubelet can see the change.
+func (d *Dir) CarryIf(change Change, attempt int, check func() error) error {
 	path := filepath.Join(d.path, change.File)
 	if change.Early {
 		attempt = earlyAttempt
@@ -47,11 +52,13 @@ func (d *Dir) Carry(change Change, attempt int) error {
 	var err error
 	switch {
 	case change.Action == Remove:
-		err = durable.Remove(path)
+		if err = check(); err == nil {
+			err = durable.Remove(path)
+		}
 	case change.UID != "":
-		err = durable.WriteFile(path, change.New.Update(attempt, change.UID))
+		err = durable.WriteFileIf(path, change.New.Update(attempt, change.UID), check)
 	default:
-		err = durable.WriteFile(path, d.Text(*change.New, attempt))
+		err = durable.WriteFileIf(path, d.Text(*change.New, attempt), check)
 	}
 	if err != nil {
 		return fmt.Errorf("%s manifest %s: %w", change.Action, path, err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
@@ -121,5 +122,21 @@ func TestAPodThatSomebodyPutsThereMeanwhileStays(t *testing.T) {
 	}
 	if len(m.History.State().Rejected) > 0 {
 		t.Error("the revision is blocked for it")
+	}
+}
+
+func TestAPodThatSomebodyPutsThereWhileTheDiskWritesStays(t *testing.T) {
+	m := newMachine(t)
+	m.apply(revision("c1", "api=a:1"), rollout.Confirmed)
+	t.Cleanup(func() { durable.Fault = nil })
+	durable.Fault = func(path string) error {
+		if path == filepath.Join(m.dir, "web.yaml") {
+			m.write("web.yaml", pod("his", "h:1"))
+		}
+		return nil
+	}
+	err := m.apply(revision("c2", "api=a:1", "web=w:1"), rollout.RolledBack)
+	if got := m.files(); got != "api.yaml=a:1 web.yaml=h:1" {
+		t.Errorf("in place %s: %v", got, err)
 	}
 }

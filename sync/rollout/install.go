@@ -116,14 +116,14 @@ var done = map[manifestdir.Action]string{
 // Where somebody has upgraded the node, or has put a Pod of his own there, it is not written at all. That is asked at the last moment: what came before may have
 // taken minutes.
 func (r *Rollout) carry(ctx context.Context, t *transaction, change manifestdir.Change, attempt int) error {
-	write := func() error {
+	untouched := func() error {
 		if upgraded := r.upgraded(t); len(upgraded) > 0 {
 			return meanwhile(upgraded)
 		}
-		if err := r.occupied(t, change); err != nil {
-			return err
-		}
-		if err := r.Dir.Carry(change, attempt); err != nil {
+		return r.occupied(t, change)
+	}
+	write := func() error {
+		if err := r.Dir.CarryIf(change, attempt, untouched); err != nil {
 			return err
 		}
 		if change.UID != "" {
@@ -166,12 +166,19 @@ func (r *Rollout) occupied(t *transaction, change manifestdir.Change) error {
 	return nil
 }
 
+// carryAgain writes a manifest once more, unless somebody has put something else there since.
 func (r *Rollout) carryAgain(change manifestdir.Change, attempt int) error {
-	scan, err := r.Dir.Scan()
-	if err != nil || !has(scan.Of(render.Manifests{*change.New}), *change.New) { // somebody has put something else there since
+	err := r.Dir.CarryIf(change, attempt, func() error {
+		scan, err := r.Dir.Scan()
+		if err == nil && !has(scan.Pods(), *change.New) {
+			return errMoved
+		}
 		return err
+	})
+	if errors.Is(err, errMoved) {
+		return nil
 	}
-	return r.Dir.Carry(change, attempt)
+	return err
 }
 
 func (r *Rollout) mayTake() string {
