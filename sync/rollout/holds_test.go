@@ -256,3 +256,29 @@ func TestAHoldThatComesWhileImagesArePulledCounts(t *testing.T) {
 		t.Errorf("the folder holds %s", got)
 	}
 }
+
+// To edit it by hand is what a Pod is held for.
+func TestAChangeOfOtherPodsLeavesTheEditOfAHeldPod(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		m := newMachine(t)
+		m.apply(revision("c1", "api=a:1", "web=w:1"), rollout.Confirmed)
+		m.hold(func(h *history.Holds) { h.Pods = map[string]history.Hold{"kube-system/api": {}} })
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		healthy := m.judge
+		m.judge = func(context.Context, health.Want) error {
+			m.write("api.yaml", pod("api", "edited:1"))
+			if m.judge = healthy; stops {
+				stop()
+			}
+			return nil
+		}
+		outcome, err := m.Apply(ctx, revision("c2", "api=a:1", "web=w:2"))
+		if stops {
+			outcome, err = m.Resume(t.Context())
+		}
+		if got := m.files(); outcome != rollout.RolledBack || got != "api.yaml=edited:1 web.yaml=w:1" || len(m.History.State().Rejected) > 0 {
+			t.Errorf("the agent stops: %t; %s with %s: %v", stops, outcome, got, err)
+		}
+	}
+}

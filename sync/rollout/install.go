@@ -47,6 +47,12 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 		return err
 	}
 	in.set = inFolder(scan, in.set, in.RolledBack())
+	if edited := r.editedWhileHeld(scan, in); len(edited) > 0 {
+		if !in.RolledBack() && in.From.Digest != in.To.Digest {
+			return &blameless{fmt.Sprintf("somebody has changed Pod %s meanwhile, which is held; that stays, and the revision waits for `perch release --pod %[1]s`", edited[0])}
+		}
+		in.set, in.leftover = without(in.set, edited), without(in.leftover, edited)
+	}
 	changes := scan.Plan(in.set, in.leftover)
 	attempt, err := r.newAttempt(scan, len(changes))
 	if err != nil && !in.RolledBack() {

@@ -32,6 +32,18 @@ func (r *Rollout) holds(_ context.Context, p *plan) error {
 	return nil
 }
 
+// editedWhileHeld returns the Pods that were held before a change began, so that it is not about them, and that somebody has changed by hand since.
+func (r *Rollout) editedWhileHeld(scan manifestdir.Scan, in installation) (edited render.Manifests) {
+	holds := r.History.Holds()
+	for _, m := range in.set {
+		hold, held := holds.Pods[m.String()]
+		if held && hold.Since.Before(in.Started) && has(in.from, m) && has(in.target(), m) && !has(scan.Pods(), m) {
+			edited = append(edited, m)
+		}
+	}
+	return edited
+}
+
 // heldPods says which Pods are held, by whom and why, and what ends that.
 func heldPods(holds history.Holds, held []string) (which, release string) {
 	var whiches, releases []string
