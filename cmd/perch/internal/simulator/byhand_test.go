@@ -36,6 +36,9 @@ func (n *simNode) edit(pod, version string) {
 	if found && !claimed { // an edit during the change that takes a Pod over is undone, whatever comes of the change
 		n.found[pod] = version
 	}
+	if version == "" {
+		n.mine = slices.DeleteFunc(n.mine, func(file string) bool { return file == pod+".yaml" })
+	}
 	if pod == "etcd" {
 		n.ended = time.Now()
 	}
