@@ -185,7 +185,9 @@ func (n *simNode) pardon(digest string) {
 		clear(n.failed)
 	}
 	delete(n.failed, digest)
-	n.pardoned[digest] = time.Now()
+	if time.Now().After(n.pardoned[digest]) { // else the clock has jumped, which is not to be forgotten
+		n.pardoned[digest] = time.Now()
+	}
 }
 
 // bequeaths sees that the next agent knows all that this one knows, should it die at this moment.
