@@ -40,7 +40,7 @@ tests:
   - expr: ALERTS{alertname="PerchWindowWaiting", alertstate="firing"}
     eval_time: 9d
     exp_samples: [{labels: 'ALERTS{alertname="PerchWindowWaiting", alertstate="firing", for="window", instance="cp-1", job="perch", severity="warning"}', value: 1}]
-- name: "PerchTurnWaiting: a rollout that stands still, for its turn and then for etcd"
+- name: "PerchTurnWaiting: a rollout that stands still, for a slot and then for etcd"
   interval: 1h
   input_series:
   - {series: 'perch_waiting{instance="cp-1", job="perch", for="turn"}', values: '1x12 0x60'}

@@ -112,7 +112,7 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 	s.judge = func(health.Want) error { return nil }
 	s.sync(rollout.RolledBack)
 	if got := last(); !got.AtRest() {
-		t.Errorf("it is well again: %+v", got)
+		t.Errorf("it is healthy again: %+v", got)
 	}
 	s.push("etcd:3")
 	s.judge = unhealthyWith("etcd:3")
@@ -152,7 +152,7 @@ func TestAnotherSlotIsAskedForWithoutALookAtGit(t *testing.T) {
 	before, _ := o.times()
 	s.soon("it asks without Git", func() bool { asked, _ := o.times(); return asked >= before+2 })
 	o.answers(nil)
-	s.soon("it takes its turn", func() bool { _, told := o.times(); return told > 0 && s.image() == "etcd:2" })
+	s.soon("it acquires a slot", func() bool { _, told := o.times(); return told > 0 && s.image() == "etcd:2" })
 	stop()
 	if log := s.log.String(); strings.Contains(log, "level=error") {
 		t.Error(log)
@@ -283,7 +283,7 @@ func TestAnAgentGoesAloneForOneSync(t *testing.T) {
 	}
 }
 
-// A turn that was given while an agent looked for drift is not lost, nor is the wait for it.
+// A slot that was acquired while an agent looked for drift is not lost, nor is the wait for it.
 func TestAChangeByHandIsPutRightWhileTheNodeWaitsForItsSlot(t *testing.T) {
 	s := newSite(t)
 	o := s.others()

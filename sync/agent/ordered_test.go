@@ -47,7 +47,7 @@ func TestARollbackDoesNotWaitForAHealthCheck(t *testing.T) {
 				case <-ctx.Done():
 					return context.Cause(ctx)
 				case <-time.After(time.Minute): // as long as a deadline
-					return &health.UnhealthyError{Reason: "it does not get well"}
+					return &health.UnhealthyError{Reason: "it does not become healthy"}
 				}
 			}
 			meanwhile(s)

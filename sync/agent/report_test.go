@@ -37,13 +37,13 @@ func TestANodeThatWaitsForOthersSaysSoSeldom(t *testing.T) {
 			}
 			out.Reset()
 		}
-		waits("node a has the turn", rollout.ForSlot)
-		waits("node b has the turn", rollout.ForSlot)
-		said("node a has the turn")
+		waits("node a holds the slot", rollout.ForSlot)
+		waits("node b holds the slot", rollout.ForSlot)
+		said("node a holds the slot")
 		r.of("c2")
 		waits("the cluster cannot be asked", rollout.ForSlot)
 		r.of("c2")
-		waits("node b has the turn", rollout.ForSlot)
+		waits("node b holds the slot", rollout.ForSlot)
 		said("the cluster cannot be asked")
 		waits("member c is down", rollout.ForEtcd)
 		said("member c is down")
@@ -53,8 +53,8 @@ func TestANodeThatWaitsForOthersSaysSoSeldom(t *testing.T) {
 		waits("held by ann", rollout.ForHold)
 		waits("held by bob", rollout.ForHold)
 		said("held by ann", "held by bob")
-		waits("node a has the turn", rollout.ForSlot)
-		said("node a has the turn")
+		waits("node a holds the slot", rollout.ForSlot)
+		said("node a holds the slot")
 	})
 }
 

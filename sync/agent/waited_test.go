@@ -15,7 +15,7 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// A node has waited for its turn with a commit, and the fix is there by the time that it may begin.
+// A node has waited for a slot with a commit, and the fix is there by the time that it may begin.
 func TestWhatHasWaitedIsNotBegunIfGitNamesAnotherCommit(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
@@ -87,7 +87,7 @@ func TestWhoSignedACommitIsSaidAlsoWhileThatWaits(t *testing.T) {
 	}
 }
 
-// The bad commit has waited for its turn, and so has not been looked at in the sync that begins it; the first fix is bad, too.
+// The bad commit has waited for a slot, and so has not been looked at in the sync that begins it; the first fix is bad, too.
 func TestEachFixIsSeenWhileABadCommitIsRolledBack(t *testing.T) {
 	s := newSite(t)
 	o := s.others()

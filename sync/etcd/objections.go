@@ -58,7 +58,7 @@ func (c cluster) unhealthy() (all []guard.Objection) {
 	return all
 }
 
-// mostBehind is how many entries a member may have to apply still that counts as well. Some always have, since others write while they are asked; one that
+// mostBehind is how many entries a member may have to apply still that counts as healthy. Some always have, since others write while they are asked; one that
 // was away for long would keep all writes waiting once a quorum rests on it. etcd itself refuses writes at 5,000 (maxGapBetweenApplyAndCommitIndex of its
 // server/etcdserver/v3_server.go).
 const mostBehind = 1000

@@ -11,7 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 )
 
-// SeenBack makes part of being well that a member of etcd has caught up with the others. That is asked once the kubelet and the container
+// SeenBack makes part of being healthy that a member of etcd has caught up with the others. That is asked once the kubelet and the container
 // runtime have nothing against it, and the same for the old member on a way back. One that nobody can ask is not held against a revision:
 // before a change of etcd it is waited for that it can be, and its Pod's own probes count in any case.
 func (e *Etcd) SeenBack(probe func(context.Context, health.Want) error, deadline time.Duration, alive func()) func(context.Context, health.Want) error {

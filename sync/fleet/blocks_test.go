@@ -31,7 +31,7 @@ func (s self) failed() self {
 // A machine that a commit has broken is deleted and replaced. The commit is to break no other one for that.
 func TestABlockOutlivesItsNode(t *testing.T) {
 	canary := nodeselect.Group{Name: "canary"}
-	for name, well := range map[string]bool{"that was well again": true, "that was degraded, and kept its turn": false} {
+	for name, well := range map[string]bool{"that was healthy again": true, "that was degraded, and kept its slot": false} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "a", "b", "x")
 			a, b, x := c.agent("a", t.TempDir()), c.agent("b", t.TempDir()), c.agent("x", t.TempDir())

@@ -35,7 +35,7 @@ func TestWhoIsNotAnsweredAsksLessAndLess(t *testing.T) {
 	}
 }
 
-// While a node waits for its turn its looks go over one connection, which is closed when no other is foreseen.
+// While a node waits for a slot, its looks go over one connection, which is closed when no other is foreseen.
 func TestOneConnectionServesAWait(t *testing.T) {
 	var open, opened atomic.Int32
 	server := &server{}

@@ -87,7 +87,7 @@ func TestOthersHearOfABadCommitWhileItIsRolledBack(t *testing.T) {
 	c.patch(leasesPath+"/pair-1", `{"spec": {"holderIdentity": null}}`)
 	back := self{Running: old, Blocked: &rule.Block{Commit: c1, Reason: "etcd does not start", Time: time.Now()}} // nothing else is known in the middle of a change
 	if settled := a.Settle(t.Context(), back, false); settled != (outcome{}) || c.holder("pair-0") != "a" {
-		t.Fatalf("%+v, and the turn has %s", settled, c.holder("pair-0"))
+		t.Fatalf("%+v, and the slot is held by %s", settled, c.holder("pair-0"))
 	}
 	refuses(t, c.agent("x", t.TempDir()).Acquire(t.Context(), in(pair, c1)))
 	c.remove(nodesPath + "/a") // and its slot says so, too
@@ -175,7 +175,7 @@ func TestACanaryThatComesBackAndWhoTriesACommitAgainDoNotWaitForEachOther(t *tes
 	goes(t, x.Acquire(t.Context(), in(canary, c1)))
 }
 
-// Two that read at the same moment that nobody has a turn see each other once each has one.
+// Two that read at the same moment that nobody holds a slot see each other once each holds one.
 func TestOfTwoThatTryACommitAgainAtTheSameMomentNoMoreThanOneGoes(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	a := c.agent("a", t.TempDir())

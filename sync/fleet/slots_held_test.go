@@ -12,7 +12,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// A node that is of another group than when it took its turn holds two slots for a while.
+// A node that is of another group than when it acquired its slot holds two slots for a while.
 func TestEverySlotThatANodeHoldsIsGivenBack(t *testing.T) {
 	c := newCluster(t, "a")
 	a, dir := c.agent("a", t.TempDir()), t.TempDir()
@@ -122,6 +122,6 @@ func TestASlotThatWasTakenAwayIsNotReleased(t *testing.T) {
 	}
 	c.requests()
 	if settled := a.Settle(t.Context(), in(cp, c1).ran(), true); settled != (outcome{}) || len(c.requests()) > 0 {
-		t.Errorf("it looks for a turn still: %+v", settled)
+		t.Errorf("it looks for a slot still: %+v", settled)
 	}
 }

@@ -65,7 +65,7 @@ func TestWithoutAnAnswerThereIsNoSlot(t *testing.T) {
 					t.Errorf("it asks again after %s", wait.After)
 				}
 				if c.holder("cp-0") != "" {
-					t.Errorf("it has taken a turn: %s", c.holder("cp-0"))
+					t.Errorf("it has acquired a slot: %s", c.holder("cp-0"))
 				}
 				c.fails(nil)
 				a.pace.request = usual.request
@@ -101,7 +101,7 @@ func TestWithoutAnAnswerThereIsNoSlot(t *testing.T) {
 		a := c.agent("a", filepath.Join(t.TempDir(), "missing"))
 		waits(t, a.Acquire(t.Context(), in(cp, c1)), "remember this node's rollout slot")
 		if c.holder("cp-0") != "" {
-			t.Error("a turn is taken that would be forgotten")
+			t.Error("a slot is acquired that would be forgotten")
 		}
 	})
 }
@@ -261,7 +261,7 @@ func TestWhoIsNotAllowedToGiveBackSaysSoOnce(t *testing.T) {
 	}
 }
 
-// The Node of a machine that was cut off is deleted, as operators are told to do. Back in its network it would change beside whoever takes its turn over.
+// The Node of a machine that was cut off is deleted, as operators are told to do. Back in its network it would change beside whoever takes its slot over.
 func TestANodeWhoseNodeWasDeletedHasNoSlot(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a, b := c.agent("a", t.TempDir()), c.agent("b", t.TempDir())
@@ -272,7 +272,7 @@ func TestANodeWhoseNodeWasDeletedHasNoSlot(t *testing.T) {
 	waits(t, later(a).Acquire(t.Context(), in(cp, c1)), "Node a was deleted or registered anew")
 	waits(t, later(a).Acquire(t.Context(), in(cp, c1)), "the cluster has no Node a")
 	if c.holder("cp-0") != "-" {
-		t.Error("it has taken a turn that anybody may take away from it")
+		t.Error("it has acquired a slot that anybody may take away from it")
 	}
 	c.put(nodesPath+"/a", map[string]any{"metadata": map[string]any{"name": "a"}})
 	goes(t, later(a).Acquire(t.Context(), in(cp, c1)))

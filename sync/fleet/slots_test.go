@@ -51,7 +51,7 @@ func TestASlotIsAcquiredAndReleasedWhenTheNodeIsHealthy(t *testing.T) {
 	waits(t, b.Acquire(t.Context(), in(cp, c1)), "node a holds a rollout slot since")
 	a.Settle(t.Context(), in(cp, c1), false)
 	if c.holder("cp-0") != "a" {
-		t.Fatal("it is given back before the node is well")
+		t.Fatal("it is released before the node is healthy")
 	}
 	c.requests()
 	a.Settle(t.Context(), in(cp, c1).ran(), true)
@@ -85,11 +85,11 @@ func TestACommitThatDidNotRunGoesNoFurther(t *testing.T) {
 		return false
 	})
 	if settled := a.Settle(t.Context(), taken, true); settled.Again == 0 || c.holder("cp-0") != "a" {
-		t.Fatalf("what could not be told: %+v, and the turn has %s", settled, c.holder("cp-0"))
+		t.Fatalf("what could not be told: %+v, and the slot is held by %s", settled, c.holder("cp-0"))
 	}
 	c.fails(nil)
 	if settled := later(a).Settle(t.Context(), taken, true); settled != (outcome{}) || c.holder("cp-0") != "-" || len(c.says("a", "annotations", AnnotationBlocked)) > 2000 {
-		t.Fatalf("%+v, and the turn has %s", settled, c.holder("cp-0"))
+		t.Fatalf("%+v, and the slot is held by %s", settled, c.holder("cp-0"))
 	}
 	var refused *rule.Refused
 	if err := b.Acquire(t.Context(), in(cp, c1)); !errors.As(err, &refused) || c.holder("cp-0") != "-" {

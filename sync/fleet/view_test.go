@@ -95,7 +95,7 @@ func TestAGroupOfManyThatAreNotReadyIsReadToItsEnd(t *testing.T) {
 	waits(t, c.agent("a", t.TempDir()).Acquire(t.Context(), in(cp, c1, nodeselect.Group{Name: "far"}, nodeselect.Group{Name: "near"})), fmt.Sprintf("node n-%02d does not run it yet", fewBehind+1))
 }
 
-// Nodes that a commit does not change run it at once, without a turn. That says nothing of the groups before theirs.
+// Nodes that a commit does not change run it at once, without a slot. That says nothing of the groups before theirs.
 func TestAGroupThatACommitDoesNotChangeOpensNothing(t *testing.T) {
 	soaks, short := nodeselect.Group{Name: "canary", Soak: metav1.Duration{Duration: time.Hour}}, nodeselect.Group{Name: "canary"}
 	edge := nodeselect.Group{Name: "edge"}
@@ -115,7 +115,7 @@ func TestAGroupThatACommitDoesNotChangeOpensNothing(t *testing.T) {
 			canary.Settle(t.Context(), in(short, c1).ran(), true)
 			c.patch(nodesPath+"/x", away)
 		}, `group "canary", which comes first: no node of it is ready and runs it`},
-		"while the canary has its turn": {short, func(c *cluster, _ agent) {
+		"while the canary holds its slot": {short, func(c *cluster, _ agent) {
 			c.patch(nodesPath+"/x", fmt.Sprintf(`{"metadata": {"labels": {%q: %q}}}`, LabelCommit, c1))
 		}, `group "canary", which comes first: node x holds a rollout slot since`},
 		"when the canary was registered anew": {short, func(c *cluster, canary agent) {

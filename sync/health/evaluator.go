@@ -18,11 +18,11 @@ type evaluator struct {
 	seen, blind  time.Duration
 	missingSince time.Duration // of seen; -1 while the kubelet has every Pod
 	wellFor      time.Duration
-	wellLooks    int   // how many looks in a row found it well
+	wellLooks    int   // how many looks in a row found it healthy
 	restarts     int32 // as they were when the soak began
 }
 
-// minLooks is how many looks in a row have to find the node well, however short the soak: one answer may be luck.
+// minLooks is how many looks in a row have to find the node healthy, however short the soak: one answer may be luck.
 const minLooks = 3
 
 // maxDark is how long a node without a kubelet or a container runtime is waited for.

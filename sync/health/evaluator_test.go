@@ -12,11 +12,11 @@ func TestTheHealthCheckResult(t *testing.T) {
 	config := Config{Deadline: 20 * time.Second, Soak: 5 * time.Second, FileCheck: 4 * time.Second}
 	for _, c := range []struct {
 		name  string
-		story string // w well, i unhealthy, h hopeless, m missing, r well but one more restart than before
+		story string // w healthy, i unhealthy, h hopeless, m missing, r healthy but one more restart than before
 		after int    // the look with which the result comes, from 0; -1: none within the story
-		want  string // part of the error; empty: well
+		want  string // part of the error; empty: healthy
 	}{
-		{"well from the start is well after the soak", "wwwwww", 5, ""},
+		{"healthy from the start is healthy after the soak", "wwwwww", 5, ""},
 		{"not before the soak is over", "wwwww", -1, ""},
 		{"unhealthy at first delays it", "iiiwwwwww", 8, ""},
 		{"a relapse begins the soak anew", "wwwiwwwwww", 9, ""},
@@ -27,7 +27,7 @@ func TestTheHealthCheckResult(t *testing.T) {
 		{"a Pod that is missing late, after its predecessor took long, is not given up early", strings.Repeat("i", 16) + "mwwwwww", 22, ""},
 		{"time in which nothing can be seen does not count", strings.Repeat("b", 100) + "iiwwwwww", 107, ""},
 		{"not seeing ends a soak", "wwwbwwwwww", 9, ""},
-		{"well just before the deadline may finish its soak", strings.Repeat("i", 19) + "wwwwww", 24, ""},
+		{"healthy just before the deadline may finish its soak", strings.Repeat("i", 19) + "wwwwww", 24, ""},
 		{"unhealthy after the deadline within the soak is the end", strings.Repeat("i", 19) + "wwwi", 22, "not healthy"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -161,7 +161,7 @@ func (n *Node) answers(ctx context.Context, inPlace render.Manifests) error {
 	return nil
 }
 
-// Wait returns nil once the node has run the wanted Pods, well and without a restart, for the length of the soak. It
+// Wait returns nil once the node has run the wanted Pods, healthy and without a restart, for the length of the soak. It
 // returns an UnhealthyError when the deadline has passed, at once when it is something that cannot heal; another error when
 // nothing could be learnt for long; and the context's error when the context ends.
 func (n *Node) Wait(ctx context.Context, want Want) error {

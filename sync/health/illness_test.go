@@ -29,7 +29,7 @@ func TestWhatAKubeletsPodSaysAboutItself(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		status   corev1.PodStatus
-		want     string // empty: well
+		want     string // empty: healthy
 		hopeless bool
 		before   int32 // restarts when the observation began
 	}{

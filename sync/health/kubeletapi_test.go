@@ -147,7 +147,7 @@ func TestAnOlderKubelet(t *testing.T) {
 		deadline time.Duration
 		hangs    bool
 		probe    string
-		want     string // part of the result; empty: well
+		want     string // part of the result; empty: healthy
 		evidence evidence
 	}{
 		{name: "the wanted Pod runs", pods: listOf(podOf("u2", "d2", "2", true)), runtime: runtime{sandboxes: sandbox}, evidence: byKubeletPods},

@@ -14,7 +14,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// running is a wanted Pod that has been found well.
+// running is a wanted Pod that has been found healthy.
 type running struct {
 	manifest render.Manifest
 	uid      types.UID

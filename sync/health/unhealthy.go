@@ -40,7 +40,7 @@ func (n *Node) UnhealthyPods(ctx context.Context, set render.Manifests) (map[str
 	}
 }
 
-// unhealthyNow takes one look. That a Pod cannot be seen is no illness of it.
+// unhealthyNow takes one look. A Pod that cannot be seen does not count as unhealthy.
 func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifests) (map[string]string, error) {
 	l.alive()
 	if err := n.kubeletHealthz(ctx); err != nil {
@@ -76,7 +76,7 @@ func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifes
 	return unhealthy, nil
 }
 
-// wholly returns nil if a Pod that was found well is alone and, where it is an API server's, that is ready.
+// wholly returns nil if a Pod that was found healthy is alone and, where it is an API server's, that is ready.
 func (n *Node) wholly(l *observer, pod running, sandboxes []*criv1.PodSandbox) error {
 	if err := n.alone(pod, sandboxes); err != nil {
 		return err

@@ -84,7 +84,7 @@ func TestWhatIsWrongBeforeAChange(t *testing.T) {
 				}
 			}
 			if len(c.want) > 0 && took < unhealthyTime {
-				t.Errorf("they had %s to get well", took)
+				t.Errorf("they had %s to become healthy", took)
 			}
 		})
 	}

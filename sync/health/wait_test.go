@@ -251,7 +251,7 @@ func TestWait(t *testing.T) {
 		config  Config
 		probe   string
 		whole   bool
-		want    string // part of the result; empty: well
+		want    string // part of the result; empty: healthy
 	}{
 		{name: "the wanted Pod runs, alone", kubelet: kubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}},

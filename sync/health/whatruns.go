@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// whatRuns says what runs of a manifest, well or not: the newest of its ready sandboxes, or, where the container runtime
+// whatRuns says what runs of a manifest, healthy or not: the newest of its ready sandboxes, or, where the container runtime
 // does not answer, what the kubelet calls running. A Pod that the kubelet lists may still wait for its predecessor to end.
 func (n *Node) whatRuns(ctx context.Context, l *observer, manifest render.Manifest, sandboxes []*criv1.PodSandbox, unseen error) PodReport {
 	report := PodReport{

@@ -82,7 +82,7 @@ func (s *Store) readAccepted() (all acceptedCommits, err error) {
 		return all, fmt.Errorf("read which commit was accepted last: %w", err)
 	}
 	if err := json.Unmarshal(data, &all); err != nil || len(all.Accepted) == 0 {
-		return all, fmt.Errorf("read which commit was accepted last: %s is damaged; no commit is taken until it is well; "+
+		return all, fmt.Errorf("read which commit was accepted last: %s is damaged; no commit is taken until it is repaired; "+
 			"compare the repository with the confirmed commit in `perch status`, then remove the file: what descends from that one is taken then", path)
 	}
 	return all, nil

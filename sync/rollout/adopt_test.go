@@ -102,7 +102,7 @@ func TestWhereNothingIsPutBackNothingIsCompared(t *testing.T) {
 	next := revision("c1", "etcd=etcd:slow")
 	m.apply(next, rollout.RolledBack)
 	if m.History.State().Rejection(next.Digest) != nil {
-		t.Error("blocked, although no old Pod was seen well in its place")
+		t.Error("blocked, although no old Pod was seen healthy in its place")
 	}
 	m.apply(next, rollout.Refused)
 }

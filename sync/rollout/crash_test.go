@@ -88,7 +88,7 @@ func TestAWayBackThatWasBegunIsNotForgotten(t *testing.T) {
 	m.Apply(ctx, revision("c2", "etcd=etcd:2")) //nolint:errcheck // what counts is what the next start does
 	m.stop()
 	m.start()
-	m.judge = func(context.Context, health.Want) error { return nil } // etcd:2 would be found well now
+	m.judge = func(context.Context, health.Want) error { return nil } // etcd:2 would be found healthy now
 	if outcome, _ := m.Resume(t.Context()); outcome != rollout.RolledBack {
 		t.Errorf("outcome %s", outcome)
 	}

@@ -73,17 +73,17 @@ func withEtcd(t *testing.T) (*machine, *member) {
 func TestEtcdIsAskedBeforeAndAfterTheSlotIsAcquiredAndThenKept(t *testing.T) {
 	m, etcd := withEtcd(t)
 	m.Acquire = func(context.Context, history.Revision, bool) error {
-		etcd.asked = append(etcd.asked, "turn")
+		etcd.asked = append(etcd.asked, "slot")
 		return nil
 	}
 	m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-scheduler=s:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
-	etcd.said(t, "turn")
+	etcd.said(t, "slot")
 	m.apply(revision("c3", "etcd=etcd:3.6.2", "kube-scheduler=s:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
 	may := "may etcd:3.6.1 become etcd:3.6.2"
-	etcd.said(t, may, "turn", "snapshot of etcd:3.6.1", may, may)    // the last time as its manifest is replaced
+	etcd.said(t, may, "slot", "snapshot of etcd:3.6.1", may, may)    // the last time as its manifest is replaced
 	m.apply(revision("c4", "kube-scheduler=s:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
 	may = "may etcd:3.6.2 become nothing"
-	etcd.said(t, may, "turn", "snapshot of etcd:3.6.2", may, may)
+	etcd.said(t, may, "slot", "snapshot of etcd:3.6.2", may, may)
 }
 
 func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
@@ -107,7 +107,7 @@ func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
 	}
 }
 
-// Who waited for its turn may find another etcd than before.
+// A node that waited for a slot may find another etcd than before.
 func TestEtcdIsAskedAgainOnceTheSlotIsThere(t *testing.T) {
 	m, etcd := withEtcd(t)
 	m.Acquire = func(context.Context, history.Revision, bool) error {
@@ -266,8 +266,8 @@ func TestWhereNoSlotSaysWhoIsFirstEtcdIsAskedAtAMembersOwnTime(t *testing.T) {
 	}{
 		"no other node is asked":         {func(*machine) {}, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), true},
 		"what somebody edited is undone": {func(m *machine) { m.Acquire = gives; m.write("etcd.yaml", pod("etcd", "edited:1")) }, revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), true},
-		"it has a turn":                  {func(m *machine) { m.Acquire = gives }, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), false},
-		"it has a turn, and has to wait for a member that others may wait for as well": {func(m *machine) {
+		"it holds a slot":                {func(m *machine) { m.Acquire = gives }, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), false},
+		"it holds a slot, and has to wait for a member that others may wait for as well": {func(m *machine) {
 			ask, asked := m.Etcd.MayChange, 0
 			m.Acquire = gives
 			m.Etcd.MayChange = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {

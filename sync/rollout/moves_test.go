@@ -43,7 +43,7 @@ func (m *machine) looks() *[]string {
 		for _, manifest := range want.Gone {
 			gone = append(gone, manifest.Name)
 		}
-		seen = append(seen, fmt.Sprintf("%s: well %v, gone %v", m.files(), running, gone))
+		seen = append(seen, fmt.Sprintf("%s: healthy %v, gone %v", m.files(), running, gone))
 		return nil
 	}
 	return &seen
@@ -68,7 +68,7 @@ func TestOneOfTwoPodsThatSwapPortsIsGoneBeforeTheOtherChanges(t *testing.T) {
 		}
 		seen := m.looks()
 		m.apply(listeners(t, "c2", "a=2", "b=1"), rollout.Confirmed)
-		m.saw(*seen, "a.yaml=v1: well [], gone [b]", "a.yaml=v2: well [a], gone [b]", "a.yaml=v2 b.yaml=v1: well [a b], gone []")
+		m.saw(*seen, "a.yaml=v1: healthy [], gone [b]", "a.yaml=v2: healthy [a], gone [b]", "a.yaml=v2 b.yaml=v1: healthy [a b], gone []")
 	}
 }
 
@@ -86,7 +86,7 @@ func TestAfterACrashWhoMadeWayHasToBeGoneStill(t *testing.T) {
 	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed {
 		t.Fatalf("%s (%v)", outcome, err)
 	}
-	m.saw(*seen, "a.yaml=v1: well [], gone [b]", "a.yaml=v2: well [a], gone [b]", "a.yaml=v2 b.yaml=v1: well [a b], gone []")
+	m.saw(*seen, "a.yaml=v1: healthy [], gone [b]", "a.yaml=v2: healthy [a], gone [b]", "a.yaml=v2 b.yaml=v1: healthy [a b], gone []")
 }
 
 // Who gives up a port has to be healthy before the next one takes it, but nobody else of its wave: kube-scheduler may need the
@@ -96,7 +96,7 @@ func TestWhoWasMovedForwardIsSeenHealthyAndItsWaveIsNot(t *testing.T) {
 	m.apply(listeners(t, "c1", "kube-apiserver=1", "kube-scheduler=3", "web=2"), rollout.Confirmed)
 	seen := m.looks()
 	m.apply(listeners(t, "c2", "kube-apiserver=2", "kube-scheduler=3", "web=4"), rollout.Confirmed)
-	const start, end = "kube-apiserver.yaml=", " kube-scheduler.yaml=v3 web.yaml=v4: well "
+	const start, end = "kube-apiserver.yaml=", " kube-scheduler.yaml=v3 web.yaml=v4: healthy "
 	m.saw(*seen, start+"v1"+end+"[web], gone []", start+"v2"+end+"[kube-apiserver], gone []", start+"v2"+end+"[kube-apiserver kube-scheduler web], gone []")
 }
 

@@ -142,8 +142,8 @@ func (o *observation) look(ctx context.Context, want health.Want) error {
 	return unhealthy
 }
 
-// inPlace returns the manifests of a set as they are in the folder. That one is missing or has been edited is no Pod's
-// illness, but what runs then is not the revision.
+// inPlace returns the manifests of a set as they are in the folder. One that is missing or has been edited makes no Pod
+// unhealthy, but what runs then is not the revision.
 func inPlace(scan manifestdir.Scan, set render.Manifests) (render.Manifests, error) {
 	found := scan.Of(set)
 	for _, manifest := range set {

@@ -225,7 +225,7 @@ func TestAnOverrideHoldsForWhatIsPutRight(t *testing.T) {
 		t.Errorf("%s %v", outcome, err)
 	}
 	m.Acquire = func(context.Context, history.Revision, bool) error {
-		return &rollout.No{Waits: history.Waits{For: rollout.ForSlot, Reason: "node b has the turn"}}
+		return &rollout.No{Waits: history.Waits{For: rollout.ForSlot, Reason: "node b holds the slot"}}
 	}
 	later := revision("c2", "etcd=etcd:2", "web=web:1")
 	later.Overrides = next.Overrides

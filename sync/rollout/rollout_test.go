@@ -108,7 +108,7 @@ func TestIfTheOldRevisionIsUnhealthyTooTheNewOneIsNotBlamed(t *testing.T) {
 	m.apply(next, rollout.Degraded) // nothing new to try
 	m.judge = func(context.Context, health.Want) error { return nil }
 	if outcome, _ := m.Resume(t.Context()); outcome != rollout.RolledBack {
-		t.Errorf("outcome %s once the node is well again", outcome)
+		t.Errorf("outcome %s once the node is healthy again", outcome)
 	}
 	if state := m.History.State(); len(state.Rejected) != 0 || state.InProgress != nil {
 		t.Errorf("state %+v", state)
@@ -142,7 +142,7 @@ func TestTheFirstRevisionOfAnEmptyNodeStaysAndAFixCleansUpAfterIt(t *testing.T) 
 	}
 	m.judge = unhealthyWith("no image")
 	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed || err != nil {
-		t.Errorf("%s, %v once it is well", outcome, err)
+		t.Errorf("%s, %v once it is healthy", outcome, err)
 	}
 
 	m = newMachine(t)

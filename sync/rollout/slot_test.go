@@ -37,7 +37,7 @@ func (o *others) were(t *testing.T, want string) {
 	o.asked = nil
 }
 
-var notNow = &rollout.No{Waits: history.Waits{For: rollout.ForSlot, Reason: "node b has the turn"}}
+var notNow = &rollout.No{Waits: history.Waits{For: rollout.ForSlot, Reason: "node b holds the slot"}}
 
 func TestANodeThatHasToWaitForItsSlotIsLeftAsItIs(t *testing.T) {
 	m := newMachine(t)
@@ -184,14 +184,14 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 	})
 }
 
-// While images are pulled, which may take an hour, others are not to wait; and once the turn is there nothing may come between.
+// While images are pulled, which may take an hour, others are not to wait; and once the slot is acquired nothing may come between.
 func TestASlotIsAskedForWhenAllElseIsThere(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
 	var steps []string
 	m.Images = func(context.Context, render.Manifests) error { steps = append(steps, "pull"); return nil }
 	m.Acquire = func(context.Context, history.Revision, bool) error {
-		steps = append(steps, "turn")
+		steps = append(steps, "slot")
 		if m.History.State().InProgress != nil || m.files() != "etcd.yaml=etcd:1" {
 			t.Error("the change has begun already")
 		}
@@ -199,13 +199,13 @@ func TestASlotIsAskedForWhenAllElseIsThere(t *testing.T) {
 	}
 	m.judge = func(context.Context, health.Want) error { steps = append(steps, "observe"); return nil }
 	m.apply(revision("c2", "etcd=etcd:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
-	if got := strings.Join(steps, " "); !strings.HasPrefix(got, "pull turn observe") {
+	if got := strings.Join(steps, " "); !strings.HasPrefix(got, "pull slot observe") {
 		t.Error(got)
 	}
 	steps, m.Images = nil, func(context.Context, render.Manifests) error { return errors.New("no such image") }
 	m.apply(revision("c3", "etcd=etcd:3"), rollout.Refused) //nolint:errcheck // the outcome tells
 	if len(steps) > 0 {
-		t.Errorf("a turn is taken for what cannot be run: %v", steps)
+		t.Errorf("a slot is acquired for what cannot be run: %v", steps)
 	}
 }
 

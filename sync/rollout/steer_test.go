@@ -60,7 +60,7 @@ func TestADegradedNodeThatIsRolledBackIsSeenToGetHealthy(t *testing.T) {
 	}
 	m.write("etcd.yaml", string(inPlace.Data))
 	if outcome, err := m.Resume(t.Context()); outcome != rollout.RolledBack || m.History.State().Confirmed.Digest != first.Digest {
-		t.Errorf("it is well: %s, %v", outcome, err)
+		t.Errorf("it is healthy: %s, %v", outcome, err)
 	}
 }
 

@@ -150,7 +150,7 @@ func driftIsHealed(r *rig) {
 		}
 		r.untilEvery(20*time.Millisecond, 40*time.Second, "what was "+byHand.what+" is put back", func() bool { return strings.Contains(r.manifests()["web.yaml"], "app:1") })
 		r.tl.Add("test   put back after %s", time.Since(begun).Round(10*time.Millisecond))
-		r.until(2*time.Minute, "the node is well with it", func() bool {
+		r.until(2*time.Minute, "the node is healthy with it", func() bool {
 			s := r.status()
 			return s.InFlight == nil && node.Ready(ptr(r.pods()["web"]))
 		})

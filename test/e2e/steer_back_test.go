@@ -119,7 +119,7 @@ func steeredWhenCondemned(s *steered) {
 	bad := s.bad()
 	blocked(s, bad)
 	for _, end := range []string{"kill", "SIGTERM"} {
-		s.cell("condemned", end, func(s *steered) string {
+		s.cell("blocked", end, func(s *steered) string {
 			same := s.same("web", "store")
 			s.again(end)
 			s.must(4, "is blocked", "sync", "--wait")
@@ -127,11 +127,11 @@ func steeredWhenCondemned(s *steered) {
 			return "not tried again"
 		})
 	}
-	s.cell("condemned", "release", func(s *steered) string {
+	s.cell("blocked", "release", func(s *steered) string {
 		s.must(4, "not held", "release")
 		return "refused: not held"
 	})
-	s.cell("condemned", "hold", func(s *steered) string {
+	s.cell("blocked", "hold", func(s *steered) string {
 		same := s.same("web", "store")
 		s.must(0, "held", "hold")
 		s.must(0, "may be tried again", "retry", bad.digest[:12])
@@ -142,8 +142,8 @@ func steeredWhenCondemned(s *steered) {
 		s.mustRun(s.now.note)
 		return "even after retry it waits"
 	})
-	s.cell("condemned", "rollback", func(s *steered) string { return rolledBackWhenBlocked(s, bad) })
-	s.cell("condemned", "retry", func(s *steered) string {
+	s.cell("blocked", "rollback", func(s *steered) string { return rolledBackWhenBlocked(s, bad) })
+	s.cell("blocked", "retry", func(s *steered) string {
 		same := s.same("store")
 		s.must(3, "may be tried again", "retry", "--wait")
 		if !s.disk().blocked(bad.digest) || !strings.Contains(s.lastSync().Error, "rolled back") {

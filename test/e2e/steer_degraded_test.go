@@ -128,7 +128,7 @@ func rolledBackDegraded(s *steered) string {
 	s.must(0, "released", "release", "--wait")
 	s.lands(newest.note, fix)
 	same()
-	return "degraded; well again, it is held"
+	return "degraded; healthy again, it is held"
 }
 
 // rolledBackToHealth names a revision that does not need what the node has lost.
@@ -147,5 +147,5 @@ func rolledBackToHealth(s *steered) string {
 		s.Errorf("blocked: %s", s.summary())
 	}
 	same()
-	return "the node is well again, and held"
+	return "the node is healthy again, and held"
 }

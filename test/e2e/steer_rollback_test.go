@@ -26,7 +26,7 @@ func rollbacksInFlight(s *steered) {
 	})
 }
 
-// rolledBackInFlight turns a change back: nothing stands against it, the next poll does not begin it again, and release does.
+// rolledBackInFlight rolls a change back: nothing stands against it, the next poll does not begin it again, and release does.
 func rolledBackInFlight(s *steered, next past) string {
 	was, digest, store := s.now.note, s.now.digest, s.pods()["store"].UID
 	s.must(0, "is held there", "rollback", "--reason", "no good")

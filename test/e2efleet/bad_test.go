@@ -31,8 +31,8 @@ func (w *world) badCommit(t *testing.T) {
 		return false
 	})
 	w.await(time.Minute, "its Node says so", func() bool { return w.label(first.Name, "perch/condemned") == bad })
-	w.await(time.Minute, "nobody holds the turn", func() bool { return w.holder() == "" })
-	time.Sleep(20 * time.Second) // in which the others ask for their turn several times
+	w.await(time.Minute, "nobody holds the slot", func() bool { return w.holder() == "" })
+	time.Sleep(20 * time.Second) // in which the others ask for a slot several times
 	for _, m := range w.Nodes {
 		r, err := m.Remembers()
 		if err != nil {
@@ -78,7 +78,7 @@ func (w *world) label(node, key string) string {
 
 const slot = "/apis/coordination.k8s.io/v1/namespaces/perch-system/leases/control-plane-0"
 
-// holder is who holds the turn; empty if nobody does, and "?" if the API does not answer.
+// holder is who holds the slot; empty if nobody does, and "?" if the API does not answer.
 func (w *world) holder() string {
 	var lease struct {
 		Spec struct{ HolderIdentity string }

@@ -49,7 +49,7 @@ func (w *world) memberIsDown(t *testing.T) {
 	}
 }
 
-// waits reports whether a node's agent says that it waits because of another one, in words that name it or the turn.
+// waits reports whether a node's agent says that it waits because of another one, in words that name it or the slot.
 func (w *world) waits(m *cluster.Member, for_ string) bool {
 	log := w.agentLog(m)
 	return strings.Contains(log, "waits, since it changes Pod kube-system/etcd") && strings.Contains(log, for_) || strings.Contains(log, "node "+for_+" is not ready")
@@ -70,7 +70,7 @@ func (w *world) etcds(ctx context.Context, members []*cluster.Member) string {
 }
 
 // noAPI takes all API servers down. Nothing new is begun then. One node is degraded by an operator who goes ahead alone with what cannot help; the cure, which
-// needs no turn, brings it and then the others back.
+// needs no slot, brings it and then the others back.
 func (w *world) noAPI(t *testing.T) {
 	ctx := limit(t, 15*time.Minute)
 	for _, m := range w.Nodes {
@@ -91,7 +91,7 @@ func (w *world) noAPI(t *testing.T) {
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		for _, m := range w.Nodes {
 			if !m.Runs(before) {
-				t.Fatalf("%s has begun something without a turn", m.Name)
+				t.Fatalf("%s has begun something without a slot", m.Name)
 			}
 		}
 	}
@@ -102,7 +102,7 @@ func (w *world) noAPI(t *testing.T) {
 	w.await(6*time.Minute, unhealthy.Name+" is degraded", func() bool { return strings.Contains(w.rawLog(unhealthy), `"outcome":"Degraded"`) })
 	for _, m := range w.Nodes[1:] {
 		if !m.Runs(before) {
-			t.Errorf("%s has begun something without a turn", m.Name)
+			t.Errorf("%s has begun something without a slot", m.Name)
 		}
 	}
 	w.git.Edit("kube-apiserver", "pki/apiserver.crt", "pki/apiserver-new.crt")

@@ -144,7 +144,7 @@ func isCut(t *testing.T, c *cluster.Cluster) {
 	}
 	awaitReady(ctx, t, c, lost, false)
 	if err := lost.Well(ctx); err == nil {
-		t.Error("a node that is cut off is well")
+		t.Error("a node that is cut off is healthy")
 	}
 	c.Say("%s is not ready", lost.Name)
 	if ready := c.Balancer.Ready(); len(ready) != 2 {
@@ -197,7 +197,7 @@ func losesPower(t *testing.T, c *cluster.Cluster) {
 		t.Fatal(errors.Join(err, errors.New("after a power cut")))
 	}
 	awaitReady(ctx, t, c, m, true)
-	c.Say("%s is well after a power cut", m.Name)
+	c.Say("%s is healthy after a power cut", m.Name)
 	o.Stop(t)
 	if silent := o.Changes.Of(m.Name, cluster.Silent); len(silent) == 0 {
 		t.Error("the kubelet without power was not seen to be silent")

@@ -25,7 +25,7 @@ const (
 	landed  phase = "is done and cannot say so"
 )
 
-// fault is what becomes of the node that holds the turn.
+// fault is what becomes of the node that holds the slot.
 type fault struct {
 	name   string
 	strike func(context.Context, *cluster.Member) error
@@ -49,7 +49,7 @@ var faults = []fault{
 		mend:   func(ctx context.Context, _ *world, m *cluster.Member) error { return m.Up(ctx) }},
 }
 
-// holderFails strikes the node that holds the turn, in each phase of its change. Whatever happens, no two nodes change at once, a live one is waited for, and in
+// holderFails strikes the node that holds the slot, in each phase of its change. Whatever happens, no two nodes change at once, a live one is waited for, and in
 // the end all run what Git says.
 func (w *world) holderFails(t *testing.T) {
 	for _, f := range faults {
@@ -85,7 +85,7 @@ func (w *world) strikes(t *testing.T, f fault, p phase) {
 		w.commit = w.git.Push("without that flag")
 	}
 	w.awaitAll(w.commit, 5*time.Minute)
-	w.await(time.Minute, "nobody holds the turn", func() bool { return w.holder() == "" })
+	w.await(time.Minute, "nobody holds the slot", func() bool { return w.holder() == "" })
 	if err := w.AwaitWell(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func (w *world) isWaitedFor(t *testing.T, holder *cluster.Member, d time.Duratio
 	}
 }
 
-// goesOnWithout deletes the Node of one that is gone: then another one takes its turn over.
+// goesOnWithout deletes the Node of one that is gone: then another one takes its slot over.
 func (w *world) goesOnWithout(ctx context.Context, t *testing.T, gone *cluster.Member) {
 	t.Helper()
 	held := w.holder() == gone.Name

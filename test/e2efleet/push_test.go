@@ -19,7 +19,7 @@ func TestAFleet(t *testing.T) {
 	w.run("all are told to go back at once", w.allGoBack)
 	w.run("a member of etcd is down", w.memberIsDown)
 	w.run("there is no API server", w.noAPI)
-	w.run("the holder of the turn fails", w.holderFails)
+	w.run("the holder of the slot fails", w.holderFails)
 }
 
 // run is one part of the story. The next one starts only from a fleet that is healthy.
@@ -53,7 +53,7 @@ func (w *world) onePush(t *testing.T) {
 	w.oneByOne(o)
 	for _, m := range w.Nodes {
 		if n := strings.Count(w.agentLog(m), "this node holds a rollout slot"); n != 1 {
-			t.Errorf("%s had the turn %d times", m.Name, n)
+			t.Errorf("%s held the slot %d times", m.Name, n)
 		}
 	}
 }

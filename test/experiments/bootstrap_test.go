@@ -38,7 +38,7 @@ func TestBootstrap(t *testing.T) {
 	showCluster(t, n)
 
 	tl.Restart()
-	tl.Add("=== the kubelet restarts while the API server is well")
+	tl.Add("=== the kubelet restarts while the API server is healthy")
 	if err := n.RestartKubelet(ctx); err != nil {
 		t.Fatal(err)
 	}

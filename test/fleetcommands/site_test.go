@@ -39,7 +39,7 @@ var (
 	strangerName = pkix.Name{CommonName: "stranger"}
 )
 
-// site is a cluster with examples/cluster in force, three Nodes with what their agents have for turns, and an operator.
+// site is a cluster with examples/cluster in force, three Nodes with what their agents have for rollout slots, and an operator.
 type site struct {
 	*apiserver.Cluster
 	t        *testing.T
@@ -130,13 +130,13 @@ func (s *site) degrade(name string) {
 	}
 }
 
-// take asks for a node's turn; nil: it has it.
+// take asks for a slot for a node; nil: it holds one.
 func (s *site) take(name string) error {
 	a := s.agents[name]
 	return a.Acquire(s.t.Context(), a.now, false)
 }
 
-// waits has a node ask for its turn, in vain, and for that reason.
+// waits has a node ask for a slot, in vain, and for that reason.
 func (s *site) waits(name, reason string) {
 	s.t.Helper()
 	err := s.take(name)
@@ -149,7 +149,7 @@ func (s *site) waits(name, reason string) {
 func (s *site) takes(name string) {
 	s.t.Helper()
 	if err := s.take(name); err != nil {
-		s.t.Errorf("node %s: %v, want it to have its turn", name, err)
+		s.t.Errorf("node %s: %v, want it to hold a slot", name, err)
 	}
 }
 

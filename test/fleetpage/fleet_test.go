@@ -115,7 +115,7 @@ func (s *site) settle(t *testing.T, name string, healthy bool) {
 	}
 }
 
-// pushed has all agents look at a commit, and wait for their turns.
+// pushed has all agents look at a commit, and wait for a slot.
 func (s *site) pushed(t *testing.T, commit string) {
 	t.Helper()
 	for name, a := range s.agents {
@@ -124,11 +124,11 @@ func (s *site) pushed(t *testing.T, commit string) {
 	}
 }
 
-// takes a turn as the agent does.
+// takes acquires a slot as the agent does.
 func (s *site) takes(t *testing.T, name string) {
 	t.Helper()
 	if err := s.agents[name].Acquire(t.Context(), s.agents[name].now, false); err != nil {
-		t.Fatalf("node %s gets no turn: %v", name, err)
+		t.Fatalf("node %s gets no slot: %v", name, err)
 	}
 	s.agents[name].now.Waits = nil
 	s.settle(t, name, false)

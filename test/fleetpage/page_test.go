@@ -94,7 +94,7 @@ func TestAPageOfAFleet(t *testing.T) {
 		b.sees(t, "all of them wait", `document.querySelectorAll('.cell[data-kind="waits"]').length === 9`)
 		s.takes(t, "canary-1")
 		b.sees(t, "the canary changes", is("canary-1", "turn"))
-		b.sees(t, "who has the turn", says(".lane .turns", "canary-1"))
+		b.sees(t, "who holds the slot", says(".lane .turns", "canary-1"))
 		s.confirms(t, "canary-1", after, 6.2)
 		b.sees(t, "the canary runs it", is("canary-1", "done"))
 		b.sees(t, "its group is done", `document.querySelector('.lane').dataset.stage === 'done'`)

@@ -19,12 +19,12 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// deaths are the nodes that died: with a turn, and without.
+// deaths are the nodes that died: with a slot, and without.
 type deaths struct{ holding, others, deleted []string }
 
 func (d deaths) all() []string { return slices.Concat(d.holding, d.others) }
 
-// withDeaths has one node in twenty die during a rollout: each second one of them while it has the turn, which it keeps until an operator comes.
+// withDeaths has one node in twenty die during a rollout: each second one of them while it holds the slot, which it keeps until an operator comes.
 func (s *site) withDeaths(t *testing.T, commit string) deaths {
 	t.Helper()
 	var d deaths
@@ -32,7 +32,7 @@ func (s *site) withDeaths(t *testing.T, commit string) deaths {
 	alive := map[string]bool{}
 	size := len(s.nodes) / *groups
 	random := rand.New(rand.NewPCG(1, 2))
-	doomed := map[*node]bool{} // true: while it has the turn
+	doomed := map[*node]bool{} // true: while it holds the slot
 	for g := range *groups {
 		for i, at := range random.Perm(size)[:max(1, size/20)] {
 			doomed[s.nodes[g*size+at]] = (i+g)%2 == 0
@@ -81,7 +81,7 @@ func (s *site) withDeaths(t *testing.T, commit string) deaths {
 	}
 	close(done)
 	lifecycle.Wait()
-	t.Logf("%d nodes died with the turn, of which %d were deleted, %d without", len(d.holding), len(d.deleted), len(d.others))
+	t.Logf("%d nodes died with a slot, of which %d were deleted, %d without", len(d.holding), len(d.deleted), len(d.others))
 	return d
 }
 

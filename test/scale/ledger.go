@@ -16,7 +16,7 @@ type Rules struct {
 	Soak    time.Duration
 }
 
-// Turn is one node's, for one commit.
+// Turn is one node's hold of a rollout slot, for one commit.
 type Turn struct {
 	Node, Group, Commit string
 	Slot                string

@@ -120,8 +120,8 @@ func TestWhatALedgerFinds(t *testing.T) {
 			}
 			l.holds("c0", "c-0", "c0", true)
 		}, "after a9 of group a"},
-		"a turn of somebody whose Node is there": {func(l *log) { l.holds("a0", "a-0", "a0", true); l.holds("a1", "a-0", "a1", true) }, "took slot a-0 from a0, whose Node is there"},
-		"a turn of somebody who is gone": {func(l *log) {
+		"a slot of somebody whose Node is there": {func(l *log) { l.holds("a0", "a-0", "a0", true); l.holds("a1", "a-0", "a1", true) }, "took slot a-0 from a0, whose Node is there"},
+		"a slot of somebody who is gone": {func(l *log) {
 			l.holds("a0", "a-0", "a0", true)
 			l.deletes("a0")
 			l.holds("a1", "a-0", "a1", true)
@@ -131,10 +131,10 @@ func TestWhatALedgerFinds(t *testing.T) {
 			l.says("a0", "a", "new")
 			l.holds("a1", "a-0", "", true)
 		}, "node a1 freed slot a-0, which a0 held"},
-		"given back before it was well": {func(l *log) { l.holds("a0", "a-0", "a0", true); l.holds("a0", "a-0", "", true) }, "before it said that it runs commit new"},
-		"freed where nobody held it":    {func(l *log) { l.holds("a0", "a-0", "", true) }, "which nobody held"},
-		"made for whoever comes":        {func(l *log) { l.makes("a-0"); l.turn("a0", "a", "a-0") }, ""},
-		"a slot of another group":       {func(l *log) { l.holds("b0", "a-0", "b0", true) }, "to which it does not belong"},
+		"released before it was healthy": {func(l *log) { l.holds("a0", "a-0", "a0", true); l.holds("a0", "a-0", "", true) }, "before it said that it runs commit new"},
+		"freed where nobody held it":     {func(l *log) { l.holds("a0", "a-0", "", true) }, "which nobody held"},
+		"made for whoever comes":         {func(l *log) { l.makes("a-0"); l.turn("a0", "a", "a-0") }, ""},
+		"a slot of another group":        {func(l *log) { l.holds("b0", "a-0", "b0", true) }, "to which it does not belong"},
 		"taken where nobody saw the answer": {func(l *log) {
 			l.holds("a0", "a-0", "a0", false)
 			l.says("a0", "a", "new")
@@ -190,7 +190,7 @@ func TestEachNodeHasOneSlot(t *testing.T) {
 	ledger := NewLedger(Rules{Groups: []string{"a"}, Percent: 10}, entries)
 	ledger.OnceEach("new", []string{"a0", "a1", "a2"})
 	found := strings.Join(ledger.Violations, "\n")
-	if !strings.Contains(found, "node a0 had 2 turns") || !strings.Contains(found, "node a2 had no turn") || strings.Contains(found, "node a1") {
+	if !strings.Contains(found, "node a0 held 2 slots") || !strings.Contains(found, "node a2 held no slot") || strings.Contains(found, "node a1") {
 		t.Errorf("found %s", found)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// begin enters a turn, and holds it against all rules.
+// begin enters an acquired slot, and checks it against all rules.
 func (l *Ledger) begin(t *Turn, received time.Time) {
 	most := l.most(t.Group, received)
 	for slot, other := range l.holds {
@@ -53,7 +53,7 @@ func (l *Ledger) holders(group string, at time.Time) []string {
 	return names
 }
 
-// comesAfter holds a turn against a group before its own: all of its nodes that were there ran the commit, and the last for as long
+// comesAfter checks an acquired slot against a group before its own: all of its nodes that were there ran the commit, and the last for as long
 // as it soaks.
 func (l *Ledger) comesAfter(t *Turn, group string) {
 	away := 0
@@ -95,7 +95,7 @@ func (l *Ledger) end(e *Entry, t *Turn, slot string) {
 	}
 }
 
-// OnceEach holds against a ledger that each of these nodes had one turn for a commit, and no other more than one.
+// OnceEach holds against a ledger that each of these nodes held one slot for a commit, and no other more than one.
 func (l *Ledger) OnceEach(commit string, nodes []string) {
 	turns := map[string]int{}
 	for _, t := range l.Turns {
@@ -105,17 +105,17 @@ func (l *Ledger) OnceEach(commit string, nodes []string) {
 	}
 	for _, name := range nodes {
 		if turns[name] == 0 {
-			l.violated(time.Time{}, "node %s had no turn for commit %.12s", name, commit)
+			l.violated(time.Time{}, "node %s held no slot for commit %.12s", name, commit)
 		}
 	}
 	for name, n := range turns {
 		if n > 1 {
-			l.violated(time.Time{}, "node %s had %d turns for commit %.12s", name, n, commit)
+			l.violated(time.Time{}, "node %s held %d slots for commit %.12s", name, n, commit)
 		}
 	}
 }
 
-// Ended is when the last node gave its turn for a commit back.
+// Ended is when the last node released its slot for a commit.
 func (l *Ledger) Ended(commit string) (first, last time.Time) {
 	for _, t := range l.Turns {
 		if t.Commit != commit {

@@ -95,7 +95,7 @@ func (s *site) judge(t *testing.T, phases []*phase, commits []string, missed map
 			over++
 		}
 	}
-	t.Logf("%d turns, %d of them taken over, at once by group: %v; %d changes nobody saw the answer of", len(ledger.Turns), over, ledger.Most, ledger.Gaps)
+	t.Logf("%d slots acquired, %d of them taken over, at once by group: %v; %d changes nobody saw the answer of", len(ledger.Turns), over, ledger.Most, ledger.Gaps)
 	for i, violation := range ledger.Violations {
 		if i == 20 {
 			t.Errorf("and %d more", len(ledger.Violations)-i)

@@ -80,7 +80,7 @@ func newSite(t *testing.T, nodes, groups int, soak time.Duration) *site {
 
 const percent = 10
 
-// quiet keeps what thousand agents say of each turn to itself, but not what goes wrong.
+// quiet keeps what thousand agents say of each slot to itself, but not what goes wrong.
 type quiet struct{ t *testing.T }
 
 func (q *quiet) Write(p []byte) (int, error) {

@@ -44,13 +44,13 @@ func (a *asker) at(running, wanted string) status.Node {
 	return status.Node{Place: &a.place, Confirmed: revision(running), Wanted: revision(wanted)}
 }
 
-// ask returns whether it has the turn now.
+// ask returns whether it holds a slot now.
 func (a *asker) ask(t *testing.T, running, wanted string) bool {
 	t.Helper()
 	return a.askAs(t, running, wanted, rule.ForSlot)
 }
 
-// askAs asks as somebody who says that he waits for something; who waits for something else than a turn keeps nobody back.
+// askAs asks as somebody who says that he waits for something; who waits for something else than a slot keeps nobody back.
 func (a *asker) askAs(t *testing.T, running, wanted, waits string) bool {
 	t.Helper()
 	now := a.at(running, wanted)
@@ -133,7 +133,7 @@ func TestSlots(t *testing.T) {
 			}
 		}
 		if ledger := s.clean(t); len(has) != 10 || ledger.Most["ring-0"] != 10 {
-			t.Errorf("%d have the turn, %d at once", len(has), ledger.Most["ring-0"])
+			t.Errorf("%d hold a slot, %d at once", len(has), ledger.Most["ring-0"])
 		}
 	})
 	waits := all[slices.IndexFunc(all, func(a *asker) bool { return !has[a] })]
@@ -188,7 +188,7 @@ func TestSlots(t *testing.T) {
 		for len(has) > 0 {
 			for _, a := range all {
 				if !has[a] && a.ask(t, next, last) {
-					t.Fatalf("node %s has the turn beside %d others", a.name, len(has))
+					t.Fatalf("node %s holds a slot beside %d others", a.name, len(has))
 				}
 				if len(has) == 3 { // a sample is enough
 					break
@@ -211,7 +211,7 @@ func TestSlots(t *testing.T) {
 			}
 		}
 		if _, holder := s.slot(t, "ring-0-0"); len(has) != 1 || holder == "" {
-			t.Errorf("%d have the turn, the first slot has %q", len(has), holder)
+			t.Errorf("%d hold a slot, the first slot has %q", len(has), holder)
 		}
 	})
 }

@@ -21,7 +21,7 @@ type phase struct {
 	name        string
 	from, to    reading
 	ideal       time.Duration
-	first, last time.Time // of its turns
+	first, last time.Time // when its first slot was acquired, and its last one released
 	kinds       map[string]int
 	codes       map[int]int
 	asked       int
@@ -74,7 +74,7 @@ func (p *phase) row(nodes int) string {
 		float64(p.to.audit-p.from.audit)/(1<<20), (p.to.own - p.from.own).Seconds())
 }
 
-const header = `| phase                  |    wall | turns  | ideal  | request | /n/min | peak | API server's processor | memory   | audit log  | agents' |
+const header = `| phase                  |    wall | slots  | ideal  | request | /n/min | peak | API server's processor | memory   | audit log  | agents' |
 |---|---|---|---|---|---|---|---|---|---|---|`
 
 func (s *site) print(t *testing.T, phases []*phase, entries []Entry) {

@@ -49,7 +49,7 @@ func anyFleet(r *rand.Rand) (most int, f *Fleet) {
 	return most, in(g, func(f *Fleet) { f.Gone, f.Chances = gone, chances })
 }
 
-// others are those of a group that hold a turn or are not ready, but for one, which minds the latter only if it is ready itself; told apart
+// others are those of a group that hold a slot or are not ready, but for one, which minds the latter only if it is ready itself; told apart
 // from how Decide counts them.
 func others(f *Fleet, self string) map[string]bool {
 	g := f.Groups["cp"]

@@ -238,13 +238,13 @@ func TestAProtocolWithoutOneOfItsPartsIsFoundOut(t *testing.T) {
 		wrong   string
 	}{
 		"slots are overwritten, whoever has changed them":             {"three nodes, one at once", without{cas: true}, 0, "2 nodes of group 0 change at once"},
-		"a turn is given back before its node is well":                {"three nodes, one at once", without{well: true}, 0, "2 nodes of group 0 change at once"},
+		"a slot is released before its node is healthy":               {"three nodes, one at once", without{well: true}, 0, "2 nodes of group 0 change at once"},
 		"a slot is released before the block can be read":             {"three nodes, one at once", without{telling: true}, 0, "nobody can read that it has blocked"},
-		"a turn is taken from a node that lives":                      {"three nodes, one at once", without{life: true}, 0, "2 nodes of group 0 change at once"},
-		"an agent that starts trusts its memory":                      {"three nodes, one at once", without{rereading: true}, 1, "begins without a turn"},
+		"a slot is taken from a node that lives":                      {"three nodes, one at once", without{life: true}, 0, "2 nodes of group 0 change at once"},
+		"an agent that starts trusts its memory":                      {"three nodes, one at once", without{rereading: true}, 1, "begins without a slot"},
 		"an agent does not remember before it takes":                  {"two nodes, two at once", without{remembering: true}, 1, "no way leads to the end"},
 		"blocks are read before the slots, and not again":             {"three nodes, one at once", without{rejudging: true}, 0, "blocked before it looked"},
-		"a slot that a node finds itself holding is not written anew": {"three nodes, one at once", without{renewing: true}, 2, "begins without a turn"},
+		"a slot that a node finds itself holding is not written anew": {"three nodes, one at once", without{renewing: true}, 2, "begins without a slot"},
 		"a write that may arrive still is forgotten":                  {"two nodes, two at once", without{patience: true}, 1, "no way leads to the end"},
 		"nodes that have rolled a commit back wait for each other":    {"two nodes that may roll a commit back which is not to blame", without{again: true}, 0, "no way leads to the end"},
 		"what is rolled back without blame keeps nobody back":         {"three nodes that may roll a commit back which is not to blame", without{backingOff: true}, 0, "blocked before it looked"},

@@ -209,7 +209,7 @@ func (s *setting) step(w world, i int, out []next) []next {
 		last := &out[len(out)-1]
 		switch {
 		case !w.holds(i):
-			last.wrong = fmt.Sprintf("node %d begins without a turn", i)
+			last.wrong = fmt.Sprintf("node %d begins without a slot", i)
 		case a.warned:
 			last.wrong = fmt.Sprintf("node %d begins with a commit that was blocked before it looked", i)
 		}

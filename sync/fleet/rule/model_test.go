@@ -27,14 +27,14 @@ const (
 	first    // read the nodes of the group that comes first
 	firstHas // read its slots
 	last     // read which nodes have blocked the commit
-	note     // remember on disk that it may hold a turn
+	note     // remember on disk that it may hold a slot
 	take     // write the slot
 	begin    // record the change
 	fly      // change the node
 	tell     // write to the own Node
 	list     // read which slots it holds
 	free     // write that one
-	forget   // that it may hold a turn
+	forget   // that it may hold a slot
 	tellLast // of a protocol that gives back first
 )
 
@@ -43,7 +43,7 @@ type agent struct {
 	exists, ready         bool // the Node, and its condition
 	saysRuns, saysBlocked bool // what the Node says
 
-	may, changing, runs, blocked bool // on disk: may hold a turn, is between begin and landing, and what came of it
+	may, changing, runs, blocked bool // on disk: may hold a slot, is between begin and landing, and what came of it
 
 	at           uint8
 	looked       bool         // this process has given back what an earlier one held
@@ -59,7 +59,7 @@ type agent struct {
 	back         bool // on disk: the change has rolled back
 	recovered    bool // on disk: it runs the commit after it had rolled it back
 
-	unlocked bool // an operator has taken its turn away while it was down
+	unlocked bool // an operator has taken its slot away while it was down
 	warned   bool // when it looked at the slots, one was free whose last holder had blocked the commit
 }
 
@@ -187,7 +187,7 @@ func (s *setting) wrong(w *world) string {
 			changing[s.group[i]]++
 		}
 		if (a.blocked && !a.saysBlocked || a.off && !a.saysOff && !a.saysBlocked) && !w.holds(i) {
-			return fmt.Sprintf("node %d has given its turn back, and nobody can read that it has blocked the commit", i)
+			return fmt.Sprintf("node %d has released its slot, and nobody can read that it has blocked the commit", i)
 		}
 	}
 	for group, n := range changing {

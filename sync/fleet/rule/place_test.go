@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// waiting is a node of group cp that is ready and waits for its turn, but for what is changed of it.
+// waiting is a node of group cp that is ready and waits for a slot, but for what is changed of it.
 func waiting(name string, change ...func(*Node)) Node {
 	n := Node{Name: name, Ready: true, Group: "cp", Commit: older, Wanted: wanted, Waits: ForSlot}
 	for _, c := range change {
@@ -84,14 +84,14 @@ func TestWhoMayGo(t *testing.T) {
 		"who holds a slot for long may not run perch any more":       {"a", 1, in(Group{Members: abc, Slots: slots("b")}, at(noon.Add(time.Hour))), "since 2026-03-01T12:00:00Z, which is long (if perch does not run there any more, start it, or see `perch fleet unlock --help`), and of"},
 		"nobody goes while somebody is not ready":                    {"a", 1, in(Group{Members: []Node{waiting("a"), waiting("b", notReady)}}), "node b is not ready"},
 		"one that holds a rollout slot and is not ready counts once": {"a", 2, in(Group{Members: []Node{waiting("a"), waiting("b", notReady)}, Slots: slots("b")}), "slot 1, new"},
-		"the turn of one and an illness of another are two":          {"a", 2, in(Group{Members: []Node{waiting("a"), waiting("b"), waiting("d", notReady)}, Slots: slots("b")}), "node b holds a rollout slot since 2026-03-01T12:00:00Z, node d is not ready"},
+		"one that holds a slot and an unhealthy one are two":         {"a", 2, in(Group{Members: []Node{waiting("a"), waiting("b"), waiting("d", notReady)}, Slots: slots("b")}), "node b holds a rollout slot since 2026-03-01T12:00:00Z, node d is not ready"},
 		"who holds a rollout slot and is no member counts":           {"a", 1, in(Group{Members: abc, Slots: slots("z")}), "node z holds a rollout slot"},
 		"many are not all named":                                     {"a", 1, in(Group{Members: []Node{waiting("a"), waiting("b", notReady), waiting("c", notReady), waiting("d", notReady), waiting("e", notReady)}}), "node d is not ready, and others, and"},
 		"one that is not ready may go itself":                        {"b", 1, in(Group{Members: []Node{waiting("a"), waiting("b", notReady)}}), "slot 0, new"},
-		"a degraded one whose turn was taken away is passed":         {"a", 1, in(Group{Members: []Node{waiting("a"), waiting("b", degraded, runsIt)}}), "slot 0, new"},
+		"a degraded one whose slot was taken away is passed":         {"a", 1, in(Group{Members: []Node{waiting("a"), waiting("b", degraded, runsIt)}}), "slot 0, new"},
 		"two that are not ready do not block each other":             {"b", 1, in(Group{Members: []Node{waiting("a", notReady), waiting("b", notReady)}}), "slot 0, new"},
 		"but they go one after the other":                            {"b", 1, in(Group{Members: []Node{waiting("a", notReady), waiting("b", notReady)}, Slots: slots("a")}), "node a holds a rollout slot"},
-		"and keep back who is well":                                  {"c", 2, in(Group{Members: []Node{waiting("a", notReady), waiting("b", notReady), waiting("c")}}), "node a is not ready, node b is not ready"},
+		"and keep back who is healthy":                               {"c", 2, in(Group{Members: []Node{waiting("a", notReady), waiting("b", notReady), waiting("c")}}), "node a is not ready, node b is not ready"},
 		"a place of one that is gone is taken over":                  {"a", 1, in(Group{Members: abc, Slots: slots("z")}, gone("z")), "slot 0, 100"},
 		"a place of one that is gone comes first":                    {"a", 2, in(Group{Members: abc, Slots: slots("-", "z")}, gone("z")), "slot 1, 101"},
 		"a slot beyond what may be is not taken":                     {"a", 1, in(Group{Members: abc, Slots: slots("-", "z")}, gone("z")), "slot 0, 100"},

@@ -292,13 +292,13 @@ func TestSummaryAndProblems(t *testing.T) {
 				runs(&f.Members[i])
 			}
 		}), true, "commit b1b1b1b1b1b1: all of 3 nodes run it", nil},
-		"all is run, and one has not given its turn back": {three(func(f *fleet.Fleet) {
+		"all is run, and one has not released its slot": {three(func(f *fleet.Fleet) {
 			for i := range f.Members {
 				runs(&f.Members[i])
 			}
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-10")}
 		}), false, "all of 3 nodes run it; node cp-10 holds a rollout slot since 3m", nil},
-		"all is run, and who has not given his turn back has no Node any more": {three(func(f *fleet.Fleet) {
+		"all is run, and one that has not released its slot has no Node any more": {three(func(f *fleet.Fleet) {
 			for i := range f.Members {
 				runs(&f.Members[i])
 			}

@@ -108,7 +108,7 @@ var stories = []struct {
 	name  string
 	steps []step
 }{
-	{"a node that stays well says nothing", []step{{seen: healthy("a")}, {healthy("a"), "", "Confirmed d-a"}, {healthy("a"), "", ""}}},
+	{"a node that stays healthy says nothing", []step{{seen: healthy("a")}, {healthy("a"), "", "Confirmed d-a"}, {healthy("a"), "", ""}}},
 	{"its first revision", []step{{seen: empty}, {empty.failed(), "", "Waiting "}, {healthy("a"), "Confirmed", "Confirmed d-a"}, {healthy("a"), "", ""}}},
 	{"another revision", []step{{seen: healthy("a")}, {healthy("b"), "Confirmed", "Confirmed d-b"}, {healthy("b"), "", ""}}},
 	{"an agent died before it reported a revision, and the next one goes on", []step{{seen: healthy("a")},

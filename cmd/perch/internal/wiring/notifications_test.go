@@ -63,7 +63,7 @@ func dies(t *testing.T, syncs ...history.LastSync) {
 	}, syncs...)
 	for range 2 {
 		refused := &history.Refusal{Reason: history.ReasonRolledBack, Commit: "c-b"}
-		run(func(*history.Store) {}, history.LastSync{Outcome: "Refused", Error: "condemned", Refused: refused}, history.LastSync{Outcome: "Unchanged"})
+		run(func(*history.Store) {}, history.LastSync{Outcome: "Refused", Error: "blocked", Refused: refused}, history.LastSync{Outcome: "Unchanged"})
 	}
 	close(bodies)
 	var got []string
