@@ -125,6 +125,38 @@ func TestAPodThatSomebodyPutsThereMeanwhileStays(t *testing.T) {
 	}
 }
 
+// A change that failed has named the file, and its rollback has removed it. The change is still in progress, since the node is degraded.
+func TestAPodStaysThatSomebodyPutsWhereAFailedChangeHadOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		late bool // he does so once the next change is begun
+		want rollout.Outcome
+		says string
+	}{
+		"before the fix": {false, rollout.Failed, "web.yaml is in the way of Pod kube-system/web: it defines Pod kube-system/his"},
+		"during the fix": {true, rollout.RolledBack, "somebody has put Pod kube-system/his into "},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			m.apply(revision("c1", "api=a:1"), rollout.Confirmed)
+			m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "the disk hangs"} }
+			m.apply(revision("c2", "api=a:2", "web=w:1"), rollout.Degraded)
+			puts := func(context.Context, health.Want) error {
+				if _, err := os.Stat(filepath.Join(m.dir, "web.yaml")); err != nil {
+					m.write("web.yaml", pod("his", "h:1"))
+				}
+				return nil
+			}
+			if m.judge = puts; !c.late {
+				m.write("web.yaml", pod("his", "h:1"))
+			}
+			has(t, m.apply(revision("c3", "api=a:3", "web=w:2"), c.want), c.says)
+			if got := m.files(); got != "api.yaml=a:1 web.yaml=h:1" {
+				t.Errorf("in place %s", got)
+			}
+		})
+	}
+}
+
 func TestAPodThatSomebodyPutsThereWhileTheDiskWritesStays(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "api=a:1"), rollout.Confirmed)

@@ -159,7 +159,7 @@ func (r *Rollout) carry(ctx context.Context, t *transaction, change manifestdir.
 
 // occupied says that a file which this change is to add has another Pod by now.
 func (r *Rollout) occupied(t *transaction, change manifestdir.Change) error {
-	if change.New == nil || union(t.from, t.left).Of(change.File) != nil {
+	if change.New == nil || t.from.Of(change.File) != nil {
 		return nil
 	}
 	scan, err := r.Dir.Scan()
