@@ -38,7 +38,7 @@ func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 		return nil, err
 	}
 	state := r.History.State()
-	t := &transaction{hasSlot: r.needsSlot(p), Transaction: history.Transaction{From: p.from.Origin, To: p.next.Origin, Started: now(), Attempt: max(state.Attempt, p.attempt),
+	t := &transaction{Transaction: history.Transaction{From: p.from.Origin, To: p.next.Origin, Started: now(), Attempt: max(state.Attempt, p.attempt),
 		Adopted: p.adopted, Before: before, Overrides: p.next.Overrides, Kept: p.next.Kept, Trigger: r.trigger(p)}}
 	if p.replaces != nil {
 		r.replace(&state, *p.replaces, t)

@@ -23,7 +23,7 @@ type Etcd struct {
 	Saved func(old render.Manifest) time.Time
 	// Snapshot keeps its data.
 	Snapshot func(ctx context.Context, old render.Manifest) error
-	// Stagger is for how long to wait where no rollout slot says which member is first.
+	// Stagger is for how long to wait until the member's own time, in which no other one is taken down.
 	Stagger func(ctx context.Context, old render.Manifest) time.Duration
 	// Founds reports whether a member that is to be started would found a cluster of its own, although this node belongs to one. Nil: nobody can tell.
 	Founds func(ctx context.Context, next render.Manifest) bool
@@ -63,13 +63,13 @@ func (r *Rollout) askEtcd(ctx context.Context, member manifestdir.Change) ([]gua
 // waitForQuorum returns once etcd can spare the member that a change takes down: since the transaction was begun other Pods may have been changed, or the power may
 // have been cut, and other members have gone. After a minute in which it cannot, the change ends; it is begun again when etcd allows it.
 //
-// Etcd's answer is always the last thing before the write. So it is asked again after a snapshot, and after the wait for the member's own time: where no
-// slot says who is first, others may reach their members at the same moment.
+// Etcd's answer is always the last thing before the write. So it is asked again after a snapshot, and after the wait for the member's own time. A node that
+// holds a rollout slot waits for that, too: others may reach their members at the same moment without one.
 func (r *Rollout) waitForQuorum(ctx context.Context, t *transaction, change manifestdir.Change) error {
 	if r.Etcd == nil || !takesEtcdDown(change) || t.From.Digest == t.To.Digest && !t.heals() { // the last is a revert, which ends a rollback
 		return nil
 	}
-	isFirst, isSaved := t.hasSlot, false
+	isFirst, isSaved := false, false
 	for {
 		waited, err := r.pollQuorum(ctx, t, change)
 		if err != nil {
@@ -146,4 +146,9 @@ func (r *Rollout) members(p *plan) []manifestdir.Change {
 
 func takesEtcdDown(change manifestdir.Change) bool {
 	return change.Old != nil && controlplane.Runs(change.Old.Pod, controlplane.Etcd)
+}
+
+// touchesEtcd reports whether a change takes a member down, or brings one that its rollback would take down.
+func touchesEtcd(change manifestdir.Change) bool {
+	return takesEtcdDown(change) || change.New != nil && controlplane.Runs(change.New.Pod, controlplane.Etcd)
 }

@@ -257,8 +257,8 @@ func TestAnOverrideCoversNoObjectionThatCameLater(t *testing.T) {
 	})
 }
 
-// All nodes are told to go back at once, and each etcd says that it can do without its member.
-func TestWhereNoSlotSaysWhoIsFirstEtcdIsAskedAtAMembersOwnTime(t *testing.T) {
+// All nodes are told to go back at once, or one is while another one holds a slot, and each etcd says that it can do without its member.
+func TestEtcdIsAskedLastAtAMembersOwnTime(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(*machine)
 		next    history.Revision
@@ -266,7 +266,7 @@ func TestWhereNoSlotSaysWhoIsFirstEtcdIsAskedAtAMembersOwnTime(t *testing.T) {
 	}{
 		"no other node is asked":         {func(*machine) {}, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), true},
 		"what somebody edited is undone": {func(m *machine) { m.Acquire = gives; m.write("etcd.yaml", pod("etcd", "edited:1")) }, revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), true},
-		"it holds a slot":                {func(m *machine) { m.Acquire = gives }, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), false},
+		"it holds a slot":                {func(m *machine) { m.Acquire = gives }, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), true},
 		"it holds a slot, and has to wait for a member that others may wait for as well": {func(m *machine) {
 			ask, asked := m.Etcd.MayChange, 0
 			m.Acquire = gives
@@ -296,6 +296,23 @@ func TestWhereNoSlotSaysWhoIsFirstEtcdIsAskedAtAMembersOwnTime(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Its rollback would take the member down again, and waits for nobody.
+func TestASlotIsAboutEtcdAlsoWhereAMemberIsAdded(t *testing.T) {
+	m := newMachine(t)
+	m.apply(revision("c1", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	var ofEtcd []bool
+	m.Acquire = func(_ context.Context, _ history.Revision, etcd bool) error {
+		ofEtcd = append(ofEtcd, etcd)
+		return nil
+	}
+	m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c3", "etcd=etcd:3.6.1", "kube-scheduler=s:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c4", "kube-scheduler=s:2"), rollout.Confirmed)                    //nolint:errcheck // the outcome tells
+	if want := []bool{true, false, true}; !slices.Equal(ofEtcd, want) {
+		t.Errorf("the slots were about etcd: %v, want %v", ofEtcd, want)
 	}
 }
 

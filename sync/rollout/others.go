@@ -134,7 +134,7 @@ func (r *Rollout) slot(ctx context.Context, p *plan) error {
 		}
 		return nil
 	}
-	return r.refused(ctx, p, func() error { return p.Acquire(ctx, p.next, slices.ContainsFunc(p.changes, takesEtcdDown)) })
+	return r.refused(ctx, p, func() error { return p.Acquire(ctx, p.next, slices.ContainsFunc(p.changes, touchesEtcd)) })
 }
 
 // blockedElsewhere refuses what would repair this node, and another one has blocked. Who asks for a slot has heard that with it.
@@ -183,8 +183,8 @@ func (r *Rollout) staggerBegin(ctx context.Context, p *plan) bool {
 	return len(members) > 0 && r.stagger(ctx, *members[0].Old)
 }
 
-// stagger keeps members of etcd from being changed at the same moment where no rollout slot does: by operators who tell all nodes at once to go back, by
-// agents that find the same edit when they start, or by those that have no cluster to ask. It reports whether it has waited.
+// stagger keeps members of etcd from being changed at the same moment by nodes of which some need no rollout slot: an operator has told them to go
+// back, they undo an edit, or they have no cluster to ask. It reports whether it has waited.
 func (r *Rollout) stagger(ctx context.Context, member render.Manifest) bool {
 	wait := r.Etcd.Stagger(ctx, member)
 	if wait == 0 {

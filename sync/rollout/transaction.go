@@ -17,7 +17,6 @@ type transaction struct {
 
 	resumed  bool               // it was begun before, by this process or an earlier one
 	inMotion bool               // it was begun in the middle of another one, whose Pods may still be ending
-	hasSlot  bool               // a rollout slot keeps other members of etcd from being changed meanwhile; false where that is not known any more
 	metered  func() health.Away // ends the measuring of its API server; nil: nothing is measured
 }
 
