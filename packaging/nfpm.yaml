@@ -15,7 +15,7 @@ description: |-
   GitOps agent for the static Pods of a Kubernetes node
   perch keeps the static Pods of a Kubernetes node, its control plane first of
   all, at what a Git repository says, and puts the last good revision back when
-  a new one does not get well. It needs no API server for that: it is what
+  a new one does not get healthy. It needs no API server for that: it is what
   brings the API server up.
 
   It does nothing until /etc/perch/perch.yaml names a repository.
