@@ -5,10 +5,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -17,7 +20,10 @@ import (
 )
 
 // Etcd is a cluster with a member on each node.
-type Etcd struct{ members []*member }
+type Etcd struct {
+	members []*member
+	removed atomic.Pointer[member] // nil: none is
+}
 
 type member struct {
 	etcdserverpb.UnimplementedMaintenanceServer
@@ -38,21 +44,40 @@ func (e *Etcd) Add(k *Kubelet, file string) {
 }
 
 // runs returns nil if the member does, and is to go on. One that is being ended answers for another moment.
-func (m *member) runs() error    { _, err := m.kubelet.Runs(m.file); return err }
-func (m *member) answers() error { return m.kubelet.Serves(m.file) }
+func (m *member) runs() error { _, err := m.kubelet.Runs(m.file); return err }
+
+func (m *member) answers() error {
+	if m.etcd.removed.Load() == m {
+		return errors.New("the member has been removed")
+	}
+	return m.kubelet.Serves(m.file)
+}
+
+// Remove removes the member of a node, counted from 0, and reports whether it could: that takes a quorum with and without it. Only one is removed at a time.
+func (e *Etcd) Remove(node int) bool {
+	return len(e.members) > 1 && e.Led() && !e.RestsOn(node) && e.removed.CompareAndSwap(nil, e.members[node])
+}
+
+// Rejoin adds it again, if it was removed.
+func (e *Etcd) Rejoin(node int) { e.removed.CompareAndSwap(e.members[node], nil) }
+
+// voters are the members but for one that was removed.
+func (e *Etcd) voters() []*member {
+	return slices.DeleteFunc(slices.Clone(e.members), func(m *member) bool { return m == e.removed.Load() })
+}
 
 // Led reports whether a quorum runs.
 func (e *Etcd) Led() bool { return e.leader() != 0 }
 
 // RestsOn reports whether a quorum runs, and none would without the member of a node, counted from 0.
 func (e *Etcd) RestsOn(node int) bool {
-	up := 0
-	for _, m := range e.members {
-		if m.runs() == nil && m.id != node+1 {
+	up, voters, own := 0, e.voters(), e.members[node]
+	for _, m := range voters {
+		if m.runs() == nil && m != own {
 			up++
 		}
 	}
-	return len(e.members) > 1 && e.members[node].runs() == nil && e.Led() && up <= len(e.members)/2
+	return len(voters) > 1 && slices.Contains(voters, own) && own.runs() == nil && e.Led() && up <= len(voters)/2
 }
 
 // Copied is when somebody took a snapshot of the member of a node, counted from 0.
@@ -64,8 +89,8 @@ func (e *Etcd) Copied(node int) time.Time {
 }
 
 func (e *Etcd) leader() uint64 {
-	first, up := 0, 0
-	for _, m := range e.members {
+	first, up, voters := 0, 0, e.voters()
+	for _, m := range voters {
 		if m.answers() == nil {
 			up++
 			if first == 0 {
@@ -73,7 +98,7 @@ func (e *Etcd) leader() uint64 {
 			}
 		}
 	}
-	if up <= len(e.members)/2 {
+	if up <= len(voters)/2 {
 		return 0
 	}
 	return uint64(first)
@@ -123,7 +148,7 @@ func (m *member) MemberList(_ context.Context, r *etcdserverpb.MemberListRequest
 		return nil, context.DeadlineExceeded
 	}
 	answer := &etcdserverpb.MemberListResponse{Header: m.header()}
-	for _, other := range m.etcd.members {
+	for _, other := range m.etcd.voters() {
 		answer.Members = append(answer.Members, &etcdserverpb.Member{ID: uint64(other.id), Name: fmt.Sprint("n", other.id),
 			ClientURLs: []string{fmt.Sprintf("http://192.0.2.%d:2379", other.id)}, PeerURLs: []string{fmt.Sprintf("http://192.0.2.%d:2380", other.id)}})
 	}

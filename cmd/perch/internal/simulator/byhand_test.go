@@ -25,6 +25,9 @@ type byHand struct {
 
 // edit is what somebody does to a manifest by hand: it has another version then, or is gone.
 func (n *simNode) edit(pod, version string) {
+	if _, err := os.Stat(filepath.Join(n.folder(), pod+".yaml")); version != "" && (err != nil || n.isHis(pod)) {
+		return
+	}
 	state, err := n.stores()
 	claimed := err == nil && state.InProgress != nil && n.world.names(state.InProgress.To.Commit).on(n.name)[pod] != ""
 	n.mutex.Lock()
@@ -75,7 +78,7 @@ func (n *simNode) spoil(pod string) {
 // copy leaves a copy of a manifest beside it, as many do before they edit it: the kubelet may take that one.
 func (n *simNode) copy(pod string) {
 	data, err := os.ReadFile(filepath.Join(n.folder(), pod+".yaml"))
-	if err != nil {
+	if err != nil || n.isHis(pod) {
 		return
 	}
 	n.write(pod+".yaml"+simulated.Backup, string(data))
@@ -117,14 +120,21 @@ func (n *simNode) add(inTheWay bool) {
 		file, name = "dns.yaml", "his"
 	}
 	state, err := n.stores()
-	if _, there := os.Stat(filepath.Join(n.folder(), file)); there == nil || err != nil || inTheWay && state.Confirmed == nil {
-		return // where there is nothing to return to yet, what a change names is perch's from its beginning
+	if _, there := os.Stat(filepath.Join(n.folder(), file)); there == nil || err != nil || inTheWay && (state.Confirmed == nil || n.world.names(state.Confirmed.Commit)["dns"] != "") {
+		return // a file of the confirmed revision is perch's whatever is in it, and so is one of a change that has nothing to return to
 	}
 	n.write(file, strings.ReplaceAll(manifestOf("web", "1"), "web", name))
 	n.mutex.Lock()
 	n.mine = append(n.mine, file)
 	n.mutex.Unlock()
 	n.touch()
+}
+
+// isHis reports whether the file of a Pod has another one, which somebody has put there: neither an edit nor a copy makes it that Pod.
+func (n *simNode) isHis(pod string) bool {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	return slices.Contains(n.mine, pod+".yaml")
 }
 
 func (n *simNode) hasFound(pod string) bool {

@@ -220,7 +220,7 @@ func (n *simNode) unmirrored() string {
 	return ""
 }
 
-// freed sees that nobody keeps a turn who is healthy: it would keep others from the next commit.
+// freed sees that nobody keeps a rollout slot who is healthy: it would keep others from the next commit.
 func (w *world) freed() {
 	if len(w.nodes) == 1 || w.broken() != "" {
 		return
@@ -238,7 +238,7 @@ func (w *world) freed() {
 		}
 		time.Sleep(time.Minute)
 	}
-	w.fault("freed: all faults have ended, and node %q keeps its turn: %v", holder, err)
+	w.fault("freed: all faults have ended, and node %q keeps its slot: %v", holder, err)
 }
 
 // rests sees that nodes at which nothing happens ask Git no more often than they are to.

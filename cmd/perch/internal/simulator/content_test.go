@@ -68,7 +68,21 @@ func (c content) set(pod, version string) {
 	c[pod] = version
 }
 
-var versions = []string{"1", "2", "3", "2:bad", "3:bad", "4:slow", "5:port"}
+var versions = []string{"1", "2", "3", "2:bad", "3:bad", "4:slow", takesPort}
+
+const takesPort = "5:port"
+
+// renamed has the port go from one Pod to another one, which takes the place of the first.
+func (c content) renamed() content {
+	from, to := "web", "dns"
+	if c[from] == "" || c[to] == takesPort {
+		from, to = to, from
+	}
+	c = maps.Clone(c)
+	delete(c, from)
+	c.set(to, takesPort)
+	return c
+}
 
 // anew changes any number of Pods at once, and adds and removes those that are none of the control plane.
 func (c content) anew(e event) content {

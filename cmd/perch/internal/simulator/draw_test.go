@@ -9,29 +9,45 @@ import (
 // This file draws events from a seed.
 
 // sequence is a random one, a short one more often: most faults need few events. It draws from a few kinds of them (swarm testing: Groce et al., ISSTA
-// 2012), since of forty kinds those that matter to each other would hardly ever meet.
+// 2012), since of sixty kinds those that matter to each other would hardly ever meet. For the same reason every second sequence keeps to one subject.
 func sequence(seed uint64) []event {
 	r := rand.New(rand.NewPCG(seed, 0))
-	known := among(startOf(seed).nodes)
-	kinds := []happening{happenings[0]}
+	nodes, known := startOf(seed).nodes, happenings
+	if r.IntN(2) == 0 {
+		kind := anyOf(r, among(nodes, happenings))
+		known = subjects[slices.IndexFunc(subjects, func(s []happening) bool { return slices.ContainsFunc(s, kind.is) })]
+	}
+	push := pushes[r.IntN(2)] // of one Pod, or of several
+	kinds := []happening{push}
 	for range 1 + r.IntN(5) {
-		kinds = append(kinds, anyOf(r, known))
+		kinds = append(kinds, anyOf(r, among(nodes, known)))
 	}
 	events, pod := make([]event, 1+r.IntN(1+r.IntN(12))), r.IntN(len(pods))
 	for i := range events {
 		events[i] = randomEvent(r, anyOf(r, kinds), pod)
 	}
 	if slices.ContainsFunc(events, func(e event) bool { return e.nth > 0 }) { // it waits for something to change
-		last := randomEvent(r, happenings[0], pod)
+		last := randomEvent(r, push, pod)
 		last.nth = 0
 		events = append(events, last)
+	}
+	if r.IntN(8) == 0 {
+		events[0].after += 6 * time.Minute // until neither the change nor its rollback has got healthy
+		return append(degrading(r, push, pod), events...)
 	}
 	return events
 }
 
+// degrading leaves nodes degraded. That takes an outage which begins in the middle of a change, and chance seldom has anything else follow while it lasts.
+func degrading(r *rand.Rand, push happening, pod int) []event {
+	change := randomEvent(r, push, pod)
+	change.after, change.node, change.nth = 0, 0, 0 // the nodes are told of it
+	return []event{{after: 3 * time.Minute, what: "break all Pods of a node", node: everywhere, a: 12 + r.IntN(13), turning: slices.Index(turnings, "manifests/"), nth: 1}, change}
+}
+
 // among are those that matter to so many nodes. What happens to a fleet alone comes more often there.
-func among(nodes int) []happening {
-	known := slices.Clone(happenings)
+func among(nodes int, all []happening) []happening {
+	known := slices.Clone(all)
 	for i := range known {
 		if known[i].many {
 			known[i].odds *= 4 * (nodes - 1)
@@ -71,9 +87,11 @@ func randomEvent(r *rand.Rand, of happening, pod int) event {
 	return e
 }
 
-// turnings are what an agent writes where something changes: it is to have a rollout slot, it begins, it is under way, it has a copy of etcd's data, it writes or removes files of ConfigMaps.
-// The first is all that it writes. Many an event waits for one of them: half of all faults need two things at one moment, and chance seldom has them meet.
-var turnings = []string{"", "state/turn.json", "state/revisions/", "state/state.json", "manifests/", "state/etcd", "volumes"}
+// turnings are what an agent writes where something changes: it is to have a rollout slot, it begins, it is under way, it has a copy of etcd's data, it writes or removes files of ConfigMaps,
+// it tells how a change has ended. The first is all that it writes.
+//
+// Many an event waits for one of them: half of all faults need two things at one moment, and chance seldom has them meet.
+var turnings = []string{"", "state/turn.json", "state/revisions/", "state/state.json", "manifests/", "state/etcd", "volumes", "state/notifications.json"}
 
 // awaits has an event happen in the middle of what an agent does: of each where it is to happen everywhere.
 func (w *world) awaits(e event) {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -33,170 +31,6 @@ func (e event) String() string {
 		text += fmt.Sprintf(", once an agent writes %s*, the %d. time", turnings[e.turning], e.nth)
 	}
 	return text
-}
-
-// happening is a kind of event, and how often it comes, in no unit.
-type happening struct {
-	what string
-	odds int
-	many bool                          // nothing comes of it where there is one node
-	git  func(*world, event)           // to the repository, of which the nodes may be told
-	do   func(*world, event)           // to all nodes together
-	on   func(*world, *simNode, event) // to one of them, or to each
-}
-
-var happenings = []happening{
-	{what: "push", odds: 30, git: func(w *world, e event) {
-		w.content = w.content.with(e)
-		w.push("another version")
-	}},
-	{what: "revert", odds: 12, git: func(w *world, _ event) {
-		w.content = w.before
-		w.push("the one before")
-	}},
-	{what: "force-push", odds: 3, git: func(w *world, e event) {
-		w.content = w.content.with(e)
-		w.commits.Store(w.git.ForcePush("instead of the last one", w.files()), w.content)
-	}},
-	{what: "merge", odds: 3, git: func(w *world, _ event) { w.merge("what was left behind") }},
-	{what: "push something else", odds: 20, git: func(w *world, e event) {
-		w.content = w.content.anew(e)
-		w.push("something else")
-	}},
-	{what: "push what changes no Pod", odds: 20, git: func(w *world, e event) {
-		files := w.files()
-		files["README"] = fmt.Sprint(e.a, e.b)
-		w.commits.Store(w.git.Push("a text", files), w.content)
-	}},
-	{what: "let a copy pass", odds: 3, git: func(w *world, e event) {
-		w.lets.Store(int64(1 + e.a%len(pods)))
-		w.push("a copy may lie there")
-	}},
-	{what: "break the repository", odds: 4, git: func(w *world, _ event) {
-		files := w.files()
-		for name := range w.content.on("n1") {
-			files[name+"/kustomization.yaml"] += "- missing.yaml\n"
-		}
-		w.git.Push("broken", files)
-	}},
-	{what: "sync", odds: 10, on: func(_ *world, n *simNode, _ event) { n.ask() }},
-	{what: "hold", odds: 6, on: func(_ *world, n *simNode, _ event) { n.operate(n.steer().Hold("", "")) }},
-	{what: "hold for a moment", odds: 6, on: func(w *world, n *simNode, e event) {
-		n.operate(n.steer().Hold("", ""))
-		w.later(time.Duration(10+e.a%170)*time.Second, func() { n.operate(n.steer().Release("")) })
-	}},
-	{what: "release", odds: 8, on: func(_ *world, n *simNode, _ event) { n.operate(n.steer().Release("")) }},
-	{what: "hold by a file", odds: 6, on: func(_ *world, n *simNode, _ event) { n.holdByFile(true) }},
-	{what: "remove that file", odds: 6, on: func(_ *world, n *simNode, _ event) { n.holdByFile(false) }},
-	{what: "hold a Pod", odds: 5, on: func(_ *world, n *simNode, e event) { n.operate(n.steer().Hold(pods[e.a%len(pods)], "")) }},
-	{what: "release a Pod", odds: 5, on: func(_ *world, n *simNode, e event) { n.operate(n.steer().Release(pods[e.a%len(pods)])) }},
-	{what: "roll back", odds: 10, on: func(_ *world, n *simNode, e event) { n.rollsBack(e) }},
-	{what: "retry", odds: 6, on: func(_ *world, n *simNode, e event) { n.retry(e) }},
-	{what: "crash", odds: 20, on: func(_ *world, n *simNode, e event) { n.inject(func(f *faults) { f.crashIn = 1 + e.a%40 }) }},
-	{what: "restart the agent", odds: 5, on: func(_ *world, n *simNode, _ event) {
-		n.mutex.Lock()
-		defer n.mutex.Unlock()
-		if n.process != nil {
-			n.process.cancel()
-		}
-	}},
-	{what: "stop the agent", odds: 3, on: func(_ *world, n *simNode, _ event) { n.stop() }},
-	{what: "start the agent", odds: 4, on: func(_ *world, n *simNode, _ event) { n.start() }},
-	{what: "reload", odds: 4, on: func(_ *world, n *simNode, _ event) {
-		n.mutex.Lock()
-		defer n.mutex.Unlock()
-		if n.process != nil {
-			n.reloads = true
-			n.process.cancel()
-		}
-	}},
-	{what: "cut the power", odds: 4, on: func(_ *world, n *simNode, _ event) { n.boots(func() {}) }},
-	{what: "boot as after an upgrade of the first release", odds: 2, on: func(_ *world, n *simNode, _ event) { n.boots(n.forgets) }},
-	{what: "boot with another clock", odds: 2, on: func(w *world, n *simNode, e event) {
-		if len(w.nodes) == 1 { // those of others are compared with its own
-			n.boots(func() { n.jumps(time.Duration(e.a-500) * time.Hour / 4) })
-		}
-	}},
-	{what: "shut down and boot", odds: 4, on: func(_ *world, n *simNode, e event) {
-		n.kubelet.Shutdown()
-		time.Sleep(time.Duration(e.a%30) * time.Second)
-		n.boots(func() {})
-	}},
-	{what: "fail a write", odds: 10, on: func(_ *world, n *simNode, e event) { n.inject(func(f *faults) { f.failIn = 1 + e.a%40 }) }},
-	{what: "fill the disk", odds: 3, on: func(_ *world, n *simNode, _ event) { n.inject(func(f *faults) { f.full = true }) }},
-	{what: "make room on the disk", odds: 3, on: func(_ *world, n *simNode, _ event) { n.inject(func(f *faults) { f.full = false }) }},
-	{what: "slow the disk", odds: 3, on: func(_ *world, n *simNode, e event) {
-		n.inject(func(f *faults) { f.slow = time.Duration(e.a%4) * time.Second })
-	}},
-	{what: "edit a manifest", odds: 8, on: func(w *world, n *simNode, e event) {
-		file := pods[e.a%len(pods)]
-		if _, err := os.Stat(filepath.Join(n.folder(), file+".yaml")); err == nil {
-			n.edit(file, fmt.Sprint("hand", e.b%3))
-		}
-	}},
-	{what: "break a manifest", odds: 3, on: func(_ *world, n *simNode, e event) { n.spoil(pods[e.a%len(pods)]) }},
-	{what: "copy a manifest", odds: 3, on: func(_ *world, n *simNode, e event) { n.copy(pods[e.a%len(pods)]) }},
-	{what: "remove the copies", odds: 3, on: func(_ *world, n *simNode, _ event) { n.tidy() }},
-	{what: "put a Pod there by hand", odds: 3, on: func(_ *world, n *simNode, e event) { n.add(e.a%2 == 0) }},
-	{what: "edit a manifest badly", odds: 3, on: func(_ *world, n *simNode, e event) {
-		file := pods[e.a%len(pods)]
-		if _, err := os.Stat(filepath.Join(n.folder(), file+".yaml")); err == nil && !n.hasFound(file) {
-			n.edit(file, fmt.Sprint("hand", e.b%3, ":bad"))
-		}
-	}},
-	{what: "delete the files of a Pod", odds: 12, on: func(_ *world, n *simNode, _ event) { n.spoilFiles(true) }},
-	{what: "edit the files of a Pod", odds: 6, on: func(_ *world, n *simNode, _ event) { n.spoilFiles(false) }},
-	{what: "take the registry away", odds: 3, on: func(_ *world, n *simNode, e event) { n.kubelet.NoImages(time.Duration(1+e.a%25) * time.Minute) }},
-	{what: "delete a manifest", odds: 4, on: func(_ *world, n *simNode, e event) {
-		n.edit(pods[e.a%len(pods)], "")
-	}},
-	{what: "break all Pods of a node", odds: 12, on: func(_ *world, n *simNode, e event) { n.kubelet.Break("", time.Duration(1+e.a%25)*time.Minute) }},
-	{what: "break a Pod", odds: 8, on: func(_ *world, n *simNode, e event) {
-		n.kubelet.Break(pods[e.b%len(pods)]+".yaml", time.Duration(1+e.a%25)*time.Minute)
-	}},
-	{what: "stop Git", odds: 3, do: func(w *world, _ event) { w.git.Fail(true) }},
-	{what: "start Git", odds: 3, do: func(w *world, _ event) { w.git.Fail(false) }},
-	{what: "slow Git", odds: 3, do: func(w *world, e event) { w.git.Slow(time.Duration(e.a%60) * time.Second) }},
-	{what: "cut off from Git", odds: 2, on: func(_ *world, n *simNode, e event) { n.inject(func(f *faults) { f.alone = e.a%2 == 0 }) }},
-	{what: "notify nobody", odds: 5, on: func(_ *world, n *simNode, e event) { n.inject(func(f *faults) { f.deaf = e.a%3 > 0 }) }},
-	{what: "stop the kubelet", odds: 2, on: func(_ *world, n *simNode, _ event) { n.stopKubelet(true) }},
-	{what: "start the kubelet", odds: 3, on: func(_ *world, n *simNode, _ event) { n.stopKubelet(false) }},
-	{what: "cut off from the API server", odds: 2, on: func(_ *world, n *simNode, _ event) { n.inject(func(f *faults) { f.cut = true }) }},
-	{what: "reach the API server again", odds: 2, on: func(_ *world, n *simNode, _ event) { n.inject(func(f *faults) { f.cut, f.late = false, 0 }) }},
-	{what: "reach the API server now and then", odds: 6, on: func(_ *world, n *simNode, e event) {
-		n.inject(func(f *faults) { f.flaky, f.loses = time.Now().Add(time.Duration(1+e.a%20)*time.Minute), 3+e.b%10 })
-	}},
-	{what: "reach the API server late", many: true, odds: 2, on: func(_ *world, n *simNode, e event) {
-		n.inject(func(f *faults) { f.late = simulated.Latest / 1000 * time.Duration(e.a) })
-	}},
-	{what: "not hear whether a change was made in the cluster", many: true, odds: 3, on: func(_ *world, n *simNode, e event) {
-		n.inject(func(f *faults) { f.changes = 1 + e.a%6 })
-	}},
-	{what: "pause the fleet", many: true, odds: 2, do: func(w *world, e event) {
-		group := []string{"", "first", "then"}[e.a%3]
-		if w.steer(fleetcmd.Pause, group) {
-			w.mutex.Lock()
-			defer w.mutex.Unlock()
-			w.paused[group] = time.Now()
-		}
-	}},
-	{what: "resume the fleet", many: true, odds: 4, do: func(w *world, _ event) { w.resume() }},
-	{what: "retry in the fleet", many: true, odds: 3, do: func(w *world, _ event) { w.retryCommit("") }},
-	{what: "take a turn away", many: true, odds: 5, on: func(w *world, n *simNode, _ event) {
-		if w.steer(func(ctx context.Context, c fleet.Config, node, reason string) (fleetcmd.Result, error) {
-			return fleetcmd.Unlock(ctx, c, node, reason, false)
-		}, n.name) {
-			n.loseTurn()
-		}
-	}},
-	{what: "delete a Node", many: true, odds: 1, on: func(w *world, n *simNode, _ event) {
-		n.deleted()
-	}},
-	{what: "lose a machine", many: true, odds: 3, on: func(w *world, n *simNode, _ event) {
-		n.stop()
-		n.deleted()
-	}},
-	{what: "register a Node", many: true, odds: 3, on: func(w *world, n *simNode, _ event) { n.register() }},
 }
 
 // later has something happen after a time, unless all faults have ended by then.
@@ -256,13 +90,23 @@ func (n *simNode) ask() {
 // deleted says in the cluster that the machine is gone for good.
 func (n *simNode) deleted() {
 	n.world.cluster.Delete(simulated.Nodes + "/" + n.name)
-	n.loseTurn()
+	n.loseSlot()
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	n.gone = true
 }
 
+// leavesEtcd removes the node's member, if etcd has a quorum for that. It is added again with the Node.
+func (n *simNode) leavesEtcd() {
+	if n.world.etcd.Remove(n.index) {
+		n.mutex.Lock()
+		defer n.mutex.Unlock()
+		n.ended = time.Now()
+	}
+}
+
 func (n *simNode) register() {
+	n.world.etcd.Rejoin(n.index)
 	n.world.cluster.Register(n.name, n.index)
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
@@ -271,8 +115,8 @@ func (n *simNode) register() {
 	}
 }
 
-// loseTurn notes that somebody lets others change beside what this node is doing.
-func (n *simNode) loseTurn() {
+// loseSlot notes that somebody lets others change beside what this node is doing.
+func (n *simNode) loseSlot() {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	n.unlocked = time.Now()

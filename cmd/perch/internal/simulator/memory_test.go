@@ -77,6 +77,9 @@ func (n *simNode) learns(state history.State) {
 		n.runs = append(n.runs, state.Confirmed.Digest)
 		changed := n.manifests.Load()
 		n.moved, n.began = changed != n.began, changed
+		if state.Confirmed.Commit == "" && n.last.Trigger.Kind == history.ByRollback && n.last.Outcome == history.Confirmed {
+			n.findsAgain(state.Confirmed.Digest)
+		}
 	}
 	asked := false // by an operator, who makes nothing perch's that was not
 	for _, r := range slices.Backward(state.Records) {
@@ -91,6 +94,24 @@ func (n *simNode) learns(state history.State) {
 			continue
 		}
 		delete(n.found, pod)
+	}
+}
+
+// findsAgain notes that an operator has brought back Pods as perch had found them, which no commit names.
+func (n *simNode) findsAgain(digest string) {
+	store, err := history.View(n.state())
+	if err != nil {
+		n.world.t.Error(err)
+		return
+	}
+	revision, err := store.Load(digest)
+	if err != nil {
+		n.world.fault("kept: node %s is confirmed to run what it has not kept: %v", n.name, err)
+	}
+	for _, manifest := range revision.Manifests {
+		if _, found := n.found[manifest.Name]; found {
+			n.found[manifest.Name] = versionOf(manifest)
+		}
 	}
 }
 

@@ -70,11 +70,11 @@ func (n *simNode) begins(p *process, file string) {
 	w.mutex.Lock()
 	paused := slices.ContainsFunc([]string{"", w.groupOf(n.name)}, func(group string) bool {
 		since, is := w.paused[group]
-		return is && inProgress.Started.After(since.Add(time.Minute)) // who had its turn before may begin
+		return is && inProgress.Started.After(since.Add(time.Minute)) // who had its slot before may begin
 	})
 	w.mutex.Unlock()
 	if paused && !replaces(state, *inProgress) {
 		w.fault("paused: node %s begins revision %s although its group is paused", n.name, inProgress.To.Short())
 	}
-	n.inTurn(*inProgress)
+	n.isNext(*inProgress)
 }

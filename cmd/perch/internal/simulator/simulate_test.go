@@ -169,7 +169,7 @@ func (l *lab) play(t *testing.T, seed uint64, events []event, aloud bool) (story
 				break
 			}
 		}
-		if slices.ContainsFunc(events, func(e event) bool { return e.nth > 0 }) {
+		if w.begin.lasts || slices.ContainsFunc(events, func(e event) bool { return e.nth > 0 }) {
 			time.Sleep(12 * time.Minute) // until all have asked Git again
 		}
 		if w.broken() == "" {

@@ -13,8 +13,8 @@ import (
 
 // This file holds what the nodes of a fleet have to hold among each other.
 
-// inTurn sees that a node which begins a change is the one whose turn it is, by what the other nodes have made of the commit.
-func (n *simNode) inTurn(inProgress history.Transaction) {
+// isNext sees that a node which begins a change is one that may, by what the other nodes have made of the commit.
+func (n *simNode) isNext(inProgress history.Transaction) {
 	n.holdsSlot(inProgress)
 	n.comes(inProgress)
 	n.soaks(inProgress)
@@ -45,7 +45,7 @@ func (n *simNode) besides(inProgress history.Transaction, other *simNode, theirs
 		w.fault("warned: node %s begins revision %s, from which %s is just returning", n.name, inProgress.To.Short(), other.name)
 	}
 	if change != nil && change.From.Digest != change.To.Digest && len(inProgress.Left) == 0 && !(w.begin.wide && w.groupOf(n.name) == "then") && !change.Kept && !w.lost(other.name) && change.Started.After(other.unlockedAt()) && w.groupOf(other.name) == w.groupOf(n.name) {
-		w.fault("turns: node %s begins while %s changes", n.name, other.name)
+		w.fault("at once: node %s begins while %s changes", n.name, other.name)
 	}
 	for _, r := range theirs.Rejected {
 		runs := func(c history.Record) bool { return c.Outcome == history.Confirmed && c.Ended.After(r.RejectedAt) }
@@ -155,7 +155,7 @@ func (n *simNode) comes(inProgress history.Transaction) {
 	}
 }
 
-// serve is the API server as an agent reaches it that takes turns.
+// serve is the API server as an agent reaches it that needs rollout slots.
 func (n *simNode) serve(w http.ResponseWriter, r *http.Request) {
 	before := n.world.cluster.Holder(r.URL.Path)
 	n.world.cluster.ServeHTTP(w, r)
@@ -171,7 +171,7 @@ func (n *simNode) serve(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if state, err := n.stores(); err == nil && state.InProgress != nil {
-		n.world.fault("turns: node %s gives its turn back in the middle of a change", n.name)
+		n.world.fault("slots: node %s releases its rollout slot in the middle of a change", n.name)
 	}
 }
 

@@ -80,7 +80,7 @@ func (n *simNode) soaks(inProgress history.Transaction) {
 		return
 	}
 	canary.mutex.Lock()
-	gone := canary.gone
+	gone := canary.gone || time.Since(canary.missed) < time.Minute // it may have been registered anew since this node has asked
 	canary.mutex.Unlock()
 	if theirs := state.InProgress; theirs != nil && theirs.From.Digest != theirs.To.Digest && theirs.To.Commit == inProgress.To.Commit && !theirs.Started.Before(canary.unlockedAt()) && !gone {
 		n.world.fault("order: node %s begins commit %s, which %s has begun and does not run yet", n.name, inProgress.To.ShortCommit(), canary.name)

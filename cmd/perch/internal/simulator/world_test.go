@@ -66,6 +66,7 @@ type start struct {
 	groups  string // of the fleet file
 	wide    bool   // of the second group two nodes may change at once
 	last    int    // which Pod the last commit changes at least
+	lasts   bool   // faults go on for a while after the last event
 	keen    bool   // who waits for others goes on asking them as often as at first
 	jinxed  int    // for so many minutes all Pods of a node are unhealthy as it first changes something for the last commit; 0: they are not
 	loses   int    // one of so many requests for the API server is lost for some minutes of the last commit still; 0: none
@@ -78,7 +79,7 @@ func startOf(seed uint64) start {
 	if r.IntN(6) == 0 && *simulateFleets {
 		s.nodes = 3
 	}
-	s.found = s.nodes > 1 || r.IntN(3) > 0 // what a fleet runs has to run before somebody can give turns
+	s.found = s.nodes > 1 || r.IntN(3) > 0 // what a fleet runs has to run before somebody can hand out rollout slots
 	for _, pod := range pods[:3] {
 		if r.IntN(3) == 0 && len(s.content) > 2 {
 			delete(s.content, pod) // that is left to whoever has put it there
@@ -88,7 +89,7 @@ func startOf(seed uint64) start {
 		s.content[pods[r.IntN(3)]] = versions[r.IntN(len(versions))]
 	}
 	if s.nodes == 1 && r.IntN(6) == 0 {
-		s.content = content{pods[2+r.IntN(2)]: "1"}
+		s.content = content{pods[2+r.IntN(2)]: []string{"1", takesPort}[r.IntN(2)]}
 	}
 	s.runs, s.aged = versions[0], r.IntN(8) == 0
 	if r.IntN(5) == 0 { // else nothing has to change at first, which is no news
@@ -103,7 +104,7 @@ func startOf(seed uint64) start {
 	if r.IntN(6) == 0 { // what hits one node as it changes mostly hits the next one, too
 		s.jinxed = 1 + r.IntN(15)
 	}
-	s.keen = r.IntN(8) == 0
+	s.keen, s.lasts = r.IntN(8) == 0, r.IntN(2) == 0
 	if s.nodes == 1 && r.IntN(12) == 0 {
 		s.first, s.found, s.aged = true, false, false
 	}

@@ -130,10 +130,17 @@ func (n *simNode) carried(p *process) {
 	n.keepsFiles()
 }
 
-// leavesHeld sees that on a degraded node nobody writes over what somebody mends there by hand, who has held the Pod for it.
+// leavesHeld sees that on a degraded node nobody writes over what somebody mends there by hand, who has held the node or the Pod for it.
 func (n *simNode) leavesHeld(inProgress *history.Transaction, pod string) {
-	hold, held := history.ReadHolds(n.state(), "").Pods["kube-system/"+pod]
-	if held && inProgress != nil && inProgress.Problem() != "" && time.Since(hold.Since) > 5*time.Second {
+	if inProgress == nil || inProgress.Problem() == "" {
+		return
+	}
+	holds := history.ReadHolds(n.state(), "")
+	hold, held := holds.Pods["kube-system/"+pod]
+	if holds.Node != nil {
+		hold, held = *holds.Node, true
+	}
+	if held && time.Since(hold.Since) > 5*time.Second {
 		n.world.fault("held: node %s is degraded, and writes over Pod %s, which is held since %s", n.name, pod, hold.Since)
 	}
 }
