@@ -118,7 +118,7 @@ func (n *node) sync(ctx context.Context, cluster *fleet.Cluster, wanted string) 
 }
 
 func revision(commit string) *history.Origin {
-	return &history.Origin{Commit: commit, Digest: commit[:12]}
+	return &history.Origin{Commit: commit, Digest: commit}
 }
 
 // change is a short sleep instead of an upgrade.
