@@ -69,20 +69,20 @@ func (r *Rollout) waitForQuorum(ctx context.Context, t *transaction, change mani
 	if r.Etcd == nil || !takesEtcdDown(change) || t.From.Digest == t.To.Digest && !t.heals() { // the last is a revert, which ends a rollback
 		return nil
 	}
-	isFirst, isSaved := false, false
+	isOwnTime, isSaved := false, false
 	for {
 		waited, err := r.pollQuorum(ctx, t, change)
 		if err != nil {
 			return err
 		}
 		if waited {
-			isFirst, isSaved = false, false
+			isOwnTime, isSaved = false, false
 		}
 		switch {
 		case !isSaved && r.snapshotLate(ctx, t, *change.Old):
 			isSaved = true
-		case !isFirst && r.stagger(ctx, *change.Old):
-			isFirst, isSaved = true, true
+		case !isOwnTime && r.stagger(ctx, *change.Old):
+			isOwnTime, isSaved = true, true
 		default:
 			return context.Cause(ctx)
 		}

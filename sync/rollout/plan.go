@@ -68,7 +68,8 @@ func (r *Rollout) survey(p *plan) error {
 	if err != nil {
 		return err
 	}
-	known, p.restores = without(known, givenUp(scan, without(known, p.from.Manifests))), p.heals()
+	known = without(known, taken(scan, without(known, p.from.Manifests)))
+	p.restores = p.heals()
 	if p.versions = changedVersions(scan, r.known()...); len(p.versions) > 0 { // they count as found, and not as perch's
 		known, p.from.Manifests = besideVersions(known, p.versions), besideVersions(p.from.Manifests, p.versions)
 		p.from.Digest = p.from.Manifests.Digest()
@@ -117,8 +118,8 @@ func (r *Rollout) holdings(p *plan) (render.Manifests, error) {
 	return own.Manifests, err
 }
 
-// givenUp returns those manifests of failed changes whose files have another Pod by now. A change that was not confirmed has made no file perch's own.
-func givenUp(scan manifestdir.Scan, left render.Manifests) render.Manifests {
+// taken returns the Pods that somebody has put into files which only failed changes have named. A change that was not confirmed has made no file perch's own.
+func taken(scan manifestdir.Scan, left render.Manifests) render.Manifests {
 	return slices.DeleteFunc(scan.Of(left), func(found render.Manifest) bool { return found.String() == left.Of(found.File).String() })
 }
 
