@@ -41,6 +41,9 @@ func (a *Agent) wait(ctx context.Context, next time.Time, asked, changed <-chan 
 		}
 		a.alive(0)
 		a.standIn(ctx)
+		if len(asked) > 0 { // select would choose by chance, and the sync looks at the folder, too
+			changed = nil
+		}
 		select {
 		case <-ctx.Done():
 			return
