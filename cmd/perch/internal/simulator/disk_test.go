@@ -59,6 +59,19 @@ func (n *simNode) jumps(by time.Duration) {
 	}
 }
 
+// dates gives the revisions that the disk has dated by the real clock the simulated time: which of them is pruned first goes by that.
+func (n *simNode) dates() {
+	folder, now := filepath.Join(n.state(), "revisions"), time.Now()
+	revisions, _ := os.ReadDir(folder) // there may be none yet
+	for _, revision := range revisions {
+		if info, err := revision.Info(); err == nil && info.ModTime().After(now) {
+			if err := os.Chtimes(filepath.Join(folder, revision.Name()), now, now); err != nil {
+				n.world.t.Error(err)
+			}
+		}
+	}
+}
+
 // ages has the disk keep as many revisions as it may, from long ago.
 func (n *simNode) ages() {
 	store, err := history.Open(n.state())

@@ -78,6 +78,8 @@ func (p *process) writes(path string) error {
 		n.carried(p)
 	case path == "volumes": // a folder there has come or gone
 		n.keepsFiles()
+	case path == "state/revisions": // one has come
+		n.dates()
 	case path == "state/state.json":
 		n.learns(p.agent.History.State())
 	case path == "state/own.json":
@@ -195,6 +197,7 @@ func (n *simNode) live() {
 	n.mutex.Lock()
 	dir, state, files, name := n.folder(), n.state(), n.volumes(), filepath.Base(n.disk())
 	n.mutex.Unlock()
+	n.dates()
 	store, err := history.Open(state)
 	if err != nil {
 		w.fault("state: it cannot be opened: %v", err)
