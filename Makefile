@@ -15,7 +15,7 @@ export GOFLAGS := $(strip $(flags) $(filter-out $(flags),$(GOFLAGS)))
 export PERCH := $(CURDIR)/bin/perch
 
 .DEFAULT_GOAL := help
-.PHONY: help release-check build test simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
+.PHONY: help release-check build test test-product test-program test-parity simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -26,10 +26,18 @@ build: ## build bin/perch, a static binary
 needs-%: # what is missing is found before anything is compiled
 	@test/needs.sh $*
 
-test: needs-test build ## all tests that need no kubelet; as root on Debian it installs what they need
-	$(GO) test -parallel 16 ./... # most of them wait
-	cd test && $(GO) test -count=1 -timeout 25m ./... # it runs what it builds from the other module, which the test cache does not see
-	cd test/parity && $(GO) test -count=1 -short ./... # podcheck against the kubelet's own file source
+AT_ONCE ?= 2
+test: needs-test build ## the quick tests, which need no kubelet; as root on Debian it installs what they need; on a busy machine with AT_ONCE=1
+	@$(MAKE) --no-print-directory -j $(AT_ONCE) test-product test-program test-parity
+
+test-product: # most of them wait
+	$(GO) test -p $$(($(AT_ONCE) * $$(getconf _NPROCESSORS_ONLN))) -parallel 16 ./...
+
+test-program: # they run what is built from the other module, which the test cache does not see
+	cd test && $(GO) test -count=1 -timeout 25m -short ./...
+
+test-parity: # podcheck against the kubelet's own file source
+	cd test/parity && $(GO) test -count=1 .
 
 race: build ## the unit tests of what has goroutines under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -timeout 25m $$(test/concurrent.sh)
@@ -75,6 +83,7 @@ release-check: needs-ci ## what a release has to pass besides .ci/run, all of it
 	$(MAKE) e2e-fleet
 	$(MAKE) e2e-kubeadm
 	$(MAKE) packages-check
+	cd test && $(GO) test -count=1 -v ./attack
 	$(MAKE) crash
 	$(MAKE) watcher
 	$(MAKE) soak

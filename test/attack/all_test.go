@@ -14,7 +14,7 @@ func TestNoAttackChangesTheNode(t *testing.T) {
 	var all table
 	o := newOutside(t)
 	t.Cleanup(func() { all.print(t) })
-	for _, g := range []group{
+	groups := []group{
 		{"names", settings{}, names()},
 		{"links", settings{}, links(o)},
 		{"rewrites", settings{source: "history: ff-only"}, rewrites()},
@@ -27,7 +27,11 @@ func TestNoAttackChangesTheNode(t *testing.T) {
 		signatures(),
 		versions(),
 		minimum(),
-	} {
+	}
+	if !testing.Short() {
+		groups = append(groups, group{"slow renders", settings{}, slowRenders()})
+	}
+	for _, g := range groups {
 		g.run(t, &all)
 	}
 }

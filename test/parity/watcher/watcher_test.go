@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	applies = flag.Int("applies", 10_000, "how often a revision is applied; 500 with -short")
+	applies = flag.Int("applies", 10_000, "how often a revision is applied")
 	seed    = flag.Uint64("seed", 0, "repeats a run's applies; 0: a new one")
 )
 
@@ -21,9 +21,6 @@ var (
 const resumes = 3
 
 func TestAKubeletNeverMeetsAnythingButWholePods(t *testing.T) {
-	if testing.Short() {
-		*applies = min(*applies, 500)
-	}
 	if *seed == 0 {
 		*seed = uint64(time.Now().UnixNano())
 	}
