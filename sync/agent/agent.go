@@ -1,4 +1,4 @@
-// Package agent looks for a new commit, prepares it, and hands it over; forever or once.
+// Package agent polls Git, renders the newest commit for this node, and hands it to package rollout: once, or in a loop.
 package agent
 
 import (
@@ -21,14 +21,14 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Source names the commit that is meant now; see gitsrc.Source.
+// Source returns the commit that the followed branch or tag points to; see gitsrc.Source.
 type Source interface {
 	Fetch(ctx context.Context, after gitsrc.Accepted) (*gitsrc.Commit, error)
 	Follows() string
 	AskAnew()
 }
 
-// Fleet is asked for a rollout slot before anything new is begun, and told after each sync where the node stands; see fleet.Cluster.
+// Fleet hands out rollout slots, and publishes the node's status after each sync; see fleet.Cluster.
 type Fleet interface {
 	Acquire(ctx context.Context, now status.Node, etcd bool) error
 	Against(ctx context.Context, now status.Node) error
@@ -46,71 +46,70 @@ type Agent struct {
 
 	// RollbackPoll is how often Git is polled while a change is being rolled back: a newer commit may replace it. 0: not at all.
 	RollbackPoll time.Duration
-	// ReportDrift says what somebody has changed by hand, and leaves it until there is a new revision.
+	// ReportDrift reports edits by hand, and leaves them in place until there is a new revision.
 	ReportDrift bool
 	Alarms      Alarms
-	// Began, if not nil, is told of each sync before it looks at anything.
+	// Began, if not nil, is called at the start of each sync.
 	Began func()
-	// Publish, if not nil, is told where the node stands whenever that may have changed: also in the middle of a change, and when a sync has ended.
+	// Publish, if not nil, gets the node's status whenever it may have changed: during a change, and at the end of a sync.
 	Publish func(now status.Node, synced bool)
 
-	// Checks says that somebody looks whether the node is healthy: health.mode is not none.
+	// Checks is false with health.mode: none.
 	Checks bool
-	// Fleet are the nodes that change one after the other with this one. Nil: it waits for nobody.
+	// Fleet coordinates this node with the others. Nil: the node changes without a rollout slot.
 	Fleet Fleet
 	place *nodeselect.Place // of the newest revision that this node accepts; nil: none is known yet
 
-	// Alive, if not nil, is told at each step of the loop within what time the next word comes, at the latest; 0: in a moment.
-	// LongestLook is how long a poll of Git may take with everything that comes of it before the node is touched.
+	// Alive, if not nil, feeds the watchdog. Each step of the loop calls it with the longest time until the next call; 0: a moment. LongestLook bounds a
+	// poll of Git, rendering included.
 	Alive       func(within time.Duration)
 	LongestLook time.Duration
 
 	// Watch, if not nil, watches staticPodPath instead of the kernel: it sends soon after a change, until the context ends.
 	Watch func(ctx context.Context, changed chan<- struct{})
-	// Render renders instead of render.Overlays, if it is not nil: whoever has agents run the same trees again and again need not render each anew.
+	// Render, if not nil, replaces render.Overlays. The simulator uses it to render each tree once.
 	Render Renderer
 
 	steering steering
-	retried  []string       // digests that are tried again, and whose note could not be removed
+	retried  []string       // digests that were retried, and could not be removed from retries.json
 	pardon   pardon         // the last one
 	poll                    // the last one of the last sync
 	newest   *gitsrc.Commit // that was accepted by this process
 	alarm    string         // that has been logged
 	prepared prepared
-	settles  time.Time // when the fleet is to be told again where this node stands
-	standsIn time.Time // when the stand-ins are looked at again; zero: there are none
+	settles  time.Time // when to publish the status to the fleet again
+	standsIn time.Time // when to check the stand-ins again; zero: there are none
 	file     fleetFile
 	degraded bool // and that has been logged
 	drift    drift
 	volumes  mounted
 	letGo    letGo
 	last     history.LastSync
-	mute     bool // that the last sync could not be recorded has been said
+	mute     bool // the failure to record the last sync has been logged
 
 	turning, staying, resuming, healing, following reporter
 }
 
-// prepared is what the last commit came to, so that a poll that finds the same commit costs one question to Git.
+// prepared caches the result of rendering the last commit. A poll that finds the same commit then costs one request to Git.
 type prepared struct {
 	revision history.Revision
 	err      error
 	until    time.Time // zero: for as long as the commit is the newest
 }
 
-// prepareAgain is when a commit is looked at again that could not be rendered for a reason other than its content, like a
-// machine too busy to finish in time: not at each poll, since the reason may be a commit made to cost time.
+// prepareAgain is when to render a commit again that failed for another reason than its content, such as a timeout on a busy machine. That is not done
+// at each poll: the commit may have been made to cost time.
 const prepareAgain = 10 * time.Minute
 
 func (p prepared) holds(commit string) bool {
 	return p.revision.Commit == commit && (p.until.IsZero() || time.Now().Before(p.until))
 }
 
-// Sync finishes what was interrupted, then polls once and makes the node run what it finds. What somebody has
-// changed by hand is put right with it, or without Git if that cannot be had: who has mended a node by hand and pushed the
-// same must not see it undone first.
+// Sync finishes an interrupted change, polls Git once, and makes the node run the commit. Edits by hand are undone in the same change, or without Git if
+// the poll fails. So an operator who repairs a node by hand and pushes the same fix does not see it undone first.
 func (a *Agent) Sync(ctx context.Context) (rollout.Outcome, error) { return a.syncBy(ctx, "") }
 
-// syncBy goes by a commit that was prepared last and waits, without asking Git. Without one it asks.
+// syncBy is Sync. Given the commit that was prepared last and is waiting, it does not poll.
 func (a *Agent) syncBy(ctx context.Context, commit string) (rollout.Outcome, error) {
 	verified, before := a.verified(), a.History.LastSync()
 	a.last, a.poll = history.LastSync{Newest: before.Newest, Wanted: before.Wanted}, poll{}
@@ -126,7 +125,7 @@ func (a *Agent) syncBy(ctx context.Context, commit string) (rollout.Outcome, err
 	a.last.Time, a.last.Outcome, a.last.Error, a.last.Drift = now(), string(outcome), text(err), a.drift.seen
 	a.last.Waits, a.last.Polled, a.last.Refused = waits(err), a.polled(), a.refusal(outcome, err)
 	this := a.last
-	if before := a.History.LastSync(); stopped && !before.Time.IsZero() { // it came to nothing, and others go by what is recorded
+	if before := a.History.LastSync(); stopped && !before.Time.IsZero() { // the sync was cancelled; keep the previous record, which the fleet relies on
 		a.last = before
 	}
 	a.record()
@@ -136,21 +135,21 @@ func (a *Agent) syncBy(ctx context.Context, commit string) (rollout.Outcome, err
 	return outcome, err
 }
 
-// learn records what Git names before anything is done about it: a change may take an hour, and people look into the status meanwhile.
+// learn records the newest commit before it is applied. A change may take an hour, and the status has to show the commit meanwhile.
 func (a *Agent) learn() {
 	last := a.History.LastSync()
 	before := last
 	if !reflect.DeepEqual(a.last.Wanted, last.Wanted) {
-		last.Waits = nil // that was the one before
+		last.Waits = nil // the previous target was waiting, not this one
 	}
 	if last.Newest, last.Wanted = a.last.Newest, a.last.Wanted; !reflect.DeepEqual(last, before) {
 		a.History.SaveLastSync(last) //nolint:errcheck // the end of the sync says so
 	}
 }
 
-// record writes down the last sync for status. A disk that refuses it is mentioned once.
+// record saves the last sync for `perch status`. A failure is logged once.
 func (a *Agent) record() {
-	a.last.StandIns = a.History.LastSync().StandIns // which are looked at between syncs, too
+	a.last.StandIns = a.History.LastSync().StandIns // they are also updated between syncs
 	err := errors.Join(a.History.SaveLastSync(a.last), a.History.SaveProgress(history.Progress{}))
 	if err != nil && !a.mute {
 		a.Log.WithError(err).Warn("status will not show the latest syncs")
@@ -165,7 +164,7 @@ func text(err error) string {
 	return err.Error()
 }
 
-// steeredSync restarts the sync when an operator changes the target, or when a rollback was stopped for a revision that could not be begun.
+// steeredSync restarts the sync when an operator changes the target, or when a rollback was aborted for a revision that could not be begun.
 func (a *Agent) steeredSync(ctx context.Context, q request) (rollout.Outcome, error) {
 	for {
 		if a.Began != nil {
@@ -177,7 +176,7 @@ func (a *Agent) steeredSync(ctx context.Context, q request) (rollout.Outcome, er
 		if ctx.Err() != nil || !inVain && !steered {
 			return outcome, err
 		}
-		if steered { // what a way back was let go for at the same moment was not tried
+		if steered { // the revision that a rollback was aborted for has not been tried yet
 			a.letGo = letGo{}
 		}
 		q.commit = "" // that sync may have taken hours
@@ -194,7 +193,7 @@ func (a *Agent) sync(ctx context.Context, q request) (rollout.Outcome, error) {
 		return resumed, resumedErr
 	}
 	a.resuming.report(ctx, a.Log, resumed, resumedErr)
-	if resumed == rollout.Interrupted && ctx.Err() != nil || resumed == rollout.Failed { // the latter without staticPodPath, where a commit could do nothing either
+	if resumed == rollout.Interrupted && ctx.Err() != nil || resumed == rollout.Failed { // Failed: staticPodPath is missing, so no commit could be applied either
 		return resumed, resumedErr
 	}
 	stayed, stayErr := a.attended(ctx, q, a.stay)
@@ -202,31 +201,31 @@ func (a *Agent) sync(ctx context.Context, q request) (rollout.Outcome, error) {
 	switch {
 	case a.steering.wasSteered(), stayed == rollout.Confirmed, stayed == rollout.RolledBack, stayed == rollout.Degraded, stayed == rollout.Interrupted:
 		return stayed, stayErr
-	case a.ordered() != "" && (resumed == rollout.Confirmed || resumed == rollout.RolledBack): // an operator waits for that, and Git may not answer for a long time
+	case a.ordered() != "" && (resumed == rollout.Confirmed || resumed == rollout.RolledBack): // an operator waits for this result, and a poll may take long
 		return resumed, resumedErr
 	}
 	a.noticeDrift(ctx)
 	outcome, err := a.attended(ctx, q, a.follow)
-	for outcome == rollout.Interrupted && errors.Is(err, errNewer) { // it came while this one was being rolled back
+	for outcome == rollout.Interrupted && errors.Is(err, errNewer) { // a newer commit came during the rollback
 		outcome, err = a.attended(ctx, q, a.goOn)
 	}
 	if a.steering.wasSteered() {
 		return outcome, err
 	}
 	a.healed(ctx, outcome)
-	if stayed != rollout.Unchanged && a.ordered() != "" { // what was asked for could not be begun; that Git names something else, which waits, is no news
+	if stayed != rollout.Unchanged && a.ordered() != "" { // the operator's revision could not be begun; that matters more than the commit that waits
 		return stayed, stayErr
 	}
 	a.following.of(a.last.Commit).report(ctx, a.Log, outcome, err)
 	switch outcome {
-	case rollout.Unchanged, rollout.Refused, rollout.Held: // Git had nothing to add to what was finished first
+	case rollout.Unchanged, rollout.Refused, rollout.Held: // the poll has changed nothing, so report the resumed change
 		if refused(err) {
 			return a.withoutGit(ctx, q, outcome, err, resumed, resumedErr)
 		}
 		switch {
-		case resumed == rollout.RolledBack && outcome == rollout.Unchanged: // what it has returned to is what Git names by now
+		case resumed == rollout.RolledBack && outcome == rollout.Unchanged: // Git names the revision that the node has returned to
 			return rollout.Confirmed, err
-		case resumed == rollout.Degraded && outcome == rollout.Refused: // by others, or by a guard: who has pushed a fix wants to know why it is not tried
+		case resumed == rollout.Degraded && outcome == rollout.Refused: // refused by other nodes or a guard: say why the fix is not tried
 			return resumed, errors.Join(resumedErr, err)
 		case resumed != rollout.Unchanged && resumed != rollout.Interrupted:
 			return resumed, resumedErr
@@ -237,10 +236,9 @@ func (a *Agent) sync(ctx context.Context, q request) (rollout.Outcome, error) {
 	return outcome, err
 }
 
-// withoutGit is what becomes of a sync whose commit could not be had: what was finished first counts, and what somebody
-// has broken is put right all the same.
+// withoutGit ends a sync that got no usable commit. It reports the resumed change, and still undoes edits by hand.
 func (a *Agent) withoutGit(ctx context.Context, q request, outcome rollout.Outcome, err error, resumed rollout.Outcome, resumedErr error) (rollout.Outcome, error) {
-	if ctx.Err() != nil && resumed != rollout.Unchanged { // it was told to stop, which says nothing about Git
+	if ctx.Err() != nil && resumed != rollout.Unchanged { // the agent is stopping; Git is not at fault
 		return resumed, resumedErr
 	}
 	if resumedErr != nil {
@@ -252,7 +250,7 @@ func (a *Agent) withoutGit(ctx context.Context, q request, outcome rollout.Outco
 	return outcome, err
 }
 
-// goOn makes the node run what a way back was let go for: what an operator wants, else what Git says.
+// goOn applies the revision that a rollback was aborted for: the operator's if there is one, else the newest commit.
 func (a *Agent) goOn(ctx context.Context, q request) (rollout.Outcome, error) {
 	if outcome, err := a.stay(ctx, q); outcome != rollout.Unchanged || err != nil {
 		return outcome, err
@@ -260,15 +258,15 @@ func (a *Agent) goOn(ctx context.Context, q request) (rollout.Outcome, error) {
 	return a.follow(ctx, q)
 }
 
-// follow makes the node run what Git says now.
+// follow applies the newest commit.
 func (a *Agent) follow(ctx context.Context, q request) (rollout.Outcome, error) {
 	next, err := a.prepared.revision, a.prepared.err
-	if q.commit == "" || q.commit != next.Commit { // else it is what has waited
+	if q.commit == "" || q.commit != next.Commit { // else the prepared revision has been waiting
 		next, a.poll, err = a.fetchAndPrepare(ctx, a.besideStandIns)
 		a.alive(0)
 	}
 	a.last.Commit = next.Commit
-	if ctx.Err() == nil { // else somebody has broken it off, which says nothing about the commit
+	if ctx.Err() == nil { // a cancelled poll says nothing about the commit
 		a.noteNewest(next.Origin, err)
 	}
 	if next.Commit != "" {
@@ -295,9 +293,8 @@ func (a *Agent) alive(within time.Duration) {
 	}
 }
 
-// Prepare returns what the newest commit means for this node: selected, rendered and checked. Nothing on the node
-// changes but the cache of the repository. After an error the revision still names the commit, if there was one, and OutcomeOf says what
-// a sync comes to.
+// Prepare fetches the newest commit, and selects, renders and checks this node's manifests. It changes only the cache of the repository. After an error
+// the revision still names the commit, if there was one, and OutcomeOf gives the outcome of the sync.
 func (a *Agent) Prepare(ctx context.Context) (history.Revision, error) {
 	next, _, err := a.fetchAndPrepare(ctx, alone)
 	return next, err
@@ -334,7 +331,7 @@ func (a *Agent) prepare(ctx context.Context, commit *gitsrc.Commit) (history.Rev
 	if err != nil {
 		fix := "; push a fix"
 		switch {
-		case errors.As(err, new(*nodeselect.NoMatchError)): // which says what else may be to blame
+		case errors.As(err, new(*nodeselect.NoMatchError)): // its message has other advice
 			fix = ""
 		case !isOfCommit(err) && !errors.As(err, new(*fs.PathError)):
 			fix = "; it is tried again after " + window.Span(prepareAgain) + ", or at once by `perch sync`"
@@ -347,7 +344,7 @@ func (a *Agent) prepare(ctx context.Context, commit *gitsrc.Commit) (history.Rev
 	return revision, err
 }
 
-// remember keeps what a commit came to, unless that says nothing about the commit.
+// remember caches the result of rendering a commit, unless rendering was cancelled or the cache is damaged.
 func (a *Agent) remember(ctx context.Context, revision history.Revision, err error) {
 	if ctx.Err() != nil || errors.Is(err, gitsrc.ErrDamagedCache) {
 		return
@@ -358,7 +355,7 @@ func (a *Agent) remember(ctx context.Context, revision history.Revision, err err
 	}
 }
 
-// isOfCommit reports whether a commit would come to the same error each time.
+// isOfCommit reports whether the commit's content causes an error, so that each try would end alike.
 func isOfCommit(err error) bool {
 	return errors.As(err, new(render.Problems)) || errors.As(err, new(strictyaml.Problems))
 }

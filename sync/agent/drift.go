@@ -11,24 +11,24 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// drift is what the agent knows of changes by hand in staticPodPath.
+// drift tracks edits by hand in staticPodPath.
 type drift struct {
 	seen    []string          // what differs from the confirmed revision now, a sentence each
-	foreign map[string]string // files that are not perch's, as they were last seen; nil before the first look
+	foreign map[string]string // files that are not perch's, as last seen; nil before the first scan
 	again   time.Time         // when drift is healed again, should it come back
 	waits   *backoff.ExponentialBackOff
 }
 
-// Something that keeps changing a manifest, such as another tool that thinks it owns it, restarts the Pod each time that it
-// is healed. So the first heal comes at once, and further ones less and less often; after a quiet hour it starts anew.
+// Another tool may keep changing a manifest, and each heal restarts the Pod. So the first heal comes at once, and further ones back off. After a quiet
+// hour the back-off is reset.
 const (
 	firstHealWait   = 5 * time.Second
 	longestHealWait = 10 * time.Minute
 	quietHealing    = time.Hour
 )
 
-// Heal says what somebody has changed by hand in staticPodPath since the last look, and puts it right if it is to. It does
-// not need Git. An operator who wants another revision does not wait for it.
+// Heal logs new edits by hand in staticPodPath, and undoes them unless they are only to be reported. It does not need Git. `perch rollback` interrupts
+// it.
 func (a *Agent) Heal(ctx context.Context) (rollout.Outcome, error) {
 	return a.attended(ctx, request{}, a.heal)
 }
@@ -45,11 +45,11 @@ func (a *Agent) heal(ctx context.Context, q request) (rollout.Outcome, error) {
 	return outcome, err
 }
 
-// noticeDrift says what is new of it. Files that are not perch's are mentioned when they come, and left alone.
+// noticeDrift logs new edits. A file that is not perch's is logged when it appears, and left alone.
 func (a *Agent) noticeDrift(ctx context.Context) {
 	found, err := a.Rollout.Drift(ctx)
 	if err != nil {
-		return // what cannot be read is said by the change that needs it
+		return // the next change reports the error
 	}
 	found.Changes = append(found.Changes, a.volumes.left...)
 	a.sayForeign(found.Foreign)
@@ -71,12 +71,12 @@ func (a *Agent) noticeDrift(ctx context.Context) {
 	a.drift.seen = found.Changes
 }
 
-// leavesDrift reports whether what somebody has changed by hand is left as it is, for now or until there is a new revision.
+// leavesDrift reports whether edits by hand stay in place: during the back-off, or until there is a new revision.
 func (a *Agent) leavesDrift(q request) bool {
 	return !q.putBack && (a.ReportDrift || time.Now().Before(a.drift.again))
 }
 
-// healed notes that drift was put right, or that it was tried: the next time waits longer.
+// healed records an attempt to undo edits, so that the next one waits longer.
 func (a *Agent) healed(ctx context.Context, outcome rollout.Outcome) {
 	if len(a.drift.seen) == 0 || outcome == rollout.Unchanged || outcome == rollout.Refused || outcome == rollout.Held || outcome == rollout.Failed {
 		return
@@ -93,7 +93,7 @@ func (a *Agent) healed(ctx context.Context, outcome rollout.Outcome) {
 	d.again = time.Now().Add(d.waits.NextBackOff())
 }
 
-// sayForeign mentions files that have come since the last look.
+// sayForeign logs the files that have appeared since the last scan.
 func (a *Agent) sayForeign(now map[string]string) {
 	for _, file := range slices.Sorted(maps.Keys(now)) {
 		if a.drift.foreign != nil && a.drift.foreign[file] != now[file] {

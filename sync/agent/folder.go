@@ -13,8 +13,8 @@ import (
 	"github.com/perch-gitops/perch/internal/pause"
 )
 
-// folder watches staticPodPath. A watch can break, with the folder or with the kernel's limits: so it only makes things
-// quick, and each sync looks as well.
+// folder watches staticPodPath. A watch can break, if the folder is replaced or the kernel's limits are reached. So it only speeds things up: each sync
+// scans the folder, too.
 type folder struct {
 	changed chan struct{} // receives soon after a change; holds one
 
@@ -26,7 +26,7 @@ type folder struct {
 	watch   sync.WaitGroup
 }
 
-// settling is how long a change is given to be followed by the rest of it: an editor writes, renames and removes.
+// settling is how long to wait for the rest of an edit: an editor writes, renames and removes.
 const settling = 200 * time.Millisecond
 
 // watchFolder begins to watch; stop ends it.
@@ -47,7 +47,7 @@ func (a *Agent) watchFolder(ctx context.Context) *folder {
 	return f
 }
 
-// keep watches the folder again, should the watch be gone with an earlier one of that name. Otherwise it changes nothing.
+// keep renews the watch, in case the folder has been replaced.
 func (f *folder) keep() {
 	if f.watcher == nil {
 		return

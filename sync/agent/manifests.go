@@ -11,13 +11,12 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Manifests returns what a fleet repository means for a node.
+// Manifests renders a node's manifests from a fleet repository.
 func Manifests(ctx context.Context, tree fs.FS, node nodeselect.Node) (render.Manifests, error) {
 	return new(fleetFile).manifests(ctx, tree, node, render.Overlays)
 }
 
-// fleetFile keeps the fleet file that was read last: it is long in a large fleet and seldom changes, and what a node pays
-// for a commit must not grow with the fleet.
+// fleetFile caches the parsed fleet file. It is long in a large fleet and seldom changes, and a commit's cost for one node must not grow with the fleet.
 type fleetFile struct {
 	data  []byte
 	fleet nodeselect.Fleet
@@ -31,7 +30,7 @@ func (f *fleetFile) windows(node nodeselect.Node, urgent bool) (window.Windows, 
 	return f.fleet.Windows(node)
 }
 
-// Renderer makes overlays of a tree manifests, as render.Overlays does.
+// Renderer renders overlays of a tree, as render.Overlays does.
 type Renderer func(ctx context.Context, tree fs.FS, overlays []string, node string) (render.Manifests, error)
 
 func (f *fleetFile) manifests(ctx context.Context, tree fs.FS, node nodeselect.Node, renders Renderer) (render.Manifests, error) {

@@ -20,7 +20,7 @@ func (a *Agent) Status() status.Node {
 	return now
 }
 
-// publish says where the node stands. A sync that has just ended is part of that, also if it came to nothing and is not on record.
+// publish publishes the node's status. It includes the sync that has just ended, even one that was cancelled and is not recorded.
 func (a *Agent) publish(synced *history.LastSync) {
 	if a.Publish == nil {
 		return
@@ -32,10 +32,10 @@ func (a *Agent) publish(synced *history.LastSync) {
 	a.Publish(now, synced != nil)
 }
 
-// Stepped says that there is news in the middle of a change; see rollout.Rollout.Progress.
+// Stepped publishes the status after a step of a change; see rollout.Rollout.Progress.
 func (a *Agent) Stepped() { a.publish(nil) }
 
-// polled is what came of asking Git in this sync.
+// polled is the result of this sync's poll.
 func (a *Agent) polled() string {
 	switch {
 	case !a.asked:
@@ -50,7 +50,7 @@ func (a *Agent) polled() string {
 	return "unchanged"
 }
 
-// refusal says why the commit of this sync is not run; nil if it is, or waits, or if none was to be had.
+// refusal returns why this sync's commit is refused. It is nil if the commit runs or waits, or if there was none.
 func (a *Agent) refusal(outcome rollout.Outcome, err error) *history.Refusal {
 	if err == nil {
 		return nil
@@ -72,7 +72,7 @@ func (a *Agent) refusal(outcome rollout.Outcome, err error) *history.Refusal {
 	return refusal
 }
 
-// refusalOf is what an error says of that by itself.
+// refusalOf returns the reason that an error gives for a refusal, or nil.
 func refusalOf(err error) *history.Refusal {
 	var ofGit *gitsrc.Refusal
 	var objections *guard.Error

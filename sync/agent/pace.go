@@ -8,18 +8,17 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// Pace says when Git is asked: on a schedule, a little later each time so that a fleet spreads out, and less often while
-// it does not answer.
+// Pace says when Git is polled: on a schedule, with jitter so that a fleet spreads out, and with back-off while Git does not answer.
 type Pace struct {
 	Schedule cron.Schedule
 	Jitter   time.Duration // at most this much later; 0: not at all
-	Random   *rand.Rand    // of what is left to chance; nil: any
+	Random   *rand.Rand    // for jitter; nil: the global source
 
 	waits *backoff.ExponentialBackOff // nil while Git answers
 }
 
-// While Git does not answer, the time between two looks doubles, to ten times what it was and 15 minutes at most. They are still on the schedule,
-// which may be a window for maintenance.
+// While Git does not answer, the time between polls doubles, up to ten intervals and 15 minutes at most. Polls stay on the schedule, which may be a
+// maintenance window.
 const (
 	slowestInIntervals = 10
 	slowest            = 15 * time.Minute

@@ -16,9 +16,8 @@ import (
 
 var errNewer = errors.New("another revision replaces the change that is being rolled back")
 
-// attended does something that may take minutes, and meanwhile looks out for a newer commit. It is let go for one if it is
-// the way back of a bad revision: whoever pushes the fix must not wait for that to end first. A change that is not failing
-// comes to its end before a newer commit begins. It is let go for an operator who wants another revision, too.
+// attended runs a step that may take minutes, and cancels it if an operator chooses another revision. During a rollback it also polls Git, and aborts
+// the rollback for a fix. A change that goes forward always ends before a newer commit begins.
 func (a *Agent) attended(ctx context.Context, q request, do func(context.Context, request) (rollout.Outcome, error)) (rollout.Outcome, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -38,8 +37,7 @@ func (a *Agent) attended(ctx context.Context, q request, do func(context.Context
 	return outcome, err
 }
 
-// pollForFix cancels with errNewer once there is a revision that may replace a failing change, and that can be begun. Other nodes have a say in that, but where
-// this one goes alone.
+// pollForFix cancels with errNewer once a revision can replace the failing change. Other nodes can object to it, unless this one goes alone.
 func (a *Agent) pollForFix(ctx context.Context, cancel context.CancelCauseFunc, alone bool) {
 	for pause.For(ctx, a.RollbackPoll) {
 		failing := a.Rollout.Failing()
@@ -57,7 +55,7 @@ func (a *Agent) pollForFix(ctx context.Context, cancel context.CancelCauseFunc, 
 	}
 }
 
-// replacement is what the node is to run instead of a failing change: the revision that an operator wants, unless the way back leads there, else what Git names.
+// replacement is the revision to run instead of a failing change: the operator's, unless the rollback leads there anyway, else the newest commit.
 func (a *Agent) replacement(ctx context.Context, failing *rollout.Failing) (history.Revision, error) {
 	if digest := a.ordered(); digest != "" && !failing.State.ReturnsTo(digest) {
 		return a.History.Load(digest)
@@ -65,13 +63,14 @@ func (a *Agent) replacement(ctx context.Context, failing *rollout.Failing) (hist
 	return a.Prepare(ctx)
 }
 
-// isOpposed reports whether other nodes have something against a commit, be it that one of them only backs off from it: what this node returns to is mostly
-// healthy. What an operator wants of this very node is no matter of theirs.
+// isOpposed reports whether another node has blocked a commit, or backs off from it. The latter is enough here, since the rollback will probably
+// succeed. Other nodes have no say about a revision that an operator has chosen.
 func (a *Agent) isOpposed(ctx context.Context, next history.Revision) bool {
 	return a.Fleet != nil && !next.Kept && a.Fleet.Against(ctx, status.Node{Wanted: &next.Origin, Place: &next.Place}) != nil
 }
 
-// leftInVain reports, once, whether a way back was let go for a revision that could not be begun after all. An unhealthy node does not wait for the next sync.
+// leftInVain reports, once, whether a rollback was aborted for a revision that could not be begun. The rollback then goes on at once, not at the next
+// sync.
 func (a *Agent) leftInVain() bool {
 	change, isNew := a.History.State().InProgress, a.letGo.isNew
 	a.letGo.isNew = false
@@ -80,8 +79,8 @@ func (a *Agent) leftInVain() bool {
 
 var errOther = errors.New("another commit is named by Git now")
 
-// current polls once more before a revision is begun that has waited, for others or for its images: somebody may have pushed a fix since, or have
-// taken the commit away. A server that does not answer keeps nothing back.
+// current polls once more before a revision is begun that has waited for a slot or for images. Somebody may have pushed a fix meanwhile, or removed the
+// commit. If Git does not answer, the revision is begun.
 func (a *Agent) current(ctx context.Context, next history.Revision) error {
 	if next.Kept || a.fetched != nil && time.Since(a.fetchedAt) < recently {
 		return nil
@@ -101,16 +100,16 @@ func (a *Agent) current(ctx context.Context, next history.Revision) error {
 // recently is how old an answer of Git may be by which a change is begun.
 const recently = 30 * time.Second
 
-// letGo is for which commit a way back was last let go, or was about to be.
+// letGo records the revision that a rollback was last aborted for, or was about to be.
 type letGo struct {
 	change, digest string
 	done           bool
-	isNew          bool      // and nobody has seen yet what came of it
+	isNew          bool      // and leftInVain has not been asked since
 	again          time.Time // when its images are asked for again
 }
 
-// mayTry reports whether a commit is worth it: a way back is let go once for each, since what speaks against a commit may
-// show only when it is applied, and an image that is missing is asked for once a minute.
+// mayTry reports whether to abort a rollback for a revision. That is done once for each revision, since some checks fail only when it is applied. A
+// missing image is requested once a minute.
 func (l *letGo) mayTry(failing *rollout.Failing, next history.Revision) bool {
 	change := failing.Change.To.Digest + failing.Change.Started.String()
 	if l.change != change || l.digest != next.Digest {
@@ -123,7 +122,7 @@ func (l *letGo) mayTry(failing *rollout.Failing, next history.Revision) bool {
 	return true
 }
 
-// hasImages pulls what the newer commit needs while the way back goes on: a pull must not keep an unhealthy node waiting.
+// hasImages pulls the newer commit's images while the rollback goes on: a pull must not keep an unhealthy node waiting.
 func (a *Agent) hasImages(ctx context.Context, failing *rollout.Failing, next history.Revision) bool {
 	return a.Rollout.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(next.Manifests), failing.Knows)) == nil
 }

@@ -11,25 +11,25 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// reporter logs how one half of a sync goes, and only what is new: the loop meets the same error at every poll.
+// reporter logs the result of one step of a sync, but only if it has changed: the loop meets the same error at every poll.
 type reporter struct {
 	last  string    // the wording of what was logged last; empty after a success
-	waits string    // for what something was said to wait that time, if it was for others
+	waits string    // what the revision was logged to wait for, if that is a slot or etcd
 	since time.Time // when
 	about string    // the commit
 }
 
-// anew is what an error says in other words each time, though nothing else has happened: the port that a connection came from, the name of a temporary
-// file, and when a certificate was found to have ended (crypto/x509).
+// anew matches the parts of an error that differ each time: a connection's source port, the name of a temporary file, and the current time in an error
+// of crypto/x509.
 var anew = regexp.MustCompile(`[0-9]{5,}|current time [^ ]+`)
 
-// wording is the part of an error by which it is known again.
+// wording is an error's text without these parts.
 func wording(text string) string { return anew.ReplaceAllString(text, "") }
 
-// patience is how often it is said that something waits for others, whose names and times change at each look; status has the last of it.
+// patience is how often to log a wait for other nodes. Their names and times change at each try; the status has the latest.
 const patience = 10 * time.Minute
 
-// of says which commit it is about. For what a new one waits is news, also if the one before has waited for the same.
+// of sets the commit. A new commit's wait is logged even if the previous one waited for the same thing.
 func (r *reporter) of(commit string) *reporter {
 	if commit != "" && commit != r.about {
 		r.about, r.waits = commit, ""
@@ -48,7 +48,7 @@ func (r *reporter) report(ctx context.Context, log logrus.FieldLogger, outcome r
 	case outcome == rollout.Degraded || outcome == rollout.RolledBack:
 		log.WithError(err).Debug("unhealthy") // the first is logged by reportDegraded, the second step by step
 	case ctx.Err() != nil, errors.Is(err, errNewer):
-		log.Info(err) // told to stop, or let go for something better: nothing is wrong
+		log.Info(err) // stopped, or aborted for a newer commit: nothing is wrong
 	case wording(err.Error()) == r.last:
 		log.WithError(err).Debug("as before")
 	case r.stillWaits(err):
@@ -62,7 +62,7 @@ func (r *reporter) report(ctx context.Context, log logrus.FieldLogger, outcome r
 	}
 }
 
-// stillWaits reports whether it was said a short time ago that something waits for the same others.
+// stillWaits reports whether the same wait was logged a short time ago.
 func (r *reporter) stillWaits(err error) bool {
 	w := waits(err)
 	if w == nil || w.For != rollout.ForSlot && w.For != rollout.ForEtcd {
@@ -76,8 +76,7 @@ func (r *reporter) stillWaits(err error) bool {
 	return false
 }
 
-// reportDegraded logs when a node becomes degraded and when it no longer is. What is wrong is worded anew by each look;
-// status has the last of it.
+// reportDegraded logs when a node becomes degraded, and when it recovers. The reason changes with each health check; the status has the latest.
 func (a *Agent) reportDegraded(outcome rollout.Outcome, err error) {
 	now := outcome == rollout.Degraded || a.History.State().Phase() == string(rollout.Degraded)
 	switch {

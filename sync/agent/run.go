@@ -9,19 +9,19 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// Run syncs at its start, or a little later, then at the pace or when somebody asks, until the context ends. In between it puts right what
-// somebody changes in staticPodPath. Errors are logged and recorded; none of them ends it.
+// Run syncs at its start, on the schedule, and on request, until the context ends. In between it undoes edits by hand in staticPodPath. Errors are
+// logged and recorded; none of them ends it.
 func (a *Agent) Run(ctx context.Context, pace Pace, asked <-chan struct{}) {
 	folder := a.watchFolder(ctx)
 	defer folder.stop()
 	a.History.SaveProgress(history.Progress{}) //nolint:errcheck // of an agent that was killed; the end of the next sync says so
 	a.publish(nil)
-	// What is healed before the first poll of Git is noted beside what is on record.
+	// A heal before the first poll updates the recorded sync.
 	a.last = a.History.LastSync()
 	state, ordered := a.History.State(), a.ordered()
-	if state.InProgress == nil && state.Confirmed != nil && (ordered == "" || ordered == state.Confirmed.Digest) { // else something is to be finished, or somebody is waiting for the node
+	if state.InProgress == nil && state.Confirmed != nil && (ordered == "" || ordered == state.Confirmed.Digest) { // else a change is unfinished, or an operator is waiting
 		a.healNow(ctx)
-		a.settle(ctx) // others may wait for the slot that the agent before had
+		a.settle(ctx) // the previous process may have left a slot that others wait for
 		a.wait(ctx, time.Now().Add(pace.jitter()), asked, folder.changed)
 	}
 	for ctx.Err() == nil {
@@ -36,7 +36,7 @@ func (a *Agent) wait(ctx context.Context, next time.Time, asked, changed <-chan 
 	longest := time.Until(next)
 	for {
 		left := time.Until(next)
-		if left <= 0 || left > longest { // the latter is a clock that was put back: what was tomorrow at three is not any more
+		if left <= 0 || left > longest { // the latter: the clock was put back, so the next time has to be computed again
 			return
 		}
 		a.alive(0)
@@ -48,7 +48,7 @@ func (a *Agent) wait(ctx context.Context, next time.Time, asked, changed <-chan 
 		case <-ctx.Done():
 			return
 		case <-asked:
-			if ctx.Err() != nil { // of the two it is chance which one is seen
+			if ctx.Err() != nil { // both were ready, and select has chosen at random
 				return
 			}
 			a.Source.AskAnew()
@@ -72,7 +72,7 @@ func (a *Agent) wait(ctx context.Context, next time.Time, asked, changed <-chan 
 	}
 }
 
-// renewMirrors may take half a minute. An operator who wants another revision does not wait for it.
+// renewMirrors may take half a minute. `perch rollback` interrupts it.
 func (a *Agent) renewMirrors(ctx context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -80,8 +80,8 @@ func (a *Agent) renewMirrors(ctx context.Context) {
 	a.Rollout.RenewMirrors(ctx)
 }
 
-// healNow heals between two syncs, and brings the record of the last one up to date. That a manifest was put right changes nothing about a commit
-// that could not be had, is refused, or waits.
+// healNow undoes edits between two syncs, and updates the record of the last sync. A successful heal does not hide that the poll has failed, or that a
+// commit is refused or waits.
 func (a *Agent) healNow(ctx context.Context) {
 	outcome, err := a.Heal(ctx)
 	if outcome == rollout.Unchanged && slices.Equal(a.last.Drift, a.drift.seen) {
@@ -98,7 +98,7 @@ func (a *Agent) healNow(ctx context.Context) {
 	}
 	a.record()
 	a.publish(synced)
-	if outcome == rollout.Degraded { // the next sync, which tells others as well, may be a day away
+	if outcome == rollout.Degraded { // other nodes have to know now: the next sync may be a day away
 		a.settle(ctx)
 	}
 }

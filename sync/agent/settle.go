@@ -12,7 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// acquire asks for a rollout slot. The fleet goes by the commit that is to be begun, of which nothing is on record yet.
+// acquire asks for a rollout slot for a revision. That is not recorded as the target yet, so it is put into the status here.
 func (a *Agent) acquire(ctx context.Context, next history.Revision, etcd bool) error {
 	now := a.Status()
 	now.Wanted, now.Place, now.Waits = &next.Origin, &next.Place, &history.Waits{For: rollout.ForSlot}
@@ -23,8 +23,8 @@ func (a *Agent) acquire(ctx context.Context, next history.Revision, etcd bool) e
 	return err
 }
 
-// against returns why other nodes keep this one from a revision that is to repair it: one of them has blocked it. One that only backs off from it does not: this
-// node is down as it is.
+// against returns an error if another node has blocked a revision that is to repair this one. A node that only backs off from it does not count: this
+// node is down already.
 func (a *Agent) against(ctx context.Context, next history.Revision) error {
 	now := a.Status()
 	now.Wanted, now.Place = &next.Origin, &next.Place
@@ -35,7 +35,7 @@ func (a *Agent) against(ctx context.Context, next history.Revision) error {
 	return err
 }
 
-// settle tells other nodes where this one stands.
+// settle publishes the node's status to the fleet, and releases its slot if the node is done.
 func (a *Agent) settle(ctx context.Context) {
 	if a.Fleet == nil || ctx.Err() != nil {
 		return
@@ -46,8 +46,8 @@ func (a *Agent) settle(ctx context.Context) {
 	}
 }
 
-// tellRollback tells other nodes that a revision is being rolled back here, beside that and until the returned func is called: they may be about to
-// begin it, and it takes minutes until this node is healthy again.
+// tellRollback publishes in the background that a revision is being rolled back, until the returned func is called. Other nodes may be about to begin
+// it, and the rollback takes minutes.
 func (a *Agent) tellRollback(ctx context.Context) (over func()) {
 	now := a.Status()
 	ctx, cancel := context.WithCancel(ctx)
@@ -60,7 +60,7 @@ func (a *Agent) tellRollback(ctx context.Context) (over func()) {
 	return func() { cancel(); telling.Wait() }
 }
 
-// untilAgain is when something wants to be looked at before the next sync.
+// untilAgain is the time until the next task that comes before the next poll.
 func (a *Agent) untilAgain() time.Duration {
 	until := time.Hour
 	if !a.settles.IsZero() {
@@ -75,7 +75,7 @@ func (a *Agent) untilAgain() time.Duration {
 	return max(until, 100*time.Millisecond)
 }
 
-// askAgain asks for what the last commit waits for, or goes on with it once that is over, and tells others what they could not be told, without a poll of Git.
+// askAgain retries a waiting commit, or a status that could not be published. It does not poll Git.
 func (a *Agent) askAgain(ctx context.Context) {
 	if w := a.last.Waits; a.overdue() || w != nil && !w.Again.IsZero() && !time.Now().Before(w.Again) {
 		a.syncBy(ctx, a.prepared.revision.Commit) //nolint:errcheck // it has reported its error
@@ -86,8 +86,8 @@ func (a *Agent) askAgain(ctx context.Context) {
 	}
 }
 
-// Told is for who syncs once and ends: other nodes may wait for what this one could not tell them about its change, or for a slot for which it had no use
-// after all. It tells them again until they know, or the context ends, and reports whether they do.
+// Told is for `perch once`. Other nodes may wait for this node's status, or for a slot that it still holds. Told retries until the cluster has the
+// status or the context ends, and reports whether it has.
 func (a *Agent) Told(ctx context.Context, outcome rollout.Outcome) bool {
 	if changed := outcome == rollout.Confirmed || outcome == rollout.RolledBack; a.settles.IsZero() || !changed && !a.Fleet.MayHoldSlot() {
 		return true

@@ -11,29 +11,28 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// Alarms say after what time silence is suspicious: somebody who can hold back commits can keep a node at one whose holes
-// are known. 0: never.
+// Alarms say after what time silence is suspicious: an attacker who holds back commits can keep a node at a vulnerable one. 0: never.
 type Alarms struct {
-	Unverified time.Duration // the first place of the repository has named no commit that this node accepts; a mirror may be an old copy
+	Unverified time.Duration // source.url has named no commit that this node accepts; a mirror may be an old copy
 	Age        time.Duration // the commit that is accepted is older than this
 }
 
-// poll is what Git was asked, and has answered.
+// poll is the result of one poll of Git.
 type poll struct {
 	fetched    *gitsrc.Commit // that it names and this node accepts; nil if there is none
 	fetchedAt  time.Time
 	isNew      bool // and was not accepted before
-	asked      bool // false where somebody has broken it off, which says nothing about Git
+	asked      bool // false if the poll was cancelled
 	unanswered bool // nobody has answered
 	refused    bool // the answer was a commit that this node does not accept
 }
 
-// waiting waits for an answer of Git, which may take long. What else is done meanwhile leaves the source alone.
+// waiting runs a request to Git, which may take long. It may do other work meanwhile, but must not use the source.
 type waiting func(ctx context.Context, ask func())
 
 func alone(_ context.Context, ask func()) { ask() }
 
-// fetch asks Git which commit is meant now, and whether it may follow the one accepted last.
+// fetch polls Git, and checks that the commit may follow the one accepted last.
 func (a *Agent) fetch(ctx context.Context, beside waiting) (poll, error) {
 	after, err := a.History.Accepted(a.Source.Follows())
 	if err != nil {
@@ -48,8 +47,7 @@ func (a *Agent) fetch(ctx context.Context, beside waiting) (poll, error) {
 	return poll{fetched: commit, fetchedAt: time.Now(), isNew: commit.Accepted != after, asked: true}, nil
 }
 
-// accept makes it durable which commit was fetched, before anything is done about it: from now on only those that descend
-// from it count.
+// accept records the fetched commit durably before it is applied. From then on only its descendants are accepted.
 func (a *Agent) accept() error {
 	if a.fetched == nil || !a.isNew {
 		return nil
@@ -62,11 +60,10 @@ func (a *Agent) accept() error {
 	return a.History.SaveAccepted(a.fetched.Accepted)
 }
 
-// refused reports whether Git answered with a commit that this node does not accept. Of several places the first one has the say:
-// while it is down, what a mirror names is no answer, and while it names what is refused, a mirror that is down changes nothing.
+// refused reports whether Git answered with a commit that this node does not accept. With mirrors only the answer of source.url counts.
 func refused(err error) bool { return errors.As(ofFirst(err), new(*gitsrc.Refusal)) }
 
-// OutcomeOf is what a sync comes to that has no commit to go by, for this reason.
+// OutcomeOf is the outcome of a sync that got this error instead of a commit.
 func OutcomeOf(err error) rollout.Outcome {
 	if refused(err) {
 		return rollout.Refused
@@ -74,8 +71,8 @@ func OutcomeOf(err error) rollout.Outcome {
 	return rollout.Failed
 }
 
-// isUnusable reports whether the first place has answered, and what is followed is not there, too large or corrupt. Whoever is about to push it, or a fix, must not
-// wait for looks that come ever more seldom: what cannot be used is not downloaded again.
+// isUnusable reports whether source.url has answered, but the ref is missing, too large or corrupt. Polls do not back off then: a fix must be found
+// soon, and the unusable commit is not downloaded again.
 func isUnusable(err error) bool {
 	first := ofFirst(err)
 	return errors.Is(first, gitsrc.ErrNoRef) || errors.Is(first, gitsrc.ErrCorrupt) || errors.As(first, new(*gitsrc.LimitError))
@@ -89,7 +86,7 @@ func ofFirst(err error) error {
 	return err
 }
 
-// noteNewest records what Git names, for people who wait for their push. That nobody answers changes nothing about it.
+// noteNewest records the newest commit for the status. A failed poll leaves the record as it is.
 func (a *Agent) noteNewest(named history.Origin, err error) {
 	newest := history.Newest{Commit: named.Commit, Subject: named.Subject, Unusable: text(err)}
 	if refusal, is := errors.AsType[*gitsrc.Refusal](ofFirst(err)); is {
@@ -113,8 +110,8 @@ func (a *Agent) reportFallback(before, now error) {
 	}
 }
 
-// watchFreshness records when a commit was last accepted, and raises the alarm when that is too long ago. What a mirror names is
-// taken, but it may be an old copy: only the first place shows that there is nothing newer.
+// watchFreshness records when a commit was last accepted, and raises the alarm when that is too long ago. A mirror's commit is applied, but may be an
+// old copy: only source.url shows that there is no newer one.
 func (a *Agent) watchFreshness(before time.Time) {
 	var fallback error
 	if a.newest != nil {
@@ -145,7 +142,7 @@ func (a *Agent) watchFreshness(before time.Time) {
 	a.alarm, a.last.Alarm = alarm, alarm
 }
 
-// missed is how many looks in a row the first place has not passed, those of an earlier process among them.
+// missed counts the polls in a row in which source.url gave no acceptable commit, across restarts.
 func (a *Agent) missed() int {
 	before := a.History.LastSync().Missed
 	switch {
@@ -157,9 +154,9 @@ func (a *Agent) missed() int {
 	return before + 1
 }
 
-// stale says what is suspicious, in words that do not change at each look.
+// stale returns the text of the alarm, if any. The text is the same at each poll.
 func (a *Agent) stale() string {
-	// A node that was off for days has missed nothing yet: its network may not be there at the first look.
+	// A node that was off for days gets a second poll: its network may not be up at the first.
 	if limit := a.Alarms.Unverified; limit > 0 && a.last.Missed > 1 && !a.last.Verified.IsZero() && time.Since(a.last.Verified) > limit {
 		which, see := "no commit that this node accepts has been seen", "the last error"
 		if a.last.Fallback != "" {
@@ -178,9 +175,8 @@ func (a *Agent) stale() string {
 	return ""
 }
 
-// verified is when a commit was last accepted: what this process knows, else what the one before has recorded, else now, so
-// that a node which has never seen one raises the alarm in time as well. What a clock has said that was ahead does not count: it would keep
-// the alarm quiet until then.
+// verified is when a commit was last accepted, by this process or the previous one. Without a record it is now, so that a node which never sees a commit
+// raises the alarm, too. A time in the future is ignored: it would silence the alarm until then.
 func (a *Agent) verified() time.Time {
 	if at := a.last.Verified; !at.IsZero() && !at.After(now()) {
 		return at

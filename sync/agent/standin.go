@@ -8,10 +8,10 @@ import (
 	"github.com/perch-gitops/perch/sync/history"
 )
 
-// standInInterval is how often the node is looked at for the sake of its stand-ins.
+// standInInterval is how often stand-ins are checked.
 const standInInterval = 10 * time.Second
 
-// standIn starts and stops stand-ins, should it be time to look. On a node without any it does nothing.
+// standIn starts and stops stand-ins, if a check is due. On a node without any it does nothing.
 func (a *Agent) standIn(ctx context.Context) {
 	if time.Now().Before(a.standsIn) || ctx.Err() != nil {
 		return
@@ -37,7 +37,7 @@ func (a *Agent) standIn(ctx context.Context) {
 	a.publish(nil)
 }
 
-// besideStandIns looks after stand-ins while Git is asked, which may be away together with the API server.
+// besideStandIns keeps checking stand-ins during a poll: Git may be down together with the API server.
 func (a *Agent) besideStandIns(ctx context.Context, ask func()) {
 	a.standIn(ctx)
 	over := time.Now().Add(a.LongestLook)
@@ -57,7 +57,7 @@ func (a *Agent) besideStandIns(ctx context.Context, ask func()) {
 			return
 		case <-time.After(max(time.Until(a.standsIn), time.Second)):
 			a.standIn(ctx)
-			if left := time.Until(over); left > 0 { // a pull of their images has promised the next word earlier; later than this it hangs
+			if left := time.Until(over); left > 0 { // a pull of their images has shortened the watchdog's time; restore it
 				a.alive(left)
 			}
 		}

@@ -12,29 +12,28 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// An operator steers a node by what is held (history.Holds), which is read anew at each decision, and by asking for revisions
-// to be tried again. A hold counts from the moment it is on the disk: it waits for no change in progress, and stops none.
-// A rollback ends the observation of a change that goes forward.
+// An operator steers a node with holds (history.Holds) and retries. Holds are read anew at each decision, and count from the moment they are on the
+// disk. A hold neither waits for a change in progress nor stops it. `perch rollback` interrupts a change that goes forward.
 
 var errSteered = errors.New("an operator wants another revision")
 
-// steering is what other goroutines want of the one that uses the agent.
+// steering carries requests from other goroutines to the agent's own.
 type steering struct {
 	mutex   sync.Mutex
-	steered bool                    // since the sync in progress has looked at the holds
-	cancel  context.CancelCauseFunc // of what was begun last; nil before that. It does nothing once that has ended
+	steered bool                    // since the sync in progress has read the holds
+	cancel  context.CancelCauseFunc // of the step that was begun last, or nil; harmless once that has ended
 	next    request
 }
 
-// request is what somebody wants of one sync.
+// request has the options of one sync.
 type request struct {
 	retry   bool   // images that could not be had are asked for again
 	alone   bool   // it does not wait for other nodes
 	putBack bool   // it undoes what somebody has changed by hand
-	commit  string // it goes by this one, which was prepared last, and does not ask Git; empty: it does
+	commit  string // apply this commit, which was prepared last, without a poll; empty: poll
 }
 
-// options are what a request means for a change.
+// options translates a request for package rollout.
 func (a *Agent) options(q request) rollout.Options {
 	o := rollout.Options{PutsBack: q.putBack, LeaveDrift: a.leavesDrift(q), Current: a.current}
 	if a.Fleet != nil {
@@ -46,7 +45,7 @@ func (a *Agent) options(q request) rollout.Options {
 	return o
 }
 
-// Steer makes a sync in progress look again at which revision an operator holds the node at. Any goroutine may call it.
+// Steer makes a sync in progress read the holds again. Any goroutine may call it.
 func (a *Agent) Steer() {
 	s := &a.steering
 	s.mutex.Lock()
@@ -57,24 +56,24 @@ func (a *Agent) Steer() {
 	}
 }
 
-// Retry has the next sync ask again for images that could not be had. Which revisions are to be tried again is on the disk, see
-// history.AskRetry: those that stood on the node's lists when the operator asked, and none that is rolled back after it. Any goroutine may call it.
+// Retry makes the next sync request missing images again. Which revisions to retry is on the disk; see history.AskRetry. A revision that is rolled back
+// after the request is not among them. Any goroutine may call it.
 func (a *Agent) Retry() { a.steering.want(func(q *request) { q.retry = true }) }
 
-// GoAlone has the next sync not wait for this node's rollout slot. Any goroutine may call it.
+// GoAlone makes the next sync go without a rollout slot. Any goroutine may call it.
 func (a *Agent) GoAlone() { a.steering.want(func(q *request) { q.alone = true }) }
 
-// PutBack has the next sync undo what somebody has changed by hand, versions of the control plane included. Any goroutine may call it.
+// PutBack makes the next sync undo all edits by hand, upgrades of the control plane included. Any goroutine may call it.
 func (a *Agent) PutBack() { a.steering.want(func(q *request) { q.putBack = true }) }
 
-// want changes what is wanted of the next sync.
+// want changes the request for the next sync.
 func (s *steering) want(change func(*request)) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	change(&s.next)
 }
 
-// look begins a look at what the operator wants, besides what he has wanted of this sync before.
+// look takes the pending request, and merges it into the one that the sync has had so far.
 func (s *steering) look(before request) request {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -84,14 +83,14 @@ func (s *steering) look(before request) request {
 	return q
 }
 
-// wasSteered reports whether the operator wants something else since the last look.
+// wasSteered reports whether Steer was called since the last call of look.
 func (s *steering) wasSteered() bool {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	return s.steered
 }
 
-// attend has Steer cancel what is being done from now on.
+// attend sets the step that Steer cancels.
 func (s *steering) attend(cancel context.CancelCauseFunc) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -101,9 +100,9 @@ func (s *steering) attend(cancel context.CancelCauseFunc) {
 	}
 }
 
-// obey does what an operator wants before anything else: revisions are to be tried again, or a node in the middle of a change is to go to another revision.
-// That one replaces a change that goes forward: to return first could take a whole deadline, and restarts Pods once more. What was in the way of that is said
-// after the change has returned. One that is on its way back is let go for it once its images are there; see pollForFix. It reports whether the revision was begun.
+// obey carries out an operator's orders first: retries, and a rollback during a change. The operator's revision replaces a change that goes forward,
+// since a rollback first could take a whole deadline and restart Pods once more. If it cannot be begun, the change is rolled back, and the reason is
+// reported afterwards. For a change that is being rolled back, see pollForFix. obey reports whether it has begun the revision.
 func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollout.Outcome, err error) {
 	state := a.History.State()
 	if err := a.tryAgain(q.retry); err != nil && state.InProgress == nil { // else the change comes to its end first: it may be what has filled the disk
@@ -118,10 +117,10 @@ func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollou
 	}
 	if !state.InProgress.RolledBack() && !state.ReturnsTo(hold.Revision) && hold.File == "" {
 		outcome, err := a.attended(ctx, q, a.stay)
-		if a.steering.wasSteered() { // which has ended it: the next look at what he wants comes at once
+		if a.steering.wasSteered() { // the operator has changed the target again, and the sync restarts
 			return true, outcome, err
 		}
-		if a.ordered() != hold.Revision { // he has released the node meanwhile
+		if a.ordered() != hold.Revision { // the node was released meanwhile
 			return false, rollout.Unchanged, nil
 		}
 		if change := a.History.State().InProgress; change == nil || change.To.Digest == hold.Revision {
@@ -134,8 +133,8 @@ func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollou
 	return false, rollout.Unchanged, nil // a change that cannot be rolled back comes to its end
 }
 
-// tryAgain forgets what stands against revisions that an operator wants to be tried again. The note of it goes last, since a crash must not
-// lose it. One that the disk keeps is done once, not at each sync: that would try a bad revision for ever.
+// tryAgain unblocks the revisions that an operator wants retried. The request is removed last, so that a crash does not lose it. If it cannot be
+// removed, it is still carried out only once: else a bad revision would be tried for ever.
 func (a *Agent) tryAgain(images bool) error {
 	digests := a.toRetry()
 	if !images && len(digests) == 0 {
@@ -155,7 +154,7 @@ func (a *Agent) tryAgain(images bool) error {
 	return nil
 }
 
-// toRetry are the digests of those revisions. Where an operator of the fleet wants that, the agent notes it after a sync, and nobody asks for the next one.
+// toRetry returns the digests of these revisions. After `perch retry --fleet` the agent itself records them, at the end of a sync.
 func (a *Agent) toRetry() []string {
 	return slices.DeleteFunc(a.History.Retries(), func(digest string) bool { return slices.Contains(a.retried, digest) })
 }
@@ -173,7 +172,7 @@ func (a *Agent) ordered() string {
 	return ""
 }
 
-// stay brings the node to the revision that an operator holds it at. Unchanged means that it is there, or that there is none.
+// stay applies the revision that an operator holds the node at. Unchanged means that the node runs it, or that there is none.
 func (a *Agent) stay(ctx context.Context, q request) (rollout.Outcome, error) {
 	hold := a.History.Holds().Node
 	confirmed := a.History.State().Confirmed
@@ -202,13 +201,13 @@ func (a *Agent) stay(ctx context.Context, q request) (rollout.Outcome, error) {
 	return outcome, err
 }
 
-// triedSince reports whether the revision of a hold was tried since it was ordered, and the node unhealthy with it: each further try
-// would be an outage on a node that is held. Where something else came in between, like a full disk, it is tried again, with back-off. What
-// stood against it before the order is no reason: the operator has asked for it all the same.
+// triedSince reports whether the held revision has proved unhealthy since the operator chose it. It is then not tried again: each try would be an
+// outage. After other failures, such as a full disk, it is retried with back-off. Failures before the order do not count: the operator has chosen it all
+// the same.
 func (a *Agent) triedSince(hold history.Hold) (bool, error) {
 	state := a.History.State()
 	i := slices.IndexFunc(state.Deferred, func(r history.Rejection) bool { return r.Digest == hold.Revision })
-	if state.InProgress != nil && state.InProgress.To.Digest == hold.Revision { // it is gone on with
+	if state.InProgress != nil && state.InProgress.To.Digest == hold.Revision { // the change to it is in progress
 		return false, nil
 	}
 	if i < 0 {
@@ -216,8 +215,8 @@ func (a *Agent) triedSince(hold history.Hold) (bool, error) {
 		return false, nil
 	}
 	at := state.Deferred[i].RejectedAt
-	seen := a.pardon.order.Equal(hold.Since) && !a.pardon.rejected.Equal(at) // by this agent, whatever clock has dated the order
-	if seen || !at.Before(hold.Since) && !at.After(now()) {                  // else by a clock that was ahead
+	seen := a.pardon.order.Equal(hold.Since) && !a.pardon.rejected.Equal(at) // this process has seen it fail, whatever the clocks say
+	if seen || !at.Before(hold.Since) && !at.After(now()) {                  // a time in the future is from a clock that was ahead
 		return state.Deferred[i].Unhealthy, nil
 	}
 	a.pardon = pardon{hold.Since, at}
@@ -225,10 +224,10 @@ func (a *Agent) triedSince(hold history.Hold) (bool, error) {
 	return false, err
 }
 
-// pardon is for which order an agent lets a revision be tried whatever stood against it, and since when that did; zero: nothing did.
+// pardon records an operator's order, and the time of the earlier failure that is ignored for it; zero: there was none.
 type pardon struct{ order, rejected time.Time }
 
-// waits is what the last sync found a revision to wait for, or nil.
+// waits returns what a revision waits for, if the error says so, else nil.
 func waits(err error) *history.Waits {
 	if no, is := errors.AsType[*rollout.No](err); is && no.Refuses == nil {
 		return &no.Waits
@@ -236,7 +235,7 @@ func waits(err error) *history.Waits {
 	return nil
 }
 
-// overdue reports whether what a revision waits for has ended by itself, or it has backed off for long enough since the last sync.
+// overdue reports whether the target's wait, or its back-off, has ended since the last sync.
 func (a *Agent) overdue() bool {
 	w, wanted, at := a.last.Waits, a.last.Wanted, time.Now()
 	if w != nil && !w.Until.IsZero() && at.After(w.Until) {

@@ -11,15 +11,15 @@ import (
 // controlPlaneRoles are the labels by which nodes are said to have a control plane: Kubernetes' own, and the one before it.
 var controlPlaneRoles = []string{"node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"}
 
-// warnIfUnrecognised says so where there should be a control plane, and no Pod is recognised as a part of one: guards, the order of changes
-// and the health of etcd and the API server all depend on that.
+// warnIfUnrecognised warns if the node should have a control plane, but no Pod is recognised as a component. Guards, the order of changes, and the
+// health checks of etcd and the API server depend on that.
 func (a *Agent) warnIfUnrecognised(next render.Manifests) {
 	recognised := func(m render.Manifest) bool { return len(controlplane.Of(m.Pod)) > 0 }
 	if slices.ContainsFunc(next, recognised) { // as nearly always: nobody need read the folder for it
 		return
 	}
 	var found render.Manifests
-	folder := manifestdir.New(a.Rollout.Dir.Path()) // the rollout's own is in use where a fix is looked for in the middle of a change
+	folder := manifestdir.New(a.Rollout.Dir.Path()) // the rollout's own Dir is in use while pollForFix runs
 	if scan, err := folder.Scan(); err == nil {     // else the sync meets it too
 		found = scan.Pods()
 	}

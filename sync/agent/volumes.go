@@ -11,9 +11,9 @@ type mounted struct {
 	said string   // the wording of the last error: it is logged once, however long it lasts
 }
 
-// lookAfterVolumes puts right what Pods mount in place of ConfigMaps and Secrets, and removes what none mounts any more. It comes before anything else, also
-// on a node that is held or degraded: a container that starts while its folder is gone runs without its files. What somebody has changed by hand in a folder
-// stays while an operator holds the node or a Pod, or changes by hand are reported only.
+// lookAfterVolumes repairs the folders that Pods mount in place of ConfigMaps and Secrets, and removes unused ones. It runs first, even on a held or
+// degraded node: a container that starts without its folder runs without its files. Edits by hand stay while the node or a Pod is held, or with
+// ReportDrift.
 func (a *Agent) lookAfterVolumes(ctx context.Context) {
 	holds := a.History.Holds()
 	mended, left, err := a.Rollout.MendVolumes(a.ReportDrift || holds.Node != nil || len(holds.Pods) > 0)

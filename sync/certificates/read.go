@@ -81,7 +81,7 @@ func content(path string) ([]byte, error) {
 	case info.Size() > mostBytes:
 		return nil, fmt.Errorf("it is larger than %d bytes", mostBytes)
 	}
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // should it be a FIFO by now, nobody waits for who writes to it
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // does not block if it is a FIFO by now
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ type access struct {
 	endpoint string   // like https://127.0.0.1:2379
 	name     string   // the member's, or empty if only the kubelet knows it
 	peers    []string // host:port where it listens for other members
-	metrics  []string // URLs where it listens for who asks how it is, without a certificate
+	metrics  []string // URLs of its metrics and health endpoints, which need no certificate
 	keys     keys
 	quota    int64 // see quotaOf
 }
@@ -100,7 +100,7 @@ func (e *Etcd) endpoint(pod *corev1.Pod, member controlplane.Component, where st
 	return first, nil
 }
 
-// local makes a URL that etcd listens at one to connect to from this node.
+// local turns a URL that etcd listens at into one that this node can connect to.
 func local(text string) (*url.URL, error) {
 	if !controlplane.IsKnown(strings.ReplaceAll(text, controlplane.NodeIP, "")) {
 		return nil, fmt.Errorf("%s has a variable that only the kubelet knows", text)

@@ -20,16 +20,16 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Why a member gives no answer. What is none of these was said by the member.
+// Why a member gives no answer. Any other error is the member's own.
 var (
 	errRefused  = errors.New("nothing listens")     // its machine says so
 	errDistrust = errors.New("it is not trusted")   // one does not accept the other's certificate, or they do not speak TLS both
 	errSilent   = errors.New("it does not answer")  // or not in time
-	errClosed   = errors.New("it does not let in")  // who asks may not
+	errClosed   = errors.New("it does not let in")  // the client lacks the right
 	errAway     = errors.New("it is not reachable") // no way to its machine, or back
 )
 
-// ask lets do ask one member, at one URL. The error says why there was no answer.
+// ask connects to one member at one URL, and calls do. The error says why there was no answer.
 func (k keys) ask(ctx context.Context, at string, do func(context.Context, grpc.ClientConnInterface) error) error {
 	u, err := url.Parse(at)
 	if err != nil {
@@ -64,8 +64,8 @@ func (k keys) ask(ctx context.Context, at string, do func(context.Context, grpc.
 	return fmt.Errorf("%s: %w", at, why)
 }
 
-// rejected is what TLS says at a URL where gRPC heard nothing, or nil. By TLS 1.3 a server that does not like our certificate says so when we think
-// that all is done; who writes meanwhile, as gRPC does, may find a closed connection before he has read why.
+// rejected returns the TLS error at a URL where gRPC got no answer, or nil. In TLS 1.3 a server rejects a client certificate only after the handshake. A
+// client that writes first, as gRPC does, may see a closed connection before it reads the alert.
 func (k keys) rejected(ctx context.Context, u *url.URL) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -90,7 +90,7 @@ func (k keys) rejected(ctx context.Context, u *url.URL) error {
 	return nil
 }
 
-// alerted says that the other one has ended the conversation in TLS's own words.
+// alerted reports whether the peer has sent a TLS alert.
 func alerted(err error) bool {
 	remote, is := errors.AsType[*net.OpError](err)
 	return is && remote.Op == "remote error"
@@ -115,7 +115,7 @@ func (k keys) membersAt(ctx context.Context, at string, agreed bool) ([]*etcdser
 	return answer.GetMembers(), err
 }
 
-// witness sees how a connection comes about, which gRPC tells in words only.
+// witness records the errors of dialling and of the handshake, which gRPC only reports as text.
 type witness struct {
 	credentials.TransportCredentials
 	reach func(ctx context.Context, network, address string) (net.Conn, error)

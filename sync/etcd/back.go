@@ -13,9 +13,9 @@ import (
 // ErrUnknown says that it is not known how to reach the member.
 var ErrUnknown = errors.New("etcd cannot be asked")
 
-// Back returns nil once the member whose Pod is given is back: a quorum with it follows one leader, it has no complaint, and it has
-// applied what any member had committed when all this was first seen. It looks on until ctx ends, and then says what is missing; alive hears of
-// each look. Where neither the Pod nor the configuration says how to reach it, the error is ErrUnknown at once.
+// Back returns nil once the member of a Pod is back: it follows the same leader as a quorum, reports no error, and has applied what any member had
+// committed when that was first true. It keeps polling until ctx ends, and then returns what is missing; alive is called for each poll. If neither the
+// Pod nor the configuration says how to reach the member, it returns ErrUnknown at once.
 func (e *Etcd) Back(ctx context.Context, pod *corev1.Pod, alive func()) error {
 	if _, err := e.access(pod); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
@@ -28,7 +28,7 @@ func (e *Etcd) Back(ctx context.Context, pod *corev1.Pod, alive func()) error {
 		if now == nil {
 			return nil
 		}
-		if ctx.Err() == nil { // else it is about the end, not about etcd
+		if ctx.Err() == nil { // else the error is only the cancellation
 			missing = now
 		}
 		if !pause.For(ctx, pace) {

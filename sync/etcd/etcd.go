@@ -1,9 +1,8 @@
 // Package etcd asks etcd itself whether one of its members may be changed, keeps a snapshot from before, and says when the member is back.
 //
-// A member is asked through etcd's own API, at the endpoint and with the certificates that its Pod names, so that nothing has to be
-// configured on a node that kubeadm has set up. Of the API three questions are enough: who the members are, how one of them is, and
-// what its data are. They are asked of one member each, once, within a bound: a client that turns to another endpoint by itself, or
-// tries again for minutes, would answer for somebody else.
+// A member is asked through etcd's own API, at the endpoint and with the certificates that its Pod names, so a kubeadm node needs no configuration.
+// Three calls are enough: MemberList, Status and Snapshot. Each goes to one member, once, with a timeout. A client that retries or changes endpoints
+// would return another member's answer.
 //
 // Data are never restored from here. A snapshot is for a person who has lost a cluster.
 package etcd
@@ -57,14 +56,12 @@ func New(c Config) *Etcd {
 	return &Etcd{c}
 }
 
-// MayChange returns what speaks against taking down the member now whose Pod is old, in the same order each time. Nothing does if every
-// other member is healthy, they are a quorum without it, and none of them all runs a patch that is too old for the version of next. The error
-// is that the member cannot be asked, which is no permission either. Old is the Pod that is in place; next is the one that is to follow, or
-// nil.
+// MayChange returns the objections to taking down the member of Pod old now, in a stable order. There are none if all other members are healthy, they
+// are a quorum without it, and no member's patch release is too old for next. Next is the Pod that follows, or nil. An error means that the member
+// cannot be asked, which is no permission either.
 //
-// A member that does not run, or that has no leader while nobody else has one, is not what a quorum rests on. It may be changed,
-// since that may be its cure; but only after it was seen so for as long as a member has to answer, lest an election or a restart be
-// taken for it. All of it takes a few such times at most.
+// No quorum depends on a member that is down, or on any member while there is no leader. Such a member may be changed, since that may repair it. But it
+// has to stay so for Config.Timeout, so that an election or a restart is not mistaken for it. The call takes a few such timeouts at most.
 func (e *Etcd) MayChange(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
 	a, err := e.access(old)
 	if err != nil {

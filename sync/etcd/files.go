@@ -28,7 +28,7 @@ const stamp = "20060102T150405Z"
 var (
 	named  = regexp.MustCompile(`^(.+)-([0-9]{8}T[0-9]{6}Z)-[A-Za-z0-9._-]*\.db$`)
 	unfit  = regexp.MustCompile(`[^A-Za-z0-9._-]`)
-	longer = 64 // than that no name of a member is told
+	longer = 64 // bytes of a member's name that go into a file's name
 )
 
 func snapshotName(pod *corev1.Pod, member string, at time.Time) string {
@@ -103,7 +103,7 @@ func (e *Etcd) retain(pod *corev1.Pod, made string) error {
 	return nil
 }
 
-// page is the least that a database grows by, so what a file has more than that is the hash that etcd appends to a snapshot.
+// page divides the size of any database, so the remainder of a file is the hash that etcd appends to a snapshot.
 const page = 512
 
 // verify reads a snapshot anew and compares it with the hash at its end, as etcdutl does before it restores one. It also wants it to be a

@@ -11,9 +11,8 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
-// Founds reports whether the etcd of a Pod that does not run yet founds a cluster of its own: it has no data here, and is told neither of other members nor that
-// there is a cluster. That is right for the first node and for no other, and kubeadm writes its first node's manifest so for good. Where it cannot be told it is
-// taken to join.
+// Founds reports whether a new etcd Pod would found its own cluster: it has no data here, and its flags name neither other members nor an existing
+// cluster. That is right only on the first node, whose manifest kubeadm leaves so for good. In doubt it reports false.
 func Founds(pod *corev1.Pod) bool {
 	member, found := controlplane.Find(pod, controlplane.Etcd)
 	if !found || member.Hidden != "" || member.Get("initial-cluster-state") == "existing" || len(member.List("initial-cluster")) > 1 {

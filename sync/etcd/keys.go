@@ -15,7 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
-// keys are how a member is reached, who is trusted, and who we are.
+// keys has the dialer, the trusted authorities and the client certificate for a member.
 type keys struct {
 	dial         func(ctx context.Context, network, address string) (net.Conn, error)
 	connect      func(address string) (grpc.ClientConnInterface, error) // see Config.Connect
@@ -28,8 +28,8 @@ func (k keys) config(host string) *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: k.authorities, Certificates: k.certificates, ServerName: host, NextProtos: []string{"h2"}}
 }
 
-// keys reads the certificates. Our own is, if the Pod's are used, the one that kubeadm makes for its probes and lays beside the server's;
-// else the server's, which kubeadm makes good for clients too.
+// keys reads the certificates. Without configuration the client certificate is kubeadm's healthcheck-client beside the server's, else the server's own,
+// which kubeadm makes valid for clients too.
 func (e *Etcd) keys(pod *corev1.Pod, member controlplane.Component, where string, needed bool) (keys, error) {
 	k := keys{dial: e.config.Dial, connect: e.config.Connect}
 	if !needed && e.config.CertificateAuthority == "" {

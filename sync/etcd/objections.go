@@ -11,12 +11,12 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 )
 
-// objection names what an override has to name, the same on every node; nothing if it cannot be overridden.
+// objection builds an objection. Of is what an override has to name, the same on every node; empty: it cannot be overridden.
 func objection(of, reason string, args ...any) []guard.Objection {
 	return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: of, Reason: fmt.Sprintf(reason, args...)}}
 }
 
-// objections is the rule. This node's member is about to go, so what it needs is that the others do without it.
+// objections is the rule. This node's member is about to go down, so the others have to manage without it.
 func (c cluster) objections(next *version.Version) []guard.Objection {
 	all := c.unhealthy()
 	if len(all) == 0 && c.disagree != nil && len(c.members) > 1 {
@@ -58,8 +58,8 @@ func (c cluster) unhealthy() (all []guard.Objection) {
 	return all
 }
 
-// mostBehind is how many entries a member may have to apply still that counts as healthy. Some always have, since others write while they are asked; one that
-// was away for long would keep all writes waiting once a quorum rests on it. etcd itself refuses writes at 5,000 (maxGapBetweenApplyAndCommitIndex of its
+// mostBehind is how many entries a healthy member may still have to apply. There are always some, since clients write meanwhile. A member that is far
+// behind would stall all writes once the quorum depends on it. etcd itself refuses writes at 5,000 (maxGapBetweenApplyAndCommitIndex in
 // server/etcdserver/v3_server.go).
 const mostBehind = 1000
 
@@ -133,7 +133,7 @@ func (c cluster) quorum() []guard.Objection {
 	return objection("", "without this one %d of %d members are left, and %d are a quorum", left, voters, needed)
 }
 
-// votes counts those of the voters that are so, all of them, and how many a quorum needs. Learners do not vote.
+// votes returns how many voters match, how many there are, and how many a quorum needs. Learners do not vote.
 func (c cluster) votes(is func(member) bool) (so, all, needed int) {
 	for _, m := range c.members {
 		if m.learner {

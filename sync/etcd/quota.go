@@ -16,7 +16,7 @@ func quotaOf(flag string) int64 {
 	return quota
 }
 
-// full says that the alarm NOSPACE has a reason still. It stays raised after the quota was, until somebody disarms it.
+// full reports whether the database is still near its quota. The alarm NOSPACE stays raised after the quota has grown, until somebody disarms it.
 func (m member) full() bool {
 	quota := m.status.DbSizeQuota
 	return quota == 0 || quota > 0 && m.status.DbSize >= quota/10*9

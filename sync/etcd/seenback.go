@@ -11,9 +11,8 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 )
 
-// SeenBack makes part of being healthy that a member of etcd has caught up with the others. That is asked once the kubelet and the container
-// runtime have nothing against it, and the same for the old member on a way back. One that nobody can ask is not held against a revision:
-// before a change of etcd it is waited for that it can be, and its Pod's own probes count in any case.
+// SeenBack extends a health check: after it has passed, the member of etcd also has to catch up with the others. That holds for a rollback too. A member
+// that cannot be asked does not count against the revision: a change of etcd has waited until it could be, and the Pod's own probes still count.
 func (e *Etcd) SeenBack(probe func(context.Context, health.Want) error, deadline time.Duration, alive func()) func(context.Context, health.Want) error {
 	return func(ctx context.Context, want health.Want) error {
 		if err := probe(ctx, want); err != nil {

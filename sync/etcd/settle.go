@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/internal/pause"
 )
 
-// state is what this node's member is good for.
+// state is the state of this node's member.
 type state int
 
 const (
@@ -24,7 +24,7 @@ const (
 	down          // nothing listens where it would
 )
 
-// settle says how this node's member is. That it is not led has to be seen for as long as a member has to answer.
+// settle returns the state of this node's member. Any state but led has to last for Config.Timeout.
 func (e *Etcd) settle(ctx context.Context, a access) (state, error) {
 	end := time.Now().Add(3 * e.config.Timeout)
 	was, since := unclear, time.Now()
@@ -50,7 +50,7 @@ func (e *Etcd) settle(ctx context.Context, a access) (state, error) {
 	}
 }
 
-// look asks once. Only what is certain is no error: who does not answer may be busy, and hold a quorum all the same.
+// look asks once. Anything uncertain is an error: a member that does not answer may only be busy, and still part of the quorum.
 func (e *Etcd) look(ctx context.Context, a access) (state, error) {
 	bounded, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
@@ -77,7 +77,7 @@ func (e *Etcd) look(ctx context.Context, a access) (state, error) {
 	return unclear, fmt.Errorf("ask etcd: %w; something listens there, so it may be starting or too busy, and a quorum may rest on it; if it hangs for good, end it (crictl stop), and then it can be changed", err)
 }
 
-// heard is an address of the member's peers at which something listens. A member without one is in no quorum.
+// heard returns one of the member's peer addresses at which something may listen. A member without one is in no quorum.
 func (a access) heard(ctx context.Context) string {
 	for _, address := range a.peers {
 		bounded, cancel := context.WithTimeout(ctx, time.Second)

@@ -20,16 +20,16 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-// ErrDown says that there was nobody to take a snapshot of: the member does not run. Its data lie where they are.
+// ErrDown means that no snapshot was taken, because the member does not run. Its data are untouched.
 var ErrDown = errors.New("etcd does not run here")
 
-// stall is for how long nothing may come of a snapshot that has begun.
+// stall is how long a snapshot may send nothing.
 const stall = 30 * time.Second
 
-// Snapshot keeps what the member whose Pod is old has in its data, and returns the file. Once it returns, the file is whole and on the
-// disk, and of older ones of that Pod as many are left as are to be kept. If it fails nothing of it is left. Progress may be nil.
+// Snapshot saves the data of Pod old's member, and returns the file's path. The file is then complete and durable, and older ones beyond Config.Keep are
+// removed. After an error nothing is left. Progress may be nil.
 //
-// It is what etcdutl snapshot restore takes. That is a person's to do: a member that comes back with old data harms the others.
+// The file is for etcdutl snapshot restore, which is left to a person: a member that comes back with old data harms the others.
 func (e *Etcd) Snapshot(ctx context.Context, old *corev1.Pod, progress func(string)) (string, error) {
 	if progress == nil {
 		progress = func(string) {}
@@ -104,7 +104,7 @@ func (e *Etcd) keep(ctx context.Context, a access, path string, size int64, prog
 	return durable.SyncDir(filepath.Dir(path))
 }
 
-// download writes the data as they come. Who sends nothing for a while is given up.
+// download writes the data as they arrive, and gives up if the stream stalls.
 func download(ctx context.Context, conn grpc.ClientConnInterface, to io.Writer, size int64, progress func(string)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -8,16 +8,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Not each change has a rollout slot that says who is first, so each member has a time of its own by the clock, in which it may begin. It ends long before the next member's, so that a
-// member that was taken down is seen to be down by then. Clocks of one etcd cluster may be apart by less than beginWithin.
+// Not every change has a rollout slot, so each member also has a time slice by the clock in which it may begin. That ends long before the next member's,
+// so a member that was taken down is seen as down by then. The members' clocks must differ by less than beginWithin.
 const (
 	ownTime     = 15 * time.Second
 	beginWithin = 5 * time.Second
 )
 
-// Stagger is for how long to wait before the member whose Pod is old is changed. Agents that are told the same at the same
-// moment would else ask etcd before any of them has done anything, all be allowed it, and take down a quorum together. It is less than 15 s for each
-// member there is, and 0 where there is one, or where this one answers nobody: it keeps up no quorum then.
+// Stagger returns the wait until the time slice of Pod old's member. Without it, agents that get the same order at once would all be allowed to go, and
+// take down the quorum together. The wait is under 15 s for each member. It is 0 for a single member, or for one that does not answer and so is in no
+// quorum.
 func (e *Etcd) Stagger(ctx context.Context, old *corev1.Pod) time.Duration {
 	a, err := e.access(old)
 	if err != nil {

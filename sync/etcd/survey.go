@@ -56,8 +56,8 @@ func (e *Etcd) survey(ctx context.Context, a access) (cluster, error) {
 	return c, ctx.Err()
 }
 
-// start asks this node's member for all that it knows. Whom a quorum agrees on is preferred; by what the member knows alone, those can
-// be named that are missing.
+// start asks this node's member for its status and the list of members. It prefers the list that a quorum has confirmed. Else it takes the member's own,
+// which still lets it name those that are missing.
 func (e *Etcd) start(ctx context.Context, a access) (own *etcdserverpb.StatusResponse, listed []*etcdserverpb.Member, disagree, err error) {
 	bounded, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
@@ -98,7 +98,7 @@ func (e *Etcd) examine(ctx context.Context, a access, m *etcdserverpb.Member, ow
 	for i, at := range m.ClientURLs {
 		all.Go(func() {
 			status, err := a.keys.statusOf(bounded, at)
-			// Who advertises loopback is answered for by the member next door.
+			// If a member advertises a loopback address, this node's member answers there.
 			if err == nil && (status.Header.GetMemberId() != m.ID || status.Header.GetClusterId() != own.Header.GetClusterId()) {
 				err = fmt.Errorf("%s: another member answers there (%x); see its --advertise-client-urls", at, status.Header.GetMemberId())
 			}

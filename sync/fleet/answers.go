@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// Answers reports whether the cluster's API server does, whatever it says to this credential: then there is a cluster.
+// Answers reports whether the cluster's API server answers, even if it refuses this credential.
 func Answers(ctx context.Context, c Config) bool {
 	client, err := connect(c, usual.request)
 	if err != nil {

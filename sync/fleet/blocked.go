@@ -8,9 +8,9 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// blockedBy is the newest commit that did not run on this node: the one that leaves it degraded or is being rolled back, the one that it wants, or the one that
-// was rolled back last. That one is told long after the node has changed to a newer one: others may have polled Git before, and pull images still. Until it is
-// known whether the commit is to blame others go by that it failed here.
+// blockedBy returns the newest commit that has failed on this node: the one that is being rolled back or leaves it degraded, its target, or the one that
+// was rolled back last. The last is published long after the node has moved on, since other nodes may still be pulling its images. Other nodes avoid the
+// commit even while it is not known to be to blame.
 func blockedBy(now status.Node) *rule.Block {
 	if change := now.InProgress; change != nil {
 		if block := blockedOf(*change); block != nil {
@@ -35,14 +35,14 @@ func blockedBy(now status.Node) *rule.Block {
 	return nil
 }
 
-// undone reports whether the node runs what it wants, and that was made after a commit which was rolled back: one that undoes it changes nothing here, and leaves no
-// record. What the node wanted before it last died may be older.
+// undone reports whether the node runs its target, and that is newer than a rolled back commit. A revert changes nothing on this node, so it leaves no
+// record. The times are compared because the target on record may be from before a crash.
 func undone(record history.Record, runs, wanted *history.Origin) bool {
 	return runs != nil && wanted != nil && runs.Commit == wanted.Commit && runs.Time.After(record.Time)
 }
 
-// blockedOf is what a change in progress says of its commit: that it leaves the node degraded, or that it is being rolled back. Where an operator wanted
-// that, or etcd could not spare a member, it says nothing.
+// blockedOf returns the block for a change that is being rolled back or leaves the node degraded. It is nil if an operator or etcd's quorum has caused
+// the rollback.
 func blockedOf(change history.Transaction) *rule.Block {
 	block := &rule.Block{Commit: change.To.Commit, Digest: change.To.Digest, Reason: change.Problem(), Time: change.Started}
 	if change.Back != nil {

@@ -20,8 +20,8 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
-// client speaks to the API server for one report. A credential that the kubelet has rotated is found by the next one, and
-// nothing is left of it in between, as it would be of client-go's own transports, which are kept for ever.
+// client is a short-lived connection to the API server. The next one reads a rotated credential. It does not use client-go's transports, which are
+// cached for ever.
 type client struct {
 	Config
 	base        string // https://host:port
@@ -29,7 +29,7 @@ type client struct {
 	since       time.Time
 	read        map[string]*coordinationv1.Lease // slots, by name, as each group's were listed last
 	clock       time.Time                        // the API server's, at its last answer
-	connections *http.Transport                  // below what adds the credential, which does not pass on that they are to be closed
+	connections *http.Transport                  // the transport below the credential's wrapper, which does not pass CloseIdleConnections on
 }
 
 // connect reads the kubeconfig. It opens no connection.
@@ -72,7 +72,7 @@ func connect(c Config, timeout time.Duration) (*client, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}, nil
 }
 
-// whileLoggingIn is how long a person may take whose credential another program gets.
+// whileLoggingIn is the timeout with an exec plugin, which may ask a person to log in.
 const whileLoggingIn = 2 * time.Minute
 
 func (c *client) close() { c.connections.CloseIdleConnections() }
@@ -120,7 +120,7 @@ func parseKubeconfig(data []byte, name string) (*rest.Config, error) {
 	return restOf(file)
 }
 
-// restOf is what the current context says.
+// restOf returns the configuration of the current context.
 func restOf(file *api.Config) (*rest.Config, error) {
 	if file.Contexts[file.CurrentContext] == nil {
 		return nil, fmt.Errorf("its current-context is %q, and there is no such context", file.CurrentContext)

@@ -24,8 +24,8 @@ const (
 
 const eventsPath = "/apis/events.k8s.io/v1/namespaces/default/events"
 
-// create makes an Event about the Node. Its name says what it is about, so that one whose answer was lost is not made twice. What
-// the API server does not take it will not take later either.
+// create makes an Event about the Node. Its name is derived from its ID, so a retry after a lost answer makes no second one. An Event that the API
+// server finds invalid is dropped.
 func (c *client) create(ctx context.Context, e Event) error {
 	event := c.event(e)
 	err := c.ask(ctx, http.MethodPost, eventsPath, event, nil)

@@ -1,11 +1,10 @@
 // Package fleet asks the cluster whether this node may change now, and reports how it went.
 //
-// A Cluster acquires a rollout slot, which is one of the Leases of this node's group, before anything new is begun, and releases it when the node is healthy;
-// package rule says who may. Without a cluster to ask there is no slot. What repairs a node asks for none: that is for the caller.
+// A Cluster acquires a rollout slot before a change, and releases it when the node is healthy. A slot is one of the Leases of the node's group; package
+// rule decides who may take one. Without an API server there is no slot. A repair needs none, which is the caller's decision.
 //
-// It also keeps a few annotations of this node's Node as they should be for people, and creates Events about it. For that the cluster is never
-// needed: an API server that is away, slow or unwilling costs a goroutine that waits, and when it is back it hears where the node
-// stands now. While nothing changes, nothing is asked.
+// It also publishes the node's status as annotations and Events. No change waits for that: while the API server is down, slow or refusing, a goroutine
+// retries, and then publishes the current status. While nothing changes, no request is sent.
 //
 // The credential is the agent's own, perch:node:NAME; see examples/cluster. The kubelet's will do for the annotations and Events alone: NodeRestriction
 // keeps it from Leases other than the kubelet's.
@@ -33,14 +32,13 @@ type Config struct {
 	Log        logrus.FieldLogger
 
 	Transport http.RoundTripper // reaches the API server without a kubeconfig; nil: the kubeconfig says how
-	Random    *rand.Rand        // of what is left to chance, for one user; nil: any
+	Random    *rand.Rand        // for jitter, not shared with others; nil: the global source
 }
 
-// Cluster is a node's cluster, as its agent speaks to it. Report, Acquire and Settle may be called at any time, and who asks waits for who asks already.
-// Serve runs once.
+// Cluster is an agent's client of its cluster. Report, Acquire and Settle are safe for concurrent use, and run one at a time. Serve is called once.
 //
-// While a node holds a slot, others wait; so it is released only when the node is healthy, and never because time has passed. That it may
-// hold one is on its own disk before it asks for it, so that an agent that died remembers to release it.
+// A slot is released only when the node is healthy, never after a timeout. The node records on its disk that it may hold one before it asks, so that the
+// next agent releases it after a crash.
 type Cluster struct {
 	config Config
 	dir    string // the agent's state folder; empty: this node changes without a slot
@@ -51,38 +49,38 @@ type Cluster struct {
 	standing status.Standing
 	events   []Event
 
-	busy      chan struct{} // holds one, of who uses the rest
+	busy      chan struct{} // a lock that can be cancelled; guards the rest
 	memory    memory
-	published published // nil until it is known what this node's Node says
-	late      time.Time // until when a request may arrive that has failed; zero: none can
-	looked    bool      // for slots that this process does not know of
-	refusals  int       // in a row, to hear where this node stands
+	published published // what the Node's labels and annotations are; nil: not known
+	late      time.Time // until when a failed patch may still be applied; zero: none can
+	looked    bool      // the slots have been searched for any that this node holds
+	refusals  int       // status updates in a row that the API server has refused
 
-	unsure  time.Time // when a write of a slot had no answer, and may be done still; zero once nothing of it can be left
+	unsure  time.Time // when a write to a slot went unanswered; zero once it cannot be applied any more
 	view    view
 	line    line
 	lease   *coordinationv1.Lease // that this process took last; nil if it is not known which one the node holds
-	asked   time.Time             // whether the blocked commit is to be tried again
+	asked   time.Time             // when the control Lease was last read for a retry
 	arrives time.Duration         // see arrives
 }
 
-// New makes what an agent speaks to its cluster with. Where its node changes by rollout slots, it goes on from what an earlier process has left in the agent's
-// state folder. Without that folder the node changes without a slot: it only reports.
+// New returns an agent's Cluster. It reads what an earlier process has left in the state folder. Without a folder the node takes no slots, and only
+// reports.
 func New(c Config, dir string) *Cluster {
 	t := &Cluster{config: c, dir: dir, pace: usual, wake: make(chan struct{}, 1), busy: make(chan struct{}, 1), arrives: arrives}
-	if c.Random != nil { // what is asked beside each other shares no chance either
+	if c.Random != nil { // the goroutines must not share a source
 		t.line.random = rand.New(rand.NewPCG(c.Random.Uint64(), 1)) //nolint:gosec // it only has to differ from node to node
 	}
 	if dir != "" {
 		t.memory = readMemory(dir)
 	}
-	if t.memory.MayHoldSlot { // an agent may have died over it
+	if t.memory.MayHoldSlot { // the previous agent may have died during a write
 		t.unsure = time.Now()
 	}
 	return t
 }
 
-// arrives is how long a request may be on its way: an API server gives one up after a minute.
+// arrives is how long a request may stay in flight: an API server gives one up after a minute.
 const arrives = 90 * time.Second
 
 // pace is how long things take.

@@ -19,7 +19,7 @@ const (
 	asBinary      = "application/vnd.kubernetes.protobuf,application/json"
 )
 
-// formOf is the form to ask for what is read into to; nil: it is not needed.
+// formOf returns the Accept header for an answer that is decoded into to; nil: the answer is not needed.
 func formOf(to any) string {
 	switch to.(type) {
 	case *corev1.NodeList:

@@ -24,11 +24,11 @@ const (
 	ControlLease      = "fleet"
 	AnnotationPaused  = "perch/paused"   // rule.Mark; with .GROUP behind it, of that group
 	AnnotationRetry   = "perch/retry"    // rule.Retry
-	AnnotationUnlock  = "perch/unlocked" // of a slot: rule.Mark of who has taken the slot away
+	AnnotationUnlock  = "perch/unlocked" // of a slot: the rule.Mark of `perch fleet unlock`
 	AnnotationForWhat = "perch/commit"   // of a slot: for which commit it was taken
 	AnnotationEtcd    = "perch/etcd"     // of a slot: its holder changes its member of etcd
 	AnnotationAgain   = "perch/again"    // of a slot: its holder tries a commit again that was rolled back there
-	// and AnnotationBlocked, of a slot: rule.BlockedBy of who has held it
+	// A slot also has AnnotationBlocked: the rule.BlockedBy of its earlier holders.
 )
 
 func (c *client) leasesPath() string {
@@ -57,7 +57,7 @@ func (c *client) slots(ctx context.Context, groups ...string) ([]rule.Slot, erro
 	return slots, nil
 }
 
-// slotOf leaves out what is named like no slot of the group that its label names.
+// slotOf reads a Lease as a slot. It reports false if the name is not GROUP-NUMBER.
 func slotOf(l *coordinationv1.Lease) (rule.Slot, bool) {
 	number, ours := strings.CutPrefix(l.Name, l.Labels[LabelGroup]+"-")
 	index, err := strconv.Atoi(number)
@@ -89,8 +89,8 @@ func (c *client) lease(ctx context.Context, name string) (*coordinationv1.Lease,
 	return &l, nil
 }
 
-// LabelTakeover marks the one write that makes a node hold what another one, which is gone, held: only for that the policy in examples/cluster
-// goes through all Nodes.
+// LabelTakeover marks the write by which a node takes the slot of a deleted one. Only for such a write does the policy in examples/cluster search all
+// Nodes.
 const LabelTakeover = "perch/takeover"
 
 // take makes this node the holder of a slot, if it is as it was listed, and returns the Lease as it is then.
@@ -124,8 +124,8 @@ func (c *client) take(ctx context.Context, slot rule.Slot, want rule.Want) (*coo
 	return c.swap(ctx, l)
 }
 
-// sayFor has a slot say what it is taken for. Whoever takes it for a commit has heard that the slot calls it blocked, and that does not hold for him. Another
-// blocked commit stays: a fix that runs here does not mend that one where it is wanted still.
+// sayFor annotates a slot with the change that it is taken for. It drops a block of the same commit: the rule has seen it, and lets this node go. Blocks
+// of other commits stay, since other nodes may still want those.
 func sayFor(l *coordinationv1.Lease, want rule.Want) {
 	writeBlocked(l, without(allBlocked(l), want.Commit))
 	annotate(l, AnnotationForWhat, want.Commit)
@@ -140,7 +140,7 @@ func yes(is bool) string {
 	return ""
 }
 
-// release frees a slot that this node holds, if the Lease is as it was read. What the node has blocked while it held the slot, and runs after all, is not said any more.
+// release frees a slot that this node holds, if the Lease is as it was read. It drops this node's block of the commit that it runs by now.
 func (c *client) release(ctx context.Context, l *coordinationv1.Lease, runs string, block *rule.Block) error {
 	writeBlocked(l, slices.DeleteFunc(allBlocked(l), func(b rule.BlockedBy) bool { return b.Node == c.Node && b.Commit == runs }))
 	c.judge(l, block)
@@ -174,7 +174,7 @@ func annotate(l *coordinationv1.Lease, key, value string) {
 	l.Annotations[key] = value
 }
 
-// control reads what operators have said. A mark that does not decode pauses all the same: somebody meant it.
+// control reads the control Lease. A mark that does not decode still pauses: somebody meant it to.
 func (c *client) control(ctx context.Context) (rule.Control, error) {
 	l, err := c.lease(ctx, ControlLease)
 	if err != nil || l == nil {

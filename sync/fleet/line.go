@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// line is the connection to the cluster, between two questions as well if the next one comes soon: to open one costs both sides more than most
-// questions. After a failure it holds back, each time for longer: a cluster that is too busy to answer a thousand nodes does not recover by being
-// asked again by all of them.
+// line is the connection to the cluster. It stays open if the next request comes soon, since a handshake costs more than most requests. After a failure
+// it backs off: an overloaded API server does not recover if a thousand nodes retry at once.
 type line struct {
 	client   *client
 	random   *rand.Rand // see Config.Random
@@ -41,7 +40,7 @@ func (l *line) close() {
 	l.client = nil
 }
 
-// answered says that the cluster has answered, and when the next question comes; 0 if none is foreseen.
+// answered records a success, and when the next request comes; 0: none is planned.
 func (l *line) answered(next time.Duration) {
 	l.failures, l.err, l.back = 0, nil, time.Time{}
 	if next == 0 || next > longestIdle {
@@ -60,7 +59,7 @@ func (l *line) failed(err error, now time.Time) time.Duration {
 	return wait
 }
 
-// holdsBack returns for how long nothing is to be asked, if it is not to be asked now.
+// holdsBack returns the rest of the back-off, or 0.
 func (l *line) holdsBack(now time.Time) time.Duration {
 	left := l.back.Sub(now)
 	if left > 2*longestBack+longestRetryAfter { // a clock that was put back
@@ -69,7 +68,7 @@ func (l *line) holdsBack(now time.Time) time.Duration {
 	return max(0, left)
 }
 
-// jitter is how much later than it has to a node asks again.
+// jitter returns a random delay to add to a wait.
 func (l *line) jitter(after time.Duration) time.Duration {
 	return upTo(l.random, min(after/4, mostJitter)+time.Second/4)
 }

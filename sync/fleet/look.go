@@ -15,16 +15,16 @@ import (
 
 // Fleet is what can be read of a fleet in its cluster, at one time.
 type Fleet struct {
-	Time    time.Time // by the API server's clock: that of who looks may be off
+	Time    time.Time // by the API server's clock, since the local one may be wrong
 	Members []Member  // whose agents ask for slots
 	Slots   []rule.Slot
 	Control rule.Control
 	Gone    map[string]bool // which holders of slots have no Node any more
-	Broken  []rule.Node     // of no group, and have blocked a commit that others want: their Nodes say so, or slots if these know nothing of it any more
+	Broken  []rule.Node     // in no group, and have blocked a commit that others want, according to their Nodes or to slots
 	Silent  []string        // control-plane nodes on which no agent has said that it asks for slots
 }
 
-// Look reads a fleet. It needs no identity of a node's: who may read Nodes and Leases may look.
+// Look reads a fleet. It needs only the right to read Nodes and Leases.
 func Look(ctx context.Context, c Config) (Fleet, error) {
 	f := Fleet{Time: time.Now()}
 	cluster, err := connect(c, usual.request)
@@ -78,7 +78,7 @@ func Look(ctx context.Context, c Config) (Fleet, error) {
 
 const controlPlane = "node-role.kubernetes.io/control-plane"
 
-// namespace says that there is none, if that is certain.
+// namespace returns an error if the namespace is known to be missing.
 func (c *client) namespace(ctx context.Context) error {
 	if err := c.get(ctx, "/api/v1/namespaces/"+url.PathEscape(c.Namespace), &metav1.PartialObjectMetadata{}); answered(err, http.StatusNotFound) {
 		return c.noNamespace()

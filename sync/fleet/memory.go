@@ -11,7 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// memory is what outlives the process.
+// memory is what a Cluster keeps on the node's disk.
 type memory struct {
 	path string
 
@@ -24,7 +24,7 @@ type memory struct {
 
 const memoryFile = "turn.json"
 
-// readMemory takes what cannot be read as lost: then the cluster is asked.
+// readMemory treats an unreadable file as empty. The cluster is then searched for slots that the node holds.
 func readMemory(dir string) memory {
 	m := memory{path: filepath.Join(dir, memoryFile)}
 	data, err := os.ReadFile(m.path)
@@ -41,7 +41,7 @@ func (m memory) save() error {
 	return nil
 }
 
-// remember makes it durable whether this node may hold a slot: before it does, and after it has.
+// remember records durably whether this node may hold a slot: before it takes one, and after it has released it.
 func (t *Cluster) remember(holds bool) error {
 	if t.memory.MayHoldSlot == holds {
 		return nil
@@ -55,7 +55,7 @@ func (t *Cluster) remember(holds bool) error {
 	return nil
 }
 
-// runsSince is since when this node runs a commit: from the moment on at which that was first to be said.
+// runsSince returns since when this node runs a commit, counted from the first call for it.
 func (t *Cluster) runsSince(commit string, now time.Time) time.Time {
 	if t.memory.Runs == commit {
 		return t.memory.Since

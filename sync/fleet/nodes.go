@@ -18,8 +18,8 @@ import (
 const (
 	LabelGroup   = "perch/group"
 	LabelCommit  = "perch/commit"    // that the node is confirmed to run
-	LabelBlocked = "perch/condemned" // of which the node will not try again what it makes of it
-	// LabelRolledBack is apart from LabelBlocked, since agents of the first release wait for who has that one.
+	LabelBlocked = "perch/condemned" // the commit that the node has blocked, or backs off from
+	// LabelRolledBack is separate because agents of the first release wait for any node with LabelBlocked.
 	LabelRolledBack = "perch/rolled-back" // the last one that was rolled back and is not blocked by now: the node runs another one, or that one after all
 
 	AnnotationWanted     = "perch/wanted"        // the newest commit that the node has looked at
@@ -77,7 +77,7 @@ func (c *client) nodes(ctx context.Context, selector string) ([]Member, error) {
 	return members, err
 }
 
-// page reads a list, or as much of it as the query limits it to, and how to go on if there is more.
+// page reads one page of a list, and returns the token for the next one.
 func (c *client) page(ctx context.Context, query url.Values) (members []Member, more string, err error) {
 	var list corev1.NodeList
 	if err := c.get(ctx, "/api/v1/nodes?"+query.Encode(), &list); err != nil {
@@ -90,7 +90,7 @@ func (c *client) page(ctx context.Context, query url.Values) (members []Member, 
 	return members, list.Continue, nil
 }
 
-// metadata are those of a Node at this moment, among them what its agent has written; without a name if there is no such Node.
+// metadata reads a Node's metadata. The name is empty if there is no such Node.
 func (c *client) metadata(ctx context.Context, name string) (metav1.ObjectMeta, error) {
 	var node metav1.PartialObjectMetadata
 	err := c.get(ctx, "/api/v1/nodes/"+url.PathEscape(name), &node)
@@ -100,7 +100,7 @@ func (c *client) metadata(ctx context.Context, name string) (metav1.ObjectMeta, 
 	return node.ObjectMeta, err
 }
 
-// rolledBack reads what was rolled back on nodes that have another commit to speak of by now. But for what runs there nothing else is known of these nodes.
+// rolledBack reads the nodes with LabelRolledBack. It fills in only their names, commits and rollbacks.
 func (c *client) rolledBack(ctx context.Context) ([]rule.Node, error) {
 	var list metav1.PartialObjectMetadataList
 	if err := c.get(ctx, "/api/v1/nodes?"+url.Values{"labelSelector": {LabelRolledBack}}.Encode(), &list); err != nil {
@@ -121,7 +121,7 @@ func rolledBackOn(node metav1.ObjectMeta) []rule.RolledBack {
 	return all
 }
 
-// member reads what an agent has written. What does not decode is as if it were not there: somebody else may have written it.
+// member reads what an agent has written. It ignores values that do not decode: somebody else may have written them.
 func member(n *corev1.Node) Member {
 	said := n.Annotations
 	m := Member{Node: rule.Node{Name: n.Name, Group: n.Labels[LabelGroup], Commit: n.Labels[LabelCommit], Wanted: said[AnnotationWanted],

@@ -18,7 +18,7 @@ import (
 // LabelControl is on the control Lease, for those who look for it with kubectl.
 const LabelControl = "perch/control"
 
-// tries is how often a write is made anew that somebody else's came before.
+// tries is how often a write is tried after conflicts.
 const tries = 10
 
 // ErrNotPaused says that there is nothing to resume.
@@ -34,7 +34,7 @@ func (e *ChangedError) Error() string {
 	return fmt.Sprintf("slot %s was taken anew meanwhile, by node %s", e.Slot, e.Holder)
 }
 
-// Who is the user that the API server takes this kubeconfig for; empty if it does not say.
+// Who returns the kubeconfig's user name according to the API server, or "".
 func Who(ctx context.Context, c Config) string {
 	cluster, err := connect(c, usual.request)
 	if err != nil {
@@ -63,7 +63,7 @@ func Pause(ctx context.Context, c Config, group string, mark rule.Mark) (*rule.M
 	return before, err
 }
 
-// Resume takes the mark away that Pause has made, and returns it and what is paused still. The error is ErrNotPaused if there is none.
+// Resume removes the mark of Pause, and returns it and the remaining pauses. The error is ErrNotPaused if there is no mark.
 func Resume(ctx context.Context, c Config, group string) (was rule.Mark, still rule.Control, err error) {
 	err = inControl(ctx, c, func(l *coordinationv1.Lease) error {
 		value, paused := l.Annotations[pauseKey(group)]
@@ -96,9 +96,9 @@ func Retry(ctx context.Context, c Config, retry rule.Retry) error {
 	})
 }
 
-// Unlock takes a slot away from the node that was seen to hold it. Whether that node is at rest is for the caller to know. The slot says who
-// did it and why until it is taken again; an Event about the Node does so, too, and noted is whether there is one. The error is a *ChangedError if the slot
-// is held otherwise by now.
+// Unlock takes a slot away from its holder. The caller has to know that the node is not changing. The slot records who did it and why, until it is taken
+// again. So does an Event about the Node; noted reports whether that was created. The error is a *ChangedError if the slot has changed hands since it
+// was read.
 func Unlock(ctx context.Context, c Config, slot rule.Slot, mark rule.Mark) (noted bool, err error) {
 	mark = bounded(mark)
 	c.Node = slot.Holder
@@ -166,7 +166,7 @@ func inControl(ctx context.Context, c Config, edit func(*coordinationv1.Lease) e
 	})
 }
 
-// sent says of a write whether nothing is known of what came of it: the API server has not answered, or waits itself.
+// sent adds to an error that the write may have been applied, unless the API server has clearly refused it.
 func sent(err error) error {
 	if said, is := errors.AsType[*statusError](err); err == nil || is && said.code < http.StatusInternalServerError {
 		return err
@@ -174,7 +174,7 @@ func sent(err error) error {
 	return fmt.Errorf("%w; it may have been done all the same: see `perch fleet status`", err)
 }
 
-// again makes a change anew, from what is there then, while somebody else is faster.
+// again repeats a read and write while it ends in a conflict.
 func again(change func() error) error {
 	var err error
 	for range tries {

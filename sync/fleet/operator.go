@@ -10,8 +10,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// readOperators reads a person's kubeconfig as kubectl does: the credential may come from another program, and of several files, named as in
-// $KUBECONFIG, the first that says something counts. Who reads it is who owns it, so its mode is left to him.
+// readOperators reads a person's kubeconfig as kubectl does: exec plugins are allowed, and of several files, listed as in $KUBECONFIG, the first to set
+// a value wins. The file's mode is not checked, since its owner reads it.
 func readOperators(list string) (*rest.Config, error) {
 	paths, found := filepath.SplitList(list), false
 	for _, path := range paths {

@@ -84,9 +84,9 @@ func (c *client) behind(ctx context.Context, want rule.Want) ([]rule.Node, error
 	}
 }
 
-// nearest are those groups that come first of which all is read before this node asks for a place in its own: the one just before, those of which a node is away
-// that does not run the commit, and the one that was in the way last. All of them only who is next reads, else a thousand nodes would read a thousand at
-// the same moment.
+// nearest returns the earlier groups to read in full before this node asks for a slot: the one just before its own, those with an unready node that does
+// not run the commit, and the one that it last waited for. Only the node that is next reads all groups, else a thousand nodes would read a thousand
+// Nodes at once.
 func (v *view) nearest(want rule.Want) []string {
 	names := namesOf(want.Place.Before)
 	last := names[len(names)-1]
@@ -95,8 +95,8 @@ func (v *view) nearest(want rule.Want) []string {
 	})
 }
 
-// readFirst reads the nodes of groups that come first, and then slots: a node that is away may hold one, and have died of this very commit. Slots are those of
-// some groups, or of all if none is named.
+// readFirst reads the nodes of earlier groups, and then slots: an unready node may hold one, and may have failed with this very commit. It reads the
+// slots of the named groups, or of all.
 func (v *view) readFirst(ctx context.Context, c *client, want rule.Want, names []string, slotsOf ...string) (err error) {
 	var members []Member
 	if len(names) > 0 {
@@ -137,7 +137,7 @@ func (t *Cluster) readMembers(ctx context.Context, c *client) error {
 	return v.ask(ctx, c, own.Slots, members)
 }
 
-// ask asks which holders of slots are Nodes still.
+// ask checks which holders of slots still have a Node.
 func (v *view) ask(ctx context.Context, c *client, slots []rule.Slot, members []Member) error {
 	gone, err := c.gone(ctx, slots, members)
 	maps.Copy(v.Gone, gone)

@@ -9,9 +9,8 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Against returns what other nodes have against the commit that this one wants in the place of a change that has failed: a *rule.Refused if one of them has
-// blocked it, a *rule.NotNow if one backs off from it. What repairs a node needs no slot. So a cluster that cannot be asked within seconds has nothing against
-// it: what is to be repaired may be its API server.
+// Against returns other nodes' objections to a commit that is to repair this one: a *rule.Refused if a node has blocked it, a *rule.NotNow if one backs
+// off from it. If the cluster does not answer within seconds there is no objection: its API server may be what needs the repair.
 func (t *Cluster) Against(ctx context.Context, now status.Node) error {
 	bounded, cancel := context.WithTimeout(ctx, t.pace.request)
 	defer cancel()
@@ -27,7 +26,7 @@ func (t *Cluster) Against(ctx context.Context, now status.Node) error {
 	case err == nil, errors.As(err, new(*rule.NotNow)), errors.As(err, new(*rule.Refused)):
 		t.line.answered(0)
 		return err
-	case ctx.Err() != nil: // nobody waits for it any more, which says nothing about the cluster
+	case ctx.Err() != nil: // cancelled, which says nothing about the cluster
 		t.line.close()
 	default:
 		t.line.failed(err, time.Now())

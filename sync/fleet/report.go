@@ -26,9 +26,8 @@ const (
 	oldest     = time.Hour // events live no longer in the API server either
 )
 
-// Report has the cluster know where the node stands, and what became of it. It returns at once. A standing that could not be
-// reported yet gives way to a newer one; of too many events the oldest does. Where the node changes by slots, the next Settle tells the standing with all else
-// that its Node says: one request for both.
+// Report queues the node's standing and events, and returns at once. A newer standing replaces one that is still queued, and a full queue drops its
+// oldest event. With rollout slots the next Settle publishes the standing, in the same request as the rest of the status.
 func (t *Cluster) Report(standing status.Standing, events ...Event) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
@@ -38,7 +37,8 @@ func (t *Cluster) Report(standing status.Standing, events ...Event) {
 	pause.End(t.wake)
 }
 
-// Serve reports until the context ends, and a moment longer what has not been tried yet. Nothing of it runs after it has returned.
+// Serve sends what Report has queued, until the context ends. It then takes one more second for what it has not tried yet. Nothing of it runs after it
+// has returned.
 func (t *Cluster) Serve(ctx context.Context) {
 	long, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -51,7 +51,7 @@ func (t *Cluster) Serve(ctx context.Context) {
 		if next == nil && len(events) == 0 {
 			select {
 			case <-ctx.Done():
-				if next, events := t.due(); next == nil && len(events) == 0 { // of the two it is chance which one is seen
+				if next, events := t.due(); next == nil && len(events) == 0 { // both may have been ready, and select chooses at random
 					return
 				}
 			case <-t.wake:
@@ -83,7 +83,7 @@ func (t *Cluster) Serve(ctx context.Context) {
 	}
 }
 
-// loudAfter is how many refusals in a row are worth a warning: an API server that has just started knows for some seconds of nobody's rights.
+// loudAfter is how many refusals in a row cause a warning. An API server that has just started refuses everybody for some seconds.
 const loudAfter = 3
 
 // due is what is to be reported now. Events that the API server would not keep any more are not.
@@ -98,7 +98,7 @@ func (t *Cluster) due() (published, []Event) {
 	return next, slices.Clone(t.events)
 }
 
-// report says all of it over one connection, which it does not keep.
+// report sends the annotations and events over one connection, which it closes.
 func (t *Cluster) report(ctx context.Context, next published, events []Event) error {
 	c, err := connect(t.config, t.pace.request)
 	if err != nil {

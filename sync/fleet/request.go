@@ -27,13 +27,13 @@ const (
 	mostList   = 256 << 20
 )
 
-// unwillingError is what does not pass by itself: somebody has to mend the kubeconfig, or what it may do.
+// unwillingError does not end by itself: somebody has to repair the kubeconfig or its rights.
 type unwillingError struct{ err error }
 
 func (e *unwillingError) Error() string { return e.err.Error() }
 func (e *unwillingError) Unwrap() error { return e.err }
 
-// statusError is an answer that is none of those that were hoped for.
+// statusError is an answer with an error code.
 type statusError struct {
 	code  int
 	text  string

@@ -9,15 +9,16 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// What was rolled back here others may want long after a fix runs: they pull images still, or poll once a week. So it is remembered, and told.
+// Other nodes may want a rolled back commit long after this one runs a fix: they still pull images, or poll once a week. So rollbacks are remembered and
+// published.
 const (
 	keepRolledBack = 30 * 24 * time.Hour
 	mostRolledBack = 10
 	mostWhy        = 100 // bytes of each reason
 )
 
-// blockedBy is the same with the time at which others have heard of it first. The state has the end of the rollback, which may be days later: what an operator has
-// allowed since it began would seem to have been blocked after his word.
+// blockedBy is the function of that name, with the time at which the block was first published. The state has the end of the rollback, which may be days
+// later. With that time an operator's retry in between would seem to precede the block.
 func (t *Cluster) blockedBy(now status.Node) *rule.Block {
 	block := blockedBy(now)
 	if block == nil || now.InProgress != nil && blockedOf(*now.InProgress) != nil {
@@ -36,8 +37,8 @@ func (t *Cluster) blockedBy(now status.Node) *rule.Block {
 	return block
 }
 
-// rolledBack brings what this node remembers up to date, and returns it. The state of the node alone would not do: of several commits that make the same of the node
-// it names the first, and that one came to run at last it does not say.
+// rolledBack updates the remembered rollbacks, and returns them. The node's state is not enough: it names only the first of several commits with the
+// same digest, and does not record that a commit ran in the end.
 func (t *Cluster) rolledBack(running string, block *rule.Block, now time.Time) []rule.RolledBack {
 	next := slices.Clone(t.memory.RolledBack)
 	if block != nil {

@@ -17,10 +17,10 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// published is what a Node says of its agent: by "labels" and "annotations", and by key. An empty value is none.
+// published has a Node's "labels" and "annotations", by key. An empty value removes the key.
 type published map[string]map[string]string
 
-// saying is what this node's Node is to say. Reasons are bounded: a Node is sent, whole and at each of its changes, to all who watch Nodes.
+// saying returns the labels and annotations for this node's status. Reasons are bounded: each change of a Node sends all of it to every watcher.
 func (t *Cluster) saying(now status.Node, block *rule.Block) published {
 	running := commitOf(now.Confirmed)
 	t.mutex.Lock()
@@ -60,7 +60,7 @@ func (t *Cluster) saying(now status.Node, block *rule.Block) published {
 	return published{"labels": labels, "annotations": annotations}
 }
 
-// forPeople are the annotations that say where a node stands, as far as that is known. Who may read Nodes may read them.
+// forPeople returns the annotations that show a node's standing. Anybody who may read Nodes can read them.
 func forPeople(s status.Standing) map[string]string {
 	if s.Outcome == "" {
 		return map[string]string{}
@@ -76,7 +76,7 @@ func commitOf(revision *history.Origin) string {
 	return revision.Commit
 }
 
-// waitsFor is what the commit that the node wants waits for on it, for others to decide by.
+// waitsFor returns what the node's target waits for. Other nodes decide by it.
 func waitsFor(now status.Node) string {
 	switch {
 	case now.Waits != nil:
@@ -112,8 +112,8 @@ func text(value any) string {
 	return string(data)
 }
 
-// tell has this node's Node say something, if it does not already. It is a merge patch, which touches nothing else. Server-side apply would make a Node that
-// is not there, without the taints and labels that its kubelet registers it with.
+// tell patches this node's Node, unless it is up to date. It uses a merge patch: server-side apply would create a missing Node, without the kubelet's
+// taints and labels.
 func (t *Cluster) tell(ctx context.Context, c *client, next published) error {
 	if t.says(next) {
 		return nil
@@ -137,8 +137,8 @@ func (t *Cluster) tell(ctx context.Context, c *client, next published) error {
 	return nil
 }
 
-// says reports whether this node's Node says that. A request that has failed may still arrive: it would undo what the Node was told since, and others would go
-// by that for ever. So all is said again once that cannot happen any more.
+// says reports whether the Node is up to date. A failed patch may still be applied later, and would undo newer ones for good. So everything is published
+// again once that cannot happen any more.
 func (t *Cluster) says(next published) bool {
 	if !t.late.IsZero() && !time.Now().Before(t.late) {
 		t.late, t.published = time.Time{}, nil

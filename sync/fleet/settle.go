@@ -13,8 +13,8 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Settle makes known where this node stands, and releases its rollout slot if nothing is to be finished on it. That comes last, so that who gets the slot can
-// read how this node fared with it. While nothing has changed it asks nobody anything. It returns when to try again what could not be said; 0: all is said.
+// Settle publishes the node's status, and then releases its rollout slot if no change is open. In that order the next holder sees how this node has
+// fared. While nothing has changed it sends no request. It returns when to try again; 0: all is published.
 //
 // If an operator of the fleet wants the blocked commit to be tried again, that is noted in the agent's state folder.
 func (t *Cluster) Settle(ctx context.Context, now status.Node) (again time.Duration) {
@@ -34,11 +34,11 @@ func (t *Cluster) Settle(ctx context.Context, now status.Node) (again time.Durat
 	if wait := t.line.holdsBack(time.Now()); wait > 0 {
 		return wait
 	}
-	if retries { // and somebody may have removed what others have to know
+	if retries { // publish again, in case somebody has removed the block
 		t.published = nil
 	}
 	switch err := t.settle(bounded, now, next, block, releases); {
-	case err != nil && ctx.Err() != nil: // nobody waits for it any more, which says nothing about the cluster
+	case err != nil && ctx.Err() != nil: // cancelled, which says nothing about the cluster
 		t.line.close()
 		return firstBack
 	case err != nil:
@@ -49,13 +49,13 @@ func (t *Cluster) Settle(ctx context.Context, now status.Node) (again time.Durat
 		t.line.answered(0)
 	}
 	t.refusals = 0
-	if now.AtRest() && t.memory.MayHoldSlot { // it is not sure that it holds none
+	if now.AtRest() && t.memory.MayHoldSlot { // an unanswered write may still give it a slot
 		return max(time.Second, time.Until(t.unsure.Add(t.arrives)))
 	}
 	return 0
 }
 
-// judge has the slot that this node keeps, since it is unhealthy, say which commit it blocks.
+// judge records the blocked commit in the slot that an unhealthy node keeps.
 func (t *Cluster) judge(ctx context.Context, c *client, block rule.Block) (err error) {
 	if t.lease == nil { // an earlier process took it
 		slots, err := c.slots(ctx)
@@ -77,7 +77,7 @@ func (t *Cluster) judge(ctx context.Context, c *client, block rule.Block) (err e
 	return nil
 }
 
-// mention says that others do not hear from this node: loudly if somebody has to mend something, since they may wait for its slot.
+// mention logs a failure to publish. It warns if somebody has to repair something, since other nodes may wait for this one's slot.
 func (t *Cluster) mention(err error) {
 	if errors.As(err, new(*unwillingError)) {
 		if t.refusals++; t.refusals == loudAfter {
@@ -100,7 +100,7 @@ func (t *Cluster) settle(ctx context.Context, now status.Node, next published, b
 		err = t.release(ctx, c, commitOf(now.Confirmed), block)
 	} else if t.memory.MayHoldSlot && block != nil {
 		if err = t.judge(ctx, c, *block); err != nil {
-			t.published = nil // else nothing seems to be left to say
+			t.published = nil // so that the next Settle tries again
 		}
 	}
 	if err != nil || !wantsBlocked(now, block) {
@@ -119,17 +119,16 @@ func (t *Cluster) settle(ctx context.Context, now status.Node, next published, b
 	return nil
 }
 
-// askRetry is how often an operator may be heard of that.
+// askRetry is how often a node with a blocked target checks for `perch retry --fleet`.
 const askRetry = 5 * time.Minute
 
-// wantsBlocked reports whether Git still names what the node has blocked. What it does not name is not tried again, whatever an operator says.
+// wantsBlocked reports whether the blocked commit is still the node's target. No other commit is retried, whatever an operator says.
 func wantsBlocked(now status.Node, block *rule.Block) bool {
 	return block != nil && block.Commit == commitOf(now.Wanted)
 }
 
-// release frees every slot that this node holds, in whichever group it was when it took it. The one that this process has taken it need
-// not look for, unless somebody else has written to it, or it may hold another one. While a write may still arrive that takes one, that there is
-// none is not believed.
+// release frees every slot that this node holds, in any group. It lists the slots only if the one that it took has changed, or if it may hold another.
+// While an unanswered write may still take a slot, finding none is not final.
 func (t *Cluster) release(ctx context.Context, c *client, runs string, block *rule.Block) error {
 	lease := t.lease
 	t.lease = nil
@@ -159,7 +158,7 @@ func (t *Cluster) release(ctx context.Context, c *client, runs string, block *ru
 	return t.forgetOnceSure()
 }
 
-// forgetOnceSure keeps in mind that this node may hold a slot while a write may still arrive that takes one.
+// forgetOnceSure records that this node holds no slot, once no unanswered write can take one any more.
 func (t *Cluster) forgetOnceSure() error {
 	if time.Since(t.unsure) < t.arrives {
 		return nil

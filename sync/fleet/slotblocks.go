@@ -13,11 +13,11 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// mostBlocked bounds what a slot says.
+// mostBlocked bounds the blocks that a slot records.
 const mostBlocked = 5
 
-// judge has a slot that this node holds say which commit the node has blocked, and reports whether that is news. The Node says the same, but is deleted where a machine does
-// not come back. What was replaced since it has said when that was news.
+// judge records the node's blocked commit in its slot, and reports whether the slot has changed. The Node has the same block, but is deleted if the
+// machine does not come back. A block that a newer commit has replaced was recorded earlier.
 func (c *client) judge(l *coordinationv1.Lease, block *rule.Block) bool {
 	if block == nil || block.Replaced {
 		return false
@@ -31,7 +31,7 @@ func (c *client) judge(l *coordinationv1.Lease, block *rule.Block) bool {
 	return true
 }
 
-// allBlocked are what a slot says, the newest first.
+// allBlocked returns the blocks in a slot, the newest first.
 func allBlocked(l *coordinationv1.Lease) []rule.BlockedBy {
 	var newest rule.BlockedBy
 	if json.Unmarshal([]byte(l.Annotations[AnnotationBlocked]), &newest) != nil {
@@ -42,7 +42,7 @@ func allBlocked(l *coordinationv1.Lease) []rule.BlockedBy {
 	return all
 }
 
-// writeBlocked has the newest one say the others, too: agents of the first release read that one alone.
+// writeBlocked nests the older blocks in the newest, since agents of the first release read only that one.
 func writeBlocked(l *coordinationv1.Lease, all []rule.BlockedBy) {
 	if len(all) == 0 {
 		annotate(l, AnnotationBlocked, "")
@@ -60,8 +60,8 @@ func without(blocks []rule.BlockedBy, commit string) []rule.BlockedBy {
 	return slices.DeleteFunc(blocks, func(v rule.BlockedBy) bool { return v.Commit == commit })
 }
 
-// departed are the nodes that have blocked a commit which is of interest, and whose Nodes know nothing of it: they were deleted, and what is registered
-// under their names by now has neither blocked it nor run it. Nobody tries the commit again there, even if it was not known to be to blame.
+// departed returns the nodes whose block of a relevant commit is only in a slot. Their Nodes were deleted, and any new Node of that name has neither
+// blocked nor run the commit. No node will retry it there, so a back-off counts as a block.
 func (c *client) departed(ctx context.Context, slots []rule.Slot, matters func(commit string) bool) ([]rule.Node, error) {
 	var gone []rule.Node
 	for _, slot := range slots {
@@ -82,7 +82,7 @@ func (c *client) departed(ctx context.Context, slots []rule.Slot, matters func(c
 	return gone, nil
 }
 
-// speaksOf reports whether a Node says itself what became of a commit on it.
+// speaksOf reports whether a Node records that it runs, blocks or has rolled back a commit.
 func speaksOf(node metav1.ObjectMeta, commit string) bool {
 	return node.Labels[LabelBlocked] == commit || node.Labels[LabelCommit] == commit ||
 		slices.ContainsFunc(rolledBackOn(node), func(r rule.RolledBack) bool { return r.Commit == commit })

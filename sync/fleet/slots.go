@@ -12,8 +12,8 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Acquire returns nil once this node holds a slot and may begin with the commit that it wants, which changes its member of etcd or not. Otherwise the error is a
-// *rule.NotNow, which says why and when to ask again, or a *rule.Refused. A cluster that cannot be asked gives no slot.
+// Acquire returns nil once this node holds a slot for its target; etcd says whether that changes its member. Else the error is a *rule.NotNow, which
+// says why and when to ask again, or a *rule.Refused. A cluster that does not answer gives no slot.
 func (t *Cluster) Acquire(ctx context.Context, now status.Node, etcd bool) error {
 	bounded, cancel := context.WithTimeout(ctx, longestTalk)
 	defer cancel()
@@ -40,16 +40,16 @@ func (t *Cluster) Acquire(ctx context.Context, now status.Node, etcd bool) error
 		t.line.close()
 		return err
 	}
-	t.view.since = time.Now() // nor could the nodes of another group say that they are in it
+	t.view.since = time.Now() // other nodes could not publish their groups either, so their minute starts anew
 	return unreachable(now, t.line.failed(err, time.Now()), err)
 }
 
-// MayHoldSlot reports whether this node holds a slot, or that is not certain. It is asked while nobody else uses the Cluster.
+// MayHoldSlot reports whether this node holds a slot, or is not sure. Not safe for concurrent use.
 func (t *Cluster) MayHoldSlot() bool { return t.memory.MayHoldSlot }
 
-// enter waits for who else asks for this node: others are told in the middle of a change, too. It is to be left again unless there is an error.
+// enter takes the Cluster's lock: a rollback publishes from another goroutine. Call leave unless it returns an error.
 func (t *Cluster) enter(ctx context.Context) error {
-	if ctx.Err() != nil { // else it is by chance what is seen first
+	if ctx.Err() != nil { // else select would choose at random
 		return context.Cause(ctx)
 	}
 	select {
@@ -65,7 +65,7 @@ func (t *Cluster) leave() { <-t.busy }
 // noNode is when to ask again without a Node.
 const noNode = 20 * time.Second
 
-// longestTalk bounds all that is asked at one time: the agent's loop waits for it, and a watchdog for that.
+// longestTalk bounds all requests of one call. The agent's loop waits for them, and the watchdog for the loop.
 const longestTalk = 45 * time.Second
 
 func unreachable(now status.Node, after time.Duration, err error) error {
@@ -80,7 +80,7 @@ func (t *Cluster) acquire(ctx context.Context, now status.Node, etcd bool) error
 	}
 	block := t.blockedBy(now)
 	want := rule.Want{Node: t.config.Node, Commit: now.Wanted.Commit, Place: *now.Place, Etcd: etcd, Again: wantsBlocked(now, block)}
-	if want.Again && block.Until.IsZero() { // who asks for what was rolled back here was backing off from it, whatever it says
+	if want.Again && block.Until.IsZero() { // a node that asks again for a rolled back commit was only backing off from it
 		block.Until = block.Time
 	}
 	found, err := t.decide(ctx, c, want, t.saying(now, block))
@@ -93,7 +93,7 @@ func (t *Cluster) acquire(ctx context.Context, now status.Node, etcd bool) error
 	if err := t.take(ctx, c, found.Slot, want); err != nil {
 		return err
 	}
-	if want.Etcd || want.Again { // of two that came at the same moment one sees the other now, or both do, and release what they have
+	if want.Etcd || want.Again { // of two nodes that took slots at once, one or both see the other now, and release theirs
 		if err := t.read(ctx, c, want, rule.Others); err != nil {
 			return err
 		}
@@ -105,8 +105,8 @@ func (t *Cluster) acquire(ctx context.Context, now status.Node, etcd bool) error
 	return nil
 }
 
-// take takes a slot, if it is as it was read. One that this node holds already is written anew all the same: that it was to be released may still be on its way,
-// and comes too late for a slot that has changed.
+// take takes a slot, if it is as it was read. A slot that this node holds already is written again, so that a release that is still in flight fails with
+// a conflict.
 func (t *Cluster) take(ctx context.Context, c *client, slot rule.Slot, want rule.Want) error {
 	if err := t.remember(true); err != nil {
 		return err
@@ -124,7 +124,7 @@ func (t *Cluster) take(ctx context.Context, c *client, slot rule.Slot, want rule
 	return nil
 }
 
-// gone says which holders have no Node any more. That is asked for each one by name, at this moment: a list may be older.
+// gone returns which holders have no Node any more. It reads each unknown holder by name, since a list may be outdated.
 func (c *client) gone(ctx context.Context, slots []rule.Slot, members []Member) (map[string]bool, error) {
 	gone := map[string]bool{c.Node: false}
 	for _, member := range members {

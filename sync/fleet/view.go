@@ -10,8 +10,8 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// view is what an agent has read of its fleet for one commit: no more than it takes to decide, since a thousand nodes may wait. What was not in the way the last
-// time is read anew only before the node goes.
+// view is what an agent has read of its fleet for one commit. It reads no more than the decision needs, since a thousand nodes may be waiting. Parts
+// that did not stop the node are read again only just before it goes.
 type view struct {
 	rule.Fleet
 	commit, group string        // that the node wants, and its own
@@ -25,7 +25,7 @@ type view struct {
 
 const oldestMembers = 30 * time.Second
 
-// decide reads one part of the fleet after the other, until it is clear whether this node may change. Others hear what it is about by then.
+// decide reads parts of the fleet until the rule can decide. On the way it publishes which commit this node asks for.
 func (t *Cluster) decide(ctx context.Context, c *client, want rule.Want, next published) (rule.Decision, error) {
 	v := &t.view
 	v.refresh(want, time.Now())
@@ -56,7 +56,7 @@ func (t *Cluster) decide(ctx context.Context, c *client, want rule.Want, next pu
 			}
 			return d, nil
 		}
-		if d.Missing > rule.Past && !want.Repairs { // others need not hear that it asks for what is refused
+		if d.Missing > rule.Past && !want.Repairs { // a refused request is not published
 			if err := t.tell(ctx, c, next); answered(err, http.StatusNotFound) {
 				return d, &rule.NotNow{After: noNode, Reason: fmt.Sprintf("commit %.12s waits: the cluster has no Node %s, so it gets no rollout slot either; its kubelet registers it when it starts, and node.name has to be the kubelet's",
 					want.Commit, want.Node)}
@@ -70,13 +70,13 @@ func (t *Cluster) decide(ctx context.Context, c *client, want rule.Want, next pu
 	}
 }
 
-// refresh forgets what may have changed of what was in the way, and all that has to be new for the node to go.
+// refresh forgets the part that stopped the node last time, and the parts that must be fresh for it to go.
 func (v *view) refresh(want rule.Want, now time.Time) {
 	if v.commit != want.Commit || v.group != want.Place.Group.Name {
 		*v = view{commit: want.Commit, group: want.Place.Group.Name, since: now}
 		v.Groups, v.Gone, v.Chances = map[string]rule.Group{}, map[string]bool{}, map[string]time.Time{}
 	}
-	v.Now, v.Broken = now, nil // the slots say anew who is no Node any more: the commit may have come to run there since
+	v.Now, v.Broken = now, nil // the slots are read again for blocks of deleted Nodes: the commit may run there by now
 	var wait *rule.NotNow
 	switch {
 	case want.Repairs: // this is asked seldom
@@ -94,8 +94,8 @@ func (v *view) refresh(want rule.Want, now time.Time) {
 	}
 }
 
-// When to ask again whether the groups that come first run a commit: seldom if it is not the last of them that is in progress. Of that one how fast it goes is
-// seen by how long nothing has changed in it.
+// When to check the earlier groups again: seldom, unless the one just before the node's own is changing. Then the wait grows with the time since that
+// group last made progress.
 const (
 	whileFar    = 30 * time.Second
 	whileNear   = 3 * time.Second

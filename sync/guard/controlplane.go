@@ -8,8 +8,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// lastControlPlanePod keeps a node from ceasing to be a control plane by a slip, such as an overlay that lost its selector, or a line of its kustomization. So it does
-// with the API server alone: once the last node of a fleet has lost it, none gets a rollout slot, and no fix arrives.
+// lastControlPlanePod keeps a node from losing its control plane by a slip, such as a lost selector or a lost line of a kustomization. It also guards
+// the API server by itself: once the last node of a fleet has lost that, no node gets a rollout slot, and no fix arrives.
 func lastControlPlanePod(c Change) []Objection {
 	for _, kind := range []struct {
 		name       string

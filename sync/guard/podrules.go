@@ -18,14 +18,14 @@ type Node struct {
 	HasURL   bool              // it has Pods from a staticPodURL besides
 }
 
-// AsBefore returns what a guard would object to if the Pod in place were any better. It refuses nothing, and is for people to know.
+// AsBefore returns the objections that apply to the Pods in place already. They refuse nothing, and are only logged.
 func AsBefore(c Change) []Objection {
 	_, asBefore := c.podRules()
 	return asBefore
 }
 
-// podRules objects to Pods that this node's kubelet would not run, or not after each boot. It tells what gets worse with a change from what was so
-// before. What the change only puts back has run here.
+// podRules objects to Pods that this node's kubelet would not run, or not after each boot. It separates new objections from those that applied before. A
+// heal gets none: its Pods have run here.
 func (c Change) podRules() (worse, asBefore []Objection) {
 	for _, m := range c.After {
 		old := c.Before.Of(m.File)

@@ -6,8 +6,7 @@ import (
 	"unicode"
 )
 
-// alert tells a person something, once: what only a person can mend is not said again with every look. Digits do not make it another thing: an
-// error may hold the time, and what is stuck gets older.
+// alert reports a problem that only a person can repair, once. Messages that differ only in digits count as the same: they may contain a time or an age.
 func (n *Node) alert(format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
 	thing := strings.Join(strings.FieldsFunc(message, unicode.IsDigit), "")

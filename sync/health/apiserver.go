@@ -12,8 +12,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// apiServer returns nil if the API server that there should be says that it is ready: the one among the wanted Pods, or,
-// once all Pods are wanted, the one that is configured.
+// apiServer returns nil if the API server is ready: the one among the wanted Pods, or the configured one once the whole set is checked.
 func (n *Node) apiServer(ctx context.Context, want Want) error {
 	url, hidden := locate(want.Running)
 	if n.config.APIServer != "" && (want.Whole || hidden != nil) {
@@ -25,13 +24,13 @@ func (n *Node) apiServer(ctx context.Context, want Want) error {
 	return apiServerReady(ctx, url)
 }
 
-// apiServerURL is where the API server is asked that this node depends on, or empty if none is known.
+// apiServerURL is the URL of the API server that this node depends on, or empty if none is known.
 func (n *Node) apiServerURL(set render.Manifests) string {
 	url, _ := locate(set)
 	return cmp.Or(n.config.APIServer, url)
 }
 
-// apiServerReady asks an API server whether it is ready. One that is not known is not missed.
+// apiServerReady asks an API server whether it is ready. An empty URL counts as ready.
 //
 // 401 and 403 count as ready: the server serves, and where anonymous requests are off nothing more can be learnt without
 // a credential. The Pod's own Ready condition has been checked before this.

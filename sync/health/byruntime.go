@@ -42,7 +42,7 @@ func (n *Node) runningByRuntime(ctx context.Context, l *observer, manifest rende
 	return running{}, fmt.Errorf("pod %s: an earlier content of it still runs", manifest)
 }
 
-// sandboxRuns looks at all containers of a Pod, so that each is probed from now on, and returns what is wrong first.
+// sandboxRuns checks all containers of a Pod, so that probing starts for each, and returns the first problem.
 func (n *Node) sandboxRuns(ctx context.Context, l *observer, manifest render.Manifest, sandbox *criv1.PodSandbox) (running, error) {
 	found := running{manifest: manifest, uid: types.UID(sandbox.Labels[labelPodUID])}
 	containers, err := n.newestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})

@@ -8,12 +8,11 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Ending calls write, which is to replace the manifest of a running Pod, and waits until the kubelet has ended that Pod.
-// It reports true then, if the successor has not started yet; false if that could not be seen, or did not come to pass
-// before the context ended. The error is write's own.
+// Ending calls write, which replaces the manifest of a running Pod, and waits until the kubelet has ended that Pod. It then reports true, unless the
+// successor has started already. It reports false if the end could not be seen before the context ended. The error is that of write.
 //
-// A successor that waits for its predecessor is looked at by the kubelet only every 10 to 15 s (pkg/kubelet/pod_workers.go).
-// One that comes after the predecessor has ended starts at once. Whoever knows the moment can spare the node that wait.
+// The kubelet retries a Pod that waits for its predecessor only every 10 to 15 s (pkg/kubelet/pod_workers.go). A Pod that arrives after the predecessor
+// has ended starts at once. So the caller can avoid that wait.
 func (n *Node) Ending(ctx context.Context, old render.Manifest, write func() error) (bool, error) {
 	watch := n.watchPods(ctx) // before the write: afterwards the kubelet's list has only the successor
 	defer watch.stop()
@@ -46,7 +45,7 @@ func (n *Node) find(ctx context.Context, watch *podWatch, manifest render.Manife
 	ctx, cancel := context.WithTimeout(ctx, n.limits.sight)
 	defer cancel()
 	if watch.sight(ctx) != byPodsAPI {
-		return "", false // elsewhere an old Pod is gone when its file is, whether it has ended or not
+		return "", false // other sources drop an old Pod with its file, whether it has ended or not
 	}
 	pods, err := watch.named(manifest.Namespace, n.fullName(manifest))
 	if err != nil || len(pods) != 1 || !isPodOf(pods[0], manifest) {

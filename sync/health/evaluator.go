@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// evaluator turns a row of looks into a result. Time counts only while something can be seen: that a kubelet is being
-// restarted, or boots slowly, is nothing that a revision can be blamed for.
+// evaluator turns a series of observations into a health check result. Time counts only while the node can be observed: a revision is not to blame for a
+// kubelet that restarts or boots slowly.
 type evaluator struct {
 	soak     time.Duration
 	deadline time.Duration // of seeing the node unhealthy
@@ -22,16 +22,16 @@ type evaluator struct {
 	restarts     int32 // as they were when the soak began
 }
 
-// minLooks is how many looks in a row have to find the node healthy, however short the soak: one answer may be luck.
+// minLooks is how many observations in a row have to find the node healthy, however short the soak: one answer may be luck.
 const minLooks = 3
 
 // maxDark is how long a node without a kubelet or a container runtime is waited for.
 const maxDark = 10 * time.Minute
 
-// longestGap is the most that the time between two looks counts: a machine that was suspended has seen nothing.
+// longestGap bounds the time that counts between two observations: the machine may have been suspended.
 const longestGap = 30 * time.Second
 
-// step is how much time has passed between two looks, as far as it counts: a clock that was set back has taken none back.
+// step is the time that counts between two observations. It is 0 if the clock was set back.
 func step(last, now time.Time) time.Duration {
 	return max(0, min(now.Sub(last), longestGap))
 }
@@ -45,7 +45,7 @@ func newEvaluator(config Config, want Want, now time.Time) *evaluator {
 	return v
 }
 
-// judge takes one look and returns whether the result is in, and what it is.
+// judge takes one observation, and returns whether the result is final, and the result.
 func (v *evaluator) judge(restarts int32, unhealthy error, now time.Time) (bool, error) {
 	passed := step(v.last, now)
 	v.last = now
@@ -98,7 +98,7 @@ func (v *evaluator) giveUp(unhealthy error) (bool, error) {
 type (
 	hopelessError struct{ error } // waiting does not heal it
 	missingError  struct{ error } // the kubelet does not have the Pod
-	blindError    struct{ error } // a witness does not answer, which says nothing about the Pods
+	blindError    struct{ error } // the kubelet or the runtime does not answer, which says nothing about the Pods
 )
 
 func (e *blindError) Unwrap() error { return e.error }

@@ -22,8 +22,7 @@ func (e evidence) String() string {
 	}
 }
 
-// Evidence says for people what the last look at the Pods rested on, besides the sandboxes and the API server: the weakest
-// of what any of the Pods was judged by. Empty before the first look that could see anything.
+// Evidence describes the weakest source that any Pod was judged by in the last observation. It is empty before the first successful one.
 func (n *Node) Evidence() string {
 	return evidence(n.rested.Load()).String()
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// A kubelet may forget how a static Pod is that runs: when its mirror Pod is made anew while the API server is being told of the one before
-// (pkg/kubelet/status/status_manager.go, syncPod). Until it looks at the Pod by itself again, which takes up to a minute and a half, or one of the containers
-// ends, it shows the Pod as it is in its file: Pending.
+// A kubelet may lose the status of a running static Pod, if its mirror Pod is recreated while the old one's status is being sent
+// (pkg/kubelet/status/status_manager.go, syncPod). It then shows the Pod as Pending, until a container ends or it syncs the Pod again. That takes up to
+// a minute and a half.
 
-// isForgotten reports whether the kubelet has a Pod and knows nothing of its containers. So it is with a new one, too, which has no sandbox yet.
+// isForgotten reports whether the kubelet has a Pod but no status of its containers. That is also true of a new Pod, which has no sandbox yet.
 func isForgotten(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodPending && len(pod.Status.InitContainerStatuses)+len(pod.Status.ContainerStatuses) == 0
 }

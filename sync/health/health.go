@@ -1,10 +1,8 @@
 // Package health says why this node is not running these Pods, or nil.
 //
-// The result does not rest on the API server: it comes from the kubelet's healthz, from the kubelet's own account of its
-// Pods, and from the sandboxes that the container runtime has. Where the kubelet shows no Pods, the runtime's containers
-// and the Pods' own probes stand in for it. Where the node runs an API server, that has to answer as well. The
-// result is about one content: a Pod counts only if it carries the perch/digest and perch/attempt of the manifest, so
-// the Pod that ran before is never mistaken for the one that should run now.
+// The result does not depend on the API server. It comes from the kubelet's healthz, the kubelet's list of Pods, and the container runtime's sandboxes.
+// If the kubelet shows no Pods, the runtime's containers and the Pods' own probes are used instead. If the node runs an API server, that has to be ready
+// too. A Pod counts only if it has the perch/digest and perch/attempt of its manifest, so an old Pod is never mistaken for the new one.
 package health
 
 import (
@@ -30,11 +28,10 @@ type Want struct {
 	Patience time.Duration // how long to wait for the Pods to get healthy; 0: the configured deadline
 }
 
-// UnhealthyError is Wait's error when the node could be looked at and does not run what it should. Any other error says nothing
-// about the Pods.
+// UnhealthyError is Wait's error if the node could be observed, and does not run what it should. Any other error says nothing about the Pods.
 type UnhealthyError struct {
 	Reason  string
-	Outside bool // what it lacks is nothing that the revision could give it: a registry is down, or the disk is full
+	Outside bool // the cause is outside the revision: a registry is down, or the disk is full
 }
 
 func (v *UnhealthyError) Error() string { return v.Reason }
@@ -53,14 +50,12 @@ type Config struct {
 	Soak         time.Duration // for the Pods to stay healthy, with no restart
 	FileCheck    time.Duration // the kubelet's fileCheckFrequency: how often it lists the folder again
 
-	Alert     func(message string) // tells a person what only a person can mend, each thing once; nil: nobody is told
-	StopStuck bool                 // stop an earlier sandbox that outlives its time and that the kubelet has let go of, instead of only telling about it
+	Alert     func(message string) // reports problems that need a person, each once; may be nil
+	StopStuck bool                 // stop an old sandbox that the kubelet has lost track of, instead of only reporting it
 	Memory    string               // a file that remembers which kubelet has reached its API server; empty: forgotten at exit
 
-	// Alive tells whoever watches over this process that its loop goes on. It is called at each look of each loop, and inside a look before each step
-	// that has a bound of its own: between two calls lies one request to something that may hang, or a few, and at most stopTimeout and a second.
-	// What runs beside the loop must not call it: a Report, a meter, the watch and the probes would tell of a life that the loop does not have.
-	// Nil: nobody is told.
+	// Alive, if not nil, feeds the watchdog. It is called in each round of each loop, and before each step that has a timeout. So at most stopTimeout
+	// and a second lie between two calls. Background work must not call it: a Report, a meter, the watch or the probes would hide a loop that hangs.
 	Alive func()
 }
 
@@ -74,7 +69,7 @@ type Node struct {
 	// kubeconfig finds the file that says which API server the kubelet uses; empty: there is none. A test has one of its own.
 	kubeconfig func() string
 
-	nodeName atomic.Value // a string, the kubelet's, as its Pods say it: by that they are found, whatever the configuration says
+	nodeName atomic.Value // a string: the node's name in the kubelet's Pods, which overrides the configured one
 	rested   atomic.Int32 // an evidence
 	alerted  sync.Map     // by message, without its digits
 
@@ -115,13 +110,12 @@ func New(config Config) (*Node, error) {
 // Close ends the connections.
 func (n *Node) Close() error { return errors.Join(n.pods.Close(), n.cri.Close()) }
 
-// Runtime is the connection to the container runtime, for whoever else asks it. It ends with Close.
+// Runtime is the connection to the container runtime, for other packages. It ends with Close.
 func (n *Node) Runtime() *grpc.ClientConn { return n.cri }
 
-// Answers returns nil if everything that a result needs can be asked. A change is not begun otherwise: it could be
-// neither proved nor rolled back with proof. ErrInitialising says that the kubelet has not reached its API server since it
-// started, or that an older one, which does not say so, may not have: it starts new Pods then, but stops no old ones.
-// While the machine shuts down no result can be had either. ErrOtherName says that the kubelet has another name for this node.
+// Answers returns nil if a health check is possible. Otherwise no change is begun, since neither it nor its rollback could be verified. ErrInitialising
+// means that the kubelet has not reached its API server since it started, or that an older kubelet may not have: it then starts new Pods, but stops no
+// old ones. ErrOtherName means that the kubelet has another name for this node. A shutdown of the machine is an error too.
 //
 // The manifests in place say where the API server is, if Config.APIServer does not.
 func (n *Node) Answers(ctx context.Context, inPlace render.Manifests) error {
@@ -161,9 +155,8 @@ func (n *Node) answers(ctx context.Context, inPlace render.Manifests) error {
 	return nil
 }
 
-// Wait returns nil once the node has run the wanted Pods, healthy and without a restart, for the length of the soak. It
-// returns an UnhealthyError when the deadline has passed, at once when it is something that cannot heal; another error when
-// nothing could be learnt for long; and the context's error when the context ends.
+// Wait returns nil once the wanted Pods have been healthy, without a restart, for the soak time. It returns an UnhealthyError at the deadline, or at
+// once if waiting cannot help. Other errors mean that the node could not be observed for a long time, or that the context has ended.
 func (n *Node) Wait(ctx context.Context, want Want) error {
 	l := n.newObserver(ctx)
 	defer l.end()
@@ -182,7 +175,7 @@ func (n *Node) Wait(ctx context.Context, want Want) error {
 	}
 }
 
-// lookInterval is how often evidence is gathered that nobody announces, like sandboxes; Pod changes are announced.
+// lookInterval is how often sources without a watch are polled, such as sandboxes.
 const lookInterval = time.Second
 
 // look gathers all evidence once, the strongest first. It returns how often the wanted Pods' containers have restarted,
@@ -194,7 +187,7 @@ func (n *Node) look(ctx context.Context, want Want, l *observer) (int32, error) 
 	}
 	well, unhealthy := n.running(ctx, l, want.Running)
 	l.alive()
-	sandboxes, err := n.sandboxes(ctx) // after the Pods, so that no older answer is held against a newer one
+	sandboxes, err := n.sandboxes(ctx) // after the Pods, so that the sandboxes are not the older answer
 	if err == nil {
 		n.unstick(ctx, l, want, sandboxes)
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// A manifest that names the UID of a running Pod has the kubelet update that Pod: it replaces the containers whose image has changed. The sandbox
-// stays, with the annotations that it was made with. The kubelet's own Pod has the new ones at once, while the old containers still run. So neither
-// tells the old content from the new one: what does is the image that a container was created for.
+// If a manifest has the UID of a running Pod, the kubelet updates that Pod: it replaces the containers whose image has changed. The sandbox keeps its
+// old annotations. The kubelet's Pod has the new ones at once, while the old containers still run. So neither shows whether the update is done; only the
+// containers' images do.
 
 // hosts reports whether a sandbox is that of a manifest's Pod.
 func hosts(sandbox *criv1.PodSandbox, manifest render.Manifest) bool {
@@ -34,7 +34,7 @@ func isPodOf(pod *corev1.Pod, manifest render.Manifest) bool {
 	return manifest.Stamp.IsOn(pod.Annotations) && (uid == "" || string(pod.UID) == uid)
 }
 
-// imageOf is the one that a container was created for, as its Pod names it; empty where the container runtime does not tell.
+// imageOf is the image that a container was created for, as the Pod names it; empty if the runtime does not say.
 func imageOf(container *criv1.Container) string { return container.GetImage().GetUserSpecifiedImage() }
 
 // podProblem says why the kubelet's Pod of a manifest is not healthy with that content, or nil.
@@ -73,7 +73,7 @@ func isKnown(pod *corev1.Pod, name, id string) bool {
 	})
 }
 
-// notUpdated says that the newest container of a Pod still has another image than its manifest, or nil. Its end, which the update brings, is no crash.
+// notUpdated returns an error if a container still has its old image. The restart that the update causes does not count as a crash.
 func (w *podWatch) notUpdated(manifest render.Manifest, spec corev1.Container, container *criv1.Container) error {
 	uid := manifest.Stamp.UID
 	if uid == "" || container == nil || imageOf(container) == spec.Image {
@@ -97,11 +97,11 @@ func (n *Node) runningDigest(ctx context.Context, manifest render.Manifest, sand
 	return digestOf(map[string]string{render.DigestAnnotation: manifest.Stamp.Digest})
 }
 
-// UpdatableUID returns the UID of the Pod that runs of a manifest in place, if the kubelet would update that Pod; else why it might not, or
-// why nobody could tell the old content from the new one afterwards.
+// UpdatableUID returns the UID of a manifest's running Pod, if the kubelet would update it in place and the result could be verified. Else it returns
+// why not.
 //
-// The kubelet drops an update of a Pod that it has not admitted. And while it still carries out an earlier one, a container may be ending that has the image
-// which is wanted again: it would be taken for the new one.
+// The kubelet drops an update of a Pod that it has not admitted. And during an earlier update, a terminating container may have the image that is wanted
+// again, and would be mistaken for the new one.
 func (n *Node) UpdatableUID(ctx context.Context, inPlace render.Manifest) (string, error) {
 	uid, err := n.runningUID(ctx, inPlace)
 	if err != nil {
@@ -135,7 +135,7 @@ func (n *Node) UpdatableUID(ctx context.Context, inPlace render.Manifest) (strin
 	return own[0].Labels[labelPodUID], nil
 }
 
-// runningUID is what the kubelet says of it; empty where it shows no Pods.
+// runningUID returns the Pod's UID according to the kubelet; empty if the kubelet shows no Pods.
 func (n *Node) runningUID(ctx context.Context, inPlace render.Manifest) (types.UID, error) {
 	watch := n.watchPods(ctx)
 	defer watch.stop()
@@ -156,7 +156,7 @@ func (n *Node) runningUID(ctx context.Context, inPlace render.Manifest) (types.U
 		return "", err
 	case len(pods) != 1 || !isPodOf(pods[0], inPlace):
 		return "", fmt.Errorf("pod %s: the kubelet has %d Pods of that name, and not just the one in place", inPlace, len(pods))
-	case pods[0].Status.Phase != corev1.PodRunning && !isForgotten(pods[0]): // of the latter only one that was admitted has a sandbox
+	case pods[0].Status.Phase != corev1.PodRunning && !isForgotten(pods[0]): // a forgotten Pod was admitted if it has a sandbox, which the caller checks
 		return "", fmt.Errorf("pod %s is %s", inPlace, pods[0].Status.Phase)
 	}
 	return pods[0].UID, nil

@@ -9,8 +9,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// kubeletsAPIServer returns nil if the API server that the kubelet uses says that it is ready, or if it is not known which that is. It is mostly another one than that on
-// this node: a load balancer, or what stands in for either. Nothing secret is sent, and no answer but this one is believed.
+// kubeletsAPIServer returns nil if the API server in the kubelet's kubeconfig is ready, or is not known. That is usually a load balancer, not this
+// node's API server. No credential is sent, and only the status code is used.
 func (n *Node) kubeletsAPIServer(ctx context.Context) error {
 	data, err := os.ReadFile(n.kubeconfig())
 	if err != nil {
@@ -32,7 +32,7 @@ func (n *Node) kubeconfigOfKubelet() string {
 	return kubeconfigOf(kubelet)
 }
 
-// kubeconfigOf returns the flag's last value, by which the kubelet goes: a drop-in of its unit may give it anew.
+// kubeconfigOf returns the last value of --kubeconfig, as the kubelet reads it: a drop-in of its unit may repeat the flag.
 func kubeconfigOf(kubelet Started) string {
 	file := ""
 	for i, word := range kubelet.Arguments {

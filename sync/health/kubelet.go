@@ -33,15 +33,15 @@ var local = &http.Client{
 		DisableKeepAlives: true, // each answer comes from the process that listens now
 		TLSClientConfig: &tls.Config{
 			InsecureSkipVerify: true,                            //nolint:gosec // see above
-			ClientSessionCache: tls.NewLRUClientSessionCache(8), // spares an API server a signature at each question
+			ClientSessionCache: tls.NewLRUClientSessionCache(8), // saves the API server a signature for each request
 		},
 	},
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-const mostWords = 4096 // bytes of what somebody says about himself
+const mostWords = 4096 // bytes of a health endpoint's answer that are read
 
-// get takes what comes as the context ends for no answer: a server that hangs may end its own work then, as if all were well.
+// get treats an answer that arrives as the context ends as none: a server that hangs may finish with a 200 when the request is cancelled.
 func get(ctx context.Context, client *http.Client, url string, most int64) (int, []byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

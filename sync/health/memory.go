@@ -18,7 +18,7 @@ import (
 // client-go's reflector waits between two tries (tools/cache/reflector.go: 30 s, doubled by jitter).
 const provingTime = time.Minute
 
-// memory is what is known about one life of the kubelet.
+// memory is what is known about one kubelet process.
 type memory struct {
 	read     bool
 	proven   process   // has reached its API server; zero: none
@@ -32,8 +32,8 @@ type record struct {
 	Proven bool `json:"proven"`
 }
 
-// Notice is to be called at every poll. It learns whether this kubelet has reached its API server since it started, which
-// an older kubelet does not say, and which nobody can learn once that API server is away.
+// Notice is called at every poll. It finds out whether the kubelet has reached its API server since it started. An older kubelet does not say that, and
+// it cannot be found out once the API server is down.
 func (n *Node) Notice(ctx context.Context, inPlace render.Manifests) {
 	n.config.Alive()
 	if !nobodyListens(ctx, n.config.PodsAPI) {
@@ -98,8 +98,8 @@ func (n *Node) save(proven process) error {
 	return err
 }
 
-// initialising returns ErrInitialising if a kubelet that does not say so itself may still be waiting for its API server:
-// there is one to speak of, it does not answer, and this kubelet is not known to have reached it.
+// initialising returns ErrInitialising if an older kubelet may still be waiting for its API server: that does not answer, and the kubelet is not known
+// to have reached it.
 func (n *Node) initialising(apiServer func() error) error {
 	if apiServer() == nil {
 		return nil

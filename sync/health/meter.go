@@ -9,16 +9,14 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// A gap in which the API server was away is measured from the first question that it did not answer to the first one that
-// it did, so to about meterInterval; to meterTimeout where it hangs instead of refusing. One that is shorter than
-// meterInterval may be missed.
+// A gap lasts from the first request that fails to the first that succeeds. So it is accurate to about meterInterval, or to meterTimeout if the API
+// server hangs. A gap shorter than meterInterval may be missed.
 const (
 	meterInterval = 500 * time.Millisecond
 	meterTimeout  = time.Second
 )
 
-// Away is how long an API server was not ready while it was asked, gaps after it had been ready once. What it was before
-// that is not counted: in a bootstrap nobody misses it.
+// Away is an API server's downtime. Only gaps after it was first ready count: during a bootstrap nobody misses it.
 type Away struct {
 	Known   bool          `json:"known"`   // it was ready once; nothing is counted otherwise
 	Total   time.Duration `json:"total"`   // of all gaps, in nanoseconds
@@ -26,13 +24,12 @@ type Away struct {
 	Still   bool          `json:"still"`   // the last gap had not ended when the asking did
 }
 
-// MeterAPIServer asks this node's API server twice a second whether it is ready, until stop is called or the context ends.
-// Stop may be called more than once, waits for nothing but the goroutine's end, and says how long the API server was away.
+// MeterAPIServer asks this node's API server twice a second whether it is ready, until stop is called or the context ends. Stop returns the downtime,
+// and may be called more than once.
 //
-// The API server is the one that is configured, else those among the Pods of the sets: those before the change and those
-// after it, since it may come to listen elsewhere. That any of them is ready will do. Without one nothing is asked. One that was ready
-// before, as an earlier part of the same change knows, is away from the first question on that it does not answer. Else the first answer is waited for: once
-// the change has begun, nobody can tell any more that the API server was ready before.
+// The API server is the configured one, else any among the Pods of the sets: a change may move it to another address. Without one nothing is measured.
+// With wasReady, downtime counts from the first failed request. Without it, MeterAPIServer waits for the first answer: after the change has begun it is
+// too late to learn that the API server was ready.
 func (n *Node) MeterAPIServer(ctx context.Context, wasReady bool, sets ...render.Manifests) (stop func() Away) {
 	var urls []string
 	for _, set := range sets {
@@ -85,7 +82,7 @@ func (m *meter) run(ctx context.Context, ready func(context.Context) bool, answe
 	for {
 		asked := time.Now()
 		answer := ready(ctx)
-		if ctx.Err() == nil { // else that it did not answer us any more says nothing
+		if ctx.Err() == nil { // a cancelled request says nothing
 			m.note(answer, asked)
 			answered()
 		}
@@ -107,7 +104,7 @@ func (m *meter) note(ready bool, asked time.Time) {
 	}
 }
 
-// pass lets time pass in the state that the last answer has left. It counts as it does in an evaluator.
+// pass adds the time since the last request to the current gap, if there is one.
 func (m *meter) pass(now time.Time) {
 	passed := step(m.last, now)
 	m.last = now

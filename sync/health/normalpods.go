@@ -15,9 +15,8 @@ import (
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
-// NormalPods says what this node has of the Pods that a stand-in stands in for. Replaced says that another Pod runs in their place, which may end once
-// one of them is back; what has ended of them before is removed meanwhile. The kubelet, and the API server that it uses, are asked only where the container
-// runtime does not say enough.
+// NormalPods returns the state of the Pods that a stand-in stands in for. Replaced means that another Pod runs in their place; their ended containers
+// are then removed. The kubelet and its API server are asked only if the container runtime's answer is not enough.
 func (n *Node) NormalPods(ctx context.Context, rule standin.Rule, replaced bool) (standin.Facts, error) {
 	containers, err := n.normalContainers(ctx, rule)
 	if err != nil {
@@ -73,9 +72,9 @@ func isNormal(sandbox *criv1.PodSandbox, rule standin.Rule) bool {
 	return sandbox.Annotations[annotationSource] == sourceAPI && rule.Selects(sandbox.Labels[labelPodNamespace], sandbox.Labels)
 }
 
-// removeEnded removes the containers of normal Pods that ended with a power cut. While the kubelet has one, it counts each try to start another as a crash
-// (pkg/kubelet/kuberuntime/kuberuntime_manager.go, doBackOff), and the first tries fail until it has read all Services. So after the one crash that the
-// stand-in's port costs, it would wait for up to five minutes.
+// removeEnded removes the containers of normal Pods that ended in a power cut. While one exists, the kubelet counts each failed start as a crash
+// (pkg/kubelet/kuberuntime/kuberuntime_manager.go, doBackOff), and the first starts fail until it has read all Services. After the one crash that the
+// stand-in's port causes, it would then back off for up to five minutes.
 func (n *Node) removeEnded(ctx context.Context, rule standin.Rule) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -136,7 +135,7 @@ func (n *Node) podsOfKubelet(ctx context.Context) (pods []*corev1.Pod, knows boo
 	return nil, false, podsAPIError(answer)
 }
 
-// Pods returns those of the kubelet as it has got them, the API server's among them.
+// Pods returns all Pods that the kubelet shows, including those from the API server.
 func (n *Node) Pods(ctx context.Context) ([]*corev1.Pod, error) {
 	pods, _, err := n.shownPods(ctx)
 	return pods, err

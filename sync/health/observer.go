@@ -9,7 +9,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health/probe"
 )
 
-// observer is what is kept from one look to the next.
+// observer is the state that one health check keeps between observations.
 type observer struct {
 	watch  *podWatch
 	prober *probe.Prober

@@ -30,13 +30,13 @@ type podWatch struct {
 	err    error     // why the mirror is empty, if it is
 	breaks int       // how often it was lost after it had synced
 
-	// Shutdown says which Pod the kubelet has ended because the machine shuts down: the Pod itself leaves the mirror then. It holds until the
-	// watch loses the kubelet: one that has restarted starts its Pods again.
+	// shutdown names the Pod that the kubelet has ended because the machine shuts down; the Pod itself leaves the mirror. It is kept until the watch
+	// loses the kubelet, since a restarted kubelet starts its Pods again.
 	shutdown error
 
 	stop func()
 
-	// Of the loop that looks at the Pods alone, so the mutex does not guard them:
+	// Only the health check's loop uses these, so the mutex does not guard them:
 	baseline map[string]int32 // restarts of a container when it was first seen, or last forgiven
 	forgives bool             // no restart that is seen now counts
 }
@@ -115,8 +115,8 @@ func (w *podWatch) take(event *podsv1alpha1.WatchPodsEvent, first bool) error {
 	return nil
 }
 
-// replace fills the mirror with all Pods at once. What a stream had said before has a gap then. A Pod that the kubelet has forgotten keeps the status
-// that it had a moment ago: to probe it from here instead would begin the soak anew.
+// replace fills the mirror with all Pods at once, which counts as a break of an earlier stream. A Pod that the kubelet has forgotten keeps its previous
+// status: probing it from here would restart the soak.
 func (w *podWatch) replace(pods []*corev1.Pod) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
@@ -159,8 +159,7 @@ func (w *podWatch) shown() evidence {
 	return w.source
 }
 
-// sight waits until it is known what the Pods can be judged by, and all of them have come in if it is the kubelet that shows
-// them; 0 if the context ends before.
+// sight waits until the source of evidence is known and, if that is the kubelet, all Pods have arrived. It returns 0 if the context ends first.
 func (w *podWatch) sight(ctx context.Context) evidence {
 	for {
 		w.mutex.Lock()

@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// process is one life of the kubelet.
+// process identifies one run of the kubelet.
 type process struct {
 	BootID  string `json:"bootID"`
 	PID     int    `json:"pid"`
@@ -63,7 +63,7 @@ func holds(pid int, sockets []string) bool {
 	})
 }
 
-// identify reads what tells one life of a process from another of the same number.
+// identify reads what distinguishes a process from an earlier one with the same PID.
 func identify(pid int) (process, error) {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health/probe"
 )
 
-// Report is what is seen of a node at one moment, for people. It is no result: that takes a soak.
+// Report is a snapshot of a node, for people. It is no health check result, which needs a soak.
 type Report struct {
 	Kubelet   Witness     `json:"kubelet"`             // its healthz
 	Runtime   Witness     `json:"runtime"`             // the container runtime
@@ -23,7 +23,7 @@ type Report struct {
 	StaticPodURL *URLReport `json:"staticPodURL,omitempty"` // nil: the kubelet has none
 }
 
-// Witness is somebody who was asked.
+// Witness is a service that was asked, and its answer.
 type Witness struct {
 	Address string `json:"address"`
 	Well    bool   `json:"well"`
@@ -48,12 +48,12 @@ type PodReport struct {
 	Note     string    `json:"note,omitempty"`     // what a comparison of the digests does not say
 }
 
-// limits are how long is waited for somebody who does not answer, or cannot go on.
+// limits are the timeouts and thresholds of health checks.
 type limits struct {
 	crashes int // that are seen of a container, until its Pod is given up
 
 	poll      time.Duration // one poll of /pods
-	sight     time.Duration // for the kubelet to show its Pods: a /pods that hangs included, so that the container runtime has its turn
+	sight     time.Duration // for the kubelet to show its Pods; longer than a poll, so that the runtime is tried next
 	unhealthy time.Duration // a look before a change, for all to be healthy
 	meter     time.Duration // one question of a meter
 
@@ -63,11 +63,10 @@ type limits struct {
 
 var usual = limits{crashes: 3, poll: pollTimeout, sight: pollTimeout + time.Second/4, unhealthy: unhealthyTime, meter: meterTimeout, report: 3 * time.Second, ask: 3 * time.Second / 2}
 
-// Report says what this node runs of a set, as it is in place, right now. It takes 3 s at most, however dead the kubelet,
-// the container runtime or the API server are, and a fraction of one if they are not. What cannot be learnt is said
-// of each Pod; the only error is that the context has ended.
+// Report says what this node runs of a set right now. It takes 3 s at most, even if the kubelet, the runtime or the API server hang, and usually far
+// less. What cannot be learnt is noted for each Pod; the only error is the context's.
 //
-// It leaves a result that is being waited for alone: Evidence goes on saying what that rests on.
+// It does not disturb a Wait in progress, or change Evidence.
 func (n *Node) Report(ctx context.Context, set render.Manifests) (Report, error) {
 	bounded, cancel := context.WithTimeout(ctx, n.limits.report)
 	defer cancel()
@@ -81,7 +80,7 @@ func (n *Node) Report(ctx context.Context, set render.Manifests) (Report, error)
 	now := n.glance(bounded, l, set, kubelet)
 	for now.unsure && pause.For(bounded, n.limits.ask/10) {
 		next := n.glance(bounded, l, set, kubelet)
-		// Else it was broken off. A server that gives up with us may be heard a moment before the context's own timer.
+		// Else the round was cut short. A server's own timeout may arrive just before the context's.
 		if over, _ := bounded.Deadline(); bounded.Err() == nil && time.Now().Before(over) {
 			now = next
 		}

@@ -21,9 +21,9 @@ type running struct {
 	restarts int32
 }
 
-// running finds every wanted Pod, with the stamp of its manifest, Running and Ready; or says what is wrong, first what
-// cannot heal. That a Pod crashes is not held against it before those of earlier waves are healthy: a controller manager ends by
-// itself where no API server answers, and a slow machine may take minutes to start one.
+// running finds every wanted Pod Running and Ready, with its manifest's stamp. Else it returns a problem, preferring one that cannot heal. A Pod's
+// crashes do not count until those of earlier waves are healthy: a controller manager exits while no API server answers, and a slow machine may take
+// minutes to start one.
 func (n *Node) running(ctx context.Context, l *observer, set render.Manifests) ([]running, error) {
 	l.begin(ctx, n, set)
 	if name := l.watch.nodeName(); name != "" {
@@ -49,9 +49,8 @@ func (n *Node) running(ctx context.Context, l *observer, set render.Manifests) (
 
 // runs finds one Pod by the strongest evidence that there is.
 //
-// The kubelet is asked first: its Pods API, else its /pods. A kubelet that has not reached its API server since it started
-// keeps the one shut, and often cannot say who may see the other; a control plane that is being bootstrapped has no API
-// server yet. Then the container runtime has to do, with the Pod's declared probes run from here.
+// The kubelet is asked first: its Pods API, else its /pods. Until it has reached its API server it keeps the Pods API shut, and often cannot authorize
+// requests to /pods. That is so during every bootstrap. Then the container runtime is used, and perch runs the Pod's probes itself.
 func (n *Node) runs(ctx context.Context, l *observer, manifest render.Manifest) (running, error) {
 	l.alive()
 	shown := l.watch.shown()
@@ -150,7 +149,7 @@ func isReady(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue })
 }
 
-// containerProblem returns what ails a container by itself: a *hopelessError if that does not heal.
+// containerProblem returns a container's own problem: a *hopelessError if it will not heal.
 func (n *Node) containerProblem(pod string, container corev1.ContainerStatus, restarts int) error {
 	if crashes := restarts + 1; isDown(container) && crashes >= n.limits.crashes {
 		return &hopelessError{fmt.Errorf("pod %s, container %s crashes again and again (%d times)%s", pod, container.Name, crashes, lastWords(container))}

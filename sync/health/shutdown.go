@@ -18,7 +18,7 @@ const (
 	reasonRefused = "NodeShutdown" // of one that came later
 )
 
-// notJudged makes of the end of one Pod that none can be judged: the others may be unhealthy for want of it, and end next.
+// notJudged turns a shutdown of one Pod into an error for all: the others may depend on it, and end next.
 func notJudged(shutdown error) error {
 	return &blindError{fmt.Errorf("no Pod can be judged while the machine shuts down: %w", shutdown)}
 }

@@ -46,11 +46,11 @@ func OnlyKubelet() (Started, error) {
 		}
 		found, err := started(pid)
 		switch {
-		case err != nil, slices.Contains(found.Arguments, "--version"): // the latter is somebody who asks, and ends
+		case err != nil, slices.Contains(found.Arguments, "--version"): // the latter only prints its version
 			continue
 		case only.PID == 0:
 			only = found
-		case !slices.Equal(only.Arguments, found.Arguments): // else it is starting a program, and is two for a moment
+		case !slices.Equal(only.Arguments, found.Arguments): // else it is a child between fork and exec
 			return Started{}, errors.New("several kubelets run on this machine")
 		}
 	}
@@ -60,7 +60,7 @@ func OnlyKubelet() (Started, error) {
 	return only, nil
 }
 
-// started reads how a process was started, if it is one that may tell root where to write.
+// started reads how a process was started. It refuses processes of other users and in containers, since the flags tell root where to write.
 func started(pid int) (Started, error) {
 	if err := isOurs(pid); err != nil {
 		return Started{}, err

@@ -93,8 +93,8 @@ func (e earlier) story(age time.Duration, stops bool) string {
 	return fmt.Sprintf("pod %s: "+what+"; its containers hold what they hold%s", e.manifest, int(age.Seconds()), remedy)
 }
 
-// unstick tells about sandboxes that are stuck, and stops them where that is wanted. What speaks against it, such as a kubelet that restarts,
-// may be over with the next look.
+// unstick reports stuck sandboxes, and stops them if that is configured. It tries again in each round, since an obstacle such as a restart of the
+// kubelet may have ended.
 func (n *Node) unstick(ctx context.Context, l *observer, want Want, sandboxes []*criv1.PodSandbox) {
 	for _, e := range l.stuck.see(n.unwanted(want, sandboxes), want.Ending+stuckMargin, time.Now()) {
 		id := e.sandbox.Id
@@ -115,9 +115,8 @@ func (n *Node) unstick(ctx context.Context, l *observer, want Want, sandboxes []
 	}
 }
 
-// mayStop returns why a stuck sandbox has to stay, or nil. That it is not the wanted Pod's, its stamp has said: see
-// unwanted. But one that came after this wait began is none from before. And one that the kubelet still wants is not stuck:
-// the kubelet has not taken the change, would only start it again, and what runs in it may be all that is healthy.
+// mayStop returns why a stuck sandbox must not be stopped, or nil. One that was created after this wait began is not an old one. One that the kubelet
+// still wants is not stuck: the kubelet has not taken the change and would start it again, and it may be the only healthy Pod.
 func (n *Node) mayStop(ctx context.Context, l *observer, e earlier, sandboxes []*criv1.PodSandbox) error {
 	if time.Unix(0, e.sandbox.CreatedAt).After(l.stuck.began) {
 		return errors.New("it was created after this change began")

@@ -76,7 +76,7 @@ func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifes
 	return unhealthy, nil
 }
 
-// wholly returns nil if a Pod that was found healthy is alone and, where it is an API server's, that is ready.
+// wholly returns nil if a healthy Pod has no other sandbox and, if it is an API server, that is ready.
 func (n *Node) wholly(l *observer, pod running, sandboxes []*criv1.PodSandbox) error {
 	if err := n.alone(pod, sandboxes); err != nil {
 		return err

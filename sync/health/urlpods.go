@@ -57,11 +57,11 @@ func (n *Node) podsFromURL(ctx context.Context) (fromURL map[string]bool, heard 
 
 // URLReport is what the kubelet has from its staticPodURL.
 type URLReport struct {
-	Witness          // well: it has answered the kubelet since that started
+	Witness          // Well: it has answered the kubelet since that started
 	Pods    []string `json:"pods"` // namespace/name, with the node's name
 }
 
-// reportURL returns nil if the kubelet has no staticPodURL. That is not asked itself: what counts is whether the kubelet has heard it.
+// reportURL returns nil if the kubelet has no staticPodURL. perch does not request the URL itself: what counts is whether it has answered the kubelet.
 func (n *Node) reportURL(ctx context.Context) *URLReport {
 	if n.config.StaticPodURL == "" {
 		return nil

@@ -35,7 +35,7 @@ func (n *Node) KubeletVersion(ctx context.Context) (string, error) {
 	return version, nil
 }
 
-// programVersion runs the program that a process runs, which the file that it came from may not be any more.
+// programVersion runs a process's own executable, which may differ from the file of that name by now.
 func programVersion(ctx context.Context, running process) (string, error) {
 	program, err := os.Open(fmt.Sprintf("/proc/%d/exe", running.PID))
 	if err != nil {
@@ -67,8 +67,8 @@ func programVersion(ctx context.Context, running process) (string, error) {
 	return version, nil
 }
 
-// isOurs returns nil if a process is our own user's, outside of any container. Whoever listens at the kubelet's port while
-// the kubelet is away must not have us run its program as root.
+// isOurs returns nil if a process belongs to our own user, outside of any container. Another process could listen at the kubelet's port while the
+// kubelet is down, and perch must not run its program as root.
 func isOurs(pid int) error {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

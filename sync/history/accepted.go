@@ -19,19 +19,18 @@ const acceptedFile = "accepted.json"
 // mostFollowed bounds how many things that were followed once are remembered.
 const mostFollowed = 32
 
-// acceptedCommits is the file: the newest first. Who follows another branch for a while, and then the first one again, must not
-// open the door to old commits with it.
+// acceptedCommits is the file's content, the newest first. It has a record for each ref, so that following another branch for a while does not let old
+// commits of the first one in again.
 type acceptedCommits struct {
 	Accepted []gitsrc.Accepted `json:"accepted"`
 }
 
-// ofVersions is what the record of all accepted versions says to follow, which is no name of a branch. It is one record among the
-// others, with the versions for its tag, since a perch of before it keeps those, and would drop a new field.
+// ofVersions is the ref of the record that lists all accepted versions, in its Tag field; no branch can have this name. It is a record like the others
+// because an older perch keeps those, but would drop a new field.
 const ofVersions = "all versions"
 
-// Accepted returns the commit that was accepted last of what is followed, none if there is none, and the versions that were
-// accepted, whatever was followed then. It has a file of its own: whoever moves a damaged state.json away must not open that
-// door either. It reads files alone, since another goroutine asks Git while a change is rolled back.
+// Accepted returns the last accepted commit of a ref, if any, and all accepted versions of any ref. They have a file of their own, so that moving a
+// damaged state.json away does not let old commits in. It only reads files, since another goroutine polls Git during a rollback.
 func (s *Store) Accepted(follows string) (gitsrc.Accepted, error) {
 	all, err := s.readAccepted()
 	if err != nil {
@@ -53,12 +52,12 @@ func (s *Store) Accepted(follows string) (gitsrc.Accepted, error) {
 	return last, nil
 }
 
-// of is where the record of what is followed stands; -1 if there is none.
+// of returns the index of a ref's record, or -1.
 func (a acceptedCommits) of(follows string) int {
 	return slices.IndexFunc(a.Accepted, func(a gitsrc.Accepted) bool { return a.Follows == follows })
 }
 
-// versions are all that were accepted. A perch of before that record has left the last one of each range.
+// versions returns all accepted versions. An older perch has recorded only the last one of each range.
 func (a acceptedCommits) versions() string {
 	if at := a.of(ofVersions); at >= 0 {
 		return a.Accepted[at].Tag

@@ -59,7 +59,7 @@ type State struct {
 	Rejected   []Rejection  `json:"rejected,omitempty"`  // not tried again until the content changes
 	Deferred   Rejections   `json:"deferred,omitempty"`  // rolled back without blame; tried again later
 	InProgress *Transaction `json:"inFlight,omitempty"`
-	Evidence   string       `json:"evidence,omitempty"` // what the last good result rests on
+	Evidence   string       `json:"evidence,omitempty"` // what the last good health check rests on
 	Attempt    int          `json:"attempt"`            // the highest perch/attempt handed out; every write gets a new one
 	Records    []Record     `json:"records,omitempty"`  // what became of the changes of this node, the oldest first
 }
@@ -83,9 +83,9 @@ type Transaction struct {
 	Starts  int       `json:"starts"`            // agents that took it up and died; breaks crash loops
 	Adopted []string  `json:"adopted,omitempty"` // files that were in place before perch: never removed
 	Left    []string  `json:"left,omitempty"`    // digests of revisions whose changes this one replaced: files of theirs may lie about
-	Blames  []string  `json:"blames,omitempty"`  // those of them that are to blame if the node gets healthy without them: an operator did not wait for that
+	Blames  []string  `json:"blames,omitempty"`  // those of them to block if the node gets healthy: an operator has interrupted their rollback
 	Stuck   string    `json:"stuck,omitempty"`   // why the node is unhealthy, where there is nothing to return to
-	Keeps   *Origin   `json:"keeps,omitempty"`   // what is confirmed once the change is back, if not what was: some data do not go back
+	Keeps   *Origin   `json:"keeps,omitempty"`   // what a rollback confirms instead of the old revision, since etcd cannot be downgraded
 	Before  Unhealthy `json:"before,omitempty"`  // what was unhealthy before anything was changed
 	Back    *Rollback `json:"back,omitempty"`
 	Away    *Away     `json:"away,omitempty"` // of the API server, so far
@@ -103,11 +103,11 @@ type Unhealthy map[string]string
 type Rollback struct {
 	Reason   string    `json:"reason"`
 	Blame    bool      `json:"blame"`   // false if something other than the revision stopped it, like a full disk
-	Attempt  int       `json:"attempt"` // the highest perch/attempt before the way back
+	Attempt  int       `json:"attempt"` // the highest perch/attempt before the rollback
 	Time     time.Time `json:"time"`
 	Revived  bool      `json:"revived,omitempty"`  // the kubelet has been restarted for it
 	Degraded string    `json:"degraded,omitempty"` // why the old revision does not get healthy, too; empty while it is not known
-	Asked    bool      `json:"asked,omitempty"`    // nothing stands against the revision afterwards: an operator wants it so, etcd could not spare its member any more, or somebody has upgraded the node meanwhile
+	Asked    bool      `json:"asked,omitempty"`    // the revision is not at fault: an operator's order, etcd's quorum, or an upgrade by hand
 }
 
 // Clone returns a copy that shares nothing.
@@ -125,7 +125,7 @@ func copied[T any](what *T) *T {
 	return new(*what)
 }
 
-// RolledBack reports whether the change is on its way back.
+// RolledBack reports whether the change is being rolled back.
 func (f Transaction) RolledBack() bool { return f.Back != nil }
 
 // Phase says in one word where the node stands.

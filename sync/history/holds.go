@@ -25,8 +25,8 @@ const (
 	holdsLock = "holds.lock"
 )
 
-// Holds are what operators have stopped on this node. They have a file of their own, which any process of root's may change at
-// any time, so that nobody has to wait for a change that is under way, or for an agent, to stop the next one.
+// Holds stop changes on this node. They have a file of their own, which root may change at any time: setting a hold needs no agent, and does not wait
+// for a change in progress.
 type Holds struct {
 	Node *Hold           `json:"node,omitempty"`
 	Pods map[string]Hold `json:"pods,omitempty"` // by namespace/name: no change that touches one of these is begun
@@ -35,21 +35,21 @@ type Holds struct {
 // Hold is why something is held.
 type Hold struct {
 	Reason string    `json:"reason,omitempty"`
-	By     string    `json:"by,omitempty"` // who wants it, as this machine knows him
+	By     string    `json:"by,omitempty"` // the operator's user name on this machine
 	Since  time.Time `json:"since,omitzero"`
 	// Revision is the digest that the node is to run while it is held; empty: what it runs. Of a node only.
 	Revision string `json:"revision,omitempty"`
 	// Overrides let that revision pass a guard.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
-	// File is the hold file if it is that which holds the node, rather than a command.
+	// File is set if the hold file holds the node, rather than a command.
 	File string `json:"file,omitempty"`
 }
 
 // maxReason bounds what is shown of a hold file, in bytes.
 const maxReason = 200
 
-// ReadHolds returns what is held. The hold file is there for when nothing else works: that it exists holds the node, its first
-// line is the reason. What cannot be read holds the node as well, since it may be what an operator relies on; Reason says so.
+// ReadHolds returns the holds. The hold file is the last resort: if it exists the node is held, and its first line is the reason. An unreadable file
+// holds the node too, since an operator may rely on it; Reason then has the error.
 func ReadHolds(dir, holdFile string) Holds {
 	holds, err := readHolds(dir)
 	if err != nil {
@@ -101,7 +101,7 @@ func byFile(path string) *Hold {
 // Holds returns what is held now.
 func (s *Store) Holds() Holds { return ReadHolds(s.dir, s.HoldFile) }
 
-// ChangeHolds changes what is held, durably. What cannot be read holds the node, until the func says otherwise.
+// ChangeHolds changes the holds durably. An unreadable file is passed to change as a hold of the node.
 func ChangeHolds(dir string, change func(*Holds)) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make state folder: %w", err)
@@ -118,11 +118,10 @@ func ChangeHolds(dir string, change func(*Holds)) error {
 	})
 }
 
-// lockWait bounds the wait for another command: one that a disk hangs on never ends, and an operator has to learn that he is to hold the node by a file.
+// lockWait bounds the wait for another command, which may hang on the disk for ever. The operator then learns to use the hold file instead.
 var lockWait = 30 * time.Second
 
-// alone writes what change returns to a file that any process of root's may change, and nobody else does meanwhile. For nil there is no file, so that a poll
-// has none to read.
+// alone writes the result of change to a file, under the lock that all commands share. For nil it removes the file, so that polls have nothing to read.
 func alone(dir, file, doing string, change func() any) error {
 	lock := flock.New(filepath.Join(dir, holdsLock))
 	ctx, cancel := context.WithTimeout(context.Background(), lockWait)

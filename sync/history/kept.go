@@ -28,12 +28,11 @@ func Kept(dir string) ([]Origin, error) {
 	return kept, nil
 }
 
-// NotFoundError is that what is asked for is not the beginning of one kept revision.
+// NotFoundError means that a prefix matches no kept revision, or several.
 type NotFoundError struct{ error }
 
-// Find returns the kept revision whose digest, or one of whose commits on record, begins like this. Several commits may have brought it:
-// a revert is one. One commit may have brought several, if files were found beside its own: then it is the one that the node ran last. Else the
-// error is a NotFoundError.
+// Find returns the kept revision whose digest or commit has this prefix, or a NotFoundError. Several commits may give the same revision, as a revert
+// does. One commit may give several, if files were adopted beside its own: then Find returns the one that the node ran last.
 func Find(dir, prefix string) (Origin, error) {
 	kept, err := Kept(dir)
 	if err != nil {
@@ -78,7 +77,7 @@ func Find(dir, prefix string) (Origin, error) {
 	}
 }
 
-// ranLast returns that of some revisions which the node ran last, or returned from; the first one if it is not known of any.
+// ranLast returns the revision that the node ran last of some, or the first if the records have none of them.
 func (s State) ranLast(of []Origin) Origin {
 	for _, record := range slices.Backward(s.Records) {
 		for _, digest := range []string{record.Digest, record.From} {
@@ -114,8 +113,7 @@ func (s State) Before() string {
 	return ""
 }
 
-// returned reports whether a change only brought back what was confirmed, as the revert of one that failed does: it came from the same, and what was found
-// beside it.
+// returned reports whether a change only brought back the confirmed revision, as the revert of a failed commit does.
 func (s State) returned(record int) bool {
 	for _, before := range slices.Backward(s.Records[:record]) {
 		if before.ran() {

@@ -28,13 +28,13 @@ type LastSync struct {
 	Refused *Refusal  `json:"refused,omitempty"` // why the commit is not run
 
 	Verified time.Time `json:"verified,omitzero"` // when the first place of the repository last named a commit that this node accepts
-	Missed   int       `json:"missed,omitempty"`  // looks since then in which it did not
+	Missed   int       `json:"missed,omitempty"`  // polls since then in which it did not
 	Signer   string    `json:"signer,omitempty"`  // who signed it, where that is asked
 	Alarm    string    `json:"alarm,omitempty"`   // what is suspicious about the silence of Git
 
-	// Fallback is why a mirror is followed: what the first place of the repository, source.url, has answered. Empty: it is followed itself.
+	// Fallback is the error of source.url if a mirror is followed instead, else empty.
 	Fallback string `json:"fallback,omitempty"`
-	// FallbackRefused is what that place names, if this node refuses it.
+	// FallbackRefused is set if source.url names a commit that this node refuses.
 	FallbackRefused *Refusal `json:"fallbackRefused,omitempty"`
 
 	// StandIns are the static Pods that stand in for normal ones while there is no API server.
@@ -56,7 +56,7 @@ type Newest struct {
 	Unusable string `json:"unusable,omitempty"` // why it is refused, or cannot be rendered here; empty: it is what the node goes by
 }
 
-// Waits is what a revision has to wait for that may run here.
+// Waits says what an acceptable revision waits for.
 type Waits struct {
 	For    string    `json:"for"` // hold, podHold, window, turn, etcd, version or standIn
 	Reason string    `json:"reason"`

@@ -16,13 +16,13 @@ import (
 
 const ownFile = "own.json"
 
-// Own is what perch knows of a confirmed revision besides its manifests. It has a file of its own: a perch that does not know a
-// field of state.json drops it.
+// Own is what perch knows of a confirmed revision besides its manifests. It has a file of its own, since an older perch drops unknown fields of
+// state.json.
 type Own struct {
 	// Files are perch's own: a revision of Git that was confirmed has named them. perch only found the revision's other files on
 	// the node, and never removes them.
 	Files []string `json:"files"`
-	// Overrides are those of its fleet file. What they let pass is there still when the revision has to be put right.
+	// Overrides are those of the revision's fleet file. A heal of the revision needs them again.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 }
 
@@ -40,7 +40,7 @@ func (s *Store) Own() Own {
 	return s.own[s.state.Confirmed.Digest]
 }
 
-// Confirm saves a state whose confirmed revision is another one, or is known better, with what goes with it.
+// Confirm saves a state together with the Own of its confirmed revision.
 func (s *Store) Confirm(state State, own Own) error {
 	slices.Sort(own.Files)
 	next := map[string]Own{}
@@ -64,8 +64,8 @@ func (s *Store) saveOwn(own map[string]Own) error {
 	return nil
 }
 
-// readOwn reads the record. What it lacks of the confirmed revision, since that was confirmed by a perch which keeps none, or since the disk has
-// damaged it, is derived, and reported as new.
+// readOwn reads the file. If it lacks the confirmed revision, because an older perch has confirmed that or the file is damaged, the entry is derived
+// from the history, and isNew is true.
 func (s *Store) readOwn() (isNew bool, err error) {
 	data, err := os.ReadFile(filepath.Join(s.dir, ownFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -86,9 +86,9 @@ func (s *Store) readOwn() (isNew bool, err error) {
 	return true, nil
 }
 
-// deriveOwn finds out from the history which files of a revision are perch's own: those that a revision of Git has named which ran
-// here. The revision itself is none if its commit is known with another digest, too: then files were found beside those of the commit.
-// What cannot be told is not perch's own, since that is never removed by mistake.
+// deriveOwn derives from the history which files of a revision are perch's own: those named by a revision of Git that has run here. The revision itself
+// does not count if its commit is also known with another digest, since it then includes adopted files. In doubt a file is not perch's own, so it is
+// never removed by mistake.
 func (s *Store) deriveOwn(confirmed Origin) Own {
 	ran := []string{}
 	mixed := false
@@ -124,8 +124,8 @@ func (s *Store) deriveOwn(confirmed Origin) Own {
 	return own
 }
 
-// FoundBeside returns the files that perch had only found beside a revision when the node ran that, and that Git has named since. Whoever goes back to the
-// revision does not end their Pods.
+// FoundBeside returns the files that were not perch's when the node ran a revision, and that Git has named since. A rollback to that revision keeps
+// their Pods.
 func (s *Store) FoundBeside(digest string) []string {
 	since := 0
 	for i, record := range s.state.Records {

@@ -22,7 +22,7 @@ const (
 	ReasonGuard      = "guard:"     // and the name of the guard that objects
 )
 
-// OfNode reports whether it is this node, in its present state, that speaks against the commit, and not the commit itself.
+// OfNode reports whether the cause is the node's present state, rather than the commit itself.
 func (r Refusal) OfNode() bool {
 	return r.Reason == ReasonImage || r.Reason == ReasonSecret || r.Reason == ReasonRolledBack || strings.HasPrefix(r.Reason, ReasonGuard)
 }

@@ -54,7 +54,7 @@ func (s *State) Defer(rejection Rejection) {
 	s.Deferred = bounded(append(dropped(s.Deferred, rejection.Digest), rejection))
 }
 
-// Forgive forgets what stood against a digest.
+// Forgive ends the block or the back-off of a digest.
 func (s *State) Forgive(digest string) {
 	s.Rejected, s.Deferred = dropped(s.Rejected, digest), dropped(s.Deferred, digest)
 }
@@ -73,8 +73,8 @@ func dropped(all []Rejection, digest string) []Rejection {
 
 func bounded(all []Rejection) []Rejection { return all[max(0, len(all)-keepRejected):] }
 
-// Retry lets revisions that were rolled back be tried again, as an operator asks: that of a digest, or all if it is empty. It
-// returns which. One that is backing off stays known as such, and is due now.
+// Retry lets a rolled back revision be tried again, or all of them if the digest is empty, and returns them. One that is backing off keeps its entry,
+// and is due now.
 func (s *State) Retry(digest string, now time.Time) []Origin {
 	var again []Origin
 	is := func(r Rejection) bool { return digest == "" || r.Digest == digest }
@@ -87,7 +87,7 @@ func (s *State) Retry(digest string, now time.Time) []Origin {
 	for i, deferral := range s.Deferred {
 		if is(deferral) && (now.Before(deferral.Until) || deferral.Unhealthy) {
 			again = append(again, deferral.Origin)
-			s.Deferred[i].Until, s.Deferred[i].Unhealthy = now, false // the latter keeps a node from it that is held there
+			s.Deferred[i].Until, s.Deferred[i].Unhealthy = now, false // Unhealthy would keep a node that is held at it from trying
 		}
 	}
 	return again

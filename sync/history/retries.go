@@ -7,19 +7,18 @@ import (
 
 const retriesFile = "retries.json"
 
-// AskRetry notes, durably, that an operator wants revisions to be tried again. The agent sees to it with its next sync, or the next agent
-// does: state.json is for the process alone that has the lock.
+// AskRetry records durably that an operator wants revisions to be tried again. The next sync carries that out: only the process with the lock may write
+// state.json.
 func AskRetry(dir string, digests []string) error {
 	return changeRetries(dir, func(noted []string) []string { return append(noted, digests...) })
 }
 
-// Retries returns what was noted. What cannot be decoded is none.
+// Retries returns the recorded digests; none if the file cannot be decoded.
 func (s *Store) Retries() []string {
 	return readRetries(s.dir)
 }
 
-// ForgetRetries removes from the note what has been done about it. That is called once the state says so: to do it twice changes nothing
-// as long as nothing comes in between.
+// ForgetRetries removes digests from the file. Call it after the state is saved: a crash in between only repeats the retry.
 func (s *Store) ForgetRetries(digests []string) error {
 	return changeRetries(s.dir, func(noted []string) []string {
 		return slices.DeleteFunc(noted, func(digest string) bool { return slices.Contains(digests, digest) })

@@ -25,8 +25,8 @@ type meta struct {
 	Files []string `json:"files"`
 }
 
-// Stage writes a revision to its folder, durably, where the kubelet does not look. One that is there is left alone if it
-// is whole, but for its time, by which Prune knows when it was last of use, and written again if the disk has damaged it.
+// Stage writes a revision durably to its folder, outside staticPodPath. A damaged copy is written again. An intact one only gets a new modification
+// time, which Prune goes by.
 func (s *Store) Stage(revision Revision) error {
 	if err := s.KeepVolumes(revision.Manifests); err != nil {
 		return fmt.Errorf("stage revision %s: %w", revision.Short(), err)
@@ -104,7 +104,7 @@ func (s *Store) readManifest(dir, file string) (render.Manifest, error) {
 	return s.Parse(file, data)
 }
 
-// Prune removes all but the ten revisions that were of use last, and never one that the state still names, or that the node ran before.
+// Prune keeps the ten revisions that were used last, those that the state names, and the one that the node ran before. It removes the others.
 func (s *Store) Prune() error {
 	root := filepath.Join(s.dir, revisionsDir)
 	entries, err := os.ReadDir(root)

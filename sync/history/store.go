@@ -27,7 +27,7 @@ var ErrLocked = errors.New("another perch is at work on this node; have the agen
 // Store keeps the state of one node. Not safe for concurrent use, but for Accepted.
 type Store struct {
 	HoldFile string // that it exists holds the node; empty: there is none
-	// Parse reads a manifest. It is render.Parse, unless somebody has many stores read that hold the same files.
+	// Parse reads a manifest. It is render.Parse; the simulator replaces it with a cache.
 	Parse func(file string, data []byte) (render.Manifest, error)
 
 	dir   string
@@ -90,10 +90,10 @@ func (s *Store) State() State {
 	return state
 }
 
-// Save makes the state durable. On an error what holds here is what the next agent would read: the old state, if the disk takes that back.
+// Save makes the state durable. After an error the store holds what the next agent would read: the old state, if that can be written back.
 func (s *Store) Save(state State) error {
 	err := s.write(state)
-	if err != nil && s.write(s.state) != nil { // the new one may have got its name, and nothing more
+	if err != nil && s.write(s.state) != nil { // the rename may have succeeded, and only the fsync failed
 		if now, err := Read(s.dir); err == nil {
 			s.state = now
 		}
@@ -118,7 +118,7 @@ func readJSON(path string, into any) error {
 	return json.Unmarshal(data, into)
 }
 
-// Read returns the state of a node without its lock, for those who only look. A node without one has the empty state.
+// Read returns the state of a node without taking its lock. A node without a state file has the empty state.
 func Read(dir string) (State, error) {
 	path := filepath.Join(dir, stateFile)
 	data, err := os.ReadFile(path)
@@ -143,8 +143,7 @@ func damaged(path string, err error) error {
 		"move the file away and start again: perch then takes the manifests that are in place for good ones, so look at them first", path, err)
 }
 
-// View returns the state of a node without its lock, for those who only look while an agent may be at work. It is not
-// saved through.
+// View opens a read-only store without taking the lock, while an agent may be at work.
 func View(dir string) (*Store, error) {
 	store, _, err := view(dir)
 	return store, err

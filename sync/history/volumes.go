@@ -14,13 +14,13 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// volumesDir has the files that the Pods of kept revisions mount in place of ConfigMaps and Secrets, a folder in each file: an agent before it does not look
-// there. Encrypted ones are as sops has written them.
+// volumesDir keeps the files that Pods mount in place of ConfigMaps and Secrets, one file for each mounted folder. An older perch ignores it. Encrypted
+// files stay as sops has written them.
 const volumesDir = "volumes"
 
-// KeepVolumes keeps what a revision brings of them. One that was read from the disk brings none: its files are there already.
+// KeepVolumes stores the mounted files of a revision. A revision that was read from the disk has none: they are stored already.
 func (s *Store) KeepVolumes(manifests render.Manifests) error {
-	seen := map[string]bool{} // of two that are the same but for who can open their files one is kept
+	seen := map[string]bool{} // folders that differ only in their recipients are kept once
 	for _, manifest := range manifests {
 		for _, folder := range manifest.Volumes {
 			digest := folder.Digest()
@@ -28,7 +28,7 @@ func (s *Store) KeepVolumes(manifests render.Manifests) error {
 				continue
 			}
 			seen[digest] = true
-			if kept, err := s.Volume(digest); err == nil && bytes.Equal(kept.Encode(), folder.Encode()) { // else others can open its files by now
+			if kept, err := s.Volume(digest); err == nil && bytes.Equal(kept.Encode(), folder.Encode()) { // else the recipients have changed
 				continue
 			}
 			if err := s.writeVolume(digest, folder); err != nil {
@@ -90,7 +90,7 @@ func (s *Store) UnnamedVolumes() ([]string, error) {
 	return unnamed, nil
 }
 
-// namedVolumes returns the digests that the manifests of kept revisions name, whoever has written those. A revision that cannot be read may name any.
+// namedVolumes returns the digests that the manifests of kept revisions name. An unreadable revision is an error, since it may name any.
 func (s *Store) namedVolumes() (digests []string, err error) {
 	err = filepath.WalkDir(filepath.Join(s.dir, revisionsDir), func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".yaml" {

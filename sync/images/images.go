@@ -21,11 +21,11 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// pulledFor is for how long an image is not pulled once more that the kubelet would pull each time: a revision that waits for others has its images asked for
-// every few seconds. It is short, since the registry may be gone when the kubelet asks.
+// pulledFor is how long a pull counts for an image that the kubelet would pull each time: a waiting revision is checked every few seconds. It is short,
+// since the registry may be down by the time the kubelet pulls.
 const pulledFor = time.Minute
 
-// askTimeout bounds a question that the runtime answers out of its head.
+// askTimeout bounds a request that the runtime answers locally.
 const askTimeout = 5 * time.Second
 
 // Puller asks one container runtime.

@@ -71,7 +71,7 @@ func (p *Puller) pullWithCredentials(ctx context.Context, image image) error {
 		if err == nil {
 			return nil
 		}
-		if _, err := p.present(ctx, image); err != nil { // it was not the runtime's word on the image, but its own end
+		if _, err := p.present(ctx, image); err != nil { // the runtime itself has failed, not the pull
 			return err
 		}
 		text := reason(err, secretsOf(auth)...)

@@ -10,7 +10,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// image is one image, and who wants it. If several do, it is the one with the strongest policy.
+// image is one image, and the container or volume that uses it: of several, the one with the strongest policy.
 type image struct {
 	name      string // with its tag, as the kubelet gives it to the runtime
 	user      string // within the Pod: "container etcd"

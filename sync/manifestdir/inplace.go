@@ -10,11 +10,11 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// GoesInPlace reports whether the kubelet can bring the running Pod to its new content, without another Pod. Of a Pod that it knows it replaces
-// those containers whose image has changed (pkg/kubelet/container/helpers.go, pickFieldsToHash), and applies little else. So nothing
-// but images may differ, and only those of containers that run as long as the Pod: ordinary init containers never run again.
+// GoesInPlace reports whether the kubelet can update the running Pod instead of replacing it. It restarts the containers whose image has changed
+// (pkg/kubelet/container/helpers.go, pickFieldsToHash), and applies little else. So only images may differ, and only those of long-running containers:
+// ordinary init containers never run again.
 //
-// What somebody has edited by hand does not go in place: it is not known which of it the containers have taken.
+// A file that was edited by hand is never updated in place: it is not known which edits the containers have taken.
 func (c Change) GoesInPlace() bool {
 	if c.Action != Replace || c.Old == nil || c.New == nil || c.Old.String() != c.New.String() || c.Old.Digest == c.New.Digest ||
 		!honest(*c.Old) || isEarly(*c.Old) {

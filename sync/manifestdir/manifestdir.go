@@ -17,11 +17,10 @@ import (
 
 // Dir is a staticPodPath. Not safe for concurrent use.
 type Dir struct {
-	// Parse reads a manifest, and Text is what one is written as. They are package render's, unless somebody has many folders that hold the same files.
+	// Parse reads a manifest, and Text writes one. They are package render's; the simulator replaces them with caches.
 	Parse func(file string, data []byte) (render.Manifest, error)
 	Text  func(m render.Manifest, attempt int) []byte // but for one that updates a running Pod
-	// Changes counts how often something in the folder was replaced by another file, or removed, where somebody knows: then nothing is looked at in between.
-	// Nil: nobody does.
+	// Changes, if not nil, counts the changes of the folder, so that Scan can reuse its last result. Only the simulator knows that number.
 	Changes func() int64
 
 	path  string

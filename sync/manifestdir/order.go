@@ -68,9 +68,8 @@ func (h holdings) makeWayFor(taker holdings) bool {
 	return slices.ContainsFunc(taker.newPorts, givesPort) || slices.ContainsFunc(taker.newDirs, givesDir)
 }
 
-// ordered returns the changes, each right after those that have to make way for it. Of a ring, in which everyone waits for someone else, one
-// replacement is split into a removal and an addition. It is that of the highest wave, the Pod that matters least. Another of the ring is not
-// split, so the folder is not emptied.
+// ordered returns the changes, each right after those that make way for it. If changes wait for each other in a ring, the replacement with the highest
+// wave is split into a removal and an addition. Only one of a ring is split, so the folder is not emptied.
 func (o *ordering) ordered() (changes []Change) {
 	order, ring := o.walk()
 	for ; ring != nil; order, ring = o.walk() {

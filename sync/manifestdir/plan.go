@@ -49,7 +49,7 @@ func (c Change) Wave() int { return c.wave }
 
 const removalWave = 1 << 20 // above every perch/wave, which render bounds
 
-// ownWave is when the change's turn comes if it has to make way for nothing, lowest first.
+// ownWave is the change's wave if it makes way for no other.
 func (c Change) ownWave() int {
 	if c.Action == Remove {
 		return removalWave
@@ -57,7 +57,7 @@ func (c Change) ownWave() int {
 	return c.New.Wave()
 }
 
-// startsAnew reports whether the Pod of a change is none that has been running.
+// startsAnew reports whether a change brings a Pod that has not been running.
 func (c Change) startsAnew() bool {
 	return c.New != nil && (c.Old == nil || isEarly(*c.Old))
 }
@@ -70,10 +70,9 @@ func isEarly(m render.Manifest) bool { return m.Stamp.Digest != "" && m.Stamp.At
 // Plan returns the changes that turn the folder into a set, in the order of their waves. Owned names the files that are
 // ours: those that the set no longer has are removed, and no others.
 //
-// A change comes before its turn if another one takes what it gives up: a host port, a data folder, or the place of the same
-// workload under another name. Each change is to be carried out, and the Pod that it ends gone, before the next one comes.
-// Where Pods wait for each other in a ring, one of them is removed first and added last: two changes of one file, both with
-// Old and New. The folder holds a Pod throughout, if it does before and is to do so after.
+// A change comes before its wave if another one takes what it gives up: a host port, a data folder, or the same workload under another name. Each change
+// has to be carried out, and its old Pod gone, before the next. If Pods wait for each other in a ring, one is removed first and added last: two changes
+// of one file, both with Old and New. A folder that holds a Pod before and after is never empty in between.
 //
 // A Pod that is in place with the same content is no change, whoever wrote it and however it is formatted: an adopted
 // Pod does not restart. The one exception is a stamp that lies about the content, which health could never prove.

@@ -15,18 +15,18 @@ import (
 // maxFileSize is the kubelet's own limit for a manifest (pkg/kubelet/config, maxConfigLength): 10 MiB.
 const maxFileSize = 10 << 20
 
-// reading is what came of reading a file. It counts for as long as the file is the same, so that nothing is read on a node where nothing happens.
+// reading caches a parsed file for as long as it is unchanged, so that an idle node reads nothing.
 type reading struct {
 	file     syscall.Stat_t // as it was just before
-	settled  bool           // and had been for so long that another content shows by its times
+	settled  bool           // and was old enough that any later write changes its times
 	manifest render.Manifest
 	err      error // why it is no manifest of a Pod
 }
 
-// settling is longer than the clock of any file system is coarse, FAT with its 2 s among them: what is written twice within it may have one time.
+// settling exceeds the time resolution of any file system, FAT's 2 s included. Two writes within it may get the same time.
 var settling = 3 * time.Second
 
-// believed is for how long a reading counts at most: who writes to a file through mapped memory may leave its times as they are.
+// believed bounds how long a reading is cached: a write through mapped memory may not change the file's times.
 const believed = time.Hour
 
 func (d *Dir) read(name string, before reading) (render.Manifest, error) {
@@ -40,7 +40,7 @@ func (d *Dir) read(name string, before reading) (render.Manifest, error) {
 	}
 	file := *info.Sys().(*syscall.Stat_t)
 	file.Atim = syscall.Timespec{}         // when somebody has read it does not count
-	changed := time.Unix(file.Ctim.Unix()) // whoever sets a file's times cannot set this one
+	changed := time.Unix(file.Ctim.Unix()) // unlike the others, this time cannot be set
 	now := reading{file: file, settled: d.Changes != nil || time.Since(changed) > settling}
 	if before.settled && before.file == now.file {
 		d.files[name] = before
@@ -60,7 +60,7 @@ func (d *Dir) read(name string, before reading) (render.Manifest, error) {
 }
 
 func readFile(path string) ([]byte, error) {
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // should it be a FIFO by now, nobody waits for who writes to it
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // does not block if it is a FIFO by now
 	if err != nil {
 		return nil, err
 	}

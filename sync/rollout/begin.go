@@ -16,8 +16,8 @@ import (
 	"github.com/perch-gitops/perch/sync/history"
 )
 
-// begin records that the node is about to leave the confirmed revision. From here on a crash is finished, not forgotten.
-// A change that could not be ended is replaced: it started at the confirmed revision too.
+// begin records the change before anything is written. From here on the next start finishes it after a crash. An unfinished change is replaced: both
+// start at the confirmed revision.
 func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 	for _, revision := range []history.Revision{p.from, p.next} {
 		if err := r.History.Stage(revision); err != nil {
@@ -28,7 +28,7 @@ func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 		return nil, fmt.Errorf("%w; nothing was changed on this node", err)
 	}
 	var before history.Unhealthy
-	if !p.heals() { // to undo what somebody did by hand is nothing to be compared, and is urgent
+	if !p.heals() { // a heal is urgent, and has nothing to compare
 		before = r.baseline(ctx, p)
 	}
 	if ctx.Err() != nil {
@@ -52,7 +52,7 @@ func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 	return t, nil
 }
 
-// trigger is what begins a change, for those who read of it later.
+// trigger returns what has caused a change, for the history.
 func (r *Rollout) trigger(p *plan) history.Trigger {
 	if hold := r.History.Holds().Node; hold != nil && hold.Revision == p.next.Digest {
 		return history.Trigger{Kind: history.ByRollback, By: hold.By, For: hold.Reason}
@@ -68,10 +68,10 @@ func (r *Rollout) trigger(p *plan) history.Trigger {
 	return history.Trigger{}
 }
 
-// replace has a change take the place of one that could not be ended.
+// replace makes a change take the place of an unfinished one.
 func (r *Rollout) replace(state *history.State, replaced history.Transaction, t *transaction) {
 	t.inMotion = replaced.Problem() == ""
-	if len(replaced.Before) > 0 || replaced.RolledBack() { // what it has broken was not so before
+	if len(replaced.Before) > 0 || replaced.RolledBack() { // keep the baseline from before the replaced change
 		t.Before = replaced.Before
 	}
 	t.Keeps = replaced.Keeps
@@ -99,8 +99,7 @@ func (r *Rollout) logBeginning(p *plan) {
 	log.WithField("subject", p.next.Subject).Info("changing this node")
 }
 
-// note records that the node runs this revision, where that took no change: a newer commit that leaves this node as it is,
-// or manifests that were found in place and are what Git says.
+// note confirms a revision that needs no change: a commit that does not touch this node, or manifests that were found in place and match Git.
 func (r *Rollout) note(p *plan) error {
 	next, state, own := p.next, r.History.State(), ownOf(p.next, p.adopted)
 	confirmed := state.Confirmed
@@ -108,15 +107,15 @@ func (r *Rollout) note(p *plan) error {
 	if same && (next.Kept || reflect.DeepEqual(own, r.History.Own())) {
 		return nil
 	}
-	if next.Kept && len(p.adopted) == 0 && !r.isAsked(p) { // the part of what is confirmed that is perch's own, which somebody has put right meanwhile
+	if next.Kept && len(p.adopted) == 0 && !r.isAsked(p) { // a heal, and somebody has undone the edit meanwhile
 		return nil
 	}
-	if err := errors.Join(r.History.Stage(next), r.writeVolumes(next.Manifests)); err != nil { // the latter are missing where only manifests were restored
+	if err := errors.Join(r.History.Stage(next), r.writeVolumes(next.Manifests)); err != nil { // the volumes are missing if only the manifests were restored
 		return err
 	}
-	if confirmed == nil || confirmed.Digest != next.Digest { // the latter names Pods besides that were in place
+	if confirmed == nil || confirmed.Digest != next.Digest { // the new revision names Pods that were already in place
 		record := history.Record{Origin: next.Origin, Started: now(), Ended: now(), Outcome: history.Adopted, Trigger: r.trigger(p)}
-		if confirmed != nil && len(p.adopted) == 0 { // else what was confirmed lacks Pods that ran beside it, and a rollback to it would end them
+		if confirmed != nil && len(p.adopted) == 0 { // else a rollback to the previous revision would end the adopted Pods
 			record.From = confirmed.Digest
 		}
 		state.Add(record)
@@ -131,8 +130,8 @@ func (r *Rollout) note(p *plan) error {
 	return nil
 }
 
-// ownOf says which files become perch's own with a revision that is confirmed: all that Git names. Of one that was kept on this node those do not
-// that perch has only found, and that are in place as they were.
+// ownOf returns the files that become perch's own when a revision is confirmed: all that Git names. For a revision from the node's disk, files that
+// perch has only found are left out.
 func ownOf(revision history.Revision, adopted []string) history.Own {
 	set := revision.Manifests
 	if revision.Kept {
@@ -141,7 +140,7 @@ func ownOf(revision history.Revision, adopted []string) history.Own {
 	return history.Own{Files: files(set), Overrides: append([]nodeselect.Override(nil), revision.Overrides...)} // no overrides are nil, as they are read back
 }
 
-// baseline says what is unhealthy before anything is changed. A health check is a comparison, and this is what it compares with.
+// baseline returns the Pods that are unhealthy before the change. Health checks are compared with it.
 func (r *Rollout) baseline(ctx context.Context, p *plan) history.Unhealthy {
 	inPlace := only(p.inPlace, files(p.from.Manifests)) // those that the node returns to, as they are now
 	if len(inPlace) == 0 {
@@ -158,9 +157,8 @@ func (r *Rollout) baseline(ctx context.Context, p *plan) history.Unhealthy {
 	return unhealthy
 }
 
-// excused returns the files of Pods that were unhealthy before a change began and that are the same at both of its ends: whether
-// they get healthy says nothing about what it changes. With an etcd or an API server go those that cannot be healthy
-// without it, and that may have been so still when the change began.
+// excused returns the files of Pods that were unhealthy before a change, and that it leaves as they are: their health says nothing about the change. If
+// etcd or the API server is among them, so are the Pods that depend on it, even those that were still healthy when the change began.
 func excused(t *transaction) []string {
 	var files []string
 	lost, touched := 0, 0 // how far down the control plane something was unhealthy, and something changes
@@ -174,7 +172,7 @@ func excused(t *transaction) []string {
 			continue
 		}
 		if needs := highest(needsOthers, manifest); needs > 0 && needs <= touched {
-			continue // what it needs changes: how it is with that is the question
+			continue // a component that it depends on changes, so its health counts
 		}
 		files = append(files, manifest.File)
 		lost = max(lost, highest(servesOthers, manifest))
@@ -194,7 +192,7 @@ var (
 	needsOthers  = map[string]int{controlplane.APIServer: 2, controlplane.ControllerManager: 1, controlplane.Scheduler: 1, controlplane.CloudControllerManager: 1}
 )
 
-// highest is that of the components that a Pod runs.
+// highest returns the highest rank among the components that a Pod runs.
 func highest(of map[string]int, manifest render.Manifest) int {
 	most := 0
 	for _, c := range controlplane.Of(manifest.Pod) {

@@ -13,8 +13,8 @@ import (
 
 // No is why a revision is not begun: the answer of the check that keeps it.
 type No struct {
-	history.Waits       // who says no, why, and until when
-	Refuses       error // why the revision is refused. Nil: it waits, which is no fault of its own, and ends by itself or by an operator's word
+	history.Waits       // which check objects, why, and until when
+	Refuses       error // why the revision is refused; nil: it only waits, for a time or for an operator
 }
 
 func (n *No) Error() string { return n.Reason }
@@ -27,7 +27,7 @@ func (n *No) outcome() Outcome {
 	return Held
 }
 
-// Who may say no. The last four only refuse.
+// The names of the checks. The last four only refuse.
 const (
 	ForHold    = "hold"
 	ForPodHold = "podHold"
@@ -48,20 +48,20 @@ func refuses(who string, why error) error {
 	return &No{Waits: history.Waits{For: who, Reason: why.Error()}, Refuses: why}
 }
 
-// These end the checks, too, and are nobody's no.
+// These errors end the checks without an objection.
 var (
 	errNothingToDo = errors.New("the node runs this revision, or what somebody has changed by hand is left as it is")
 	errMoved       = errors.New("somebody has changed the folder since this was planned")
 )
 
-// check is named after who may keep a plan from being begun. Its error is a *No, or says why nobody can tell.
+// check may keep a plan from being begun. Its error is a *No, or the reason why it could not decide.
 type check struct {
 	ask  func(context.Context, *plan) error
-	acts bool // it asks others, or takes something of them: nothing for a preview
+	acts bool // it sends requests or takes a slot, so a preview skips it
 }
 
-// checks are all that may keep a plan from being begun, in the order in which they are asked: what costs nothing comes first, what keeps other
-// nodes waiting last. Images and a rollout slot may take hours, so etcd, Git and the folder are asked once more.
+// checks lists all checks in order: cheap ones first, those that keep other nodes waiting last. Images and a rollout slot may take hours, so etcd, Git
+// and the folder are checked once more at the end.
 func (r *Rollout) checks() []check {
 	return slices.Concat(
 		[]check{{ask: r.rejections}, {ask: r.folder}, {ask: r.need}},
@@ -71,17 +71,17 @@ func (r *Rollout) checks() []check {
 			{ask: r.git, acts: true}, {ask: r.folderByNow, acts: true}})
 }
 
-// operators are those checks that count until the very moment at which a change is begun.
+// operators are the checks that are repeated just before a change is recorded.
 func (r *Rollout) operators() []check {
 	return []check{{ask: r.holds}, {ask: r.versions}, {ask: r.window}}
 }
 
-// pass returns nil if all checks let a plan pass, else what the first says that does not.
+// pass runs the checks, and returns the first error.
 func pass(ctx context.Context, p *plan, checks []check) error {
 	for _, check := range checks {
 		err := check.ask(ctx, p)
 		if check.acts && ctx.Err() != nil {
-			return context.Cause(ctx) // who is interrupted has not answered
+			return context.Cause(ctx) // a cancelled check has not decided
 		}
 		if err != nil {
 			return err
@@ -93,10 +93,10 @@ func pass(ctx context.Context, p *plan, checks []check) error {
 // Preview is what Apply would do now.
 type Preview struct {
 	Changes []manifestdir.Change
-	Against []*No // what keeps it from being begun, as far as that can be told without asking others or pulling images
+	Against []*No // the objections that are known without requests or pulls
 	InPlace render.Manifests
 
-	Outcome Outcome // what Apply comes to without changing anything, as far as that can be told; empty: it begins the changes
+	Outcome Outcome // what Apply would return without a change; empty: it would begin
 	Why     error   // as Apply says it
 }
 
@@ -118,7 +118,7 @@ func (r *Rollout) Preview(ctx context.Context, next history.Revision, o Options)
 				preview.Outcome, preview.Why = no.outcome(), no
 			}
 		case errors.Is(err, errNothingToDo):
-			if preview.Outcome == "" { // changes that are left over somebody has made by hand, and they stay
+			if preview.Outcome == "" { // any remaining differences are edits by hand, which stay
 				preview.Outcome = Unchanged
 			}
 			return preview, nil
@@ -148,8 +148,8 @@ func (r *Rollout) blocked(digest string) error {
 
 const timeFormat = "2006-01-02 15:04:05Z"
 
-// Retry lets revisions be tried again that were rolled back, and asks again for images that could not be had, and other nodes that refused. It returns those
-// that stood on the node's lists.
+// Retry unblocks revisions that were rolled back, and forgets missing images and refusals of other nodes. It returns the revisions that were blocked or
+// backing off.
 func (r *Rollout) Retry(digests []string) ([]history.Origin, error) {
 	r.wanting, r.refusal = wanting{}, refusal{}
 	state := r.History.State()
@@ -163,11 +163,11 @@ func (r *Rollout) Retry(digests []string) ([]history.Origin, error) {
 	return again, r.History.Save(state)
 }
 
-// folder says why nothing can be planned.
+// folder fails if no plan could be made.
 func (r *Rollout) folder(_ context.Context, p *plan) error { return p.obstacle }
 
-// need ends the checks where nothing is to be begun. A node that is where an operator holds it stays there also by name: two revisions may differ only in
-// what perch has found.
+// need ends the checks if there is nothing to change. A node that is held at another revision keeps that one, even if the manifests are the same: two
+// revisions may differ only in files that perch has found.
 func (r *Rollout) need(ctx context.Context, p *plan) error {
 	switch {
 	case len(p.changes) == 0 && p.from.Digest == p.next.Digest && (p.replaces == nil || len(p.versions) == 0), // else the change in progress has to end
@@ -187,7 +187,7 @@ func (r *Rollout) isWhereHeld(next history.Revision) bool {
 	return hold != nil && confirmed != nil && hold.Revision == confirmed.Digest && confirmed.Digest != next.Digest
 }
 
-// folderByNow has a plan made anew if somebody has changed the folder while images were pulled or others were asked.
+// folderByNow asks for a new plan if somebody has changed the folder during the other checks.
 func (r *Rollout) folderByNow(_ context.Context, p *plan) error {
 	if now := r.plan(p.next, p.Options); now.obstacle != nil || now.inPlace.Digest() != p.inPlace.Digest() {
 		return errMoved
@@ -195,7 +195,7 @@ func (r *Rollout) folderByNow(_ context.Context, p *plan) error {
 	return nil
 }
 
-// git is asked once more for a revision that may have waited for hours.
+// git polls once more, for a revision that may have waited for hours.
 func (r *Rollout) git(ctx context.Context, p *plan) error {
 	if p.Current == nil {
 		return nil

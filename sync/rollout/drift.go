@@ -15,7 +15,7 @@ type Drift struct {
 	Foreign  map[string]string // files that are not perch's, and what each is
 }
 
-// Drift compares the folder with the confirmed revision. While a change is in progress there is none to speak of.
+// Drift compares the folder with the confirmed revision. It returns nothing during a change.
 func (r *Rollout) Drift(ctx context.Context) (Drift, error) {
 	if r.inProgress() != nil {
 		return Drift{}, nil
@@ -36,7 +36,7 @@ func (r *Rollout) Drift(ctx context.Context) (Drift, error) {
 		drift.Versions = append(drift.Versions, version.String())
 	}
 	drift.Changes = slices.Clone(drift.Versions)
-	said := map[string]bool{} // one that waits for another is two changes
+	said := map[string]bool{} // a file that makes way for another one has two changes
 	for _, change := range scan.Plan(inFolder(scan, besideVersions(ours, versions), false), standInsOf(ours)) {
 		if !said[change.File] {
 			drift.Changes = append(drift.Changes, describe(change))
@@ -46,7 +46,7 @@ func (r *Rollout) Drift(ctx context.Context) (Drift, error) {
 	return drift, nil
 }
 
-// describe says what somebody has done to a file, from what would undo it.
+// describe says how a file was edited, given the change that would undo the edit.
 func describe(change manifestdir.Change) string {
 	switch {
 	case change.Action == manifestdir.Add:

@@ -10,12 +10,12 @@ import (
 	"github.com/perch-gitops/perch/sync/history"
 )
 
-// This file holds what becomes of a change. Each is one durable write of the state.
+// This file has the ways in which a change ends. Each is one durable write of the state.
 
 // confirm makes the revision the one to return to.
 func (r *Rollout) confirm(t *transaction) (Outcome, error) {
 	state, own := r.History.State(), r.History.Own()
-	if heals := t.Kept && t.From.Digest == t.To.Digest && len(t.Adopted) == 0; !heals || state.Confirmed == nil { // else it may be about a part of what is confirmed
+	if heals := t.Kept && t.From.Digest == t.To.Digest && len(t.Adopted) == 0; !heals || state.Confirmed == nil { // a heal may cover only a part of the confirmed revision
 		state.Confirmed = &t.To
 		own = ownOf(history.Revision{Manifests: t.to, Overrides: t.Overrides, Kept: t.Kept}, t.Adopted)
 	}
@@ -30,9 +30,9 @@ func (r *Rollout) confirm(t *transaction) (Outcome, error) {
 	return Confirmed, r.History.Prune()
 }
 
-// close ends a change that is back where it came from. The revision is blocked only if the rollback made the node
-// healthy. If the old revision was unhealthy for a while too, or had been before the change, something else was to blame; and if nothing was put back that could have been
-// unhealthy, nothing was compared. Then the revision only backs off.
+// close ends a successful rollback. The revision is blocked only if the rollback made the node healthy. If the old revision was unhealthy too, before
+// the change or for a while after it, something else was to blame. If no Pod was put back, nothing was compared. In both cases the revision only backs
+// off.
 func (r *Rollout) close(t *transaction) (Outcome, error) {
 	if err := r.stageEnds(t); err != nil {
 		return Interrupted, fmt.Errorf("the node is back where it came from, but that could not be recorded; the next sync tries again: %w", err)
@@ -51,7 +51,7 @@ func (r *Rollout) close(t *transaction) (Outcome, error) {
 	case blocks:
 		state.Reject(rejection)
 	case t.Back.Asked:
-		state.Forgive(t.To.Digest) // the node may have been unhealthy on the way back
+		state.Forgive(t.To.Digest) // the node may have been degraded during the rollback
 	default:
 		state.Defer(rejection)
 	}
@@ -67,7 +67,7 @@ func (r *Rollout) close(t *transaction) (Outcome, error) {
 		r.History.Prune())
 }
 
-// isToBlame reports whether the revision of a change that is rolled back is, should the node get healthy without it.
+// isToBlame reports whether a rolled back revision is to be blocked if the node gets healthy without it.
 func (t *transaction) isToBlame(confirmed *history.Origin) bool {
 	from := without(t.from, standInsOf(t.from)) // a stand-in that rests proves nothing
 	compared := len(from) > 0 && (confirmed == nil || confirmed.Digest != t.To.Digest)
@@ -76,7 +76,8 @@ func (t *transaction) isToBlame(confirmed *history.Origin) bool {
 	return t.Back.Blame && t.Back.Degraded == "" && compared && !unhealthyBefore && !allWere
 }
 
-// blockRevisions blocks revisions from which the node only backs off, since their way back was let go for what an operator wanted: it is healthy without them now.
+// blockRevisions blocks revisions whose rollback an operator has interrupted. They were only backing off, and now the node has proved healthy without
+// them.
 func blockRevisions(state *history.State, digests []string) {
 	for _, digest := range digests {
 		if i := slices.IndexFunc(state.Deferred, func(r history.Rejection) bool { return r.Digest == digest }); i >= 0 {
@@ -87,8 +88,8 @@ func blockRevisions(state *history.State, digests []string) {
 	}
 }
 
-// degraded records that the rollback did not help. The change stays open: each sync looks again whether the confirmed
-// revision is healthy by now, and a newer commit may replace the change.
+// degraded records that the rollback did not help. The change stays open: each sync checks the confirmed revision again, and a newer commit may replace
+// the change.
 func (r *Rollout) degraded(t *transaction, unhealthy error) (Outcome, error) {
 	first := t.Back.Degraded == ""
 	t.Away = t.away()
@@ -106,8 +107,7 @@ func (r *Rollout) degraded(t *transaction, unhealthy error) (Outcome, error) {
 			t.From.Short(), t.To.Short(), unhealthy, t.Back.Reason), err)
 }
 
-// stuck keeps a revision in place that is unhealthy, where there is nothing else to return to. It may be slow, and looking
-// on costs nothing.
+// stuck leaves an unhealthy revision in place if there is none to return to. It may only be slow, so each sync checks it again.
 func (r *Rollout) stuck(t *transaction, unhealthy error) (Outcome, error) {
 	t.Stuck, t.Away = unhealthy.Error(), t.away()
 	return Degraded, errors.Join(
@@ -115,8 +115,7 @@ func (r *Rollout) stuck(t *transaction, unhealthy error) (Outcome, error) {
 			"look at the node, or push a fix. What is wrong: %w", t.To.Short(), unhealthy), r.save(t))
 }
 
-// leave ends a change that only undid what somebody did by hand, since an upgrade came in between or etcd cannot spare its member.
-// What is left to be put right the next poll finds.
+// leave gives up a heal, because somebody upgrades the node or etcd cannot spare its member. The next poll finds the remaining edits.
 func (r *Rollout) leave(t *transaction, why error) (Outcome, error) {
 	state := r.History.State()
 	state.InProgress = nil
@@ -131,7 +130,7 @@ func (r *Rollout) interrupted(t *transaction) (Outcome, error) {
 	return Interrupted, err
 }
 
-// save records a change as it stands. This process goes by it even if the disk refuses it.
+// save records the change in progress. This process keeps it in memory even if the write fails.
 func (r *Rollout) save(t *transaction) error {
 	r.open = new(t.Clone())
 	state := r.History.State()
@@ -139,7 +138,7 @@ func (r *Rollout) save(t *transaction) error {
 	return r.History.Save(state)
 }
 
-// end records a state without a change in progress. Until the disk has it, that stays open.
+// end saves a state without a change in progress. The change stays open until the write succeeds.
 func (r *Rollout) end(state history.State, own history.Own) error {
 	if err := r.History.Confirm(state, own); err != nil {
 		return err
@@ -161,8 +160,7 @@ func (t *transaction) record(outcome string) history.Record {
 	return record
 }
 
-// away ends the measuring, and is what has been measured of a change so far, by this start of the agent and those before; nil
-// if that is nothing.
+// away stops the meter, and returns the API server's downtime during the change, across restarts; nil if it is not known.
 func (t *transaction) away() *history.Away {
 	if t.metered == nil {
 		return t.Away
@@ -175,6 +173,6 @@ func (t *transaction) away() *history.Away {
 	if before := t.Away; before != nil {
 		now.Total, now.Longest, now.Partly = now.Total+before.Total, max(now.Longest, before.Longest), before.Partly
 	}
-	now.Partly = now.Partly || t.Starts > 0 || t.Problem() != "" // between two looks at one that is unhealthy nobody asks
+	now.Partly = now.Partly || t.Starts > 0 || t.Problem() != "" // nothing is measured between two checks of a degraded node
 	return now
 }

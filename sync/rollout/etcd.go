@@ -14,23 +14,22 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// Etcd is what a member of etcd needs before it is touched.
+// Etcd has the checks and snapshots that come before a member of etcd is changed.
 type Etcd struct {
-	// MayChange returns what speaks against taking the member down that runs as old; next is nil if none is to follow. An objection that
-	// names nothing cannot be overridden. The error is that nobody can tell.
+	// MayChange returns the objections to taking the member down; next is nil if it is removed. An objection without a name cannot be overridden. An
+	// error means that etcd could not be asked.
 	MayChange func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error)
-	// Saved is when its data were kept last; zero: never.
+	// Saved returns the time of the member's last snapshot; zero: there is none.
 	Saved func(old render.Manifest) time.Time
-	// Snapshot keeps its data.
+	// Snapshot saves the member's data.
 	Snapshot func(ctx context.Context, old render.Manifest) error
-	// Stagger is for how long to wait until the member's own time, in which no other one is taken down.
+	// Stagger returns the wait until the member's time slice, in which no other member is taken down.
 	Stagger func(ctx context.Context, old render.Manifest) time.Duration
-	// Founds reports whether a member that is to be started would found a cluster of its own, although this node belongs to one. Nil: nobody can tell.
+	// Founds reports whether a new member would found a second cluster, although this node belongs to one. Nil: not checked.
 	Founds func(ctx context.Context, next render.Manifest) bool
 }
 
-// founds refuses an etcd that would found a cluster of its own on a node of another one: the API server on it would serve an empty cluster, and whoever comes to it by a
-// load balancer would find nothing.
+// founds refuses an etcd that would found a second cluster. Its API server would serve an empty cluster to clients of the load balancer.
 func (r *Rollout) founds(ctx context.Context, p *plan) error {
 	if r.Etcd == nil || r.Etcd.Founds == nil {
 		return nil
@@ -49,7 +48,7 @@ func (r *Rollout) founds(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// askEtcd returns what speaks against a change and can be overridden, or as an error what cannot, or that nobody can tell.
+// askEtcd returns the objections that can be overridden. Any other objection, and a failure to ask, is the error.
 func (r *Rollout) askEtcd(ctx context.Context, member manifestdir.Change) ([]guard.Objection, error) {
 	objections, err := r.Etcd.MayChange(ctx, *member.Old, member.New)
 	for _, objection := range objections {
@@ -60,11 +59,11 @@ func (r *Rollout) askEtcd(ctx context.Context, member manifestdir.Change) ([]gua
 	return objections, err
 }
 
-// waitForQuorum returns once etcd can spare the member that a change takes down: since the transaction was begun other Pods may have been changed, or the power may
-// have been cut, and other members have gone. After a minute in which it cannot, the change ends; it is begun again when etcd allows it.
+// waitForQuorum returns once etcd can spare the member that a change takes down. Other members may have failed since the transaction began, such as in a
+// power cut. After a minute it gives up; the change is begun again when etcd allows it.
 //
-// Etcd's answer is always the last thing before the write. So it is asked again after a snapshot, and after the wait for the member's own time. A node that
-// holds a rollout slot waits for that, too: others may reach their members at the same moment without one.
+// The quorum check is always the last step before the write. So it is repeated after a snapshot, and after the wait for the member's time slice. The
+// holder of a rollout slot waits for its time slice, too: nodes without a slot may reach their members at the same moment.
 func (r *Rollout) waitForQuorum(ctx context.Context, t *transaction, change manifestdir.Change) error {
 	if r.Etcd == nil || !takesEtcdDown(change) || t.From.Digest == t.To.Digest && !t.heals() { // the last is a revert, which ends a rollback
 		return nil
@@ -109,7 +108,7 @@ func (r *Rollout) pollQuorum(ctx context.Context, t *transaction, change manifes
 	}
 }
 
-// snapshotLate keeps the data of a member that did not run when the change was begun, and does by now. It reports whether it has tried to.
+// snapshotLate takes a snapshot of a member that was down when the change began. It reports whether it has tried to.
 func (r *Rollout) snapshotLate(ctx context.Context, t *transaction, member render.Manifest) bool {
 	if t.heals() || len(t.Left) > 0 || r.Etcd.Saved(member).After(t.Started.Add(-longestUnsaved)) { // a repair waits for no copy
 		return false
@@ -120,7 +119,7 @@ func (r *Rollout) snapshotLate(ctx context.Context, t *transaction, member rende
 	return true
 }
 
-// longestUnsaved is how old a snapshot may be when a change begins: it was taken for that one, which then waited for its slot.
+// longestUnsaved is how much older than the change a snapshot may be: the change may have waited for its slot after taking it.
 const longestUnsaved = 5 * time.Minute
 
 // In the middle of a change etcd is asked more often, and not for long.
@@ -129,7 +128,7 @@ const (
 	longestWithoutQuorum = time.Minute
 )
 
-// members are the changes by which etcd is taken down.
+// members returns the changes that take a member of etcd down.
 func (r *Rollout) members(p *plan) []manifestdir.Change {
 	if r.Etcd == nil {
 		return nil

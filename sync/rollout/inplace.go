@@ -14,8 +14,8 @@ import (
 type Mirrors interface {
 	// Renewable returns nil if they can be renewed after an update in place, else why not.
 	Renewable() error
-	// Find returns the UID of a Pod's mirror, and the perch/digest that it shows; nothing or an error if there is none: a kubelet may not read what is no
-	// Pod of its node, and so is refused one that is not there (plugin/pkg/auth/authorizer/node).
+	// Find returns the UID of a Pod's mirror, and its perch/digest. A missing mirror gives empty strings or an error: a kubelet is forbidden to read a
+	// Pod that does not exist (plugin/pkg/auth/authorizer/node).
 	Find(ctx context.Context, manifest render.Manifest) (uid, digest string, err error)
 	// Delete deletes the one with this UID. The kubelet makes another one when it looks at the Pod again.
 	Delete(ctx context.Context, manifest render.Manifest, uid string) error
@@ -28,9 +28,9 @@ func (NoMirrors) Renewable() error                                              
 func (NoMirrors) Delete(context.Context, render.Manifest, string) error         { return nil }
 func (NoMirrors) Find(context.Context, render.Manifest) (string, string, error) { return "", "", nil }
 
-// updatable returns the UID of the running Pod if a change can go in place; empty: another Pod takes its place, which always works, and takes longer.
+// updatable returns the UID of the running Pod if it can be updated in place. Empty means that the Pod is replaced, which always works but takes longer.
 //
-// What undoes an edit by hand brings a new Pod: the file may say by now what it should, and the containers something else.
+// A heal always replaces the Pod: its containers may differ from the file.
 func (r *Rollout) updatable(ctx context.Context, in installation, change manifestdir.Change) string {
 	if r.Mirrors == nil || in.unseen != nil || in.From.Digest == in.To.Digest || !change.GoesInPlace() {
 		return ""
@@ -45,17 +45,16 @@ func (r *Rollout) updatable(ctx context.Context, in installation, change manifes
 	return uid
 }
 
-// How often perch has the kubelet look at a Pod again whose mirror it has deleted, and after what time at first, then after twice as much each time: the kubelet
-// may hear of that only after a few writes. It makes the mirror without them, too, within a minute and a half. The agent waits for longestRenewal at most, and goes on
-// later.
+// After it has deleted a mirror Pod, perch touches the manifest a few times, with a pause that doubles: the kubelet may learn of the deletion late.
+// Without that the kubelet makes the new mirror within a minute and a half. The agent waits for longestRenewal at most, and goes on later.
 const (
 	renewals       = 5
 	renewPause     = time.Second
 	longestRenewal = 30 * time.Second
 )
 
-// RenewMirrors has the API server show Pods as they are that were updated in place. It is called when nothing else is to be done: no Pod restarts for
-// it. Once the mirrors are known to be right it costs nothing. Where somebody works by hand no manifest is written.
+// RenewMirrors replaces the outdated mirrors of Pods that were updated in place. The agent calls it when it is idle, and no Pod restarts for it. It does
+// nothing once the mirrors are known to be right, or while an operator holds the node or a Pod.
 func (r *Rollout) RenewMirrors(ctx context.Context) {
 	if r.Mirrors == nil || r.mirrored || r.inProgress() != nil || r.isWorkedOn() {
 		return
@@ -67,8 +66,8 @@ func (r *Rollout) RenewMirrors(ctx context.Context) {
 		return
 	}
 	r.mirrored = true
-	for _, manifest := range scan.Pods() { // also those that perch had only found, and has updated in place on a way back
-		if manifest.Stamp.UID == "" || manifest.Stamp.Digest != manifest.Digest { // the latter somebody has edited since
+	for _, manifest := range scan.Pods() { // including adopted Pods that a rollback has updated in place
+		if manifest.Stamp.UID == "" || manifest.Stamp.Digest != manifest.Digest { // the latter: edited by hand since
 			continue
 		}
 		if err := r.renewMirror(ctx, manifest); err != nil {
@@ -107,7 +106,7 @@ func (r *Rollout) renewMirror(ctx context.Context, manifest render.Manifest) err
 	return nil
 }
 
-// touch writes a manifest with another perch/attempt, for which the kubelet looks at the Pod again, and does no more.
+// touch writes a manifest with a new perch/attempt. The kubelet then syncs the Pod, and restarts nothing.
 func (r *Rollout) touch(manifest render.Manifest) error {
 	scan, err := r.Dir.Scan()
 	if err != nil {

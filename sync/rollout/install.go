@@ -13,21 +13,20 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// installation is one of the ends of a change to put in place, and how.
+// installation is a set of manifests to put in place: the target of a change, or of its rollback.
 type installation struct {
 	*transaction
 	set      render.Manifests
 	leftover render.Manifests // more manifests whose files are ours: those that the set lacks are removed
-	since    int              // what this change has written on its way there has a higher perch/attempt
-	spent    bool             // the whole deadline has been waited before
+	since    int              // files that this installation has written have a higher perch/attempt
+	spent    bool             // an earlier try has waited for the whole deadline
 	ending   bool             // what was removed before may still be ending
 	excused  []string         // files of Pods that were unhealthy before and did not change
-	unseen   error            // why nothing can be seen before all is written; nil: it can
+	unseen   error            // why the node cannot be observed between writes; nil: it can
 }
 
-// lookAgain is how long a node that was unhealthy through a whole deadline is observed when it is looked at again. wayBackStep
-// is how long a Pod on the way back is waited for before the next one is put back: it may need that one to get healthy.
-// endingMargin is what the kubelet and the runtime take to end a Pod beyond its grace.
+// lookAgain bounds a repeated health check, after one that has used the whole deadline. wayBackStep bounds the wait for one Pod during a rollback: it
+// may need the next one to get healthy. endingMargin is what the kubelet and the runtime take to end a Pod, beyond its grace period.
 const (
 	lookAgain   = 15 * time.Second
 	wayBackStep = 90 * time.Second
@@ -35,9 +34,9 @@ const (
 	endingMargin = 15 * time.Second
 )
 
-// install turns the folder into a set, one Pod at a time in the order of the waves, and returns nil once the node runs it,
-// all of it. It is idempotent: what has its content already is left alone, and what an earlier start of the same change
-// has written is seen healthy before the next Pod is replaced. On the way back everything is written, healthy or not.
+// install writes a set of manifests, one Pod at a time in the order of the waves, and returns nil once all of them are healthy. It is idempotent. A file
+// that is up to date is left alone, but if an earlier start of this change wrote it, its Pod has to be healthy before the next one is replaced. A
+// rollback writes all files, healthy or not.
 func (r *Rollout) install(ctx context.Context, in installation) error {
 	if err := r.Dir.Sweep(files(union(in.set, in.leftover))...); err != nil {
 		return err
@@ -83,7 +82,7 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 	return watch.whole(ctx)
 }
 
-// carryAll carries out one change after the other, and sees the node healthy with each before the next.
+// carryAll carries out the changes in order, with a health check after each.
 func (r *Rollout) carryAll(ctx context.Context, in installation, watch *observation, changes []manifestdir.Change, attempt int) error {
 	var failed []error
 	for i, change := range changes {
@@ -114,13 +113,12 @@ var done = map[manifestdir.Action]string{
 	manifestdir.Remove:  "removed the manifest",
 }
 
-// carry carries out one change. A Pod that replaces another would wait 10 to 15 s after that one has ended until the kubelet
-// looks again, and what it serves with it. So its manifest is written once more, with another attempt, at the moment the
-// old Pod ends: the kubelet starts that one at once. There is a valid manifest in place throughout, and a crash between
-// the two writes costs no more than the wait.
+// carry carries out one change. After an old Pod has ended, the kubelet lets its successor wait for 10 to 15 s. So the manifest is written again, with a
+// new attempt, at the moment the old Pod ends: the kubelet starts that one at once. A valid manifest is in place throughout, and a crash between the two
+// writes only costs the wait.
 //
-// Where somebody has upgraded the node, or has put a Pod of his own there, it is not written at all. That is asked at the last moment: what came before may have
-// taken minutes.
+// Nothing is written if somebody has upgraded the node, or has put another Pod into the file. That is checked just before the rename, since earlier
+// steps may have taken minutes.
 func (r *Rollout) carry(ctx context.Context, t *transaction, change manifestdir.Change, attempt int) error {
 	untouched := func() error {
 		if upgraded := r.upgraded(t); len(upgraded) > 0 {
@@ -157,7 +155,7 @@ func (r *Rollout) carry(ctx context.Context, t *transaction, change manifestdir.
 	return nil
 }
 
-// occupied says that a file which this change is to add has another Pod by now.
+// occupied returns an error if a file that this change adds holds another Pod by now.
 func (r *Rollout) occupied(t *transaction, change manifestdir.Change) error {
 	if change.New == nil || t.from.Of(change.File) != nil {
 		return nil
@@ -223,9 +221,8 @@ func (r *Rollout) interruptForEtcd(ctx context.Context, change manifestdir.Chang
 	}
 }
 
-// newAttempt hands out a perch/attempt that no file on this node has had, so that the kubelet sees a UID that it has never
-// seen: with one that it has, it lists a Pod that is still ending as the one that is wanted, Running and Ready. The next one is for what is written once more:
-// etcd's disk need not wait for each Pod's.
+// newAttempt returns a perch/attempt that no file on this node has had, so that the Pod gets a new UID. With a known UID the kubelet would list a
+// terminating Pod as Running and Ready. The following number is reserved for the second write in carry, which saves an fsync on etcd's disk.
 func (r *Rollout) newAttempt(scan manifestdir.Scan, changes int) (int, error) {
 	if changes == 0 {
 		return 0, nil

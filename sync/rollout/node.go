@@ -16,7 +16,7 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// Node is the machine as a change asks it: its kubelet, its container runtime and its API server. See health.Node and images.Puller.
+// Node is the kubelet, the container runtime and the API server of this machine. See health.Node and images.Puller.
 type Node interface {
 	// Answers returns nil if the node can be examined, before anything is begun.
 	Answers(ctx context.Context, inPlace render.Manifests) error
@@ -35,16 +35,16 @@ type Node interface {
 	KubeletVersion(ctx context.Context) (string, error)
 	// FromURL returns those of some Pods that the kubelet has from its staticPodURL, too.
 	FromURL(ctx context.Context, set render.Manifests) (render.Manifests, error)
-	// Notice is told, at each poll, what is in place.
+	// Notice is called at each poll with the manifests in place.
 	Notice(ctx context.Context, inPlace render.Manifests)
 	// Interrupt kills a Pod's containers, which the kubelet starts again.
 	Interrupt(ctx context.Context, manifest render.Manifest) error
-	// MeterAPIServer measures for how long the API server of these sets is away, until stop is called, which may be called again.
-	// One that was ready before is away from the beginning if it does not answer then.
+	// MeterAPIServer measures the downtime of the API server of these sets, until stop is called. Stop may be called again. If it was ready before and
+	// does not answer at first, the downtime counts from the start.
 	MeterAPIServer(ctx context.Context, wasReady bool, sets ...render.Manifests) (stop func() health.Away)
 }
 
-// Unchecked is a node of which nothing is known: everything is healthy at once, and images are left to the kubelet.
+// Unchecked is the Node for health.mode: none. Everything is healthy at once, and images are left to the kubelet.
 type Unchecked struct{}
 
 func (Unchecked) Answers(context.Context, render.Manifests) error { return nil }
@@ -95,7 +95,7 @@ func (p *plan) onlyAdds() bool {
 	return !slices.ContainsFunc(p.changes, func(c manifestdir.Change) bool { return c.Action != manifestdir.Add })
 }
 
-// guards refuse what would harm the node, but for what its fleet file overrides by name.
+// guards refuses a harmful change, unless the fleet file overrides the guard by name.
 func (r *Rollout) guards(ctx context.Context, p *plan) error {
 	version, err := r.Node.KubeletVersion(ctx)
 	if err != nil {
@@ -123,8 +123,7 @@ func (r *Rollout) fromURL(ctx context.Context, p *plan) (objections []guard.Obje
 	return objections
 }
 
-// wanting is a revision whose images could not be had. That says nothing about it: a registry can come back. So it is
-// neither blocked nor backing off, only asked for less and less often.
+// wanting is a revision whose images could not be pulled. The registry may come back, so the revision is not blocked: only the pull backs off.
 type wanting struct {
 	digest string
 	no     error
@@ -138,9 +137,8 @@ const (
 	longestImageWait = 5 * time.Minute
 )
 
-// images has every image of the changed Pods on the node before anything is written: a pull that fails, or takes minutes, costs
-// no outage then. Where a manifest of the confirmed revision is gone or broken, nothing is gained by waiting: the Pod is put
-// back, and the kubelet goes on asking for its image.
+// images pulls the images of the changed Pods before anything is written, so that a slow or failed pull causes no outage. A manifest of the confirmed
+// revision that is missing or broken is put back without waiting: its Pod is down already, and the kubelet keeps pulling.
 func (r *Rollout) images(ctx context.Context, p *plan) error {
 	set := p.arriving()
 	if p.heals() {
@@ -166,7 +164,7 @@ func (r *Rollout) Due() bool {
 	return r.inProgress() != nil || r.wanting.digest != "" && time.Now().After(r.wanting.again)
 }
 
-// Names says which revision Git names now. Images of another one are not asked for again.
+// Names sets the revision that Git names now. Pulls for any other one are not retried.
 func (r *Rollout) Names(revision history.Revision) {
 	if r.wanting.digest != revision.Digest {
 		r.wanting = wanting{}
@@ -176,7 +174,7 @@ func (r *Rollout) Names(revision history.Revision) {
 // Wants returns the digest of the revision whose images are to be asked for again; empty if there is none.
 func (r *Rollout) Wants() string { return r.wanting.digest }
 
-// want remembers that images are missing, and when to ask again.
+// want records that images are missing, and when to pull again.
 func (r *Rollout) want(next history.Revision, err error) error {
 	if r.wanting.digest != next.Digest {
 		waits := backoff.NewExponentialBackOff()

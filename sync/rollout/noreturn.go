@@ -11,9 +11,8 @@ import (
 	"github.com/perch-gitops/perch/sync/history"
 )
 
-// passed is called with Pods that have got healthy on the way forward, before the next change comes. An etcd that was healthy with
-// a newer minor version has brought its data there: the older binary may refuse them, or worse. So from here on the change
-// returns to the revision that it came from, but with the newer etcd.
+// passed is called with the Pods that have got healthy, before the next one changes. An etcd that has run a newer minor version has migrated its data,
+// and the older binary may refuse or damage them. So from here on a rollback keeps the newer etcd.
 func (r *Rollout) passed(t *transaction, healthy render.Manifests) error {
 	for _, manifest := range healthy {
 		if t.isIrrevocable(manifest) {
@@ -25,7 +24,7 @@ func (r *Rollout) passed(t *transaction, healthy render.Manifests) error {
 	return nil
 }
 
-// moveStart makes one Pod of where a change goes to part of what it returns to, and of what is confirmed then.
+// moveStart makes one Pod of the target part of the revision that a rollback returns to, and confirms.
 func (r *Rollout) moveStart(t *transaction, manifest render.Manifest) error {
 	subject := fmt.Sprintf("%s (with Pod %s of commit %s)", t.From.Subject, manifest, t.To.ShortCommit())
 	from, fromErr := r.merge(t.From, t.from, manifest, subject)
@@ -33,7 +32,7 @@ func (r *Rollout) moveStart(t *transaction, manifest render.Manifest) error {
 	var keepsErr error
 	if confirmed := r.History.State().Confirmed; confirmed != nil && confirmed.Commit != "" {
 		set, err := r.load(confirmed.Digest)
-		if err == nil && set.Of(manifest.File) != nil { // else perch has only found it, and that does not make it perch's
+		if err == nil && set.Of(manifest.File) != nil { // else the file was adopted, and does not become perch's own
 			var keeps history.Revision
 			keeps, err = r.merge(*confirmed, set, manifest, subject)
 			t.Keeps = &keeps.Origin
@@ -63,7 +62,7 @@ func (r *Rollout) merge(origin history.Origin, set render.Manifests, manifest re
 	return merged, err
 }
 
-// stageEnds makes sure that what a change returns to is on the disk before the state names it as confirmed.
+// stageEnds writes the revision that a rollback returns to, before the state names it as confirmed.
 func (r *Rollout) stageEnds(t *transaction) error {
 	origins := []history.Origin{t.From}
 	if t.Keeps != nil {
@@ -81,7 +80,7 @@ func (r *Rollout) stageEnds(t *transaction) error {
 	return nil
 }
 
-// isIrrevocable reports whether the data of a Pod do not go back to what the change came from: the guards would refuse that for etcd's sake.
+// isIrrevocable reports whether a Pod is an etcd whose version the guards would not let go back.
 func (t *transaction) isIrrevocable(next render.Manifest) bool {
 	old := t.from.Of(next.File)
 	if old == nil {

@@ -13,15 +13,15 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// observation watches an installation.
+// observation runs the health checks of an installation.
 type observation struct {
 	r        *Rollout
 	in       installation
-	forgiven []string // the excused, once they have been waited for in vain
+	forgiven []string // the excused Pods, once a health check has failed because of them
 }
 
-// step returns nil once the next change may come: those Pods are healthy that are settled by now. After the last change of
-// the last wave there is nothing to wait for here: the whole set is observed next.
+// step returns nil once the next change may be made: all settled Pods are healthy. After the last change it does not wait, since the whole set is
+// checked next.
 func (o *observation) step(ctx context.Context, wave int, changed []string, pending []manifestdir.Change) error {
 	set := settled(o.in.set, pending, wave, changed)
 	if len(pending) == 0 && len(set) == len(o.in.set) {
@@ -55,8 +55,7 @@ func (t *transaction) repairs(change manifestdir.Change) bool {
 	return !has(t.from, *change.Old)
 }
 
-// passes sees those Pods healthy whose data do not go back, each by itself, before the whole set is judged: if another Pod is
-// unhealthy, they must not be handed back.
+// passes checks each upgraded etcd by itself, before the whole set. If it is healthy, it must not be rolled back because of another Pod.
 func (o *observation) passes(ctx context.Context) error {
 	if o.in.RolledBack() {
 		return nil
@@ -89,8 +88,8 @@ func (o *observation) whole(ctx context.Context) error {
 	return o.lookFairly(ctx, health.Want{Running: o.in.set, Whole: true})
 }
 
-// lookFairly looks, and if the node does not get healthy, looks once more without the Pods that were unhealthy before this change
-// and are the same at both of its ends. If that is all that is wrong, nothing has got worse.
+// lookFairly runs a health check. If that fails, it runs another without the excused Pods. If only these are unhealthy, the change has made nothing
+// worse.
 func (o *observation) lookFairly(ctx context.Context, want health.Want) error {
 	want.Running = besides(want.Running, o.forgiven)
 	err := o.look(ctx, want)
@@ -142,8 +141,8 @@ func (o *observation) look(ctx context.Context, want health.Want) error {
 	return unhealthy
 }
 
-// inPlace returns the manifests of a set as they are in the folder. One that is missing or has been edited makes no Pod
-// unhealthy, but what runs then is not the revision.
+// inPlace returns the manifests of a set as they are in the folder. A missing or edited one is an error: the Pods may be healthy, but they are not the
+// revision.
 func inPlace(scan manifestdir.Scan, set render.Manifests) (render.Manifests, error) {
 	found := scan.Of(set)
 	for _, manifest := range set {
@@ -166,16 +165,16 @@ func has(found render.Manifests, manifest render.Manifest) bool {
 	return candidate != nil && candidate.Digest == manifest.Digest
 }
 
-// settled returns the Pods that have to be healthy before anything else happens: those of this wave and below, and what
-// was just changed, unless they wait for a change themselves. A Pod of a later wave may be unhealthy because of what was just changed,
-// or is about to be: the controller manager and the scheduler exit whenever the API server is away for some seconds.
+// settled returns the Pods that have to be healthy before the next change: those up to this wave and those just changed, unless a change to them is
+// pending. Pods of later waves may be unhealthy meanwhile: the controller manager and the scheduler exit whenever the API server is down for some
+// seconds.
 func settled(set render.Manifests, pending []manifestdir.Change, wave int, changed []string) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
 		return m.Wave() > wave && !slices.Contains(changed, m.File) || slices.ContainsFunc(pending, func(c manifestdir.Change) bool { return c.File == m.File })
 	})
 }
 
-// makingWay returns the Pods that are out of the folder until their addition comes: of a ring, one is removed first and added last.
+// makingWay returns the Pods that are out of the folder for now. If Pods take each other's ports in a ring, one is removed first and added last.
 func makingWay(pending []manifestdir.Change) render.Manifests {
 	var away render.Manifests
 	for _, change := range pending {
@@ -189,7 +188,7 @@ func makingWay(pending []manifestdir.Change) render.Manifests {
 // mostGrace bounds what a Pod's grace adds to a deadline: one that may take a day to end must not keep a fix waiting.
 const mostGrace = 15 * time.Minute
 
-// longestGrace is how long the Pods at either end of a change may take to make way.
+// longestGrace is the longest termination grace period among some Pods.
 func longestGrace(manifests render.Manifests) time.Duration {
 	var longest time.Duration
 	for _, manifest := range manifests {

@@ -14,14 +14,13 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// This file holds what people and other nodes have to say before a revision is begun: holds, upgrades by hand, maintenance windows, etcd and rollout slots.
+// This file has the checks that depend on people and other nodes: holds, upgrades by hand, maintenance windows, etcd and rollout slots.
 
-// holds have a revision wait. Where an operator holds the node, nothing is begun on it but the way to the revision that he holds it at; where he
-// holds a Pod, no change that touches it.
+// holds makes a revision wait for a hold. A held node begins only the revision that it is held at. A held Pod stops every change that touches it.
 func (r *Rollout) holds(_ context.Context, p *plan) error {
 	holds := r.History.Holds()
 	confirmed := r.History.State().Confirmed
-	leaves := p.heals() && confirmed != nil && confirmed.Digest == p.next.Digest // what somebody changes by hand where he holds the node
+	leaves := p.heals() && confirmed != nil && confirmed.Digest == p.next.Digest // a held node keeps its edits by hand
 	if hold := holds.Node; hold != nil && (hold.File != "" || hold.Revision != p.next.Digest || leaves) {
 		return waits(ForHold, fmt.Sprintf("revision %s waits: this node is %s; %s", p.next.Short(), hold, howToRelease(*hold)))
 	}
@@ -32,7 +31,7 @@ func (r *Rollout) holds(_ context.Context, p *plan) error {
 	return nil
 }
 
-// editedWhileHeld returns the Pods that were held before a change began, so that it is not about them, and that somebody has changed by hand since.
+// editedWhileHeld returns the Pods that were held before a change began, are not part of it, and have been edited by hand since.
 func (r *Rollout) editedWhileHeld(scan manifestdir.Scan, in installation) (edited render.Manifests) {
 	holds := r.History.Holds()
 	for _, m := range in.set {
@@ -77,7 +76,7 @@ func podsOf(changes []manifestdir.Change) []string {
 	return pods
 }
 
-// versions have a revision wait that would undo some which somebody has changed.
+// versions makes a revision wait that would undo an upgrade by hand.
 func (r *Rollout) versions(_ context.Context, p *plan) error {
 	undone := p.undoes()
 	if len(undone) == 0 {
@@ -87,7 +86,7 @@ func (r *Rollout) versions(_ context.Context, p *plan) error {
 		p.next.Short(), p.next.ShortCommit(), list(undone), HowToGoOn))
 }
 
-// window lets a revision wait for a maintenance window, but for what mends the node.
+// window makes a revision wait for a maintenance window, unless it repairs the node.
 func (r *Rollout) window(_ context.Context, p *plan) error {
 	if _, open := p.next.Windows.Open(time.Now()); open || r.mends(p) {
 		return nil
@@ -97,15 +96,15 @@ func (r *Rollout) window(_ context.Context, p *plan) error {
 		p.next.Short(), p.next.ShortCommit(), opens.Format("2006-01-02 15:04 MST"))}}
 }
 
-// mends reports whether a change can only help the node: one that is unhealthy, one whose manifests somebody has changed by hand, and one that
-// runs nothing yet, whose API server may be what it brings up.
+// mends reports whether a change can only help: the node is unhealthy, its manifests were edited by hand, or it runs nothing yet and may be bringing up
+// its API server.
 func (r *Rollout) mends(p *plan) bool {
 	bootstrap := r.History.State().Confirmed == nil && len(p.from.Manifests) == 0 && apiServerOf(p.inPlace) == ""
 	return bootstrap || p.replaces != nil || p.undoesEdits()
 }
 
-// quorum has a change wait that touches etcd while its cluster cannot do without this node's member. Whatever is wrong with this node: two members
-// that are down are worse than one. Only a rollback does not ask: it waits for nobody, and mostly what it changes is down as it is.
+// quorum makes a change of etcd wait while the cluster needs this node's member. That holds even on an unhealthy node: two members down are worse than
+// one. Only a rollback skips it, since its member is usually down already.
 func (r *Rollout) quorum(ctx context.Context, p *plan) error {
 	for _, member := range r.members(p) {
 		objections, err := r.askEtcd(ctx, member)
@@ -126,10 +125,10 @@ func etcdWaits(why string) error {
 // askEtcdAgain is when etcd is asked again that could not spare its member: an election is over in seconds, and the next poll may be tomorrow.
 const askEtcdAgain = 30 * time.Second
 
-// slot has a change wait until other nodes let this one change. Where none are asked, members of etcd keep out of each other's way.
+// slot makes a change wait for a rollout slot. A change of etcd without a slot waits for the member's time slice instead.
 func (r *Rollout) slot(ctx context.Context, p *plan) error {
 	if !r.needsSlot(p) {
-		if r.staggerBegin(ctx, p) { // who was first is seen by now, and no snapshot is kept for nothing
+		if r.staggerBegin(ctx, p) { // a member that went first shows by now, which saves a snapshot
 			return r.quorum(ctx, p)
 		}
 		return nil
@@ -137,7 +136,7 @@ func (r *Rollout) slot(ctx context.Context, p *plan) error {
 	return r.refused(ctx, p, func() error { return p.Acquire(ctx, p.next, slices.ContainsFunc(p.changes, touchesEtcd)) })
 }
 
-// blockedElsewhere refuses what would repair this node, and another one has blocked. Who asks for a slot has heard that with it.
+// blockedElsewhere refuses a repair that another node has blocked. For other changes the slot check does that.
 func (r *Rollout) blockedElsewhere(ctx context.Context, p *plan) error {
 	if p.Against == nil || p.replaces == nil || r.isAsked(p) {
 		return nil
@@ -145,7 +144,7 @@ func (r *Rollout) blockedElsewhere(ctx context.Context, p *plan) error {
 	return r.refused(ctx, p, func() error { return p.Against(ctx, p.next) })
 }
 
-// needsSlot reports whether this node is to wait for others. What mends it does not, nor does what an operator wants of this very node.
+// needsSlot reports whether a change needs a rollout slot. A repair does not, nor does an operator's rollback.
 func (r *Rollout) needsSlot(p *plan) bool { return p.Acquire != nil && !r.isAsked(p) && !r.mends(p) }
 
 // isAsked reports whether an operator holds the node at the revision.
@@ -167,8 +166,7 @@ func (r *Rollout) refused(ctx context.Context, p *plan, ask func() error) error 
 	return r.refusal.no
 }
 
-// refusal is what other nodes have against a commit. All nodes of a fleet are refused it, for as long as it takes somebody to push a fix: they are not to
-// ask at each poll.
+// refusal caches that the fleet has refused a commit. All nodes are refused it until somebody pushes a fix, and must not ask at each poll.
 type refusal struct {
 	commit string
 	no     error
@@ -183,8 +181,8 @@ func (r *Rollout) staggerBegin(ctx context.Context, p *plan) bool {
 	return len(members) > 0 && r.stagger(ctx, *members[0].Old)
 }
 
-// stagger keeps members of etcd from being changed at the same moment by nodes of which some need no rollout slot: an operator has told them to go
-// back, they undo an edit, or they have no cluster to ask. It reports whether it has waited.
+// stagger waits for the member's time slice, so that no two members of etcd change at the same moment. Slots alone do not ensure that: an operator's
+// rollback, a heal, and a node without a cluster need none. It reports whether it has waited.
 func (r *Rollout) stagger(ctx context.Context, member render.Manifest) bool {
 	wait := r.Etcd.Stagger(ctx, member)
 	if wait == 0 {
@@ -195,8 +193,8 @@ func (r *Rollout) stagger(ctx context.Context, member render.Manifest) bool {
 	return true
 }
 
-// snapshots keep the data of the members that a change touches. What somebody changed by hand has been done to them already; and a node that
-// is unhealthy does not wait for room on a disk.
+// snapshots saves the data of the members that a change touches. A heal takes none, since the edit has happened already. A repair goes on if the
+// snapshot fails.
 func (r *Rollout) snapshots(ctx context.Context, p *plan) error {
 	if p.heals() {
 		return nil
@@ -214,7 +212,7 @@ func (r *Rollout) snapshots(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// quorumByNow asks etcd again once nothing else is left to wait for: a snapshot may have taken longer than there was time.
+// quorumByNow checks the quorum again after all waits: a snapshot may have outlasted the time slice.
 func (r *Rollout) quorumByNow(ctx context.Context, p *plan) error {
 	if !r.needsSlot(p) {
 		r.staggerBegin(ctx, p)

@@ -17,7 +17,7 @@ type plan struct {
 
 	from    history.Revision // what the node returns to
 	adopted []string         // files of from that were in place before perch: never removed
-	set     render.Manifests // the revision, and what it leaves of the adopted, as they were found; all of it is to be in place but stand-ins
+	set     render.Manifests // the revision and the adopted files that it does not name; all but stand-ins are to be in place
 	changes []manifestdir.Change
 	inPlace render.Manifests // every Pod in the folder, whosever it is
 	attempt int              // the highest perch/attempt in the folder
@@ -26,8 +26,8 @@ type plan struct {
 	restores bool             // the revision is what the node is to run already
 	obstacle error            // why nothing can be planned
 
-	overridden []guard.Objection // what speaks against the change and is overridden by name in the fleet file
-	asBefore   []guard.Objection // what would, were it not so already
+	overridden []guard.Objection // objections that the fleet file overrides by name
+	asBefore   []guard.Objection // objections that apply to the node already, and so do not count
 }
 
 // written returns the manifests that are to be written.
@@ -40,7 +40,7 @@ func (p *plan) written() (set render.Manifests) {
 	return set
 }
 
-// arriving returns those and the new stand-ins, which change nothing in the folder. What they need has to be here long before they start.
+// arriving returns these and the new stand-ins. A stand-in is not written yet, but its images and files have to be here before it is needed.
 func (p *plan) arriving() render.Manifests {
 	set := p.written()
 	newStandIns := slices.DeleteFunc(standInsOf(p.next.Manifests), func(m render.Manifest) bool { return has(p.from.Manifests, m) })
@@ -56,9 +56,8 @@ func (r *Rollout) plan(next history.Revision, o Options) *plan {
 
 // survey compares the folder with the revision.
 //
-// What stands already where the revision wants to write, and defines the same Pod, is adopted: it is part of what the node
-// returns to. It does not become perch's by that. Only a revision of Git that is confirmed makes a file perch's, so that a
-// commit which is rolled back, or never tried, cannot lead a later one to remove what perch only found.
+// A file that is in place already and defines the same Pod is adopted: a rollback returns to it. That does not make it perch's own. Only a confirmed
+// revision of Git does, so a commit that is rolled back cannot cause a later one to remove the file.
 func (r *Rollout) survey(p *plan) error {
 	known, err := r.holdings(p)
 	if err != nil {
@@ -75,7 +74,7 @@ func (r *Rollout) survey(p *plan) error {
 		p.from.Digest = p.from.Manifests.Digest()
 	}
 	if lacks := without(p.from.Manifests, union(p.next.Manifests, standInsOf(p.from.Manifests))); p.next.Kept && len(lacks) > 0 {
-		beside := only(lacks, r.History.FoundBeside(p.next.Digest)) // Git has taken that over since, and it stays all the same
+		beside := only(lacks, r.History.FoundBeside(p.next.Digest)) // Git has named these since, but the rollback keeps them
 		p.adopted = append(p.adopted, files(scan.Of(besides(beside, p.adopted)))...)
 	}
 	if err := scan.InTheWay(p.next.Manifests, known); err != nil {
@@ -101,11 +100,11 @@ func (r *Rollout) survey(p *plan) error {
 	return nil
 }
 
-// holdings returns every manifest whose file perch has to do with before a revision comes, and notes what the node returns to.
+// holdings returns all manifests that perch has written or owns, and sets the revision that a rollback returns to.
 func (r *Rollout) holdings(p *plan) (render.Manifests, error) {
 	if p.replaces != nil {
 		t := &transaction{Transaction: p.replaces.Clone()}
-		t.Left, t.To = r.readable(append(t.Left, t.To.Digest)), t.From // where it went to may be lost: that is no reason to keep a fix out
+		t.Left, t.To = r.readable(append(t.Left, t.To.Digest)), t.From // its target may be lost, which must not keep a fix out
 		err := r.read(t)
 		p.from, p.adopted = history.Revision{Origin: t.From, Manifests: t.from}, t.Adopted
 		return union(t.from, t.left), err
@@ -123,7 +122,8 @@ func taken(scan manifestdir.Scan, left render.Manifests) render.Manifests {
 	return slices.DeleteFunc(scan.Of(left), func(found render.Manifest) bool { return found.String() == left.Of(found.File).String() })
 }
 
-// own is the part of the confirmed revision that is perch's own, with what its fleet file allows; empty if there is none. Mostly that is all of it.
+// own returns the files of the confirmed revision that are perch's own, usually all of them, with its overrides. It is empty without a confirmed
+// revision.
 func (r *Rollout) own() (history.Revision, error) {
 	confirmed := r.History.State().Confirmed
 	if confirmed == nil {
@@ -139,7 +139,7 @@ func (r *Rollout) own() (history.Revision, error) {
 	return own, nil
 }
 
-// check returns what speaks against a change, but for what its fleet file overrides.
+// check returns an error for the objections that the fleet file does not override.
 func (p *plan) check(objections ...guard.Objection) error {
 	standing := guard.Standing(objections, p.next.Overrides)
 	for _, objection := range objections {

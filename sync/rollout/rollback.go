@@ -14,8 +14,8 @@ import (
 	"github.com/perch-gitops/perch/sync/history"
 )
 
-// hasWayBack reports whether there is something else to return to. A folder that would be left empty is no such thing: it
-// would only take away what does run. Nor is a Pod that somebody has put there while the node was unhealthy with a first revision.
+// hasWayBack reports whether there is a revision to return to. An empty folder is none: it would only stop what still runs. Nor does a Pod count that
+// somebody adds while a first revision is unhealthy.
 func (r *Rollout) hasWayBack(t *transaction) bool {
 	if t.From.Digest == t.To.Digest || t.Stuck != "" {
 		return false
@@ -27,8 +27,8 @@ func (r *Rollout) hasWayBack(t *transaction) bool {
 	return err == nil && scan.HoldsMoreThan(union(t.to, t.left))
 }
 
-// rollBack decides to return, and who is to blame: the revision if the node could be looked at and did not run it, and not
-// if something else came in between, like a full disk, a registry that is down, a kubelet that does not answer, or an agent that keeps dying.
+// rollBack records the decision to roll back, and whether the revision is to blame. It is if a health check has failed. It is not after a full disk, a
+// registry that is down, a kubelet that does not answer, or an agent that keeps dying.
 func (r *Rollout) rollBack(t *transaction, why error) {
 	var result *health.UnhealthyError
 	t.Back = &history.Rollback{Reason: why.Error(), Blame: errors.As(why, &result) && !result.Outside, Asked: errors.As(why, new(*blameless)),
@@ -39,13 +39,13 @@ func (r *Rollout) rollBack(t *transaction, why error) {
 	}
 }
 
-// blameless is why a change is rolled back with nothing held against its revision.
+// blameless is a reason for a rollback that does not count against the revision.
 type blameless struct{ why string }
 
 func (e *blameless) Error() string { return e.why }
 
-// RollBack has the change in progress return to where it came from, as an operator wants: nothing stands against its
-// revision for that. It reports false where none goes forward. The caller calls Resume.
+// RollBack marks the change in progress for rollback, on an operator's order. That does not count against its revision. It reports false if no change
+// goes forward. The caller then calls Resume.
 func (r *Rollout) RollBack(reason string) (bool, error) {
 	change := r.inProgress()
 	if change == nil || change.RolledBack() {
@@ -63,7 +63,7 @@ func (r *Rollout) RollBack(reason string) (bool, error) {
 	return true, r.save(t)
 }
 
-// restore puts back what a change came from, but for versions that somebody changes meanwhile.
+// restore puts the old revision back, but keeps upgrades by hand that happen meanwhile.
 func (r *Rollout) restore(ctx context.Context, t *transaction) error {
 	for {
 		r.keepUpgraded(t)
@@ -74,9 +74,8 @@ func (r *Rollout) restore(ctx context.Context, t *transaction) error {
 	}
 }
 
-// putBack writes where a change came from. Every file is written even if an early Pod does not get healthy: the node is to
-// be at its confirmed revision, whatever is wrong with it. While the kubelet is down, or ends no Pod, there is nothing to see between
-// two writes: then all are made at once, so that the kubelet finds them when it starts.
+// putBack writes the old revision. Every file is written even if an early Pod does not get healthy. While the kubelet is down, or ends no Pod, health
+// checks between writes show nothing. Then all files are written at once, so that the kubelet finds them when it starts.
 func (r *Rollout) putBack(ctx context.Context, t *transaction) error {
 	unseen := r.unseen(ctx, t.from)
 	if ctx.Err() != nil {
@@ -86,7 +85,7 @@ func (r *Rollout) putBack(ctx context.Context, t *transaction) error {
 		spent: t.Back.Degraded != "", ending: t.resumed, excused: excused(t), unseen: unseen})
 }
 
-// unseen returns why nothing can be seen of the node, or that its kubelet ends no Pod. One answer that is late is neither.
+// unseen returns why the node cannot be observed, or that its kubelet ends no Pod. It tries three times, since one answer may be late.
 func (r *Rollout) unseen(ctx context.Context, inPlace render.Manifests) error {
 	for try := 1; ; try++ {
 		err := r.Node.Answers(ctx, inPlace)
@@ -132,7 +131,7 @@ func run(ctx context.Context, words []string) error {
 	return nil
 }
 
-// Failing is a change that is being rolled back, and the state as it was when that began. Nobody changes it.
+// Failing is a change that is being rolled back, and the state when the rollback began. It is read-only.
 type Failing struct {
 	Change history.Transaction
 	State  history.State
@@ -149,14 +148,14 @@ func (f *Failing) Knows(manifest render.Manifest) bool {
 	return has(f.from, manifest) || has(f.to, manifest)
 }
 
-// MayReplace reports whether a revision is another one than those that the failing change is about, and may be tried. While
-// something is held it is not worth a way back that is broken off: it may have to wait. From what an operator wants the node does not back off.
+// MayReplace reports whether a revision is worth aborting the rollback: it differs from both ends of the change, and is not blocked, backing off or
+// held. An operator's revision ignores the back-off.
 func (f *Failing) MayReplace(next history.Revision) bool {
 	return !f.held(next) && next.Digest != f.Change.To.Digest && next.Digest != f.Change.From.Digest &&
 		f.State.Rejection(next.Digest) == nil && (next.Kept || f.State.Deferral(next.Digest, now()) == nil)
 }
 
-// held reports whether a revision would have to wait: the way back is not to be let go for it.
+// held reports whether a hold would make a revision wait.
 func (f *Failing) held(next history.Revision) bool {
 	holds := f.holds()
 	var touched []string

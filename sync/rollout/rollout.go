@@ -43,17 +43,17 @@ type Rollout struct {
 	History *history.Store
 	Log     logrus.FieldLogger
 	Node    Node
-	Kubelet guard.Node // what else decides which Pods the kubelet runs
+	Kubelet guard.Node // the kubelet's settings that guards need
 	Etcd    *Etcd      // is asked before a member of etcd is taken down; nil: there is nobody to ask
-	// NormalPods says what this node has of the Pods that a stand-in stands in for; see health.Node. Nil: nobody can tell, and there can be no stand-ins.
+	// NormalPods returns the state of the Pods that a stand-in stands in for; see health.Node. Nil: there can be no stand-ins.
 	NormalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Facts, error)
 	Mirrors    Mirrors // of this node's Pods; nil: they could not be renewed, so no Pod is updated in place
 	Volumes    Volumes // that Pods mount in place of ConfigMaps
 
 	InterruptAPIServer bool              // for its etcd; see interruptForEtcd
-	RestartKubelet     []string          // the command that does, for one that ends no Pod; see revive. Empty: there is none
+	RestartKubelet     []string          // the command that restarts the kubelet; see revive. Empty: there is none
 	Progress           func(step string) // tells a person what is being done; nil: nobody is told
-	Deadline           time.Duration     // for how long that person may have to wait until a Pod is healthy; zero: it is at once
+	Deadline           time.Duration     // how long a health check may take, for the progress messages; zero: there is none
 
 	loaded   map[string]render.Manifests // revisions by digest, as read from the disk and proved
 	attempt  int                         // the highest perch/attempt handed out by this process
@@ -62,24 +62,24 @@ type Rollout struct {
 	refusal  refusal                     // of other nodes
 	standing standing
 
-	// open is the change in progress as this process knows it, which may be more than a full disk has let it record.
+	// open is the change in progress, in memory. It may be ahead of the state if the disk is full.
 	open    *history.Transaction
 	failing atomic.Pointer[Failing]
 }
 
-// Options are what somebody wants of one change. The funcs may be nil.
+// Options are the options of one change. The funcs may be nil.
 type Options struct {
 	LeaveDrift bool // what somebody has changed by hand stays as it is, for now or until there is a new revision
 	PutsBack   bool // what somebody has changed by hand is undone, versions of the control plane included, as an operator wants
 
-	// Acquire returns nil once other nodes let this one change, its member of etcd or not: a *No that waits if they do not yet, any other error if it is
-	// not to be at all. Nil: it waits for none.
+	// Acquire returns nil once the node holds a rollout slot; etcd says whether the change touches its member. A *No means to wait, any other error is a
+	// refusal. Nil: no slot is needed.
 	Acquire func(ctx context.Context, next history.Revision, etcd bool) error
-	// Against returns what other nodes have against a revision that replaces a change which has failed, and so waits for nobody. Nil: they are not asked.
+	// Against returns other nodes' objections to a repair, which needs no slot. Nil: they are not asked.
 	Against func(ctx context.Context, next history.Revision) error
-	// Current returns why a revision is not to be begun any more that may have waited for hours until it could be.
+	// Current returns an error if a revision has become outdated while it waited.
 	Current func(ctx context.Context, next history.Revision) error
-	// RollsBack is told that the change is being rolled back, and calls the returned func when that is over.
+	// RollsBack is called when a rollback starts, and the func that it returns when the rollback ends.
 	RollsBack func(context.Context) (over func())
 }
 
@@ -102,8 +102,7 @@ func (r *Rollout) Apply(ctx context.Context, next history.Revision, o Options) (
 	return r.finish(ctx, t, o)
 }
 
-// instead is what comes of a revision that is not begun. While that one is refused or has to wait, the confirmed one is put right: somebody may
-// have edited or deleted a manifest since.
+// instead returns the outcome for a revision that is not begun. While that one is refused or waits, edits by hand to the confirmed one are still undone.
 func (r *Rollout) instead(ctx context.Context, p *plan, why error) (Outcome, error) {
 	var no *No
 	switch {
@@ -121,7 +120,7 @@ func (r *Rollout) instead(ctx context.Context, p *plan, why error) (Outcome, err
 	}
 	outcome, confirmed := no.outcome(), r.History.State().Confirmed
 	if p.next.Kept || p.restores || p.replaces != nil || confirmed == nil || confirmed.Digest == p.next.Digest || r.blocked(confirmed.Digest) != nil {
-		return outcome, why // there is no other one, or it is what is being put right
+		return outcome, why // there is no other revision to heal, or this was the heal
 	}
 	if healed, err := r.Heal(ctx, p.Options); healed != Unchanged && healed != Held {
 		return healed, errors.Join(why, err)
@@ -129,8 +128,8 @@ func (r *Rollout) instead(ctx context.Context, p *plan, why error) (Outcome, err
 	return outcome, why
 }
 
-// Heal puts the confirmed revision right where somebody has changed, deleted or added to it by hand, by the same
-// transaction as any other change. Unchanged means that there was nothing to do, or that drift is to be left.
+// Heal undoes edits by hand to the confirmed revision, in the same kind of transaction as any other change. Unchanged means that there was nothing to
+// do, or that the edits are to stay.
 func (r *Rollout) Heal(ctx context.Context, o Options) (Outcome, error) {
 	if r.inProgress() != nil || o.LeaveDrift {
 		return Unchanged, nil
@@ -203,7 +202,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 			return r.leave(t, etcdWaits(unhealthy.Error()))
 		case !r.hasWayBack(t):
 			return r.stuck(t, unhealthy)
-		case len(upgraded) > 0: // which is why it is unhealthy, whatever it looks like
+		case len(upgraded) > 0: // the upgrade is the cause, whatever the health check says
 			unhealthy = meanwhile(upgraded)
 		}
 		r.rollBack(t, unhealthy)
@@ -224,8 +223,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 	}
 }
 
-// advance installs where a change goes to, and stops at the first Pod that does not get healthy. Where the change returns to
-// may move on while it does: see passed.
+// advance installs the target, and stops at the first Pod that does not get healthy. The revision to return to may change meanwhile; see passed.
 func (r *Rollout) advance(ctx context.Context, t *transaction) error {
 	if t.Starts > maxStarts && r.hasWayBack(t) {
 		return fmt.Errorf("the agent or the machine went down %d times during the change to this revision", t.Starts)

@@ -23,8 +23,8 @@ func standInsOf(set render.Manifests) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return !isStandIn(m) })
 }
 
-// inFolder returns what is to be in the folder of a set: not the stand-ins that rest. A static Pod in the place of one makes way for good. On the way back
-// the stand-in takes that place, until the next look: what has served there may be all that does.
+// inFolder returns the manifests of a set that belong in the folder: all but inactive stand-ins. A static Pod in a stand-in's file is removed. In a
+// rollback the stand-in replaces it instead, until the next check: it may be the only Pod that serves.
 func inFolder(scan manifestdir.Scan, set render.Manifests, back bool) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
 		if !isStandIn(m) {
@@ -35,11 +35,11 @@ func inFolder(scan manifestdir.Scan, set render.Manifests, back bool) render.Man
 	})
 }
 
-// lookAtNormalPods is how soon is looked again whether a normal Pod is there.
+// lookAtNormalPods is how soon to check again for a normal Pod.
 const lookAtNormalPods = 10 * time.Second
 
-// standIns have a revision wait that turns a static Pod into a stand-in until a normal Pod is there, and one that does the reverse until that is gone: the
-// kubelet would start two that exclude each other, or none.
+// standIns makes a revision wait that turns a static Pod into a stand-in, until a normal Pod is there. The reverse change waits until the normal Pod is
+// gone. Else the kubelet would run two Pods that exclude each other, or none.
 func (r *Rollout) standIns(ctx context.Context, p *plan) error {
 	next := standInsOf(p.next.Manifests)
 	if len(next) > 0 && r.NormalPods == nil {
@@ -89,7 +89,7 @@ func sharing(rule standin.Rule, facts standin.Facts) string {
 	return fmt.Sprintf("writes to %s, as the normal Pod with %s does: both run at once for some seconds whenever one takes over", facts.Shares, rule.Selector)
 }
 
-// ruleFor returns that of the stand-in which a static Pod has the place of, by its name or by its labels.
+// ruleFor returns the rule of the stand-in that matches a static Pod, by file name or by labels.
 func ruleFor(standIns render.Manifests, static render.Manifest) (standin.Rule, bool) {
 	for _, m := range standIns {
 		rule, _ := standin.Of(m.Pod)
@@ -136,14 +136,14 @@ func waitsForNormal(why string) error {
 	return &No{Waits: history.Waits{For: ForStandIn, Again: time.Now().Add(lookAtNormalPods), Reason: why}}
 }
 
-// standing is what this process knows of the stand-ins from earlier looks.
+// standing is what this process remembers of the stand-ins between checks.
 type standing struct {
 	watches map[string]standin.Watch // by file
 	pulled  time.Time                // when their images were last seen to be here
 }
 
-// StandIn takes one look at the normal Pods, and starts or stops their stand-ins. It returns where each of these stands; none, if there are none. It is to
-// be called every ten seconds, while no change is in progress.
+// StandIn checks the normal Pods once, and starts or stops their stand-ins. It returns the state of each stand-in. Call it every ten seconds while no
+// change is in progress.
 func (r *Rollout) StandIn(ctx context.Context) []history.StandIn {
 	set := r.toStandIn()
 	if len(set) == 0 || r.NormalPods == nil {
@@ -168,7 +168,7 @@ func (r *Rollout) StandIn(ctx context.Context) []history.StandIn {
 	return all
 }
 
-// toStandIn returns the stand-ins of what the node is to run. Why that cannot be read is said by the change that needs it.
+// toStandIn returns the stand-ins of the revision that the node is to run. Errors are left to the next change to report.
 func (r *Rollout) toStandIn() render.Manifests {
 	change := r.inProgress()
 	if change == nil {
@@ -190,7 +190,7 @@ func (r *Rollout) toStandIn() render.Manifests {
 	return standInsOf(t.to)
 }
 
-// lookAt takes one look for one stand-in. Needs says that no normal Pod is there.
+// lookAt checks one stand-in. Needs is true if no normal Pod is there.
 func (r *Rollout) lookAt(ctx context.Context, m render.Manifest) (now history.StandIn, needs bool, err error) {
 	rule, _ := standin.Of(m.Pod)
 	now = history.StandIn{Pod: m.String(), For: rule.Selector.String()}
@@ -249,7 +249,7 @@ func (r *Rollout) start(scan manifestdir.Scan, m render.Manifest) error {
 	return r.Dir.Carry(manifestdir.Change{Action: manifestdir.Add, File: m.File, New: &m}, attempt)
 }
 
-// isHeld reports whether an operator works by hand on the node, or on this Pod. One who holds the node at a revision wants all of that, its stand-ins too.
+// isHeld reports whether the node or this Pod is held for work by hand. A node that is held at a revision keeps that revision's stand-ins working.
 func (r *Rollout) isHeld(m render.Manifest) bool {
 	holds := r.History.Holds()
 	return holds.Node != nil && holds.Node.Revision == "" || len(holds.Among([]string{m.String()})) > 0

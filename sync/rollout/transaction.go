@@ -50,8 +50,8 @@ func (r *Rollout) read(t *transaction) (err error) {
 	return nil
 }
 
-// target is what is in place once a change has come to its end. What perch had only found, and what the revision does not name, is there as it was found: a
-// change that this one replaced may have written something else.
+// target is the folder's content after the change. It includes adopted files that the revision does not name, as they were found: a replaced change may
+// have overwritten them.
 func (t *transaction) target() render.Manifests { return union(t.to, only(t.from, t.Adopted)) }
 
 // ours are the manifests of some sets whose files may be removed: all but those that were in place before perch.
@@ -59,8 +59,7 @@ func (t *transaction) ours(sets ...render.Manifests) render.Manifests {
 	return besides(union(sets...), t.Adopted)
 }
 
-// readable returns the digests that can be loaded, each once. That the disk has lost where a change went is no reason to
-// keep a fix out: files of it may then stay in place.
+// readable returns the digests that can be loaded, each once. A lost revision must not keep a fix out, though its files may then stay in place.
 func (r *Rollout) readable(digests []string) []string {
 	slices.Sort(digests)
 	return slices.DeleteFunc(slices.Compact(digests), func(digest string) bool {
@@ -108,8 +107,8 @@ func (r *Rollout) mend(next history.Revision) error {
 	return r.History.Stage(next)
 }
 
-// stillOpen says why a revision cannot replace the change in progress. Another one than the two that were tried can; the one that was tried is
-// tried again when its time has come, since it is not known to be to blame.
+// stillOpen returns why a revision cannot replace the change in progress. Any revision can but the two ends of that change. Its target can after the
+// back-off, since it is not known to be to blame.
 func (r *Rollout) stillOpen(next history.Revision) (Outcome, error) {
 	state, change := r.History.State(), r.inProgress()
 	if change == nil {
@@ -132,9 +131,9 @@ func (r *Rollout) stillOpen(next history.Revision) (Outcome, error) {
 	return Degraded, fmt.Errorf("revision %s is back in place and the node is still unhealthy; push a fix. What is wrong: %s", change.From.Short(), change.Problem())
 }
 
-// leftAlone returns why perch does not go on with a node that is unhealthy, or nil: while it is held, somebody works on it by
-// hand, and to put files back under his hands would not help him. A change that may still succeed is brought to its end. So is one
-// that is back where an operator wants the node, as long as there is nothing to write: whether it is healthy by now is what he waits for.
+// leftAlone returns why perch does not touch a degraded node, or nil. While the node is held, an operator repairs it by hand, and writing files would
+// interfere. A change that may still succeed is finished. So is a rollback to the revision that the node is held at, if there is nothing to write: the
+// operator waits for its health check.
 func (r *Rollout) leftAlone(change history.Transaction) error {
 	holds := r.History.Holds()
 	if change.Problem() == "" || holds.Node == nil && len(holds.Pods) == 0 {
@@ -154,7 +153,7 @@ func (r *Rollout) leftAlone(change history.Transaction) error {
 	return nil
 }
 
-// missing is what has to change until the end of a change is in place that it goes to now.
+// missing returns the changes that a transaction still has to make, forward or back.
 func (r *Rollout) missing(change history.Transaction) ([]manifestdir.Change, error) {
 	t := &transaction{Transaction: change}
 	if err := r.read(t); err != nil {

@@ -12,10 +12,9 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// This file is about versions of the control plane that somebody else has put in place, as `kubeadm upgrade` does. To put the old one back would undo an
-// upgrade behind its operator's back, and an older etcd may not start on the data that there are by then. So perch takes such a Pod for one that it has only
-// found: it is not put right, and it is what a change returns to, one in progress then included. That ends when Git names its version or a newer one,
-// or somebody has it put back.
+// This file is about versions of the control plane that somebody else has put in place, as `kubeadm upgrade` does. Putting the old version back would
+// undo the upgrade, and an older etcd may not start on the newer data. So perch treats such a Pod as adopted: it is not healed, and a rollback returns
+// to it, even during a change. That ends when Git names the same or a newer version, or after `perch sync --put-back`.
 
 // HowToGoOn says what an operator can do about a version that somebody has changed on a node.
 const HowToGoOn = "to keep it, `perch init --into CLONE` takes the node's manifests into the repository: commit and push; to undo it, `perch sync --put-back`"
@@ -62,7 +61,7 @@ func changedVersions(scan manifestdir.Scan, known ...render.Manifests) []changed
 	return changed
 }
 
-// known are the sets that perch has put in place, or was about to. Of what a change came from that is what was there before somebody upgraded it.
+// known returns the sets that perch has written or was about to write. The first is the confirmed one, as it was before any upgrade by hand.
 func (r *Rollout) known() []render.Manifests {
 	own, _ := r.own() // what cannot be read is said by the change that needs it
 	change := r.inProgress()
@@ -74,7 +73,7 @@ func (r *Rollout) known() []render.Manifests {
 	return sets
 }
 
-// setsOf are those that a change is about, the one that it came from first.
+// setsOf returns the revisions of a change, the old one first.
 func (r *Rollout) setsOf(change history.Transaction) []render.Manifests {
 	var sets []render.Manifests
 	for _, digest := range append([]string{change.From.Digest, change.To.Digest}, change.Left...) {
@@ -91,8 +90,8 @@ func besideVersions(set render.Manifests, changed []changedVersion) render.Manif
 	})
 }
 
-// undoes returns which of the changed versions a revision of Git would undo. It does not if it names the version in place, or a newer one that was pushed
-// since. What an operator wants of this very node is done.
+// undoes returns the upgrades by hand that a revision of Git would undo. A revision undoes none if it names the version in place, or a newer one that
+// was pushed since. An operator's order is always carried out.
 func (p *plan) undoes() []changedVersion {
 	if p.next.Kept || p.PutsBack {
 		return nil

@@ -60,8 +60,8 @@ func (r *Rollout) writeVolumes(sets ...render.Manifests) error {
 	return errors.Join(failed...)
 }
 
-// MendVolumes puts right what somebody has changed in the folders that the Pods in place mount, and returns that, a sentence for each folder. No Pod
-// restarts for it. While changes by hand are to be left, it returns them as left, and writes only a folder that is gone.
+// MendVolumes undoes edits by hand in the mounted folders, and returns a sentence for each folder. No Pod restarts for it. With leave it only reports
+// the edits, and restores only a folder that is gone.
 func (r *Rollout) MendVolumes(leave bool) (mended, left []string, err error) {
 	if !r.History.HasVolumes() {
 		return nil, nil, nil
@@ -98,7 +98,7 @@ func (r *Rollout) MendVolumes(leave bool) (mended, left []string, err error) {
 	return mended, left, errors.Join(failed...)
 }
 
-// withFiles returns changes whose manifests have the files that their Pods mount, as far as this node has them: for who is shown what changes.
+// withFiles adds the mounted files to the manifests of changes, as far as this node has them, for `perch plan`.
 func (r *Rollout) withFiles(changes []manifestdir.Change) []manifestdir.Change {
 	read := func(m *render.Manifest) *render.Manifest {
 		if m == nil {
@@ -115,7 +115,7 @@ func (r *Rollout) withFiles(changes []manifestdir.Change) []manifestdir.Change {
 	return changes
 }
 
-// pruneInterval is how often it is looked whether a folder is not needed any more.
+// pruneInterval is how often unused folders are removed.
 const pruneInterval = time.Hour
 
 // PruneVolumes removes the folders of this agent that no kept revision names, no manifest in place, and no sandbox that was made of one. It looks once an hour.
@@ -151,7 +151,7 @@ func (r *Rollout) removeVolumes(ctx context.Context, unnamed []string) error {
 		if err := r.Volumes.Dir.Remove(digest); err != nil {
 			return err
 		}
-		if err := r.History.DropVolume(digest); err != nil { // last: who finds it looks here again
+		if err := r.History.DropVolume(digest); err != nil { // last, so that a crash before it leads here again
 			return err
 		}
 		r.Log.WithField("folder", r.Volumes.Dir.Path(digest)).Info("removed files that no Pod mounts any more")

@@ -23,8 +23,8 @@ const (
 // Reporter looks at what runs.
 type Reporter func(context.Context, render.Manifests) (health.Report, error)
 
-// Look adds what runs at this moment of the Pods in staticPodPath, whosever they are, and what is to be said of them before an upgrade. The reporter
-// is nil with health.mode none. It returns these Pods.
+// Look adds the current state of all Pods in staticPodPath, perch's or not, and advice before an upgrade. It returns these Pods. The reporter is nil
+// with health.mode: none.
 func (n *Node) Look(ctx context.Context, staticPodPath string, report Reporter) (pods render.Manifests) {
 	defer func() { n.Judge(report != nil) }()
 	scan, err := manifestdir.New(staticPodPath).Scan()
@@ -47,8 +47,8 @@ func (n *Node) Look(ctx context.Context, staticPodPath string, report Reporter) 
 	return pods
 }
 
-// Judge says whether what runs is healthy: by the Pods if somebody has looked at them, else by the last health check, if there was one. With
-// health.mode none nothing is checked, whatever was found before that was set.
+// Judge sets Health: from the Pods if Look has been called, else from the last health check. With health.mode: none it is NotChecked, whatever earlier
+// checks have found.
 func (n *Node) Judge(checks bool) {
 	switch {
 	case n.Confirmed == nil && n.InProgress == nil:

@@ -42,7 +42,7 @@ type Node struct {
 	Place   *nodeselect.Place `json:"-"` // in the rollout of its fleet file; nil: not known
 }
 
-// Standing is what people are told of a node: what became of it at the last sync that said anything about it. It changes less often than there are syncs.
+// Standing is the result of the last sync that said anything about the node. Notifications and annotations show it. Most syncs do not change it.
 type Standing struct {
 	Outcome   string         `json:"outcome"` // Waiting, Confirmed, RolledBack, Refused, Degraded, or that a change is in progress; empty: not known yet
 	Reason    string         `json:"reason,omitempty"`
@@ -62,7 +62,7 @@ type Rejection struct {
 	Until   time.Time `json:"until,omitzero"` // when it may be tried again; zero: not before its content changes
 }
 
-// Of puts together what a node remembers. Without a sync the last one is nil.
+// Of builds the status from a node's records. Last is nil before the first sync.
 func Of(state history.State, holds history.Holds, last *history.LastSync) Node {
 	n := Node{State: state.Phase(), Confirmed: state.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: state.InProgress,
 		Rejected: rejections(state.Rejected), Deferred: rejections(state.Deferred), LastSync: last, Evidence: state.Evidence, Records: state.Records}
@@ -98,7 +98,7 @@ func rejections(all []history.Rejection) []Rejection {
 	return list
 }
 
-// isOver reports whether what the last sync found to wait for has ended: the next sync may be minutes away, or under way for as long.
+// isOver reports whether a recorded wait has ended. The next sync may take minutes to record that.
 func (n Node) isOver(waits *history.Waits) bool {
 	return waits != nil && (n.Changes() || waits.For == "hold" && n.Held == nil || waits.For == "podHold" && len(n.HeldPods) == 0)
 }
@@ -106,12 +106,12 @@ func (n Node) isOver(waits *history.Waits) bool {
 // Changes reports whether a change is in progress, forward or back. One that has left the node degraded is none.
 func (n Node) Changes() bool { return n.InProgress != nil && n.InProgress.Problem() == "" }
 
-// AtRest reports whether nothing is to be finished on the node, which is not known to be unhealthy either.
+// AtRest reports whether no change is open on the node: it is not changing, degraded or interrupted.
 func (n Node) AtRest() bool {
 	return n.InProgress == nil && (n.LastSync == nil || n.LastSync.Outcome != "Interrupted")
 }
 
-// NeedsFix reports whether what Git names is not run, and that does not end by itself: it was refused, or something keeps it from being tried.
+// NeedsFix reports whether the newest commit was refused or has failed, which takes a person to end.
 func (n Node) NeedsFix() bool {
 	return !n.Changes() && n.LastSync != nil && (n.LastSync.Outcome == "Refused" || n.LastSync.Outcome == "Failed")
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// When to ask again what only a person or a change of a whole group can change.
+// When to ask again if only a person, or the progress of a whole group, can end the wait.
 const (
 	whilePaused     = 30 * time.Second
 	whileBefore     = 20 * time.Second
 	whileBackingOff = 5 * time.Minute
 )
 
-// Chance is for how long others wait for who could go, or might be there, and says nothing.
+// Chance is how long others wait for a node that could go first, or for a group without Nodes.
 const Chance = time.Minute
 
 // paused says that a rollout is stopped, by an operator or in the fleet file.
@@ -36,7 +36,7 @@ func paused(w Want, f *Fleet, _ *Decision) error {
 	return nil
 }
 
-// behind waits for nodes of the groups that come first which are available and do not run the commit. A few of them are enough.
+// behind waits for Ready nodes of earlier groups that do not run the commit. A few of them are enough to decide.
 func behind(w Want, f *Fleet, d *Decision) error {
 	for _, group := range w.Place.Before {
 		for i := range f.Behind {
@@ -52,8 +52,8 @@ func behind(w Want, f *Fleet, d *Decision) error {
 	return nil
 }
 
-// runs waits for one node of a group that comes first. One that has come back since and waits for its slot waits for who is to try the commit again, who must
-// not wait for it.
+// runs waits for one node of an earlier group. A node that retries the commit does not wait for one that waits for a slot: that one is waiting for the
+// retry.
 func runs(w Want, group nodeselect.Group, node *Node) error {
 	if !node.Ready || node.Commit == w.Commit || w.Again && node.Wanted == w.Commit && node.Waits == ForSlot {
 		return nil
@@ -61,7 +61,7 @@ func runs(w Want, group nodeselect.Group, node *Node) error {
 	return notNow(whileBefore, "commit %.12s waits for group %q, which comes first: node %s does not run it yet%s", w.Commit, group.Name, node.Name, because(node, w.Commit))
 }
 
-// because says what a node that does not run a commit says itself.
+// because returns a node's own reason for not running a commit.
 func because(node *Node, commit string) string {
 	switch {
 	case node.Wanted != commit && node.Waits == ForFix:
@@ -78,8 +78,8 @@ func because(node *Node, commit string) string {
 	return ""
 }
 
-// notDone waits for the groups that come first, as far as all was read of them. That the last one is done says nothing of those before it: nodes that a commit
-// does not change run it at once.
+// notDone waits for the earlier groups that were read in full. A later group may be done before an earlier one, since nodes that a commit does not
+// change run it at once.
 func notDone(w Want, f *Fleet, d *Decision) error {
 	for _, ask := range []func(Want, *Fleet, nodeselect.Group) error{allRun, soaked, released} {
 		for _, group := range w.Place.Before {
@@ -105,9 +105,8 @@ func allRun(w Want, f *Fleet, group nodeselect.Group) error {
 	return nil
 }
 
-// soaked is about a group whose nodes all run the commit, but for those that are not available: these are no more than may be unavailable, and the others have
-// run it for as long as the group soaks. That a group has no nodes is believed after a while: one that was registered anew names no group until its agent
-// looks at the new commit.
+// soaked checks a group whose Ready nodes all run the commit. No more than maxUnavailable nodes may be unready, and the others must have run it for the
+// soak time. An empty group is believed only after a minute: a re-registered Node names no group until its agent polls.
 func soaked(w Want, f *Fleet, group nodeselect.Group) error {
 	members := f.Groups[group.Name].Members
 	if len(members) == 0 {
@@ -139,7 +138,7 @@ func soaked(w Want, f *Fleet, group nodeselect.Group) error {
 	return nil
 }
 
-// Soaks is for how long a group soaks still, all of whose nodes run a commit.
+// Soaks returns the remaining soak time of a group whose nodes all run a commit.
 func Soaks(group nodeselect.Group, members []Node, now time.Time) time.Duration {
 	soak := group.Soak.Duration
 	left := time.Duration(0)
@@ -151,7 +150,7 @@ func Soaks(group nodeselect.Group, members []Node, now time.Time) time.Duration 
 	return min(left, soak)
 }
 
-// released waits for nodes of a group that comes first and that hold a slot, whatever they say of themselves: one that is away may have died of this commit.
+// released waits for nodes of an earlier group that hold a slot, whatever their status: an unready one may have failed with this commit.
 func released(w Want, f *Fleet, group nodeselect.Group) error {
 	for _, slot := range f.Groups[group.Name].Slots {
 		if slot.Holder != "" && !f.Gone[slot.Holder] {
@@ -161,8 +160,8 @@ func released(w Want, f *Fleet, group nodeselect.Group) error {
 	return nil
 }
 
-// oneAtATime lets one node at a time change its member of etcd, whichever groups they are of: etcd says of each by itself that it could do without it. And
-// one at a time may try a commit again that was rolled back on several.
+// oneAtATime lets one node of all groups change its member of etcd at a time: etcd would allow each of two changes by itself. Likewise only one node at
+// a time retries a commit that was rolled back on several.
 func oneAtATime(w Want, f *Fleet, _ *Decision) error {
 	for _, slot := range f.Slots {
 		since := slot.Since.UTC().Format(time.RFC3339)

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// refused says that a node has blocked the commit, if that is known before all is read that was ever rolled back: each node of a fleet asks for as long as it
-// takes to push a fix.
+// refused refuses a blocked commit early, without reading past rollbacks. That saves requests: every node of a fleet asks until somebody pushes a fix.
 func refused(w Want, f *Fleet, d *Decision) error {
 	if f.Read&Past != 0 {
 		return nil
@@ -21,14 +20,13 @@ func refused(w Want, f *Fleet, d *Decision) error {
 	return err
 }
 
-// blocked refuses a commit that a node has blocked. A node that has blocked another one has to look at this one first: what it makes of it may be what did not
-// run, and then no other node is to find that out. That is not asked of a node on which another commit runs since, nor of one that somebody has taken out of its group:
+// blocked refuses a commit that a node has blocked. A node that has blocked another commit has to render this one first: it may give the same bad
+// manifests, and no other node should have to find that out. That does not apply to a node that runs a newer commit by now, nor to one without a group:
 // perch may not run there any more.
 //
-// Where a commit was rolled back and nobody knows that it is to blame, the nodes that did so try it again, and no others until one of them runs it: so it
-// takes no more nodes down than it has.
+// If a commit was rolled back without blame, only the nodes that did so retry it, until one of them runs it. So it takes no further nodes down.
 //
-// Who repairs itself does not wait until others have looked at the commit: that what it makes of the node is what they have blocked is reason enough.
+// A node that repairs itself does not wait for others to render the commit. It compares its own digest with their blocks instead.
 func blocked(w Want, f *Fleet, _ *Decision) error {
 	blocking := f.Blocked
 	if len(f.RolledBack)+len(f.Broken) > 0 {
@@ -60,7 +58,7 @@ func blocked(w Want, f *Fleet, _ *Decision) error {
 	return wait
 }
 
-// what names the commit that a node wants, and the one that others have tried if that is another one.
+// what names the wanted commit, and the blocked one if that is another.
 func what(w Want, block Block) string {
 	if block.Commit == w.Commit {
 		return fmt.Sprintf("commit %.12s", w.Commit)
@@ -73,8 +71,8 @@ func retry(commit string) string {
 	return fmt.Sprintf("`perch retry --fleet --commit %.12s --reason …`", commit)
 }
 
-// AllBlocked are all commits that did not run on a node, and still have not. Where an agent of the first release follows a newer one, what that one has left on the
-// Node may be older than what runs there.
+// AllBlocked returns the commits that have failed on a node and have not run there since. After a downgrade to the first release the Node's list may be
+// outdated.
 func (n Node) AllBlocked() []Block {
 	var all []Block
 	if n.Blocked != nil {
@@ -94,8 +92,8 @@ func (n Node) BacksOff(commit string) bool {
 	return n.Blocked != nil && n.Blocked.Commit == commit && !n.Blocked.Until.IsZero()
 }
 
-// ranAfter reports whether a commit runs on a node where it was rolled back, too, and has come to run there since it was blocked for the first time. One that is
-// blocked again later counts anew: else a commit could go from node to node, and be rolled back on each.
+// ranAfter reports whether a commit has run, after its first block, on a node that had rolled it back too. A block after that counts anew: else the
+// commit could go from node to node, and be rolled back on each.
 func ranAfter(nodes []Node, block Block) bool {
 	first := cmp.Or(block.Since, block.Time)
 	for _, node := range nodes {

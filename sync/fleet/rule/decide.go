@@ -2,10 +2,10 @@ package rule
 
 import "time"
 
-// Part is what is read of a fleet at one time, or several of that.
+// Part is a set of parts of a fleet. Each is read separately.
 type Part uint
 
-// Decide asks for them in this order: what keeps most nodes back comes first, and what costs most to read comes last.
+// Decide asks for them in this order: those that stop most nodes first, those that cost most to read last.
 const (
 	Operators Part = 1 << iota // what operators have said
 	Blocked                    // which nodes have blocked a commit
@@ -13,9 +13,9 @@ const (
 	Behind                     // a few nodes of the groups that come first, such as do not run the commit
 	Nearest                    // of the groups that come first those that may not be done: all their nodes, and then their slots
 	Slots                      // of the own group
-	Members                    // the nodes of the own group, and whether all who hold its slots are Nodes still
+	Members                    // the nodes of the own group, and whether the holders of its slots still have Nodes
 	Others                     // all nodes of the groups that come first, and then the slots of all groups
-	Last                       // Operators, Blocked and Past once more: whoever has released a slot may have blocked the commit just before
+	Last                       // Operators, Blocked and Past once more: a node may have blocked the commit just before it released its slot
 	All       = Last<<1 - 1
 )
 
@@ -24,14 +24,14 @@ type Fleet struct {
 	Read       Part // nothing is known of the rest
 	Now        time.Time
 	Control    Control
-	Blocked    []Node               // that have blocked a commit; who reads all nodes at once has those here, too, that have rolled one back
+	Blocked    []Node               // that have blocked a commit; in a Whole fleet also those that have rolled one back
 	RolledBack []Node               // that have rolled one back
 	Broken     []Node               // that have blocked one and are no Nodes any more: their slots say so
 	Behind     []Node               // a few of the groups that come first
 	Groups     map[string]Group     // by name: the own one, and those that come first of which all was read
 	Slots      []Slot               // of all groups
-	Gone       map[string]bool      // who holds a slot and is no Node any more
-	Chances    map[string]time.Time // since when nodes could have gone before this one: who is stopped, or polls once a day, must not keep a rollout waiting
+	Gone       map[string]bool      // holders of slots whose Nodes were deleted
+	Chances    map[string]time.Time // since when nodes could have gone first: one that is stopped, or polls daily, must not stall the rollout
 
 	lines map[queue]*line
 }
@@ -88,8 +88,8 @@ var rules = []struct {
 
 func nothing(Want, *Fleet, *Decision) error { return nil }
 
-// Decide is the rule of the fleet: whether a node may acquire a rollout slot, by what was read. A part of a fleet may be enough to keep a node back; to let it
-// go, all parts have to be there that concern it.
+// Decide is the rule of the fleet: it says from what was read whether a node may acquire a rollout slot. One part may be enough to stop a node. To let
+// it go, all parts that concern it have to be read.
 func Decide(w Want, f *Fleet) Decision {
 	var d Decision
 	for _, r := range rules {
@@ -109,7 +109,7 @@ func Decide(w Want, f *Fleet) Decision {
 
 func (w Want) concerns(part Part) bool {
 	if w.Repairs {
-		return part&(Operators|Blocked|Past|Slots) != 0 // the last say what nodes have blocked that are none any more
+		return part&(Operators|Blocked|Past|Slots) != 0 // the slots have the blocks of deleted Nodes
 	}
 	switch part {
 	case Behind, Nearest:
@@ -120,7 +120,7 @@ func (w Want) concerns(part Part) bool {
 	return true
 }
 
-// Whole is a fleet of which all was read. What is the same for many nodes is found out once, so nothing of it may be changed afterwards.
+// Whole marks a fleet as read in full. Decide then caches what many nodes have in common, so the fleet must not be changed afterwards.
 func Whole(f Fleet) *Fleet {
 	f.Read, f.lines = All, map[queue]*line{}
 	return &f

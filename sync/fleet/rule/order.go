@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// line is the nodes of a group that could go with a commit, in the order in which they do. Much of it is the same for all of them, and found out once.
+// line is the queue of a group's nodes that could take a commit. It caches what is the same for all of them.
 type line struct {
 	queue
 	Group
@@ -56,7 +56,7 @@ func (l *line) couldGo(node Node) bool {
 	return node.Ready && node.Commit != l.commit && !waitsForOthers && !blocked && !passed && Held(node.Name, l.Slots) == nil
 }
 
-// ahead are the nodes that go before one, the first one first. Nobody goes before one that is to try the commit again: the others wait for what comes of that.
+// ahead returns the nodes that go before one, in order. A node that retries the commit goes first: the others wait for its result.
 func (l *line) ahead(self *Node) []string {
 	if self.BacksOff(l.commit) {
 		return nil
@@ -64,7 +64,7 @@ func (l *line) ahead(self *Node) []string {
 	return l.names[:sort.Search(len(l.nodes), func(i int) bool { return order(l.nodes[i], *self, l.asked) >= 0 })]
 }
 
-// order puts first who is unhealthy, since it has least to lose; then who the fewest others need to reach the cluster; then by name.
+// order puts unhealthy nodes first, since they have least to lose; then those whose API server the fewest agents use; then it sorts by name.
 func order(a, b Node, asked map[string]int) int {
 	return cmp.Or(cmp.Compare(health(a), health(b)), cmp.Compare(asked[a.Name], asked[b.Name]), ByName(a.Name, b.Name))
 }

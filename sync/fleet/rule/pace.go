@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// When to ask again for a place. Who is next asks so often that not much of a change's length is lost, whatever that is; who is further behind
-// asks about once a change. So what a rollout costs the API server grows neither with the square of its nodes nor with how long a change takes.
+// When to ask again for a slot. The next node asks several times during a change, so that little time is lost. Nodes further back ask about once a
+// change. So the load on the API server grows neither with the square of the nodes nor with the length of a change.
 const (
 	whileNext    = time.Second
 	longestNext  = 5 * time.Second
@@ -16,7 +16,7 @@ const (
 	longestGuess = time.Minute
 )
 
-// pace is for a node before which so many others go.
+// pace is the wait of a node with so many others ahead of it.
 func (l *line) pace(ahead int) time.Duration {
 	half, rounds := l.halfAChange(), ahead/l.most
 	if rounds == 0 {
@@ -25,8 +25,8 @@ func (l *line) pace(ahead int) time.Duration {
 	return min(max(half*time.Duration(rounds), whileNext), longestWait)
 }
 
-// halfAChange is for how long those who hold a slot have held it: about half of how long a change takes. Clocks of other nodes may be wrong, which costs no
-// more than a look too many or too late.
+// halfAChange is the median time for which slots have been held: about half of a change. A wrong clock on another node only makes a request early or
+// late.
 func (l *line) halfAChange() time.Duration {
 	var had []time.Duration
 	for _, slot := range l.Slots {

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// place is about the own group: the node has to be one of it, and there has to be a place for one more.
+// place checks the node's own group: the node has to be a member, and a slot has to be free.
 func place(w Want, f *Fleet, d *Decision) error {
 	group := w.Place.Group.Name
 	members, slots := f.Groups[group].Members, f.Groups[group].Slots
 	self := named(w.Node, members)
-	if self == nil { // others take over the slot of a holder that is no Node, and it would change beside them
+	if self == nil { // without a Node its slot could be taken over while it changes
 		return notNow(whileNext, "commit %.12s waits for a rollout slot: Node %s was deleted or registered anew, and does not say yet where this node stands", w.Commit, w.Node)
 	}
 	q := queue{group, w.Commit, w.Place.Group.Most(len(members))}
@@ -48,7 +48,7 @@ func (l *line) place(self *Node, d *Decision) error {
 	return nil
 }
 
-// freed are the slots that may be taken: first of all those of nodes that will not release them.
+// freed returns the slots that may be taken, those of deleted Nodes first.
 func (l *line) freed() []Slot {
 	var free []Slot
 	for _, slot := range l.Slots {
@@ -87,18 +87,18 @@ func named(name string, nodes []Node) *Node {
 	return nil
 }
 
-// occupied are the nodes that change or are not there, and that in words.
+// occupied lists the nodes that change or are not Ready, and describes them.
 type occupied struct {
 	names []string
 	full  bool // some of them hold slots, and are all of the group
 	said  string
 }
 
-// occupied is the same for all that are Ready, and for all that are not: one that holds a slot does not ask.
+// occupied gives one result for all Ready nodes, and one for all others. A node that holds a slot does not call it.
 //
-// Of a holder that is no Node any more nothing is left but its slot, which is to be taken. Who is not Ready itself takes nothing away by changing, and waits only
-// for those that change: else two such nodes would keep each other from what repairs them. A degraded node counts by its slot alone, so that an operator can
-// take that away.
+// A holder whose Node was deleted does not count: its slot is taken over. An unready node waits only for nodes that change, since its own change takes
+// nothing down: else two unready nodes would keep each other from their fix. A degraded node counts only by its slot, so that an operator can take that
+// away.
 func (l *line) occupied(self *Node) occupied {
 	found, known := l.busy[self.Ready]
 	if known {

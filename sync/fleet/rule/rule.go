@@ -3,9 +3,9 @@
 // Decide is the rule, for the node's own agent and for those who look at the fleet. It asks, in this order: is anything paused, has a node blocked the commit,
 // are the groups that come first done with it, and is there a place for one more in the node's own group.
 //
-// What keeps too many nodes from changing at once is this: who changes holds one of its group's rollout slots. Slots are numbered, a node acquires
-// only one whose number is below the group's maxUnavailable, and it does so by compare-and-swap of what it has read. All else
-// here, such as the order, decides who is next and how soon, and may be wrong for a moment without harm.
+// One invariant limits how many nodes change at once: a changing node holds one of its group's rollout slots. Slots are numbered, a node acquires only
+// one below the group's maxUnavailable, and it does so by compare-and-swap. Everything else, such as the order, only decides which node is next and how
+// soon, and may be wrong for a moment without harm.
 package rule
 
 import (
@@ -19,14 +19,13 @@ import (
 type Want struct {
 	Node   string // its name
 	Commit string
-	Digest string // of what the commit makes of the node; only who Repairs is asked for it
+	Digest string // of the node's manifests in this commit; needed only with Repairs
 	Place  nodeselect.Place
 	Etcd   bool      // the commit changes the node's member of etcd
 	Again  bool      // the commit was rolled back on this node before, and may be tried there again
 	Since  time.Time // when it asked for the first time; zero: long ago, or not known
 
-	// Repairs says that the commit takes the place of a change that has failed on the node. That waits for no slot, no pause and no other group: the one
-	// question is whether other nodes have something against the commit itself.
+	// Repairs is set if the commit replaces a failed change. Such a commit waits for no slot, pause or group: only other nodes' blocks count.
 	Repairs bool
 }
 
@@ -46,8 +45,8 @@ type Node struct {
 	RolledBack   []RolledBack // before that
 }
 
-// Block is a commit that did not run on a node, and of which the node will not try again what it makes of it, or not before a time. Released agents know
-// the first four fields, and refuse the commit whatever the others say.
+// Block is a commit that has failed on a node. The node does not try its digest again, or not before Until. Released agents know the first four fields,
+// and refuse the commit whatever the others say.
 type Block struct {
 	Commit string    `json:"commit"`
 	Digest string    `json:"digest"`
@@ -59,7 +58,7 @@ type Block struct {
 	Replaced bool      `json:"replaced,omitempty"` // another commit runs there since
 }
 
-// RolledBack is a commit that was rolled back on a node, which has another one to speak of by now.
+// RolledBack is an earlier rollback on a node that has moved on to another commit.
 type RolledBack struct {
 	Block
 	Ran time.Time `json:"ran,omitzero"` // when it was seen to run there after all; zero if it was not
@@ -75,11 +74,11 @@ type Slot struct {
 	Since   time.Time
 	Etcd    bool        // its holder changes its member of etcd
 	Again   bool        // its holder tries a commit again that was rolled back there
-	Blocked []BlockedBy // what its holders have blocked, the newest first; it counts if the Node of who did, which says the same, is gone
+	Blocked []BlockedBy // what its holders have blocked, the newest first; counts if their Nodes are gone
 	Version string      // that a write has to name
 }
 
-// BlockedBy is a node's on a commit.
+// BlockedBy is a block, with the node that has made it.
 type BlockedBy struct {
 	Node string `json:"node"`
 	Block
@@ -112,12 +111,11 @@ func (m Mark) String() string {
 type Retry struct {
 	Commit string `json:"commit"`
 	Mark
-	// Seen says when each node had blocked its newest commit, by its own clock. What that node blocks later
-	// counts, whichever clock is ahead.
+	// Seen has the time of each node's newest block, by that node's clock. A later block counts again, whichever clock is ahead.
 	Seen map[string]time.Time `json:"seen,omitempty"`
 }
 
-// lifts reports whether an operator wants a commit to be tried although a node had blocked it when he said so.
+// lifts reports whether an operator's retry covers a block: it is for this commit, and came after the block.
 func (c Control) lifts(node string, block Block, commit string) bool {
 	if c.Retry == nil || c.Retry.Commit != commit {
 		return false

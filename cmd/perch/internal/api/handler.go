@@ -109,7 +109,7 @@ func writeJSON(w http.ResponseWriter, status int, what any) {
 	limitWrite(w)
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	json.NewEncoder(w).Encode(what) //nolint:errcheck // who does not wait for the answer does not get it
+	json.NewEncoder(w).Encode(what) //nolint:errcheck // the client has hung up
 }
 
 // limitWrite bounds the time for writing a response. The server has no such limit, since a client may wait long for a sync.

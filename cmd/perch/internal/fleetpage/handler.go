@@ -73,5 +73,5 @@ func encode(value any) []byte {
 func answer(w http.ResponseWriter, status int, data []byte) {
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(status)
-	w.Write(data) //nolint:errcheck // who does not wait for the answer does not get it
+	w.Write(data) //nolint:errcheck // the client has hung up
 }

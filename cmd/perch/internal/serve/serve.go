@@ -113,5 +113,5 @@ func Refuse(w http.ResponseWriter, status int, why string) {
 // Healthz responds as long as the process runs.
 var Healthz = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Write([]byte("ok\n")) //nolint:errcheck // who does not wait for the answer does not get it
+	w.Write([]byte("ok\n")) //nolint:errcheck // the client has hung up
 })

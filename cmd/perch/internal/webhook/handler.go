@@ -168,5 +168,5 @@ func answer(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	io.WriteString(w, text+"\n") //nolint:errcheck // who does not wait for the answer does not get it
+	io.WriteString(w, text+"\n") //nolint:errcheck // the client has hung up
 }
