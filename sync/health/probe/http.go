@@ -19,14 +19,21 @@ const userAgent = "kube-probe/1.37 perch"
 
 // transport is as the kubelet's (pkg/probe/http): no proxy, and certificates are not verified, since they are for other
 // names than a Pod's address.
-var transport = &http.Transport{
-	TLSClientConfig:    &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // see above
-	ForceAttemptHTTP2:  true,
-	DisableKeepAlives:  true,
-	DisableCompression: true,
+func transport(protocol *corev1.HTTPProtocol) *http.Transport {
+	t := &http.Transport{
+		TLSClientConfig:    &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // see above
+		ForceAttemptHTTP2:  true,
+		DisableKeepAlives:  true,
+		DisableCompression: true,
+	}
+	if protocol != nil && *protocol == corev1.HTTPProtocolHTTP2 { // which is only valid without TLS
+		t.Protocols = new(http.Protocols)
+		t.Protocols.SetUnencryptedHTTP2(true)
+	}
+	return t
 }
 
-// most of an answer is not wanted by anybody.
+// The bytes of an answer that are read, and that an error repeats.
 const (
 	mostBody  = 10 << 10
 	mostWords = 256
@@ -37,7 +44,7 @@ func runHTTP(ctx context.Context, spec *corev1.HTTPGetAction, address string, ti
 	if err != nil {
 		return &unrunError{err}
 	}
-	client := &http.Client{Timeout: timeout, Transport: transport, CheckRedirect: stayOnHost}
+	client := &http.Client{Timeout: timeout, Transport: transport(spec.Protocol), CheckRedirect: stayOnHost}
 	response, err := client.Do(request)
 	if err != nil {
 		return err

@@ -153,6 +153,42 @@ func TestEveryKindOfProbe(t *testing.T) {
 	}
 }
 
+// Kubernetes 1.37 lets a probe name its protocol. Such a server may speak no other.
+func TestAProbeSpeaksTheProtocolThatItNames(t *testing.T) {
+	cleartext := httptest.NewUnstartedServer(http.HandlerFunc(answer))
+	cleartext.Config.Protocols = new(http.Protocols)
+	cleartext.Config.Protocols.SetUnencryptedHTTP2(true)
+	cleartext.Start()
+	defer cleartext.Close()
+	rpc := grpc.NewServer()
+	grpc_health_v1.RegisterHealthServer(rpc, health.NewServer())
+	secure := httptest.NewUnstartedServer(rpc)
+	secure.EnableHTTP2 = true
+	secure.StartTLS()
+	defer secure.Close()
+
+	httpGet := func(protocol corev1.HTTPProtocol) corev1.ProbeHandler {
+		return corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromInt(portOf(t, cleartext.Listener.Addr().String())), Protocol: &protocol}}
+	}
+	service := func(mode corev1.GRPCProbeMode) corev1.ProbeHandler {
+		return corev1.ProbeHandler{GRPC: &corev1.GRPCAction{Port: int32(portOf(t, secure.Listener.Addr().String())), Mode: &mode}}
+	}
+	target := Target{Address: func(context.Context) (string, error) { return "127.0.0.1", nil }, Container: &corev1.Container{}}
+	for name, c := range map[string]struct {
+		handler corev1.ProbeHandler
+		passes  bool
+	}{
+		"HTTP2":     {httpGet(corev1.HTTPProtocolHTTP2), true},
+		"HTTP1":     {httpGet(corev1.HTTPProtocolHTTP1), false},
+		"TLS":       {service(corev1.GRPCProbeModeTLS), true},
+		"Plaintext": {service(corev1.GRPCProbeModePlaintext), false},
+	} {
+		if err := run(t.Context(), target, &corev1.Probe{ProbeHandler: c.handler, TimeoutSeconds: 300}); (err == nil) != c.passes {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestAPodWithoutAnAddressIsNotBlamed(t *testing.T) {
 	target := Target{Container: &corev1.Container{}, Address: func(context.Context) (string, error) { return "", errors.New("the runtime hangs") }}
 	err := run(t.Context(), target, &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt(1)}}})
