@@ -123,8 +123,8 @@ func (s *source) read(name string) ([]byte, error) {
 	return data, nil
 }
 
-// documents are those of a text, as far as it can be parsed. Who looks for the places of problems asks for the same few texts for each of
-// them, so they are kept: of texts as large together as one file may be.
+// documents parses a text as far as it can. Locating problems asks for the same few texts again and again, so they are cached, up to the size of one
+// file in all.
 func (s *source) documents(text []byte) []strictyaml.Document {
 	if docs, known := s.parsed[string(text)]; known {
 		return docs

@@ -41,8 +41,8 @@ func fetchRequest(g *advertisement, want plumbing.Hash, haves []plumbing.Hash, p
 	return b.Bytes(), nil
 }
 
-// wanted are the capabilities to use of a version 0 server. Not thin-pack: a pack has to stand alone. multi_ack changes nothing
-// for who says "done" at once, but there are hosts that serve nobody without it.
+// wanted are the capabilities to use of a version 0 server. Not thin-pack: a pack has to stand alone. multi_ack changes nothing for a client that says
+// "done" at once, but some hosts refuse clients without it.
 func (g *advertisement) wanted() (string, error) {
 	if g.shallow {
 		return "", errShallow
@@ -118,7 +118,7 @@ func demultiplex(r *pktReader, line []byte, to io.Writer) error {
 		}
 		switch line[0] {
 		case 1:
-			if len(line) == 1 { // git keeps a connection alive so; who reads from a pipe must not be woken by nothing
+			if len(line) == 1 { // git's keep-alive; the pipe's reader must not get an empty read
 				break
 			}
 			begun = true

@@ -37,7 +37,7 @@ var logRunner = wrapper{valued: "log-file log-file-size log-file-age flush-inter
 
 var (
 	shells = strings.Fields("sh ash bash dash ksh zsh")
-	// tools are of etcd's images. Who uses them is no member.
+	// tools are in etcd's images. A Pod that runs them is no member.
 	tools = strings.Fields("etcdctl etcdutl")
 	// ordinary programs start no other.
 	ordinary = strings.Fields(": [ awk break cat cd chmod chown continue cp curl cut date dirname df du echo exit export false find grep gzip head kill ln ls mkdir mkfifo mv pause " +

@@ -56,7 +56,7 @@ type kind struct {
 
 var (
 	secret = kind{"secret file", 0o077, "read or change it", "chmod 600", 64 << 10, false}
-	// Who can write these decides whom this node trusts, but everybody may know.
+	// These files decide whom this node trusts: anybody may read them, but not write.
 	public = kind{"file", 0o022, "change it, and with it whom this node trusts", "chmod go-w", 1 << 20, false}
 )
 
@@ -164,7 +164,7 @@ func IsBare(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.ContainsRune(name, filepath.Separator)
 }
 
-// Refused adds to the error of somebody who refuses these secrets when a new one counts, if that is not at once.
+// Refused adds a note to a server's refusal of these secrets: when a new one takes effect, if not at once.
 func Refused(err error, names ...string) error {
 	for _, name := range names {
 		if IsBare(name) {

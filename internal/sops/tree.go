@@ -110,7 +110,7 @@ func (o *output) Write(p []byte) (int, error) {
 	return o.text.Write(p)
 }
 
-// add is Write for those who look at the end whether all of it has found room.
+// add is Write without an error. The caller checks at the end whether everything has fitted.
 func (o *output) add(texts ...string) {
 	for _, text := range texts {
 		_, _ = o.Write([]byte(text))

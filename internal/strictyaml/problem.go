@@ -59,7 +59,7 @@ func LinesOf[P any](problems []P, line func(P) string) string {
 	return Lines(lines)
 }
 
-// maxLines is how many problems an error names: who has more will not read them all at once.
+// maxLines is how many problems an error names: nobody reads more at once.
 const maxLines = 50
 
 // Lines is the text of an error that has one line for each problem, cut to what a person reads and a log takes.

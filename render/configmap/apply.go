@@ -20,7 +20,7 @@ import (
 type Objects interface {
 	// Get returns one, nil if there is none of that name.
 	Get(kind, namespace, name string) *Object
-	// Others says which there are of a kind, for who has asked for one in vain.
+	// Others lists the objects of a kind, for the error about a missing one.
 	Others(kind, namespace, name string) string
 }
 

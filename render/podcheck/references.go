@@ -79,7 +79,7 @@ func isSecretVolume(field string) bool {
 	return strings.HasPrefix(field, "spec.volumes[") && strings.HasSuffix(field, "].secret")
 }
 
-// insteadOfSecret tells who wants a Secret in the environment how to have it.
+// insteadOfSecret says how to get a Secret's value into the environment.
 func insteadOfSecret(field string) string {
 	field = strings.TrimSuffix(field, ".name")
 	if !strings.HasSuffix(field, ".secretKeyRef") && !strings.HasSuffix(field, ".secretRef") || strings.HasPrefix(field, "spec.volumes[") {

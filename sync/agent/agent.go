@@ -60,34 +60,34 @@ type Agent struct {
 	Fleet Fleet
 	place *nodeselect.Place // of the newest revision that this node accepts; nil: none is known yet
 
-	// Alive, if not nil, feeds the watchdog. Each step of the loop calls it with the longest time until the next call; 0: a moment. LongestLook bounds a
+	// Alive, if not nil, feeds the watchdog. Each step of the loop calls it with the longest time until the next call; 0: a moment. LongestPoll bounds a
 	// poll of Git, rendering included.
 	Alive       func(within time.Duration)
-	LongestLook time.Duration
+	LongestPoll time.Duration
 
 	// Watch, if not nil, watches staticPodPath instead of the kernel: it sends soon after a change, until the context ends.
 	Watch func(ctx context.Context, changed chan<- struct{})
 	// Render, if not nil, replaces render.Overlays. The simulator uses it to render each tree once.
 	Render Renderer
 
-	steering steering
-	retried  []string       // digests that were retried, and could not be removed from retries.json
-	pardon   pardon         // the last one
-	poll                    // the last one of the last sync
-	newest   *gitsrc.Commit // that was accepted by this process
-	alarm    string         // that has been logged
-	prepared prepared
-	settles  time.Time // when to publish the status to the fleet again
-	standsIn time.Time // when to check the stand-ins again; zero: there are none
-	file     fleetFile
-	degraded bool // and that has been logged
-	drift    drift
-	volumes  mounted
-	letGo    letGo
-	last     history.LastSync
-	mute     bool // the failure to record the last sync has been logged
+	steering   steering
+	retried    []string       // digests that were retried, and could not be removed from retries.json
+	pardon     pardon         // the last one
+	poll                      // the last one of the last sync
+	newest     *gitsrc.Commit // that was accepted by this process
+	alarm      string         // that has been logged
+	prepared   prepared
+	settles    time.Time // when to publish the status to the fleet again
+	standsIn   time.Time // when to check the stand-ins again; zero: there are none
+	file       fleetFile
+	degraded   bool // and that has been logged
+	drift      drift
+	volumes    mounted
+	aborted    abortedRollback
+	last       history.LastSync
+	unrecorded bool // the failure to record the last sync has been logged
 
-	turning, staying, resuming, healing, following reporter
+	rollingBack, applyingHeld, resuming, healing, following reporter
 }
 
 // prepared caches the result of rendering the last commit. A poll that finds the same commit then costs one request to Git.
@@ -135,8 +135,8 @@ func (a *Agent) syncBy(ctx context.Context, commit string) (rollout.Outcome, err
 	return outcome, err
 }
 
-// learn records the newest commit before it is applied. A change may take an hour, and the status has to show the commit meanwhile.
-func (a *Agent) learn() {
+// recordNewest records the newest commit before it is applied. A change may take an hour, and the status has to show the commit meanwhile.
+func (a *Agent) recordNewest() {
 	last := a.History.LastSync()
 	before := last
 	if !reflect.DeepEqual(a.last.Wanted, last.Wanted) {
@@ -151,10 +151,10 @@ func (a *Agent) learn() {
 func (a *Agent) record() {
 	a.last.StandIns = a.History.LastSync().StandIns // they are also updated between syncs
 	err := errors.Join(a.History.SaveLastSync(a.last), a.History.SaveProgress(history.Progress{}))
-	if err != nil && !a.mute {
+	if err != nil && !a.unrecorded {
 		a.Log.WithError(err).Warn("status will not show the latest syncs")
 	}
-	a.mute = err != nil
+	a.unrecorded = err != nil
 }
 
 func text(err error) string {
@@ -170,14 +170,14 @@ func (a *Agent) steeredSync(ctx context.Context, q request) (rollout.Outcome, er
 		if a.Began != nil {
 			a.Began()
 		}
-		q = a.steering.look(q)
+		q = a.steering.take(q)
 		outcome, err := a.sync(ctx, q)
-		inVain, steered := a.leftInVain(), a.steering.wasSteered()
+		inVain, steered := a.abortedInVain(), a.steering.wasSteered()
 		if ctx.Err() != nil || !inVain && !steered {
 			return outcome, err
 		}
 		if steered { // the revision that a rollback was aborted for has not been tried yet
-			a.letGo = letGo{}
+			a.aborted = abortedRollback{}
 		}
 		q.commit = "" // that sync may have taken hours
 	}
@@ -188,7 +188,7 @@ func (a *Agent) sync(ctx context.Context, q request) (rollout.Outcome, error) {
 	if begun, outcome, err := a.obey(ctx, q); begun {
 		return outcome, err
 	}
-	resumed, resumedErr := a.attended(ctx, q, a.resume)
+	resumed, resumedErr := a.interruptible(ctx, q, a.resume)
 	if a.steering.wasSteered() {
 		return resumed, resumedErr
 	}
@@ -196,24 +196,24 @@ func (a *Agent) sync(ctx context.Context, q request) (rollout.Outcome, error) {
 	if resumed == rollout.Interrupted && ctx.Err() != nil || resumed == rollout.Failed { // Failed: staticPodPath is missing, so no commit could be applied either
 		return resumed, resumedErr
 	}
-	stayed, stayErr := a.attended(ctx, q, a.stay)
-	a.staying.report(ctx, a.Log, stayed, stayErr)
+	stayed, stayErr := a.interruptible(ctx, q, a.applyHeld)
+	a.applyingHeld.report(ctx, a.Log, stayed, stayErr)
 	switch {
 	case a.steering.wasSteered(), stayed == rollout.Confirmed, stayed == rollout.RolledBack, stayed == rollout.Degraded, stayed == rollout.Interrupted:
 		return stayed, stayErr
-	case a.ordered() != "" && (resumed == rollout.Confirmed || resumed == rollout.RolledBack): // an operator waits for this result, and a poll may take long
+	case a.heldAt() != "" && (resumed == rollout.Confirmed || resumed == rollout.RolledBack): // an operator waits for this result, and a poll may take long
 		return resumed, resumedErr
 	}
 	a.noticeDrift(ctx)
-	outcome, err := a.attended(ctx, q, a.follow)
+	outcome, err := a.interruptible(ctx, q, a.follow)
 	for outcome == rollout.Interrupted && errors.Is(err, errNewer) { // a newer commit came during the rollback
-		outcome, err = a.attended(ctx, q, a.goOn)
+		outcome, err = a.interruptible(ctx, q, a.applyReplacement)
 	}
 	if a.steering.wasSteered() {
 		return outcome, err
 	}
 	a.healed(ctx, outcome)
-	if stayed != rollout.Unchanged && a.ordered() != "" { // the operator's revision could not be begun; that matters more than the commit that waits
+	if stayed != rollout.Unchanged && a.heldAt() != "" { // the operator's revision could not be begun; that matters more than the commit that waits
 		return stayed, stayErr
 	}
 	a.following.of(a.last.Commit).report(ctx, a.Log, outcome, err)
@@ -244,15 +244,15 @@ func (a *Agent) withoutGit(ctx context.Context, q request, outcome rollout.Outco
 	if resumedErr != nil {
 		return resumed, errors.Join(resumedErr, err)
 	}
-	if healed, healErr := a.attended(ctx, q, a.heal); healed != rollout.Unchanged {
+	if healed, healErr := a.interruptible(ctx, q, a.heal); healed != rollout.Unchanged {
 		return healed, errors.Join(err, healErr)
 	}
 	return outcome, err
 }
 
-// goOn applies the revision that a rollback was aborted for: the operator's if there is one, else the newest commit.
-func (a *Agent) goOn(ctx context.Context, q request) (rollout.Outcome, error) {
-	if outcome, err := a.stay(ctx, q); outcome != rollout.Unchanged || err != nil {
+// applyReplacement applies the revision that a rollback was aborted for: the operator's if there is one, else the newest commit.
+func (a *Agent) applyReplacement(ctx context.Context, q request) (rollout.Outcome, error) {
+	if outcome, err := a.applyHeld(ctx, q); outcome != rollout.Unchanged || err != nil {
 		return outcome, err
 	}
 	return a.follow(ctx, q)
@@ -275,7 +275,7 @@ func (a *Agent) follow(ctx context.Context, q request) (rollout.Outcome, error) 
 	if err == nil {
 		a.last.Wanted, a.place = &next.Origin, new(next.Place)
 	}
-	a.learn()
+	a.recordNewest()
 	if err := errors.Join(err, a.accept()); err != nil {
 		return OutcomeOf(err), err
 	}

@@ -30,7 +30,7 @@ const (
 // Heal logs new edits by hand in staticPodPath, and undoes them unless they are only to be reported. It does not need Git. `perch rollback` interrupts
 // it.
 func (a *Agent) Heal(ctx context.Context) (rollout.Outcome, error) {
-	return a.attended(ctx, request{}, a.heal)
+	return a.interruptible(ctx, request{}, a.heal)
 }
 
 func (a *Agent) heal(ctx context.Context, q request) (rollout.Outcome, error) {
@@ -52,7 +52,7 @@ func (a *Agent) noticeDrift(ctx context.Context) {
 		return // the next change reports the error
 	}
 	found.Changes = append(found.Changes, a.volumes.left...)
-	a.sayForeign(found.Foreign)
+	a.logForeign(found.Foreign)
 	if !slices.Equal(found.Changes, a.drift.seen) {
 		for _, change := range found.Changes {
 			if slices.Contains(a.drift.seen, change) {
@@ -93,8 +93,8 @@ func (a *Agent) healed(ctx context.Context, outcome rollout.Outcome) {
 	d.again = time.Now().Add(d.waits.NextBackOff())
 }
 
-// sayForeign logs the files that have appeared since the last scan.
-func (a *Agent) sayForeign(now map[string]string) {
+// logForeign logs the files that have appeared since the last scan.
+func (a *Agent) logForeign(now map[string]string) {
 	for _, file := range slices.Sorted(maps.Keys(now)) {
 		if a.drift.foreign != nil && a.drift.foreign[file] != now[file] {
 			a.Log.WithField("file", file).Warnf("somebody has put a file into staticPodPath that is not perch's: it %s; it is left alone", now[file])

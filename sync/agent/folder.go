@@ -21,7 +21,7 @@ type folder struct {
 	path    string
 	log     logrus.FieldLogger
 	watcher *fsnotify.Watcher // nil where there can be none
-	said    bool
+	warned  bool
 	cancel  context.CancelFunc
 	watch   sync.WaitGroup
 }
@@ -39,7 +39,7 @@ func (a *Agent) watchFolder(ctx context.Context) *folder {
 	}
 	var err error
 	if f.watcher, err = fsnotify.NewWatcher(); err != nil {
-		f.say(err)
+		f.warn(err)
 		return f
 	}
 	f.keep()
@@ -53,17 +53,17 @@ func (f *folder) keep() {
 		return
 	}
 	if err := f.watcher.Add(f.path); err != nil {
-		f.say(err)
+		f.warn(err)
 		return
 	}
-	f.said = false
+	f.warned = false
 }
 
-func (f *folder) say(err error) {
-	if !f.said {
+func (f *folder) warn(err error) {
+	if !f.warned {
 		f.log.WithError(err).Warn("staticPodPath cannot be watched: changes by hand are noticed at the next sync only")
 	}
-	f.said = true
+	f.warned = true
 }
 
 func (f *folder) follow(ctx context.Context) {

@@ -16,12 +16,12 @@ import (
 
 var errNewer = errors.New("another revision replaces the change that is being rolled back")
 
-// attended runs a step that may take minutes, and cancels it if an operator chooses another revision. During a rollback it also polls Git, and aborts
+// interruptible runs a step that may take minutes, and cancels it if an operator chooses another revision. During a rollback it also polls Git, and aborts
 // the rollback for a fix. A change that goes forward always ends before a newer commit begins.
-func (a *Agent) attended(ctx context.Context, q request, do func(context.Context, request) (rollout.Outcome, error)) (rollout.Outcome, error) {
+func (a *Agent) interruptible(ctx context.Context, q request, do func(context.Context, request) (rollout.Outcome, error)) (rollout.Outcome, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a.steering.attend(cancel)
+	a.steering.setCancel(cancel)
 	if a.RollbackPoll == 0 {
 		return do(ctx, q)
 	}
@@ -45,10 +45,10 @@ func (a *Agent) pollForFix(ctx context.Context, cancel context.CancelCauseFunc, 
 			continue
 		}
 		next, err := a.replacement(ctx, failing)
-		if err != nil || !failing.MayReplace(next) || !a.letGo.mayTry(failing, next) || !a.hasImages(ctx, failing, next) || !alone && a.isOpposed(ctx, next) {
+		if err != nil || !failing.MayReplace(next) || !a.aborted.mayTry(failing, next) || !a.hasImages(ctx, failing, next) || !alone && a.isOpposed(ctx, next) {
 			continue
 		}
-		a.letGo.done, a.letGo.isNew = true, true
+		a.aborted.done, a.aborted.isNew = true, true
 		a.Log.WithField("commit", next.ShortCommit()).WithField("digest", next.Short()).Info(errNewer)
 		cancel(errNewer)
 		return
@@ -57,7 +57,7 @@ func (a *Agent) pollForFix(ctx context.Context, cancel context.CancelCauseFunc, 
 
 // replacement is the revision to run instead of a failing change: the operator's, unless the rollback leads there anyway, else the newest commit.
 func (a *Agent) replacement(ctx context.Context, failing *rollout.Failing) (history.Revision, error) {
-	if digest := a.ordered(); digest != "" && !failing.State.ReturnsTo(digest) {
+	if digest := a.heldAt(); digest != "" && !failing.State.ReturnsTo(digest) {
 		return a.History.Load(digest)
 	}
 	return a.Prepare(ctx)
@@ -69,11 +69,11 @@ func (a *Agent) isOpposed(ctx context.Context, next history.Revision) bool {
 	return a.Fleet != nil && !next.Kept && a.Fleet.Against(ctx, status.Node{Wanted: &next.Origin, Place: &next.Place}) != nil
 }
 
-// leftInVain reports, once, whether a rollback was aborted for a revision that could not be begun. The rollback then goes on at once, not at the next
+// abortedInVain reports, once, whether a rollback was aborted for a revision that could not be begun. The rollback then goes on at once, not at the next
 // sync.
-func (a *Agent) leftInVain() bool {
-	change, isNew := a.History.State().InProgress, a.letGo.isNew
-	a.letGo.isNew = false
+func (a *Agent) abortedInVain() bool {
+	change, isNew := a.History.State().InProgress, a.aborted.isNew
+	a.aborted.isNew = false
 	return isNew && change != nil && change.RolledBack() && change.Problem() == ""
 }
 
@@ -85,7 +85,7 @@ func (a *Agent) current(ctx context.Context, next history.Revision) error {
 	if next.Kept || a.fetched != nil && time.Since(a.fetchedAt) < recently {
 		return nil
 	}
-	a.alive(a.LongestLook)
+	a.alive(a.LongestPoll)
 	defer a.alive(0)
 	var err error
 	switch a.poll, err = a.fetch(ctx, alone); {
@@ -100,20 +100,20 @@ func (a *Agent) current(ctx context.Context, next history.Revision) error {
 // recently is how old an answer of Git may be by which a change is begun.
 const recently = 30 * time.Second
 
-// letGo records the revision that a rollback was last aborted for, or was about to be.
-type letGo struct {
+// abortedRollback records the revision that a rollback was last aborted for, or was about to be.
+type abortedRollback struct {
 	change, digest string
 	done           bool
-	isNew          bool      // and leftInVain has not been asked since
+	isNew          bool      // and abortedInVain has not been asked since
 	again          time.Time // when its images are asked for again
 }
 
 // mayTry reports whether to abort a rollback for a revision. That is done once for each revision, since some checks fail only when it is applied. A
 // missing image is requested once a minute.
-func (l *letGo) mayTry(failing *rollout.Failing, next history.Revision) bool {
+func (l *abortedRollback) mayTry(failing *rollout.Failing, next history.Revision) bool {
 	change := failing.Change.To.Digest + failing.Change.Started.String()
 	if l.change != change || l.digest != next.Digest {
-		*l = letGo{change: change, digest: next.Digest}
+		*l = abortedRollback{change: change, digest: next.Digest}
 	}
 	if l.done || time.Now().Before(l.again) {
 		return false

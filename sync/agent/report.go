@@ -19,12 +19,12 @@ type reporter struct {
 	about string    // the commit
 }
 
-// anew matches the parts of an error that differ each time: a connection's source port, the name of a temporary file, and the current time in an error
+// volatile matches the parts of an error that differ each time: a connection's source port, the name of a temporary file, and the current time in an error
 // of crypto/x509.
-var anew = regexp.MustCompile(`[0-9]{5,}|current time [^ ]+`)
+var volatile = regexp.MustCompile(`[0-9]{5,}|current time [^ ]+`)
 
 // wording is an error's text without these parts.
-func wording(text string) string { return anew.ReplaceAllString(text, "") }
+func wording(text string) string { return volatile.ReplaceAllString(text, "") }
 
 // patience is how often to log a wait for other nodes. Their names and times change at each try; the status has the latest.
 const patience = 10 * time.Minute

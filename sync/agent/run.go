@@ -18,7 +18,7 @@ func (a *Agent) Run(ctx context.Context, pace Pace, asked <-chan struct{}) {
 	a.publish(nil)
 	// A heal before the first poll updates the recorded sync.
 	a.last = a.History.LastSync()
-	state, ordered := a.History.State(), a.ordered()
+	state, ordered := a.History.State(), a.heldAt()
 	if state.InProgress == nil && state.Confirmed != nil && (ordered == "" || ordered == state.Confirmed.Digest) { // else a change is unfinished, or an operator is waiting
 		a.healNow(ctx)
 		a.settle(ctx) // the previous process may have left a slot that others wait for
@@ -76,7 +76,7 @@ func (a *Agent) wait(ctx context.Context, next time.Time, asked, changed <-chan 
 func (a *Agent) renewMirrors(ctx context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a.steering.attend(cancel)
+	a.steering.setCancel(cancel)
 	a.Rollout.RenewMirrors(ctx)
 }
 

@@ -46,9 +46,9 @@ func (a *Agent) settle(ctx context.Context) {
 	}
 }
 
-// tellRollback publishes in the background that a revision is being rolled back, until the returned func is called. Other nodes may be about to begin
+// publishRollback publishes in the background that a revision is being rolled back, until the returned func is called. Other nodes may be about to begin
 // it, and the rollback takes minutes.
-func (a *Agent) tellRollback(ctx context.Context) (over func()) {
+func (a *Agent) publishRollback(ctx context.Context) (over func()) {
 	now := a.Status()
 	ctx, cancel := context.WithCancel(ctx)
 	var telling sync.WaitGroup

@@ -40,8 +40,8 @@ func (a *Agent) standIn(ctx context.Context) {
 // besideStandIns keeps checking stand-ins during a poll: Git may be down together with the API server.
 func (a *Agent) besideStandIns(ctx context.Context, ask func()) {
 	a.standIn(ctx)
-	over := time.Now().Add(a.LongestLook)
-	a.alive(a.LongestLook)
+	over := time.Now().Add(a.LongestPoll)
+	a.alive(a.LongestPoll)
 	if a.standsIn.IsZero() {
 		ask()
 		return

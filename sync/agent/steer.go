@@ -37,7 +37,7 @@ type request struct {
 func (a *Agent) options(q request) rollout.Options {
 	o := rollout.Options{PutsBack: q.putBack, LeaveDrift: a.leavesDrift(q), Current: a.current}
 	if a.Fleet != nil {
-		o.RollsBack = a.tellRollback
+		o.RollsBack = a.publishRollback
 		if !q.alone {
 			o.Acquire, o.Against = a.acquire, a.against
 		}
@@ -73,8 +73,8 @@ func (s *steering) want(change func(*request)) {
 	change(&s.next)
 }
 
-// look takes the pending request, and merges it into the one that the sync has had so far.
-func (s *steering) look(before request) request {
+// take returns the pending request, merged into the one that the sync has had so far.
+func (s *steering) take(before request) request {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	q := s.next
@@ -90,8 +90,8 @@ func (s *steering) wasSteered() bool {
 	return s.steered
 }
 
-// attend sets the step that Steer cancels.
-func (s *steering) attend(cancel context.CancelCauseFunc) {
+// setCancel sets the step that Steer cancels.
+func (s *steering) setCancel(cancel context.CancelCauseFunc) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	s.cancel = cancel
@@ -116,20 +116,20 @@ func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollou
 		return false, rollout.Unchanged, nil
 	}
 	if !state.InProgress.RolledBack() && !state.ReturnsTo(hold.Revision) && hold.File == "" {
-		outcome, err := a.attended(ctx, q, a.stay)
+		outcome, err := a.interruptible(ctx, q, a.applyHeld)
 		if a.steering.wasSteered() { // the operator has changed the target again, and the sync restarts
 			return true, outcome, err
 		}
-		if a.ordered() != hold.Revision { // the node was released meanwhile
+		if a.heldAt() != hold.Revision { // the node was released meanwhile
 			return false, rollout.Unchanged, nil
 		}
 		if change := a.History.State().InProgress; change == nil || change.To.Digest == hold.Revision {
-			a.staying.report(ctx, a.Log, outcome, err)
+			a.applyingHeld.report(ctx, a.Log, outcome, err)
 			return true, outcome, err
 		}
 	}
 	_, err = a.Rollout.RollBack(fmt.Sprintf("an operator wants revision %s", history.Origin{Digest: hold.Revision}.Short()))
-	a.turning.report(ctx, a.Log, rollout.Failed, err)
+	a.rollingBack.report(ctx, a.Log, rollout.Failed, err)
 	return false, rollout.Unchanged, nil // a change that cannot be rolled back comes to its end
 }
 
@@ -164,16 +164,16 @@ func (a *Agent) resume(ctx context.Context, q request) (rollout.Outcome, error) 
 	return a.Rollout.Resume(ctx, a.options(q))
 }
 
-// ordered returns the digest of the revision that an operator holds the node at; empty if there is none.
-func (a *Agent) ordered() string {
+// heldAt returns the digest of the revision that an operator holds the node at; empty if there is none.
+func (a *Agent) heldAt() string {
 	if hold := a.History.Holds().Node; hold != nil {
 		return hold.Revision
 	}
 	return ""
 }
 
-// stay applies the revision that an operator holds the node at. Unchanged means that the node runs it, or that there is none.
-func (a *Agent) stay(ctx context.Context, q request) (rollout.Outcome, error) {
+// applyHeld applies the revision that an operator holds the node at. Unchanged means that the node runs it, or that there is none.
+func (a *Agent) applyHeld(ctx context.Context, q request) (rollout.Outcome, error) {
 	hold := a.History.Holds().Node
 	confirmed := a.History.State().Confirmed
 	if hold == nil || hold.Revision == "" || confirmed != nil && confirmed.Digest == hold.Revision && a.History.State().InProgress == nil {
@@ -189,14 +189,14 @@ func (a *Agent) stay(ctx context.Context, q request) (rollout.Outcome, error) {
 	revision.Overrides, a.last.Commit = hold.Overrides, revision.Commit
 	o := a.options(q)
 	o.Current = func(context.Context, history.Revision) error { // its images may have taken an hour
-		if a.ordered() != hold.Revision {
+		if a.heldAt() != hold.Revision {
 			return errOther
 		}
 		return nil
 	}
 	outcome, err := a.Rollout.Apply(ctx, revision, o)
 	if errors.Is(err, errOther) {
-		return a.stay(ctx, q)
+		return a.applyHeld(ctx, q)
 	}
 	return outcome, err
 }
@@ -249,7 +249,7 @@ func (a *Agent) overdue() bool {
 // Obey finishes what was interrupted and brings the node to the revision that an operator holds it at, without a poll.
 func (a *Agent) Obey(ctx context.Context) (rollout.Outcome, error) {
 	defer a.History.SaveProgress(history.Progress{}) //nolint:errcheck // status would show a step that is over
-	q := a.steering.look(request{})
+	q := a.steering.take(request{})
 	if begun, outcome, err := a.obey(ctx, q); begun {
 		return outcome, err
 	}
@@ -257,7 +257,7 @@ func (a *Agent) Obey(ctx context.Context) (rollout.Outcome, error) {
 	if resumed == rollout.Interrupted && ctx.Err() != nil {
 		return resumed, err
 	}
-	if stayed, stayErr := a.stay(ctx, q); stayed != rollout.Unchanged {
+	if stayed, stayErr := a.applyHeld(ctx, q); stayed != rollout.Unchanged {
 		return stayed, stayErr
 	}
 	return resumed, err

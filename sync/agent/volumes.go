@@ -7,8 +7,8 @@ import (
 
 // mounted is what the agent knows of the folders that Pods mount in place of ConfigMaps and Secrets.
 type mounted struct {
-	left []string // what somebody has changed in them by hand, and what stays so, a sentence for each folder
-	said string   // the wording of the last error: it is logged once, however long it lasts
+	left      []string // what somebody has changed in them by hand, and what stays so, a sentence for each folder
+	lastError string   // the wording of the last error: it is logged once, however long it lasts
 }
 
 // lookAfterVolumes repairs the folders that Pods mount in place of ConfigMaps and Secrets, and removes unused ones. It runs first, even on a held or
@@ -22,7 +22,7 @@ func (a *Agent) lookAfterVolumes(ctx context.Context) {
 	}
 	err = errors.Join(err, a.Rollout.PruneVolumes(ctx)) // also if the disk is full: that makes room
 	said := wording(text(err))
-	if err != nil && said != a.volumes.said {
+	if err != nil && said != a.volumes.lastError {
 		a.Log.WithError(err).Error("the files that Pods mount in place of ConfigMaps and Secrets cannot be looked after")
 	}
 	a.volumes = mounted{left, said}

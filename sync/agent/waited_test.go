@@ -47,9 +47,9 @@ func TestThatGitIsAskedOnceMoreMayTakeLong(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
 	var promised time.Duration
-	s.LongestLook, s.Alive = time.Hour, func(within time.Duration) { promised = within }
+	s.LongestPoll, s.Alive = time.Hour, func(within time.Duration) { promised = within }
 	s.Source = asked{s.Source, func() {
-		if promised != s.LongestLook {
+		if promised != s.LongestPoll {
 			t.Errorf("a look at Git may take %s", promised)
 		}
 	}}

@@ -30,8 +30,8 @@ type Certificate struct {
 // Use is a file that somebody besides the Pods needs.
 type Use struct{ By, File string }
 
-// Of returns the certificates that are named by the Pods of a set and by others. The one that has to be renewed first comes first, and what cannot be
-// read last. Files that are not there are left out: who needs them says so.
+// Of returns the certificates that the Pods of a set and others name, the most urgent first and unreadable ones last. Missing files are left out: the
+// program that needs one reports that itself.
 func Of(set render.Manifests, others ...Use) []Certificate {
 	r := reader{seen: map[string]bool{}}
 	for _, manifest := range set {

@@ -22,11 +22,11 @@ import (
 
 // Why a member gives no answer. Any other error is the member's own.
 var (
-	errRefused  = errors.New("nothing listens")     // its machine says so
-	errDistrust = errors.New("it is not trusted")   // one does not accept the other's certificate, or they do not speak TLS both
-	errSilent   = errors.New("it does not answer")  // or not in time
-	errClosed   = errors.New("it does not let in")  // the client lacks the right
-	errAway     = errors.New("it is not reachable") // no way to its machine, or back
+	errRefused     = errors.New("nothing listens")     // its machine says so
+	errDistrust    = errors.New("it is not trusted")   // one does not accept the other's certificate, or they do not speak TLS both
+	errSilent      = errors.New("it does not answer")  // or not in time
+	errClosed      = errors.New("it does not let in")  // the client lacks the right
+	errUnreachable = errors.New("it is not reachable") // no way to its machine, or back
 )
 
 // ask connects to one member at one URL, and calls do. The error says why there was no answer.
@@ -120,15 +120,15 @@ type witness struct {
 	credentials.TransportCredentials
 	reach func(ctx context.Context, network, address string) (net.Conn, error)
 
-	mutex           sync.Mutex
-	dialed, greeted error
+	mutex             sync.Mutex
+	dialed, handshake error
 }
 
 func (w *witness) dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := w.reach(ctx, "tcp", address)
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	w.dialed, w.greeted = err, nil
+	w.dialed, w.handshake = err, nil
 	return conn, err
 }
 
@@ -136,7 +136,7 @@ func (w *witness) ClientHandshake(ctx context.Context, authority string, conn ne
 	secure, info, err := w.TransportCredentials.ClientHandshake(ctx, authority, conn)
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	w.greeted = err
+	w.handshake = err
 	return secure, info, err
 }
 
@@ -152,9 +152,9 @@ func (w *witness) why(err error) error {
 	case errors.Is(w.dialed, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w: %w", errRefused, w.dialed)
 	case w.dialed != nil:
-		return fmt.Errorf("%w: %w", errAway, w.dialed)
-	case w.greeted != nil && distrust(w.greeted):
-		return fmt.Errorf("%w: %w", errDistrust, w.greeted)
+		return fmt.Errorf("%w: %w", errUnreachable, w.dialed)
+	case w.handshake != nil && distrust(w.handshake):
+		return fmt.Errorf("%w: %w", errDistrust, w.handshake)
 	case strings.Contains(said.Message(), "remote error: tls: "):
 		return fmt.Errorf("%w: %s", errDistrust, said.Message())
 	}

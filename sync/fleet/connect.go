@@ -52,21 +52,21 @@ func connect(c Config, timeout time.Duration) (*client, error) {
 	config.UserAgent = "perch/" + c.Version
 	encryption, err := rest.TLSConfigFor(config)
 	if err != nil {
-		return nil, &unwillingError{fmt.Errorf("kubernetes.kubeconfig %s: %w", c.Kubeconfig, err)}
+		return nil, &permanentError{fmt.Errorf("kubernetes.kubeconfig %s: %w", c.Kubeconfig, err)}
 	}
 	transport := &http.Transport{Proxy: config.Proxy, DialContext: (&net.Dialer{Timeout: timeout}).DialContext, TLSClientConfig: encryption,
 		TLSHandshakeTimeout: timeout, IdleConnTimeout: 2 * longestIdle, MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}
 	if transport.Proxy == nil {
 		environment, err := access.Proxy()
 		if err != nil {
-			return nil, &unwillingError{err}
+			return nil, &permanentError{err}
 		}
 		transport.Proxy = func(r *http.Request) (*url.URL, error) { return environment(r.URL) }
 		transport.OnProxyConnectResponse = access.ProxyAnswered
 	}
 	authenticated, err := rest.HTTPWrappersForConfig(config, transport)
 	if err != nil {
-		return nil, &unwillingError{fmt.Errorf("kubernetes.kubeconfig %s: %w", c.Kubeconfig, err)}
+		return nil, &permanentError{fmt.Errorf("kubernetes.kubeconfig %s: %w", c.Kubeconfig, err)}
 	}
 	return &client{Config: c, base: strings.TrimRight(config.Host, "/"), since: time.Now(), read: map[string]*coordinationv1.Lease{}, connections: transport, http: &http.Client{Transport: authenticated, Timeout: timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}, nil
@@ -86,11 +86,11 @@ func readKubeconfig(name string) (*rest.Config, error) {
 		if errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
-		return nil, &unwillingError{err}
+		return nil, &permanentError{err}
 	}
 	config, err := parseKubeconfig(data, name)
 	if err != nil {
-		return nil, &unwillingError{fmt.Errorf("kubernetes.kubeconfig %s: %w", name, err)}
+		return nil, &permanentError{fmt.Errorf("kubernetes.kubeconfig %s: %w", name, err)}
 	}
 	return config, nil
 }

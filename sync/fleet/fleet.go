@@ -56,12 +56,12 @@ type Cluster struct {
 	looked    bool      // the slots have been searched for any that this node holds
 	refusals  int       // status updates in a row that the API server has refused
 
-	unsure  time.Time // when a write to a slot went unanswered; zero once it cannot be applied any more
-	view    view
-	line    line
-	lease   *coordinationv1.Lease // that this process took last; nil if it is not known which one the node holds
-	asked   time.Time             // when the control Lease was last read for a retry
-	arrives time.Duration         // see arrives
+	unsure     time.Time // when a write to a slot went unanswered; zero once it cannot be applied any more
+	view       view
+	connection connection
+	lease      *coordinationv1.Lease // that this process took last; nil if it is not known which one the node holds
+	asked      time.Time             // when the control Lease was last read for a retry
+	arrives    time.Duration         // see arrives
 }
 
 // New returns an agent's Cluster. It reads what an earlier process has left in the state folder. Without a folder the node takes no slots, and only
@@ -69,7 +69,7 @@ type Cluster struct {
 func New(c Config, dir string) *Cluster {
 	t := &Cluster{config: c, dir: dir, pace: usual, wake: make(chan struct{}, 1), busy: make(chan struct{}, 1), arrives: arrives}
 	if c.Random != nil { // the goroutines must not share a source
-		t.line.random = rand.New(rand.NewPCG(c.Random.Uint64(), 1)) //nolint:gosec // it only has to differ from node to node
+		t.connection.random = rand.New(rand.NewPCG(c.Random.Uint64(), 1)) //nolint:gosec // it only has to differ from node to node
 	}
 	if dir != "" {
 		t.memory = readMemory(dir)

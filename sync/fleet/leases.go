@@ -99,7 +99,7 @@ func (c *client) take(ctx context.Context, slot rule.Slot, want rule.Want) (*coo
 	if slot.Version == "" {
 		l := &coordinationv1.Lease{TypeMeta: leaseType, ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("%s-%d", group, slot.Index), Namespace: c.Namespace,
 			Labels: map[string]string{LabelGroup: group}}, Spec: coordinationv1.LeaseSpec{HolderIdentity: &c.Node, AcquireTime: &now, RenewTime: &now}}
-		sayFor(l, want)
+		annotateFor(l, want)
 		made := &coordinationv1.Lease{}
 		return made, c.ask(ctx, http.MethodPost, c.leasesPath(), l, made)
 	}
@@ -119,14 +119,14 @@ func (c *client) take(ctx context.Context, slot rule.Slot, want rule.Want) (*coo
 		}
 		l.Spec.HolderIdentity, l.Spec.AcquireTime, l.Spec.LeaseTransitions = &c.Node, &now, new(before+1)
 	}
-	sayFor(l, want)
+	annotateFor(l, want)
 	annotate(l, AnnotationUnlock, "")
 	return c.swap(ctx, l)
 }
 
-// sayFor annotates a slot with the change that it is taken for. It drops a block of the same commit: the rule has seen it, and lets this node go. Blocks
+// annotateFor annotates a slot with the change that it is taken for. It drops a block of the same commit: the rule has seen it, and lets this node go. Blocks
 // of other commits stay, since other nodes may still want those.
-func sayFor(l *coordinationv1.Lease, want rule.Want) {
+func annotateFor(l *coordinationv1.Lease, want rule.Want) {
 	writeBlocked(l, without(allBlocked(l), want.Commit))
 	annotate(l, AnnotationForWhat, want.Commit)
 	annotate(l, AnnotationEtcd, yes(want.Etcd))
@@ -143,7 +143,7 @@ func yes(is bool) string {
 // release frees a slot that this node holds, if the Lease is as it was read. It drops this node's block of the commit that it runs by now.
 func (c *client) release(ctx context.Context, l *coordinationv1.Lease, runs string, block *rule.Block) error {
 	writeBlocked(l, slices.DeleteFunc(allBlocked(l), func(b rule.BlockedBy) bool { return b.Node == c.Node && b.Commit == runs }))
-	c.judge(l, block)
+	c.addBlock(l, block)
 	now := metav1.NowMicro()
 	l.Spec.HolderIdentity, l.Spec.AcquireTime, l.Spec.RenewTime = nil, nil, &now
 	delete(l.Labels, LabelTakeover)

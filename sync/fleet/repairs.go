@@ -18,25 +18,25 @@ func (t *Cluster) Against(ctx context.Context, now status.Node) error {
 		return nil
 	}
 	defer t.leave()
-	if t.line.holdsBack(time.Now()) > 0 {
+	if t.connection.holdsBack(time.Now()) > 0 {
 		return nil
 	}
 	err := t.against(bounded, now)
 	switch {
 	case err == nil, errors.As(err, new(*rule.NotNow)), errors.As(err, new(*rule.Refused)):
-		t.line.answered(0)
+		t.connection.answered(0)
 		return err
 	case ctx.Err() != nil: // cancelled, which says nothing about the cluster
-		t.line.close()
+		t.connection.close()
 	default:
-		t.line.failed(err, time.Now())
+		t.connection.failed(err, time.Now())
 	}
 	t.config.Log.WithError(err).Debug("whether other nodes have blocked the commit that is to repair this one cannot be asked")
 	return nil
 }
 
 func (t *Cluster) against(ctx context.Context, now status.Node) error {
-	c, err := t.line.open(t.config, t.pace.request)
+	c, err := t.connection.open(t.config, t.pace.request)
 	if err != nil {
 		return err
 	}

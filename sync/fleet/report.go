@@ -67,7 +67,7 @@ func (t *Cluster) Serve(ctx context.Context) {
 			refusals = 0
 			continue
 		}
-		unwilling := errors.As(err, new(*unwillingError))
+		unwilling := errors.As(err, new(*permanentError))
 		if unwilling {
 			refusals++
 		}
@@ -92,7 +92,7 @@ func (t *Cluster) due() (published, []Event) {
 	defer t.mutex.Unlock()
 	t.events = slices.DeleteFunc(t.events, func(e Event) bool { return time.Since(e.Time) > oldest })
 	next := published{"annotations": forPeople(t.standing)}
-	if t.dir != "" || len(next["annotations"]) == 0 || t.says(next) {
+	if t.dir != "" || len(next["annotations"]) == 0 || t.isPublished(next) {
 		next = nil
 	}
 	return next, slices.Clone(t.events)
@@ -106,7 +106,7 @@ func (t *Cluster) report(ctx context.Context, next published, events []Event) er
 	}
 	defer c.close()
 	if next != nil {
-		if err := t.tell(ctx, c, next); err != nil {
+		if err := t.patchNode(ctx, c, next); err != nil {
 			return err
 		}
 	}

@@ -27,11 +27,11 @@ const (
 	mostList   = 256 << 20
 )
 
-// unwillingError does not end by itself: somebody has to repair the kubeconfig or its rights.
-type unwillingError struct{ err error }
+// permanentError does not end by itself: somebody has to repair the kubeconfig or its rights.
+type permanentError struct{ err error }
 
-func (e *unwillingError) Error() string { return e.err.Error() }
-func (e *unwillingError) Unwrap() error { return e.err }
+func (e *permanentError) Error() string { return e.err.Error() }
+func (e *permanentError) Unwrap() error { return e.err }
 
 // statusError is an answer with an error code.
 type statusError struct {
@@ -105,11 +105,11 @@ func (c *client) send(request *http.Request, path string, to any) error {
 		if !c.Operator { // whose kubeconfig may have a relative path
 			err = secretfile.Refused(err, c.Kubeconfig)
 		}
-		return &unwillingError{err}
+		return &permanentError{err}
 	case response.StatusCode == http.StatusForbidden && c.Operator:
-		return &unwillingError{fmt.Errorf("%w; who is in the group perch:operators may do that once examples/cluster is applied: kubectl apply -k examples/cluster", failure)}
+		return &permanentError{fmt.Errorf("%w; members of the group perch:operators may do that once examples/cluster is applied: kubectl apply -k examples/cluster", failure)}
 	case response.StatusCode == http.StatusForbidden:
-		return &unwillingError{fmt.Errorf("%w; %s has to be of this agent's own identity, and examples/cluster applied", failure, c.Kubeconfig)}
+		return &permanentError{fmt.Errorf("%w; %s has to be of this agent's own identity, and examples/cluster applied", failure, c.Kubeconfig)}
 	}
 	return failure
 }

@@ -18,20 +18,20 @@ import (
 //
 // If an operator of the fleet wants the blocked commit to be tried again, that is noted in the agent's state folder.
 func (t *Cluster) Settle(ctx context.Context, now status.Node) (again time.Duration) {
-	bounded, cancel := context.WithTimeout(ctx, longestTalk)
+	bounded, cancel := context.WithTimeout(ctx, longestCall)
 	defer cancel()
 	if t.enter(bounded) != nil {
 		return firstBack
 	}
 	defer t.leave()
 	block := t.blockedBy(now)
-	next := t.saying(now, block)
+	next := t.toPublish(now, block)
 	releases := now.AtRest() && (t.memory.MayHoldSlot || !t.looked)
 	retries := wantsBlocked(now, block) && time.Since(t.asked) > askRetry
-	if t.says(next) && !releases && !retries {
+	if t.isPublished(next) && !releases && !retries {
 		return 0
 	}
-	if wait := t.line.holdsBack(time.Now()); wait > 0 {
+	if wait := t.connection.holdsBack(time.Now()); wait > 0 {
 		return wait
 	}
 	if retries { // publish again, in case somebody has removed the block
@@ -39,14 +39,14 @@ func (t *Cluster) Settle(ctx context.Context, now status.Node) (again time.Durat
 	}
 	switch err := t.settle(bounded, now, next, block, releases); {
 	case err != nil && ctx.Err() != nil: // cancelled, which says nothing about the cluster
-		t.line.close()
+		t.connection.close()
 		return firstBack
 	case err != nil:
-		t.mention(err)
-		return t.line.failed(err, time.Now())
+		t.logFailure(err)
+		return t.connection.failed(err, time.Now())
 	}
 	if waitsFor(now) != rule.ForSlot { // else it asks again soon
-		t.line.answered(0)
+		t.connection.answered(0)
 	}
 	t.refusals = 0
 	if now.AtRest() && t.memory.MayHoldSlot { // an unanswered write may still give it a slot
@@ -55,8 +55,8 @@ func (t *Cluster) Settle(ctx context.Context, now status.Node) (again time.Durat
 	return 0
 }
 
-// judge records the blocked commit in the slot that an unhealthy node keeps.
-func (t *Cluster) judge(ctx context.Context, c *client, block rule.Block) (err error) {
+// recordBlock records the blocked commit in the slot that an unhealthy node keeps.
+func (t *Cluster) recordBlock(ctx context.Context, c *client, block rule.Block) (err error) {
 	if t.lease == nil { // an earlier process took it
 		slots, err := c.slots(ctx)
 		if err != nil {
@@ -68,7 +68,7 @@ func (t *Cluster) judge(ctx context.Context, c *client, block rule.Block) (err e
 		}
 		t.lease = c.read[held.Name]
 	}
-	if c.judge(t.lease, &block) {
+	if c.addBlock(t.lease, &block) {
 		if t.lease, err = c.swap(ctx, t.lease); err != nil {
 			t.lease = nil
 			return err
@@ -77,9 +77,9 @@ func (t *Cluster) judge(ctx context.Context, c *client, block rule.Block) (err e
 	return nil
 }
 
-// mention logs a failure to publish. It warns if somebody has to repair something, since other nodes may wait for this one's slot.
-func (t *Cluster) mention(err error) {
-	if errors.As(err, new(*unwillingError)) {
+// logFailure logs a failure to publish. It warns if somebody has to repair something, since other nodes may wait for this one's slot.
+func (t *Cluster) logFailure(err error) {
+	if errors.As(err, new(*permanentError)) {
 		if t.refusals++; t.refusals == loudAfter {
 			t.config.Log.WithError(err).Warn("the cluster cannot be told where this node stands, and a rollout slot that it holds cannot be released; it is tried again")
 			return
@@ -89,17 +89,17 @@ func (t *Cluster) mention(err error) {
 }
 
 func (t *Cluster) settle(ctx context.Context, now status.Node, next published, block *rule.Block, releases bool) error {
-	c, err := t.line.open(t.config, t.pace.request)
+	c, err := t.connection.open(t.config, t.pace.request)
 	if err != nil {
 		return err
 	}
-	if err := t.tell(ctx, c, next); err != nil && !answered(err, http.StatusNotFound) { // a node without a Node holds up nobody
+	if err := t.patchNode(ctx, c, next); err != nil && !answered(err, http.StatusNotFound) { // a node without a Node holds up nobody
 		return err
 	}
 	if releases {
 		err = t.release(ctx, c, commitOf(now.Confirmed), block)
 	} else if t.memory.MayHoldSlot && block != nil {
-		if err = t.judge(ctx, c, *block); err != nil {
+		if err = t.recordBlock(ctx, c, *block); err != nil {
 			t.published = nil // so that the next Settle tries again
 		}
 	}

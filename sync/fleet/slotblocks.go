@@ -16,9 +16,9 @@ import (
 // mostBlocked bounds the blocks that a slot records.
 const mostBlocked = 5
 
-// judge records the node's blocked commit in its slot, and reports whether the slot has changed. The Node has the same block, but is deleted if the
+// addBlock records the node's blocked commit in its slot, and reports whether the slot has changed. The Node has the same block, but is deleted if the
 // machine does not come back. A block that a newer commit has replaced was recorded earlier.
-func (c *client) judge(l *coordinationv1.Lease, block *rule.Block) bool {
+func (c *client) addBlock(l *coordinationv1.Lease, block *rule.Block) bool {
 	if block == nil || block.Replaced {
 		return false
 	}
@@ -73,7 +73,7 @@ func (c *client) departed(ctx context.Context, slots []rule.Slot, matters func(c
 			if err != nil {
 				return nil, err
 			}
-			if !speaksOf(node, block.Commit) {
+			if !hasRecordOf(node, block.Commit) {
 				block.Until = time.Time{}
 				gone = append(gone, rule.Node{Name: block.Node, Blocked: &block.Block})
 			}
@@ -82,8 +82,8 @@ func (c *client) departed(ctx context.Context, slots []rule.Slot, matters func(c
 	return gone, nil
 }
 
-// speaksOf reports whether a Node records that it runs, blocks or has rolled back a commit.
-func speaksOf(node metav1.ObjectMeta, commit string) bool {
+// hasRecordOf reports whether a Node records that it runs, blocks or has rolled back a commit.
+func hasRecordOf(node metav1.ObjectMeta, commit string) bool {
 	return node.Labels[LabelBlocked] == commit || node.Labels[LabelCommit] == commit ||
 		slices.ContainsFunc(rolledBackOn(node), func(r rule.RolledBack) bool { return r.Commit == commit })
 }

@@ -15,7 +15,7 @@ import (
 // Acquire returns nil once this node holds a slot for its target; etcd says whether that changes its member. Else the error is a *rule.NotNow, which
 // says why and when to ask again, or a *rule.Refused. A cluster that does not answer gives no slot.
 func (t *Cluster) Acquire(ctx context.Context, now status.Node, etcd bool) error {
-	bounded, cancel := context.WithTimeout(ctx, longestTalk)
+	bounded, cancel := context.WithTimeout(ctx, longestCall)
 	defer cancel()
 	if err := t.enter(bounded); err != nil {
 		if ctx.Err() != nil {
@@ -24,24 +24,24 @@ func (t *Cluster) Acquire(ctx context.Context, now status.Node, etcd bool) error
 		return unreachable(now, firstBack, err)
 	}
 	defer t.leave()
-	if wait := t.line.holdsBack(time.Now()); wait > 0 {
-		return unreachable(now, wait, t.line.err)
+	if wait := t.connection.holdsBack(time.Now()); wait > 0 {
+		return unreachable(now, wait, t.connection.err)
 	}
 	err := t.acquire(bounded, now, etcd)
 	var wait *rule.NotNow
 	switch {
 	case errors.As(err, &wait): // a fleet that got one push does not ask in step
-		t.line.answered(wait.After)
-		return &rule.NotNow{Reason: wait.Reason, Soaks: wait.Soaks, After: wait.After + t.line.jitter(wait.After)}
+		t.connection.answered(wait.After)
+		return &rule.NotNow{Reason: wait.Reason, Soaks: wait.Soaks, After: wait.After + t.connection.jitter(wait.After)}
 	case err == nil, errors.As(err, new(*rule.Refused)):
-		t.line.answered(0)
+		t.connection.answered(0)
 		return err
 	case ctx.Err() != nil:
-		t.line.close()
+		t.connection.close()
 		return err
 	}
 	t.view.since = time.Now() // other nodes could not publish their groups either, so their minute starts anew
-	return unreachable(now, t.line.failed(err, time.Now()), err)
+	return unreachable(now, t.connection.failed(err, time.Now()), err)
 }
 
 // MayHoldSlot reports whether this node holds a slot, or is not sure. Not safe for concurrent use.
@@ -65,8 +65,8 @@ func (t *Cluster) leave() { <-t.busy }
 // noNode is when to ask again without a Node.
 const noNode = 20 * time.Second
 
-// longestTalk bounds all requests of one call. The agent's loop waits for them, and the watchdog for the loop.
-const longestTalk = 45 * time.Second
+// longestCall bounds all requests of one call. The agent's loop waits for them, and the watchdog for the loop.
+const longestCall = 45 * time.Second
 
 func unreachable(now status.Node, after time.Duration, err error) error {
 	return &rule.NotNow{After: after, Reason: fmt.Sprintf("commit %.12s waits: the cluster cannot be asked for a rollout slot, and without one nothing new is begun: %v; "+
@@ -74,7 +74,7 @@ func unreachable(now status.Node, after time.Duration, err error) error {
 }
 
 func (t *Cluster) acquire(ctx context.Context, now status.Node, etcd bool) error {
-	c, err := t.line.open(t.config, t.pace.request)
+	c, err := t.connection.open(t.config, t.pace.request)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (t *Cluster) acquire(ctx context.Context, now status.Node, etcd bool) error
 	if want.Again && block.Until.IsZero() { // a node that asks again for a rolled back commit was only backing off from it
 		block.Until = block.Time
 	}
-	found, err := t.decide(ctx, c, want, t.saying(now, block))
+	found, err := t.decide(ctx, c, want, t.toPublish(now, block))
 	if err != nil {
 		return err
 	}

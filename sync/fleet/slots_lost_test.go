@@ -239,10 +239,10 @@ func TestAClusterThatDoesNotAnswerIsLeftAlone(t *testing.T) {
 		}
 	}
 	c.fails(nil)
-	a.line.back = time.Now().Add(24 * time.Hour) // by a clock that was put back since
+	a.connection.back = time.Now().Add(24 * time.Hour) // by a clock that was put back since
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
-	if a.line.failures != 0 || a.Settle(t.Context(), in(cp, c1).ran(), true) != (outcome{}) || c.holder("cp-0") != "-" {
-		t.Errorf("after an answer it holds back still: %+v", a.line)
+	if a.connection.failures != 0 || a.Settle(t.Context(), in(cp, c1).ran(), true) != (outcome{}) || c.holder("cp-0") != "-" {
+		t.Errorf("after an answer it holds back still: %+v", a.connection)
 	}
 }
 

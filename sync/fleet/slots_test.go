@@ -34,7 +34,7 @@ func goes(t *testing.T, err error) {
 
 // later is an agent once it has held back for as long as it does after a failure.
 func later(a agent) agent {
-	a.line.back = time.Time{}
+	a.connection.back = time.Time{}
 	return a
 }
 

@@ -57,7 +57,7 @@ func (t *Cluster) decide(ctx context.Context, c *client, want rule.Want, next pu
 			return d, nil
 		}
 		if d.Missing > rule.Past && !want.Repairs { // a refused request is not published
-			if err := t.tell(ctx, c, next); answered(err, http.StatusNotFound) {
+			if err := t.patchNode(ctx, c, next); answered(err, http.StatusNotFound) {
 				return d, &rule.NotNow{After: noNode, Reason: fmt.Sprintf("commit %.12s waits: the cluster has no Node %s, so it gets no rollout slot either; its kubelet registers it when it starts, and node.name has to be the kubelet's",
 					want.Commit, want.Node)}
 			} else if err != nil {

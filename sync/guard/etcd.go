@@ -11,7 +11,7 @@ import (
 
 // etcdMoves has the rules for an etcd that changes its version.
 func etcdMoves(c Change) (objections []Objection) {
-	for _, m := range moves(turns(parts(c.Before, etcd), parts(c.After, etcd)), etcd) {
+	for _, m := range moves(transitions(parts(c.Before, etcd), parts(c.After, etcd)), etcd) {
 		objections = slices.Concat(objections, etcdVersion(m), etcdPatch(c, m), etcdFlags(m))
 	}
 	return objections

@@ -18,7 +18,7 @@ var mayLag = map[string]int{controllerManager: 1, scheduler: 1, cloudControllerM
 // the other, so for a while an API server that has changed stands beside clients that have not.
 func versionSkew(c Change) []Objection {
 	before, after := skewable(c, c.Before), skewable(c, c.After)
-	steps := turns(before, after)
+	steps := transitions(before, after)
 	objections := apiServerMoves(steps)
 	tooFar := len(objections) > 0
 	already := skews(before)
@@ -38,7 +38,7 @@ func versionSkew(c Change) []Objection {
 // apiServerMoves lets an API server go one minor release up or down. Up is the skew policy: it must not skip one, even
 // alone in its cluster. Down is rule 4b of https://kubernetes.io/docs/reference/using-api/deprecation-policy/: what a
 // release stores, the one before it reads, so that an upgrade can be rolled back.
-func apiServerMoves(steps []turn) []Objection {
+func apiServerMoves(steps []transition) []Objection {
 	var objections []Objection
 	for _, m := range moves(steps, apiServer) {
 		up := m.minors()

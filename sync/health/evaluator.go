@@ -17,8 +17,8 @@ type evaluator struct {
 	last         time.Time // look
 	seen, blind  time.Duration
 	missingSince time.Duration // of seen; -1 while the kubelet has every Pod
-	wellFor      time.Duration
-	wellLooks    int   // how many looks in a row found it healthy
+	healthyFor   time.Duration
+	healthyLooks int   // how many looks in a row found it healthy
 	restarts     int32 // as they were when the soak began
 }
 
@@ -50,7 +50,7 @@ func (v *evaluator) judge(restarts int32, unhealthy error, now time.Time) (bool,
 	passed := step(v.last, now)
 	v.last = now
 	if errors.As(unhealthy, new(*blindError)) {
-		v.wellFor, v.wellLooks = 0, 0
+		v.healthyFor, v.healthyLooks = 0, 0
 		v.blind += passed
 		if v.blind >= v.dark {
 			return true, fmt.Errorf("nothing can be learnt about the node for %s: %w", v.dark, unhealthy)
@@ -58,20 +58,20 @@ func (v *evaluator) judge(restarts int32, unhealthy error, now time.Time) (bool,
 		return false, nil
 	}
 	v.seen += passed
-	if unhealthy == nil && v.wellLooks > 0 && restarts != v.restarts {
+	if unhealthy == nil && v.healthyLooks > 0 && restarts != v.restarts {
 		unhealthy = fmt.Errorf("a container restarted within the soak (%d restarts, %d before)", restarts, v.restarts)
 	}
 	if unhealthy != nil {
-		v.wellFor, v.wellLooks = 0, 0
+		v.healthyFor, v.healthyLooks = 0, 0
 		return v.giveUp(unhealthy)
 	}
-	if v.wellLooks > 0 {
-		v.wellFor += passed
+	if v.healthyLooks > 0 {
+		v.healthyFor += passed
 	} else {
 		v.missingSince, v.restarts = -1, restarts
 	}
-	v.wellLooks++
-	return v.wellLooks >= minLooks && v.wellFor >= v.soak, nil
+	v.healthyLooks++
+	return v.healthyLooks >= minLooks && v.healthyFor >= v.soak, nil
 }
 
 // giveUp ends the wait at the deadline, or before it when waiting cannot help.

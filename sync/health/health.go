@@ -185,7 +185,7 @@ func (n *Node) look(ctx context.Context, want Want, l *observer) (int32, error) 
 	if err := n.kubeletHealthz(ctx); err != nil {
 		return 0, err
 	}
-	well, unhealthy := n.running(ctx, l, want.Running)
+	healthy, unhealthy := n.running(ctx, l, want.Running)
 	l.alive()
 	sandboxes, err := n.sandboxes(ctx) // after the Pods, so that the sandboxes are not the older answer
 	if err == nil {
@@ -201,11 +201,11 @@ func (n *Node) look(ctx context.Context, want Want, l *observer) (int32, error) 
 	if err != nil {
 		return 0, err
 	}
-	if err := n.onlyThese(well, want.Gone, sandboxes); err != nil {
+	if err := n.onlyThese(healthy, want.Gone, sandboxes); err != nil {
 		return 0, err
 	}
 	var restarts int32
-	for _, pod := range well {
+	for _, pod := range healthy {
 		restarts += pod.restarts
 	}
 	return restarts, n.apiServer(ctx, want)

@@ -26,7 +26,7 @@ type Report struct {
 // Witness is a service that was asked, and its answer.
 type Witness struct {
 	Address string `json:"address"`
-	Well    bool   `json:"well"`
+	Healthy bool   `json:"well"`
 	Why     string `json:"why,omitempty"` // not, in one line
 }
 
@@ -174,7 +174,7 @@ func (p *PodReport) judge(manifest render.Manifest, unhealthy error, by evidence
 }
 
 func witness(address string, err error) Witness {
-	return Witness{Address: address, Well: err == nil, Why: oneLine(err)}
+	return Witness{Address: address, Healthy: err == nil, Why: oneLine(err)}
 }
 
 // oneLine is an error for a table: what Pods and servers say of themselves may be long, and may be anything.

@@ -224,10 +224,10 @@ func unwell(report Report) string {
 		if witness == nil {
 			continue
 		}
-		if witness.Well == (witness.Why != "") || witness.Address == "" {
+		if witness.Healthy == (witness.Why != "") || witness.Address == "" {
 			names = append(names, "a contradiction of")
 		}
-		if !witness.Well {
+		if !witness.Healthy {
 			names = append(names, name)
 		}
 	}

@@ -30,21 +30,21 @@ func (n *Node) running(ctx context.Context, l *observer, set render.Manifests) (
 		n.nodeName.Store(name)
 	}
 	defer func() { n.restsOn(l.rested) }()
-	var well []running
+	var healthy []running
 	var unhealthy error
 	wave := 0 // the wave of the first that is unhealthy
 	for _, manifest := range slices.SortedStableFunc(slices.Values(set), func(a, b render.Manifest) int { return a.Wave() - b.Wave() }) {
 		l.watch.forgives = unhealthy != nil && manifest.Wave() > wave
 		switch pod, err := n.runs(ctx, l, manifest); {
 		case errors.As(err, new(*hopelessError)):
-			return well, err
+			return healthy, err
 		case err != nil && unhealthy == nil:
 			unhealthy, wave = err, manifest.Wave()
 		case err == nil:
-			well = append(well, pod)
+			healthy = append(healthy, pod)
 		}
 	}
-	return well, unhealthy
+	return healthy, unhealthy
 }
 
 // runs finds one Pod by the strongest evidence that there is.

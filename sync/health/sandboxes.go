@@ -47,8 +47,8 @@ func (n *Node) alone(pod running, sandboxes []*criv1.PodSandbox) error {
 }
 
 // onlyThese returns nil if each Pod is alone, and each removed Pod has no sandbox.
-func (n *Node) onlyThese(well []running, gone render.Manifests, sandboxes []*criv1.PodSandbox) error {
-	for _, pod := range well {
+func (n *Node) onlyThese(healthy []running, gone render.Manifests, sandboxes []*criv1.PodSandbox) error {
+	for _, pod := range healthy {
 		if err := n.alone(pod, sandboxes); err != nil {
 			return err
 		}

@@ -49,7 +49,7 @@ func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifes
 	l.begin(ctx, n, set)
 	defer func() { n.restsOn(l.rested) }()
 	unhealthy := map[string]string{}
-	var well []running
+	var healthy []running
 	for _, manifest := range set {
 		switch pod, err := n.runs(ctx, l, manifest); {
 		case errors.As(err, new(*blindError)):
@@ -57,7 +57,7 @@ func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifes
 		case err != nil:
 			unhealthy[manifest.File] = err.Error()
 		default:
-			well = append(well, pod)
+			healthy = append(healthy, pod)
 		}
 	}
 	if err := l.watch.shuttingDown(); err != nil {
@@ -68,7 +68,7 @@ func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifes
 	if err != nil {
 		return nil, err
 	}
-	for _, pod := range well {
+	for _, pod := range healthy {
 		if err := n.wholly(l, pod, sandboxes); err != nil {
 			unhealthy[pod.manifest.File] = err.Error()
 		}

@@ -57,7 +57,7 @@ func (n *Node) podsFromURL(ctx context.Context) (fromURL map[string]bool, heard 
 
 // URLReport is what the kubelet has from its staticPodURL.
 type URLReport struct {
-	Witness          // Well: it has answered the kubelet since that started
+	Witness          // Healthy: it has answered the kubelet since that started
 	Pods    []string `json:"pods"` // namespace/name, with the node's name
 }
 

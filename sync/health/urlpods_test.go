@@ -72,7 +72,7 @@ func TestAReportHasThePodsOfTheStaticPodURL(t *testing.T) {
 			}
 			got := ""
 			if from := report.StaticPodURL; from != nil {
-				got = fmt.Sprint(from.Address, " ", from.Well, " ", from.Pods)
+				got = fmt.Sprint(from.Address, " ", from.Healthy, " ", from.Pods)
 			}
 			if got != tt.want {
 				t.Errorf("%q, want %q", got, tt.want)

@@ -106,7 +106,7 @@ func ChangeHolds(dir string, change func(*Holds)) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make state folder: %w", err)
 	}
-	return alone(dir, holdsFile, "record what is held", func() any {
+	return writeLocked(dir, holdsFile, "record what is held", func() any {
 		holds, err := readHolds(dir)
 		if err != nil {
 			holds = Holds{Node: &Hold{Reason: "what was held before could not be read", Since: time.Now().UTC().Truncate(time.Second)}}
@@ -121,8 +121,8 @@ func ChangeHolds(dir string, change func(*Holds)) error {
 // lockWait bounds the wait for another command, which may hang on the disk for ever. The operator then learns to use the hold file instead.
 var lockWait = 30 * time.Second
 
-// alone writes the result of change to a file, under the lock that all commands share. For nil it removes the file, so that polls have nothing to read.
-func alone(dir, file, doing string, change func() any) error {
+// writeLocked writes the result of change to a file, under the lock that all commands share. For nil it removes the file, so that polls have nothing to read.
+func writeLocked(dir, file, doing string, change func() any) error {
 	lock := flock.New(filepath.Join(dir, holdsLock))
 	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
 	defer cancel()

@@ -34,7 +34,7 @@ func readRetries(dir string) []string {
 }
 
 func changeRetries(dir string, change func([]string) []string) error {
-	return alone(dir, retriesFile, "note what is to be tried again", func() any {
+	return writeLocked(dir, retriesFile, "note what is to be tried again", func() any {
 		noted := change(readRetries(dir))
 		slices.Sort(noted)
 		if noted = slices.Compact(noted); len(noted) == 0 {

@@ -151,7 +151,7 @@ const timeFormat = "2006-01-02 15:04:05Z"
 // Retry unblocks revisions that were rolled back, and forgets missing images and refusals of other nodes. It returns the revisions that were blocked or
 // backing off.
 func (r *Rollout) Retry(digests []string) ([]history.Origin, error) {
-	r.wanting, r.refusal = wanting{}, refusal{}
+	r.unpulled, r.refusal = missingImages{}, refusal{}
 	state := r.History.State()
 	var again []history.Origin
 	for _, digest := range digests {

@@ -25,11 +25,11 @@ type installation struct {
 	unseen   error            // why the node cannot be observed between writes; nil: it can
 }
 
-// lookAgain bounds a repeated health check, after one that has used the whole deadline. wayBackStep bounds the wait for one Pod during a rollback: it
+// recheck bounds a repeated health check, after one that has used the whole deadline. rollbackStep bounds the wait for one Pod during a rollback: it
 // may need the next one to get healthy. endingMargin is what the kubelet and the runtime take to end a Pod, beyond its grace period.
 const (
-	lookAgain   = 15 * time.Second
-	wayBackStep = 90 * time.Second
+	recheck      = 15 * time.Second
+	rollbackStep = 90 * time.Second
 
 	endingMargin = 15 * time.Second
 )

@@ -123,8 +123,8 @@ func (r *Rollout) fromURL(ctx context.Context, p *plan) (objections []guard.Obje
 	return objections
 }
 
-// wanting is a revision whose images could not be pulled. The registry may come back, so the revision is not blocked: only the pull backs off.
-type wanting struct {
+// missingImages is a revision whose images could not be pulled. The registry may come back, so the revision is not blocked: only the pull backs off.
+type missingImages struct {
 	digest string
 	no     error
 	again  time.Time
@@ -147,42 +147,42 @@ func (r *Rollout) images(ctx context.Context, p *plan) error {
 	if len(set) == 0 {
 		return nil
 	}
-	if r.wanting.digest == p.next.Digest && time.Now().Before(r.wanting.again) {
-		return r.wanting.no
+	if r.unpulled.digest == p.next.Digest && time.Now().Before(r.unpulled.again) {
+		return r.unpulled.no
 	}
 	err := r.Node.Pull(ctx, set)
 	if err == nil || ctx.Err() != nil {
-		r.wanting = wanting{}
+		r.unpulled = missingImages{}
 		return err
 	}
-	return r.want(p.next, err)
+	return r.pullLater(p.next, err)
 }
 
 // Due reports whether there is something to go on with before the next poll: a change in progress, or
 // images that are to be asked for again.
 func (r *Rollout) Due() bool {
-	return r.inProgress() != nil || r.wanting.digest != "" && time.Now().After(r.wanting.again)
+	return r.inProgress() != nil || r.unpulled.digest != "" && time.Now().After(r.unpulled.again)
 }
 
 // Names sets the revision that Git names now. Pulls for any other one are not retried.
 func (r *Rollout) Names(revision history.Revision) {
-	if r.wanting.digest != revision.Digest {
-		r.wanting = wanting{}
+	if r.unpulled.digest != revision.Digest {
+		r.unpulled = missingImages{}
 	}
 }
 
 // Wants returns the digest of the revision whose images are to be asked for again; empty if there is none.
-func (r *Rollout) Wants() string { return r.wanting.digest }
+func (r *Rollout) Wants() string { return r.unpulled.digest }
 
-// want records that images are missing, and when to pull again.
-func (r *Rollout) want(next history.Revision, err error) error {
-	if r.wanting.digest != next.Digest {
+// pullLater records that images are missing, and when to pull again.
+func (r *Rollout) pullLater(next history.Revision, err error) error {
+	if r.unpulled.digest != next.Digest {
 		waits := backoff.NewExponentialBackOff()
 		waits.InitialInterval, waits.MaxInterval, waits.Multiplier, waits.RandomizationFactor = firstImageWait, longestImageWait, 2, 0 // the polls of nodes are apart as it is
-		r.wanting = wanting{digest: next.Digest, waits: waits}
+		r.unpulled = missingImages{digest: next.Digest, waits: waits}
 	}
-	r.wanting.again = time.Now().Add(r.wanting.waits.NextBackOff())
-	r.wanting.no = refuses(ForImages, fmt.Errorf("revision %s of commit %s is not begun: %w; nothing was changed on this node; "+
+	r.unpulled.again = time.Now().Add(r.unpulled.waits.NextBackOff())
+	r.unpulled.no = refuses(ForImages, fmt.Errorf("revision %s of commit %s is not begun: %w; nothing was changed on this node; "+
 		"it is tried again by itself, after some minutes at most", next.Short(), next.ShortCommit(), err))
-	return r.wanting.no
+	return r.unpulled.no
 }

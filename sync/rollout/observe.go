@@ -29,9 +29,9 @@ func (o *observation) step(ctx context.Context, wave int, changed []string, pend
 	}
 	want := health.Want{Running: set, Gone: makingWay(pending)}
 	if o.in.RolledBack() {
-		want.Patience = wayBackStep
+		want.Patience = rollbackStep
 	}
-	err := o.lookFairly(ctx, want)
+	err := o.checkFairly(ctx, want)
 	if ctx.Err() == nil && o.in.RolledBack() {
 		return nil // the health check is about the whole set, which is not in place yet
 	}
@@ -64,7 +64,7 @@ func (o *observation) passes(ctx context.Context) error {
 		if !o.in.isIrrevocable(manifest) {
 			continue
 		}
-		if err := o.lookFairly(ctx, health.Want{Running: render.Manifests{manifest}}); err != nil {
+		if err := o.checkFairly(ctx, health.Want{Running: render.Manifests{manifest}}); err != nil {
 			return err
 		}
 		if err := o.r.passed(o.in.transaction, render.Manifests{manifest}); err != nil {
@@ -85,23 +85,23 @@ func (o *observation) whole(ctx context.Context) error {
 			return fmt.Errorf("%s was removed, and somebody has put it back during the change", left.File)
 		}
 	}
-	return o.lookFairly(ctx, health.Want{Running: o.in.set, Whole: true})
+	return o.checkFairly(ctx, health.Want{Running: o.in.set, Whole: true})
 }
 
-// lookFairly runs a health check. If that fails, it runs another without the excused Pods. If only these are unhealthy, the change has made nothing
+// checkFairly runs a health check. If that fails, it runs another without the excused Pods. If only these are unhealthy, the change has made nothing
 // worse.
-func (o *observation) lookFairly(ctx context.Context, want health.Want) error {
+func (o *observation) checkFairly(ctx context.Context, want health.Want) error {
 	want.Running = besides(want.Running, o.forgiven)
-	err := o.look(ctx, want)
+	err := o.check(ctx, want)
 	var result *health.UnhealthyError
 	rest := besides(want.Running, o.in.excused)
 	if !errors.As(err, &result) || len(rest) == len(want.Running) {
 		return err
 	}
 	fair := want
-	fair.Running, fair.Patience = rest, lookAgain
+	fair.Running, fair.Patience = rest, recheck
 	fair.Whole = want.Whole && apiServerOf(want.Running) == apiServerOf(rest) // a configured one is the same API server
-	if o.look(ctx, fair) != nil {
+	if o.check(ctx, fair) != nil {
 		return err
 	}
 	o.forgiven = o.in.excused
@@ -109,7 +109,7 @@ func (o *observation) lookFairly(ctx context.Context, want health.Want) error {
 	return nil
 }
 
-func (o *observation) look(ctx context.Context, want health.Want) error {
+func (o *observation) check(ctx context.Context, want health.Want) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -124,7 +124,7 @@ func (o *observation) look(ctx context.Context, want health.Want) error {
 	had := union(o.in.leftover, want.Gone)
 	want.Gone = without(had, scan.Of(had)) // not only what is removed: also what comes back later, and makes way until then
 	if o.in.spent {
-		want.Patience = lookAgain
+		want.Patience = recheck
 	} else {
 		want.Ending = longestGrace(union(o.in.set, o.in.leftover))
 	}

@@ -88,7 +88,7 @@ func (r *Rollout) versions(_ context.Context, p *plan) error {
 
 // window makes a revision wait for a maintenance window, unless it repairs the node.
 func (r *Rollout) window(_ context.Context, p *plan) error {
-	if _, open := p.next.Windows.Open(time.Now()); open || r.mends(p) {
+	if _, open := p.next.Windows.Open(time.Now()); open || r.isRepair(p) {
 		return nil
 	}
 	opens := p.next.Windows.Next(time.Now())
@@ -96,9 +96,9 @@ func (r *Rollout) window(_ context.Context, p *plan) error {
 		p.next.Short(), p.next.ShortCommit(), opens.Format("2006-01-02 15:04 MST"))}}
 }
 
-// mends reports whether a change can only help: the node is unhealthy, its manifests were edited by hand, or it runs nothing yet and may be bringing up
+// isRepair reports whether a change can only help: the node is unhealthy, its manifests were edited by hand, or it runs nothing yet and may be bringing up
 // its API server.
-func (r *Rollout) mends(p *plan) bool {
+func (r *Rollout) isRepair(p *plan) bool {
 	bootstrap := r.History.State().Confirmed == nil && len(p.from.Manifests) == 0 && apiServerOf(p.inPlace) == ""
 	return bootstrap || p.replaces != nil || p.undoesEdits()
 }
@@ -145,7 +145,7 @@ func (r *Rollout) blockedElsewhere(ctx context.Context, p *plan) error {
 }
 
 // needsSlot reports whether a change needs a rollout slot. A repair does not, nor does an operator's rollback.
-func (r *Rollout) needsSlot(p *plan) bool { return p.Acquire != nil && !r.isAsked(p) && !r.mends(p) }
+func (r *Rollout) needsSlot(p *plan) bool { return p.Acquire != nil && !r.isAsked(p) && !r.isRepair(p) }
 
 // isAsked reports whether an operator holds the node at the revision.
 func (r *Rollout) isAsked(p *plan) bool {

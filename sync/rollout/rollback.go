@@ -14,9 +14,9 @@ import (
 	"github.com/perch-gitops/perch/sync/history"
 )
 
-// hasWayBack reports whether there is a revision to return to. An empty folder is none: it would only stop what still runs. Nor does a Pod count that
+// canRollBack reports whether there is a revision to return to. An empty folder is none: it would only stop what still runs. Nor does a Pod count that
 // somebody adds while a first revision is unhealthy.
-func (r *Rollout) hasWayBack(t *transaction) bool {
+func (r *Rollout) canRollBack(t *transaction) bool {
 	if t.From.Digest == t.To.Digest || t.Stuck != "" {
 		return false
 	}
@@ -55,7 +55,7 @@ func (r *Rollout) RollBack(reason string) (bool, error) {
 	if err := r.read(t); err != nil {
 		return false, err
 	}
-	if !r.hasWayBack(t) {
+	if !r.canRollBack(t) {
 		return false, fmt.Errorf("revision %s cannot be rolled back: there is no other one to return to", t.To.Short())
 	}
 	t.Back = &history.Rollback{Reason: reason, Asked: true, Attempt: r.History.State().Attempt, Time: now()}

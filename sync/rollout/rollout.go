@@ -58,9 +58,9 @@ type Rollout struct {
 	loaded   map[string]render.Manifests // revisions by digest, as read from the disk and proved
 	attempt  int                         // the highest perch/attempt handed out by this process
 	mirrored bool                        // no mirror Pod is to be renewed
-	wanting  wanting                     // images that could not be had
+	unpulled missingImages               // images that could not be had
 	refusal  refusal                     // of other nodes
-	standing standing
+	standing standInState
 
 	// open is the change in progress, in memory. It may be ahead of the state if the disk is full.
 	open    *history.Transaction
@@ -85,7 +85,7 @@ type Options struct {
 
 // Apply makes the node run a revision. An error says why it does not; the outcome says what the node runs instead.
 func (r *Rollout) Apply(ctx context.Context, next history.Revision, o Options) (Outcome, error) {
-	if err := r.mend(next); err != nil {
+	if err := r.restage(next); err != nil {
 		return Failed, err
 	}
 	if outcome, err := r.stillOpen(next); err != nil {
@@ -200,7 +200,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 			return r.leave(t, meanwhile(upgraded))
 		case t.heals() && t.Stuck == "" && errors.As(unhealthy, new(*blameless)):
 			return r.leave(t, etcdWaits(unhealthy.Error()))
-		case !r.hasWayBack(t):
+		case !r.canRollBack(t):
 			return r.stuck(t, unhealthy)
 		case len(upgraded) > 0: // the upgrade is the cause, whatever the health check says
 			unhealthy = meanwhile(upgraded)
@@ -225,7 +225,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 
 // advance installs the target, and stops at the first Pod that does not get healthy. The revision to return to may change meanwhile; see passed.
 func (r *Rollout) advance(ctx context.Context, t *transaction) error {
-	if t.Starts > maxStarts && r.hasWayBack(t) {
+	if t.Starts > maxStarts && r.canRollBack(t) {
 		return fmt.Errorf("the agent or the machine went down %d times during the change to this revision", t.Starts)
 	}
 	return r.install(ctx, installation{transaction: t, set: t.target(), leftover: t.ours(t.from, t.left), since: t.Attempt,

@@ -136,8 +136,8 @@ func waitsForNormal(why string) error {
 	return &No{Waits: history.Waits{For: ForStandIn, Again: time.Now().Add(lookAtNormalPods), Reason: why}}
 }
 
-// standing is what this process remembers of the stand-ins between checks.
-type standing struct {
+// standInState is what this process remembers of the stand-ins between checks.
+type standInState struct {
 	watches map[string]standin.Watch // by file
 	pulled  time.Time                // when their images were last seen to be here
 }
@@ -147,7 +147,7 @@ type standing struct {
 func (r *Rollout) StandIn(ctx context.Context) []history.StandIn {
 	set := r.toStandIn()
 	if len(set) == 0 || r.NormalPods == nil {
-		r.standing = standing{}
+		r.standing = standInState{}
 		return nil
 	}
 	if r.standing.watches == nil {
@@ -156,7 +156,7 @@ func (r *Rollout) StandIn(ctx context.Context) []history.StandIn {
 	var all []history.StandIn
 	needed := false
 	for _, m := range set {
-		now, needs, err := r.lookAt(ctx, m)
+		now, needs, err := r.checkStandIn(ctx, m)
 		if err != nil && ctx.Err() == nil {
 			now.Problem = err.Error()
 		}
@@ -190,8 +190,8 @@ func (r *Rollout) toStandIn() render.Manifests {
 	return standInsOf(t.to)
 }
 
-// lookAt checks one stand-in. Needs is true if no normal Pod is there.
-func (r *Rollout) lookAt(ctx context.Context, m render.Manifest) (now history.StandIn, needs bool, err error) {
+// checkStandIn checks one stand-in. Needs is true if no normal Pod is there.
+func (r *Rollout) checkStandIn(ctx context.Context, m render.Manifest) (now history.StandIn, needs bool, err error) {
 	rule, _ := standin.Of(m.Pod)
 	now = history.StandIn{Pod: m.String(), For: rule.Selector.String()}
 	scan, err := r.Dir.Scan()

@@ -94,8 +94,8 @@ func (r *Rollout) remember(digest string, manifests render.Manifests) {
 	r.loaded[digest] = manifests
 }
 
-// mend stages a revision again that the state names, should the disk have damaged or lost it.
-func (r *Rollout) mend(next history.Revision) error {
+// restage stages a revision again that the state names, should the disk have damaged or lost it.
+func (r *Rollout) restage(next history.Revision) error {
 	state, change := r.History.State(), r.inProgress()
 	named := state.Confirmed != nil && state.Confirmed.Digest == next.Digest ||
 		change != nil && (change.From.Digest == next.Digest || change.To.Digest == next.Digest || slices.Contains(change.Left, next.Digest))

@@ -44,9 +44,9 @@ func (m *Member) Manifests(ctx context.Context) (map[string][]byte, error) {
 	return manifests, nil
 }
 
-// Well returns nil if all Pods of the control plane are ready, and its API server and etcd member say so themselves. It is asked at the
+// Healthy returns nil if all Pods of the control plane are ready, and its API server and etcd member say so themselves. It is asked at the
 // node's loopback: a node whose link is cut is unhealthy for its etcd has no leader, and not since nobody reaches it.
-func (m *Member) Well(ctx context.Context) error {
+func (m *Member) Healthy(ctx context.Context) error {
 	pods, err := m.ControlPlane(ctx)
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (m *Member) Well(ctx context.Context) error {
 
 // AwaitWell returns when the node is healthy, or with an error when ctx is done.
 func (m *Member) AwaitWell(ctx context.Context) error {
-	return until(ctx, func() error { return m.Well(ctx) })
+	return until(ctx, func() error { return m.Healthy(ctx) })
 }
 
 // ControlPlane are the Pods of the control plane, by component.

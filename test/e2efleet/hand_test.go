@@ -143,7 +143,7 @@ func isCut(t *testing.T, c *cluster.Cluster) {
 		t.Fatal(err)
 	}
 	awaitReady(ctx, t, c, lost, false)
-	if err := lost.Well(ctx); err == nil {
+	if err := lost.Healthy(ctx); err == nil {
 		t.Error("a node that is cut off is healthy")
 	}
 	c.Say("%s is not ready", lost.Name)

@@ -236,7 +236,7 @@ func (s *site) otherWaysToLogIn() {
 	s.perchOf(s.At("not-there")+":"+byProgram, 0, "goes on", "fleet", "resume") // several, as in $KUBECONFIG
 	s.perchOf(s.withUser("token.conf", map[string]any{"token": "s3cret"}), 1, "401 Unauthorized", "fleet", "status")
 	stranger := s.Kubeconfig(s.t, "stranger", strangerName)
-	s.perchOf(stranger, 1, "who is in the group perch:operators", "fleet", "resume")
+	s.perchOf(stranger, 1, "members of the group perch:operators", "fleet", "resume")
 	agents := s.At("agent-cp-3.conf")
 	s.perchOf(agents, 0, "group", "fleet", "status", "-o", "json")
 	s.perchOf(agents, 1, "403 Forbidden", "fleet", "pause", "--reason", "x")

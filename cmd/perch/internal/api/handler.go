@@ -114,5 +114,5 @@ func writeJSON(w http.ResponseWriter, status int, what any) {
 
 // limitWrite bounds the time for writing a response. The server has no such limit, since a client may wait long for a sync.
 func limitWrite(w http.ResponseWriter) {
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(serve.AnswerWait)) //nolint:errcheck // then it is root who hangs on
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(serve.AnswerWait)) //nolint:errcheck // only root can connect, and keep it open
 }

@@ -134,9 +134,9 @@ func (v view) unavailable() string {
 	switch {
 	case v.Now == nil:
 		return ""
-	case !v.Now.Kubelet.Well:
+	case !v.Now.Kubelet.Healthy:
 		return "see why the kubelet does not answer: `journalctl -u kubelet -e`"
-	case !v.Now.Runtime.Well:
+	case !v.Now.Runtime.Healthy:
 		return "see why the container runtime does not answer: `journalctl -u containerd -e`, or its own name"
 	}
 	return ""

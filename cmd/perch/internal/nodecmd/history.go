@@ -66,7 +66,7 @@ func historyWithin(h history.Past, width int, out io.Writer) error {
 		all = append(all, c)
 		rows = append(rows, []string{c.mark(), c.Short(), c.ShortCommit(), when(c.Started), cmp.Or(c.Outcome, "-"), c.took(), c.away(), c.author(), c.Subject})
 	}
-	if width > 0 && width < wideHistory { // the subject matters more than the author, who is in JSON
+	if width > 0 && width < wideHistory { // the subject matters more than the author; JSON has both
 		for i, row := range rows {
 			rows[i] = slices.Concat(row[:2], row[3:6], row[8:])
 		}

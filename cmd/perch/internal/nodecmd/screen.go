@@ -248,7 +248,7 @@ func (v view) unhealthySources() {
 		name string
 		*health.Witness
 	}{{"Kubelet", &v.Now.Kubelet}, {"Runtime", &v.Now.Runtime}, {"API server", v.Now.APIServer}} {
-		if witness.Witness != nil && !witness.Well {
+		if witness.Witness != nil && !witness.Healthy {
 			v.Painted(witness.name, "unhealthy: "+witness.Why, v.paint.Red)
 		}
 	}

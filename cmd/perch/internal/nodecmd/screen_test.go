@@ -25,9 +25,9 @@ func podOf(name string, wave int, digest string) health.PodReport {
 // healthyPods is a healthy control plane.
 func healthyPods() *health.Report {
 	return &health.Report{
-		Kubelet:   health.Witness{Address: "http://127.0.0.1:10248/healthz", Well: true},
-		Runtime:   health.Witness{Address: "unix:///run/containerd/containerd.sock", Well: true},
-		APIServer: &health.Witness{Address: "https://127.0.0.1:6443", Well: true},
+		Kubelet:   health.Witness{Address: "http://127.0.0.1:10248/healthz", Healthy: true},
+		Runtime:   health.Witness{Address: "unix:///run/containerd/containerd.sock", Healthy: true},
+		APIServer: &health.Witness{Address: "https://127.0.0.1:6443", Healthy: true},
 		Evidence:  "kubelet Pods API",
 		Pods:      []health.PodReport{podOf("etcd", 0, "1"), podOf("kube-apiserver", 10, "2"), podOf("kube-controller-manager", 20, "3"), podOf("kube-scheduler", 20, "4")},
 	}
@@ -84,7 +84,7 @@ var statuses = map[string]status.Node{
 			f.Before = history.Unhealthy{"kube-scheduler.yaml": "kube-system/kube-scheduler: container kube-scheduler waits: CrashLoopBackOff"}
 		}), polled("Confirmed", golden.NewRevision, "")
 		s.Progress = &history.Progress{Step: "replaced the manifest of kube-system/kube-apiserver; waiting until the node is healthy with it, which may take 5m", Since: golden.Ago(40 * time.Second)}
-		s.Now.APIServer.Well, s.Now.APIServer.Why = false, "connection refused"
+		s.Now.APIServer.Healthy, s.Now.APIServer.Why = false, "connection refused"
 		pod := &s.Now.Pods[1]
 		pod.Wanted, pod.Ready, pod.Why, pod.Since = strings.Repeat("5", 64), false, "the kubelet still runs the Pod before it", golden.Ago(30*time.Hour)
 	}),
@@ -101,7 +101,7 @@ var statuses = map[string]status.Node{
 		}), polled("Degraded", golden.NewRevision, "degraded: "+why)
 		pod := &s.Now.Pods[0]
 		pod.Ready, pod.Why, pod.Restarts, pod.Since = false, "container etcd waits: CrashLoopBackOff", 12, golden.Ago(19*time.Minute)
-		s.Now.APIServer.Well, s.Now.APIServer.Why = false, "[+]ping ok [-]etcd failed: reason withheld"
+		s.Now.APIServer.Healthy, s.Now.APIServer.Why = false, "[+]ping ok [-]etcd failed: reason withheld"
 	}),
 	"degraded-held": standing(func(s *status.Node) {
 		s.State, s.InProgress = "Degraded", transaction(func(f *history.Transaction) { f.Stuck = "kube-system/etcd: no space left on device" })
@@ -181,9 +181,9 @@ var statuses = map[string]status.Node{
 		s.LastSync.Time = golden.Ago(26 * time.Hour)
 	}),
 	"nothing-answers": standing(func(s *status.Node) {
-		s.Now.Kubelet.Well, s.Now.Kubelet.Why = false, "connection refused"
-		s.Now.Runtime.Well, s.Now.Runtime.Why = false, "no such file or directory"
-		s.Now.APIServer.Well, s.Now.APIServer.Why, s.Now.Evidence = false, "connection refused", ""
+		s.Now.Kubelet.Healthy, s.Now.Kubelet.Why = false, "connection refused"
+		s.Now.Runtime.Healthy, s.Now.Runtime.Why = false, "no such file or directory"
+		s.Now.APIServer.Healthy, s.Now.APIServer.Why, s.Now.Evidence = false, "connection refused", ""
 		for i := range s.Now.Pods {
 			p := &s.Now.Pods[i]
 			*p = health.PodReport{File: p.File, Pod: p.Pod, Wave: p.Wave, Owned: true, Wanted: p.Wanted, Why: "the kubelet's healthz: connection refused"}

@@ -13,7 +13,7 @@ func (v view) staticPodURL() {
 		text = strings.Join(from.Pods, ", ")
 	}
 	v.Row("From a URL", text+" (the kubelet's staticPodURL "+from.Address+")")
-	if !from.Well {
+	if !from.Healthy {
 		v.Painted("", from.Why, v.paint.Red)
 	}
 }

@@ -95,7 +95,7 @@ func (n Node) holdNode(reason string) (Done, error) {
 	return done, err
 }
 
-// hold is a new one. Whoever holds once more what is held, and gives no reason, leaves that of the first one.
+// hold returns a new hold. Without a reason it keeps that of the previous one.
 func (n Node) hold(before history.Hold, reason string) history.Hold {
 	if reason == "" && !before.Since.IsZero() {
 		return history.Hold{Reason: before.Reason, By: before.By, Since: before.Since}

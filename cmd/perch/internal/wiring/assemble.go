@@ -70,7 +70,7 @@ func Assemble(c config.AgentConfiguration, log logrus.FieldLogger, out io.Writer
 	}
 	a := &agent.Agent{Node: c.Node, Source: source, Rollout: r, History: store, Log: log, Checks: report != nil, ReportDrift: c.Drift == config.DriftReport,
 		Alarms: agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
-		Alive:  hooks.heartbeat, LongestLook: repository.LongestFetch() + longestRender}
+		Alive:  hooks.heartbeat, LongestPoll: repository.LongestFetch() + longestRender}
 	r.Progress = func(step string) {
 		progress.say(step)
 		a.Stepped()

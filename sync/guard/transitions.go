@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// turn is one step of a change: a part comes, or those that it takes the place of go, or both.
-type turn struct {
+// transition is one step of a change: a part comes, or those that it takes the place of go, or both.
+type transition struct {
 	out []part
 	in  *part // nil if the parts that go have no successor
 }
 
-// turns returns the steps from one state to another, in the order in which they are made: by wave, and removals last. A
+// transitions returns the steps from one state to another, in the order in which they are made: by wave, and removals last. A
 // part takes the place of the one with its name, else of those of its component that are no longer there: an etcd under
 // another name still starts on the old one's data.
-func turns(before, after []part) []turn {
-	var steps []turn
+func transitions(before, after []part) []transition {
+	var steps []transition
 	var gone []part
 	for _, p := range before {
 		if !has(after, p) {
@@ -24,7 +24,7 @@ func turns(before, after []part) []turn {
 	}
 	for _, p := range after {
 		p.after = true
-		step := turn{in: &p}
+		step := transition{in: &p}
 		for _, old := range before {
 			if old.component == p.component && (old.name == p.name || !has(before, p) && has(gone, old)) {
 				step.out = append(step.out, old)
@@ -32,12 +32,12 @@ func turns(before, after []part) []turn {
 		}
 		steps = append(steps, step)
 	}
-	slices.SortStableFunc(steps, func(a, b turn) int { return cmp.Compare(a.in.wave, b.in.wave) })
-	return append(steps, turn{out: gone})
+	slices.SortStableFunc(steps, func(a, b transition) int { return cmp.Compare(a.in.wave, b.in.wave) })
+	return append(steps, transition{out: gone})
 }
 
 // states returns what stands after each step.
-func states(before []part, steps []turn) [][]part {
+func states(before []part, steps []transition) [][]part {
 	var all [][]part
 	now := before
 	for _, step := range steps {
@@ -61,7 +61,7 @@ func hasComponent(ps []part, component string) bool {
 }
 
 // moves returns how the parts of a component change to versions that can be compared.
-func moves(steps []turn, component string) []move {
+func moves(steps []transition, component string) []move {
 	var all []move
 	for _, step := range steps {
 		if step.in == nil || step.in.component != component || step.in.version == nil {

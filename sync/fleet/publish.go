@@ -20,8 +20,8 @@ import (
 // published has a Node's "labels" and "annotations", by key. An empty value removes the key.
 type published map[string]map[string]string
 
-// saying returns the labels and annotations for this node's status. Reasons are bounded: each change of a Node sends all of it to every watcher.
-func (t *Cluster) saying(now status.Node, block *rule.Block) published {
+// toPublish returns the labels and annotations for this node's status. Reasons are bounded: each change of a Node sends all of it to every watcher.
+func (t *Cluster) toPublish(now status.Node, block *rule.Block) published {
 	running := commitOf(now.Confirmed)
 	t.mutex.Lock()
 	annotations := forPeople(t.standing)
@@ -112,10 +112,10 @@ func text(value any) string {
 	return string(data)
 }
 
-// tell patches this node's Node, unless it is up to date. It uses a merge patch: server-side apply would create a missing Node, without the kubelet's
+// patchNode patches this node's Node, unless it is up to date. It uses a merge patch: server-side apply would create a missing Node, without the kubelet's
 // taints and labels.
-func (t *Cluster) tell(ctx context.Context, c *client, next published) error {
-	if t.says(next) {
+func (t *Cluster) patchNode(ctx context.Context, c *client, next published) error {
+	if t.isPublished(next) {
 		return nil
 	}
 	metadata := map[string]map[string]*string{}
@@ -137,9 +137,9 @@ func (t *Cluster) tell(ctx context.Context, c *client, next published) error {
 	return nil
 }
 
-// says reports whether the Node is up to date. A failed patch may still be applied later, and would undo newer ones for good. So everything is published
+// isPublished reports whether the Node is up to date. A failed patch may still be applied later, and would undo newer ones for good. So everything is published
 // again once that cannot happen any more.
-func (t *Cluster) says(next published) bool {
+func (t *Cluster) isPublished(next published) bool {
 	if !t.late.IsZero() && !time.Now().Before(t.late) {
 		t.late, t.published = time.Time{}, nil
 	}

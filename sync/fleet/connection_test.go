@@ -17,7 +17,7 @@ import (
 
 // A cluster that does not answer is asked less and less often, and at once in the usual way when it has answered.
 func TestWhoIsNotAnsweredAsksLessAndLess(t *testing.T) {
-	var l line
+	var l connection
 	now := time.Now()
 	for i, most := range []time.Duration{4 * time.Second, 8 * time.Second, 16 * time.Second, 30 * time.Second, 30 * time.Second} {
 		if wait := l.failed(errors.New("no"), now); wait < most/2 || wait > most {
@@ -59,7 +59,7 @@ func TestOneConnectionServesAWait(t *testing.T) {
 		}
 		_, _ = w.Write([]byte("{}"))
 	})
-	var l line
+	var l connection
 	config := Config{Kubeconfig: server.kubeconfig(t, "token: t"), Node: "cp-1", Namespace: "perch-system"}
 	for range 5 {
 		c, err := l.open(config, 10*time.Second)
@@ -69,7 +69,7 @@ func TestOneConnectionServesAWait(t *testing.T) {
 		if _, err := c.nodes(t.Context(), LabelGroup); err != nil {
 			t.Fatal(err)
 		}
-		if err := new(Cluster).tell(t.Context(), c, published{"labels": {LabelGroup: "cp"}}); err != nil {
+		if err := new(Cluster).patchNode(t.Context(), c, published{"labels": {LabelGroup: "cp"}}); err != nil {
 			t.Fatal(err)
 		}
 		l.answered(time.Second)

@@ -44,7 +44,7 @@ func TestWhatANodeSaysOfItself(t *testing.T) {
 			log.SetOutput(io.Discard)
 			now := status.Of(c.state, history.Holds{}, c.last)
 			now.Place = c.place
-			says := New(Config{Log: log}, t.TempDir()).saying(now, blockedBy(now))
+			says := New(Config{Log: log}, t.TempDir()).toPublish(now, blockedBy(now))
 			labels, annotations := says["labels"], says["annotations"]
 			var got []string
 			for _, text := range []string{labels[LabelGroup], labels[LabelCommit], labels[LabelBlocked], annotations[AnnotationWanted], annotations[AnnotationWaits]} {

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// line is the connection to the cluster. It stays open if the next request comes soon, since a handshake costs more than most requests. After a failure
-// it backs off: an overloaded API server does not recover if a thousand nodes retry at once.
-type line struct {
+// connection holds the client between requests if the next one comes soon, since a handshake costs more than most requests. After a failure it backs
+// off: an overloaded API server does not recover if a thousand nodes retry at once.
+type connection struct {
 	client   *client
 	random   *rand.Rand // see Config.Random
 	failures int
@@ -23,7 +23,7 @@ const (
 )
 
 // open returns the connection that there is, or a new one.
-func (l *line) open(config Config, timeout time.Duration) (*client, error) {
+func (l *connection) open(config Config, timeout time.Duration) (*client, error) {
 	if l.client != nil && time.Since(l.client.since) < oldestLine {
 		return l.client, nil
 	}
@@ -33,7 +33,7 @@ func (l *line) open(config Config, timeout time.Duration) (*client, error) {
 	return c, err
 }
 
-func (l *line) close() {
+func (l *connection) close() {
 	if l.client != nil {
 		l.client.close()
 	}
@@ -41,7 +41,7 @@ func (l *line) close() {
 }
 
 // answered records a success, and when the next request comes; 0: none is planned.
-func (l *line) answered(next time.Duration) {
+func (l *connection) answered(next time.Duration) {
 	l.failures, l.err, l.back = 0, nil, time.Time{}
 	if next == 0 || next > longestIdle {
 		l.close()
@@ -49,7 +49,7 @@ func (l *line) answered(next time.Duration) {
 }
 
 // failed returns when to try again.
-func (l *line) failed(err error, now time.Time) time.Duration {
+func (l *connection) failed(err error, now time.Time) time.Duration {
 	l.close()
 	wait := min(firstBack<<min(l.failures, 10), longestBack)
 	wait = max(wait/2+upTo(l.random, wait/2), retryAfter(err))
@@ -60,7 +60,7 @@ func (l *line) failed(err error, now time.Time) time.Duration {
 }
 
 // holdsBack returns the rest of the back-off, or 0.
-func (l *line) holdsBack(now time.Time) time.Duration {
+func (l *connection) holdsBack(now time.Time) time.Duration {
 	left := l.back.Sub(now)
 	if left > 2*longestBack+longestRetryAfter { // a clock that was put back
 		return 0
@@ -69,7 +69,7 @@ func (l *line) holdsBack(now time.Time) time.Duration {
 }
 
 // jitter returns a random delay to add to a wait.
-func (l *line) jitter(after time.Duration) time.Duration {
+func (l *connection) jitter(after time.Duration) time.Duration {
 	return upTo(l.random, min(after/4, mostJitter)+time.Second/4)
 }
 
