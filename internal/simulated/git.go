@@ -48,6 +48,7 @@ type Git struct {
 	parents map[string][]string          // of each commit
 	down    bool
 	slow    time.Duration // an answer takes so much longer
+	changed time.Time     // when either was set last
 }
 
 // NewGit makes an empty one.
@@ -142,14 +143,21 @@ func raw(hash string) string {
 func (g *Git) Fail(down bool) {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	g.down = down
+	g.down, g.changed = down, time.Now()
 }
 
 // Slow has each answer take so much longer.
 func (g *Git) Slow(by time.Duration) {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	g.slow = by
+	g.slow, g.changed = by, time.Now()
+}
+
+// AnswersSince reports whether the server has been neither down nor slow since then.
+func (g *Git) AnswersSince(then time.Time) bool {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	return !g.down && g.slow == 0 && g.changed.Before(then)
 }
 
 // Newest is the commit that main names; empty if nodes may refuse it, since it does not descend from all that main has named.

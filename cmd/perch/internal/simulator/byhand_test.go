@@ -30,6 +30,9 @@ func (n *simNode) edit(pod, version string) {
 	}
 	state, err := n.stores()
 	claimed := err == nil && state.InProgress != nil && n.world.names(state.InProgress.To.Commit).on(n.name)[pod] != ""
+	if !claimed && n.hasFound(pod) && n.mayBeClaiming(pod) {
+		return
+	}
 	n.mutex.Lock()
 	_, found := n.found[pod]
 	if found && version == "" && (pod != "web" || claimed) { // nobody but its owner could bring it back, or perch in the midst of a change
@@ -61,6 +64,16 @@ func (n *simNode) edit(pod, version string) {
 			}
 		})
 	}
+}
+
+// mayBeClaiming reports whether the agent is in the middle of a write, and its target names a Pod. It may be recording the change that takes that Pod over:
+// whether an edit comes before that change or during it, nobody can tell.
+func (n *simNode) mayBeClaiming(pod string) bool {
+	if !n.writing.Load() {
+		return false
+	}
+	last, err := history.ReadLastSync(n.state())
+	return err == nil && last != nil && last.Wanted != nil && n.world.names(last.Wanted.Commit).on(n.name)[pod] != ""
 }
 
 // spoil leaves half of a manifest, as an editor does that dies. What is not perch's nobody else would mend.

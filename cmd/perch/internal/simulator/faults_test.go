@@ -113,7 +113,9 @@ func (n *simNode) meanwhile(path string) {
 	n.mutex.Unlock()
 	for _, e := range now {
 		n.world.say(n.name, "in the middle of that: %s", e)
+		n.writing.Store(true)
 		n.world.do(e)
+		n.writing.Store(false)
 		n.kubelet.Pulled() // what somebody does by hand waits for its images
 	}
 }

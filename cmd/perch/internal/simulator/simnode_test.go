@@ -26,6 +26,7 @@ type simNode struct {
 	changed  chan struct{}
 	pods     int         // how many ran before the last write
 	changing string      // the change that was begun last
+	writing  atomic.Bool // an event happens in the middle of one of its writes
 	patient  atomic.Bool // for other nodes, and asks them seldom
 
 	mutex    sync.Mutex

@@ -12,7 +12,7 @@ import (
 
 // hastens sees that a good commit does not wait until a node is back from a bad one, which may take long. Each is tried once meanwhile, and a disk may refuse that.
 func (w *world) hastens() {
-	const soon = 80 * time.Second // two polls Git, and the images of each Pod
+	const soon = 80 * time.Second // two polls of Git, and the images of each Pod
 	commit, next, pushed := w.newest, w.content, time.Now()
 	if next.bad() {
 		return
@@ -22,30 +22,42 @@ func (w *world) hastens() {
 			n.mutex.Lock()
 			p, fit := n.process, !n.alone && !n.cut && !n.full && n.slow == 0 && !n.off && len(n.copies) == 0 && n.held.IsZero() && time.Now().After(n.flaky) && n.refused.Before(pushed)
 			n.mutex.Unlock()
-			if p == nil || !fit || w.git.Newest() != commit || w.ctx.Err() != nil {
+			if p == nil || !fit || w.git.Newest() != commit || !w.git.AnswersSince(pushed) || w.ctx.Err() != nil {
 				continue
 			}
 			holds, failing := history.ReadHolds(n.state(), ""), p.agent.Rollout.Failing()
 			if failing == nil || holds.Node != nil || len(holds.Pods) > 0 || failing.Change.Problem() != "" || !failing.Change.Back.Time.Before(pushed) || failing.Change.From.Commit == "" {
 				continue
 			}
-			known := []string{failing.Change.To.Commit, failing.Change.From.Commit}
-			for _, r := range slices.Concat(failing.State.Rejected, []history.Rejection(failing.State.Deferred)) {
-				known = append(known, r.Commit)
+			triedElsewhere := slices.ContainsFunc(w.nodes, func(other *simNode) bool {
+				state, err := other.stores()
+				return err == nil && other != n && other.hasTried(state, next)
+			})
+			if triedElsewhere || n.hasTried(failing.State, next) || n.getsTheSame(failing.Change.To.Commit, next) || n.getsTheSame(failing.Change.From.Commit, next) {
+				continue
 			}
 			returns := func(pod string) bool { // to what the fix says
 				runs, _ := n.kubelet.Runs(pod + ".yaml")
 				want := next.on(n.name)[pod]
 				return want == versionOf(runs) || want+w.names(failing.Change.From.Commit).on(n.name)[pod] == ""
 			}
-			if !slices.ContainsFunc(pods, func(pod string) bool { return !returns(pod) }) {
-				continue
-			}
-			if !slices.ContainsFunc(known, func(other string) bool { return maps.Equal(w.names(other).on(n.name), next.on(n.name)) }) {
+			if slices.ContainsFunc(pods, func(pod string) bool { return !returns(pod) }) {
 				w.fault("hastens: node %s is still on its way back from %s, %s after a fix was pushed", n.name, failing.Change.To.ShortCommit(), soon)
 			}
 		}
 	})
+}
+
+// hasTried reports whether the node has rolled back what some content makes of it, or is doing so. No other node aborts a rollback for that.
+func (n *simNode) hasTried(state history.State, next content) bool {
+	if change := state.InProgress; change != nil && change.RolledBack() && n.getsTheSame(change.To.Commit, next) {
+		return true
+	}
+	return slices.ContainsFunc(slices.Concat(state.Rejected, []history.Rejection(state.Deferred)), func(r history.Rejection) bool { return n.getsTheSame(r.Commit, next) })
+}
+
+func (n *simNode) getsTheSame(commit string, next content) bool {
+	return maps.Equal(n.world.names(commit).on(n.name), next.on(n.name))
 }
 
 // mended sees that an edit is put right where nothing is in the way of that.

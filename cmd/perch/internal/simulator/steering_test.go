@@ -35,6 +35,9 @@ func (n *simNode) operate(done steer.Done, err error) {
 // patience is how long an operator waits until something happens.
 const patience = 20 * time.Second
 
+// quorumChecks is what they add to that if the node's etcd is down: each of the two has to see it down for five seconds.
+const quorumChecks = 10 * time.Second
+
 // heeds sees that a rollback is under way by now.
 func (n *simNode) heeds(p *process, target history.Origin) {
 	holds := history.ReadHolds(n.state(), "")
@@ -59,6 +62,10 @@ func (n *simNode) heeds(p *process, target history.Origin) {
 	}
 	if n.kubelet.IsBusy() {
 		time.AfterFunc(patience+aside, func() { n.heeds(p, target) })
+		return
+	}
+	if _, err := n.kubelet.Runs("etcd.yaml"); err != nil && time.Since(hold.Since) < patience+quorumChecks {
+		time.AfterFunc(quorumChecks, func() { n.heeds(p, target) })
 		return
 	}
 	n.world.fault("heeds: node %s has not begun to go back to %s within %s", n.name, target.Short(), patience)
