@@ -12,20 +12,21 @@ import (
 
 // faults are those of what surrounds a node's agent. The node's mutex guards them.
 type faults struct {
-	crashIn int           // writes, from when on the agent is dead; 0: it lives
-	failIn  int           // writes, the last of which fails; 0: none does
-	awaited []event       // what happens in the middle of its writes
-	full    bool          // there is no room on the disk
-	slow    time.Duration // that the disk takes for a write
-	cut     bool          // off from the API server
-	alone   bool          // off from Git
-	deaf    bool          // who is notified has no time
-	late    time.Duration // by how much longer requests to the API server are on their way
-	flaky   time.Time     // until when some requests to it, and some of its answers, are lost
-	loses   int           // of so many requests one, and one answer
-	asked   int           // how many requests there were
-	changes int           // to the cluster, the last of which gets no answer; 0: all do
-	polls   int           // how often Git was asked
+	crashIn  int           // writes, from when on the agent is dead; 0: it lives
+	failIn   int           // writes, the last of which fails; 0: none does
+	awaited  []event       // what happens in the middle of its writes
+	full     bool          // there is no room on the disk
+	slow     time.Duration // that the disk takes for a write
+	cut      bool          // off from the API server
+	alone    bool          // off from Git
+	deaf     bool          // who is notified has no time
+	late     time.Duration // by how much longer requests to the API server are on their way
+	flaky    time.Time     // until when some requests to it, and some of its answers, are lost
+	unserved time.Time     // when it last asked, and no API server ran: it asks again within a minute
+	loses    int           // of so many requests one, and one answer
+	asked    int           // how many requests there were
+	changes  int           // to the cluster, the last of which gets no answer; 0: all do
+	polls    int           // how often Git was asked
 }
 
 // inject does one of these to a node, or ends it.
@@ -46,6 +47,9 @@ func (p *process) asksAPIServer(r *http.Request) simulated.Fate {
 	if n.changes > 0 && r.Method != http.MethodGet {
 		n.changes--
 		unheard = n.changes == 0
+	}
+	if !up {
+		n.unserved = time.Now()
 	}
 	return simulated.Fate{Lost: !up || n.cut || p.dead || flaky && n.asked%n.loses == 0, Unanswered: unheard || flaky && n.asked%n.loses == n.loses/2, Late: n.late}
 }

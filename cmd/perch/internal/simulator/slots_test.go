@@ -123,14 +123,14 @@ func (w *world) speaks(n *simNode) bool {
 	}
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	return n.process != nil && !n.cut && n.late == 0 && !time.Now().Before(n.flaky.Add(time.Minute)) && len(n.pardoned) == 0 && time.Since(n.unlocked) > 10*time.Minute
+	return n.process != nil && time.Since(n.unserved) > time.Minute && !n.cut && n.late == 0 && !time.Now().Before(n.flaky.Add(time.Minute)) && len(n.pardoned) == 0 && time.Since(n.unlocked) > 10*time.Minute
 }
 
 // warned reports whether a node had the time to say that it returns from a revision.
 func (w *world) warned(n *simNode, until time.Time) bool {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	return !n.gone && !n.returned.IsZero() && until.Sub(n.returned) > time.Minute && !n.cut && n.late == 0 && !time.Now().Before(n.flaky.Add(time.Minute)) && w.answers()
+	return !n.gone && !n.returned.IsZero() && until.Sub(n.returned) > time.Minute && until.Sub(n.unserved) > time.Minute && !n.cut && n.late == 0 && !time.Now().Before(n.flaky.Add(time.Minute)) && w.answers()
 }
 
 // comes sees that a commit runs on the first group before it comes to the second one. What mends a node does not wait for that. If it was rolled back there, the
