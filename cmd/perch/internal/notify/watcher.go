@@ -13,6 +13,7 @@ import (
 // event.
 type Memory struct {
 	Confirmed  string          `json:"confirmed,omitempty"` // a digest
+	Found      bool            `json:"found,omitempty"`     // that was found on the node, and no commit had named it yet
 	Degraded   bool            `json:"degraded,omitempty"`
 	Stale      bool            `json:"stale,omitempty"`
 	RolledBack []string        `json:"back,omitempty"`    // keys of what was rolled back
@@ -116,10 +117,11 @@ func (w *Watcher) rolledBack() {
 // revision is an event of its own, and the last one. Manifests found on the node are no event, unless an operator rolled back to them.
 func (w *Watcher) confirmed() {
 	runs := w.now.Confirmed
-	if digest := digestOf(runs); digest != "" && digest != w.memory.Confirmed && (w.wentForward() || runs.Commit != "" && w.emitted(RolledBack) == nil) {
+	isNew := runs != nil && (runs.Digest != w.memory.Confirmed || w.memory.Found && runs.Commit != "")
+	if isNew && (w.wentForward() || runs.Commit != "" && w.emitted(RolledBack) == nil) {
 		w.emit(Confirmed, w.at(), "", w.unchecked(), revisionOf(runs))
 	}
-	w.memory.Confirmed = digestOf(runs)
+	w.memory.Confirmed, w.memory.Found = digestOf(runs), runs != nil && runs.Commit == ""
 }
 
 // missed returns the events for revisions that were confirmed after the one reported last, and have none yet, the oldest first: an agent may die
