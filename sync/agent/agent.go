@@ -201,7 +201,9 @@ func (a *Agent) sync(ctx context.Context, q request) (rollout.Outcome, error) {
 	switch {
 	case a.steering.wasSteered(), stayed == rollout.Confirmed, stayed == rollout.RolledBack, stayed == rollout.Degraded, stayed == rollout.Interrupted:
 		return stayed, stayErr
-	case a.heldAt() != "" && (resumed == rollout.Confirmed || resumed == rollout.RolledBack): // an operator waits for this result, and a poll may take long
+	case q.steered && stayed != rollout.Unchanged: // the operator waits to learn why it is not begun, and a poll may take long
+		return stayed, stayErr
+	case a.heldAt() != "" && (resumed == rollout.Confirmed || resumed == rollout.RolledBack): // likewise for this result
 		return resumed, resumedErr
 	}
 	a.noticeDrift(ctx)

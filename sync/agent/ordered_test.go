@@ -2,6 +2,7 @@ package agent_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -267,5 +268,24 @@ func TestWhatARollbackHasWaitedForIsForgottenOnceItIsReleased(t *testing.T) {
 	s.sync(rollout.Confirmed)
 	if last := s.History.LastSync(); last.Error != "" || last.Waits != nil {
 		t.Errorf("it says %+v", last)
+	}
+}
+
+// In an incident Git may hang, too. The operator has to learn at once that the node stays where it is.
+func TestARefusedRollbackDoesNotWaitForGit(t *testing.T) {
+	s := newSite(t)
+	s.push("etcd:1")
+	s.sync(rollout.Confirmed)
+	first := s.History.State().Confirmed.Digest
+	s.push("etcd:2")
+	s.sync(rollout.Confirmed)
+	s.node.pull = func(context.Context, render.Manifests) error { return errors.New("the registry is down") }
+	s.hold(at(first))
+	s.Steer()
+	for _, polled := range []string{"", "unchanged"} { // the next sync polls as ever
+		s.sync(rollout.Refused)
+		if last := s.History.LastSync(); last.Polled != polled || !strings.Contains(last.Error, "the registry is down") {
+			t.Errorf("polled %q, want %q: %s", last.Polled, polled, last.Error)
+		}
 	}
 }

@@ -30,6 +30,7 @@ type request struct {
 	retry   bool   // images that could not be had are asked for again
 	alone   bool   // it does not wait for other nodes
 	putBack bool   // it undoes what somebody has changed by hand
+	steered bool   // an operator has just chosen another revision
 	commit  string // apply this commit, which was prepared last, without a poll; empty: poll
 }
 
@@ -79,7 +80,7 @@ func (s *steering) take(before request) request {
 	defer s.mutex.Unlock()
 	q := s.next
 	q.alone, q.putBack, q.commit = q.alone || before.alone, q.putBack || before.putBack, before.commit
-	s.next, s.steered = request{}, false
+	q.steered, s.next, s.steered = s.steered, request{}, false
 	return q
 }
 
