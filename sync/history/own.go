@@ -124,19 +124,16 @@ func (s *Store) deriveOwn(confirmed Origin) Own {
 	return own
 }
 
-// FoundBeside returns the files that were not perch's when the node ran a revision, and that Git has named since. A rollback to that revision keeps
-// their Pods.
+// FoundBeside returns the files that were not perch's when the node ran a revision, or tried it, and that Git has named since. A rollback to that
+// revision keeps their Pods.
 func (s *Store) FoundBeside(digest string) []string {
-	since := 0
-	for i, record := range s.state.Records {
-		switch digest {
-		case record.Digest:
-			since = i + 1
-		case record.From:
-			since = i
+	since, confirmed := s.state.lastUse(digest)
+	var found, named []string
+	if before, err := s.Load(confirmed); err == nil && before.Commit != "" {
+		for _, manifest := range before.Manifests {
+			named = append(named, manifest.File)
 		}
 	}
-	var found, named []string
 	for _, record := range s.state.Records[since:] {
 		revision, err := s.Load(record.Digest)
 		if err != nil || !record.ran() {
@@ -151,4 +148,24 @@ func (s *Store) FoundBeside(digest string) []string {
 		}
 	}
 	return found
+}
+
+// lastUse returns the index of the first record after the node last ran a revision. If it never did, that is the first one after it last tried it, and
+// confirmed is the digest that it ran then.
+func (s State) lastUse(digest string) (since int, confirmed string) {
+	runs, hasRun := "", false
+	for i, record := range s.Records {
+		if record.ran() {
+			runs = record.Digest
+		}
+		switch {
+		case record.Digest == digest && record.ran():
+			since, confirmed, hasRun = i+1, "", true
+		case record.From == digest:
+			since, confirmed, hasRun = i, "", true
+		case record.Digest == digest && !hasRun:
+			since, confirmed = i+1, runs
+		}
+	}
+	return since, confirmed
 }

@@ -335,3 +335,46 @@ func TestARollbackToASetWithWhatWasFoundUndoesAnEdit(t *testing.T) {
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
 	m.apply(found, rollout.Held)
 }
+
+// A revision that was only tried has had nothing beside it: a Pod that it lacks is one that its commit drops.
+func TestARollbackToWhatWasOnlyTriedEndsThePodsThatItDrops(t *testing.T) {
+	m := newMachine(t)
+	m.apply(revision("c1", "dns=dns:1", "web=web:1"), rollout.Confirmed)
+	tried := revision("c2", "web=web:2")
+	m.judge = unhealthyWith("web:2")
+	m.apply(tried, rollout.RolledBack)
+	m.judge = unhealthyWith("none")
+	m.apply(revision("c3", "dns=dns:1", "web=web:3"), rollout.Confirmed)
+	m.rollsBackTo(tried.Digest, rollout.Confirmed)
+	if got := m.files(); got != "web.yaml=web:2" {
+		t.Errorf("the folder holds %s", got)
+	}
+}
+
+// What was found beside a revision stays, and what Git has added goes, also after a first rollback to it has failed.
+func TestASecondRollbackKnowsWhatWasFound(t *testing.T) {
+	m := newMachine(t)
+	m.write("etcd.yaml", pod("etcd", "etcd:1"))
+	first := revision("c1", "web=web:1")
+	m.apply(first, rollout.Confirmed)
+	m.apply(revision("c2", "dns=dns:1", "etcd=etcd:1", "web=web:2"), rollout.Confirmed)
+	m.judge = unhealthyWith("web:1")
+	m.rollsBackTo(first.Digest, rollout.RolledBack)
+	m.judge = unhealthyWith("none")
+	m.rollsBackTo(first.Digest, rollout.Confirmed)
+	if got := m.files(); got != "etcd.yaml=etcd:1 web.yaml=web:1" {
+		t.Errorf("the folder holds %s", got)
+	}
+}
+
+func (m *machine) rollsBackTo(digest string, want rollout.Outcome) {
+	m.t.Helper()
+	kept, err := m.History.Load(digest)
+	if err == nil {
+		_, err = m.Retry([]string{digest})
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.apply(kept, want)
+}
