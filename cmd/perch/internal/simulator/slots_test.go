@@ -52,8 +52,10 @@ func (n *simNode) besides(inProgress history.Transaction, other *simNode, theirs
 		reverted := theirs.Confirmed != nil && theirs.Confirmed.Time.After(r.Time)              // which changes nothing there, and leaves no record
 		looks := !w.lost(other.name) && !reverted && !slices.ContainsFunc(theirs.Records, runs) // at another commit first
 		same := r.Commit == inProgress.To.Commit || r.Digest == inProgress.To.Digest && looks
-		repairs := len(inProgress.Left) > 0 // and asks, but waits for no answer
-		heard := !repairs || inProgress.Started.Sub(r.RejectedAt) > time.Minute && w.speaks(n) && w.speaks(other)
+		heard := w.waitsFor(n, other) || !other.wasUnserved()
+		if len(inProgress.Left) > 0 { // a repair asks, but waits for no answer
+			heard = inProgress.Started.Sub(r.RejectedAt) > time.Minute && w.speaks(n) && w.speaks(other)
+		}
 		if same && heard && r.RejectedAt.Before(inProgress.Started) && !w.lifts(other, r) {
 			w.fault("blocked: node %s begins commit %s, which %s has blocked", n.name, inProgress.To.ShortCommit(), other.name)
 		}
@@ -198,6 +200,20 @@ func (w *world) lifts(n *simNode, r history.Rejection) bool {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	return !r.RejectedAt.After(w.lifted) || len(left) > 0 && !left[len(left)-1].After(w.lifted)
+}
+
+// waitsFor reports whether a node cannot begin while another one holds a rollout slot.
+func (w *world) waitsFor(n, other *simNode) bool {
+	order := []string{"canary", "first", "then"}
+	own, theirs := slices.Index(order, w.groupOf(n.name)), slices.Index(order, w.groupOf(other.name))
+	return theirs < own || theirs == own && !w.begin.wide
+}
+
+// wasUnserved reports whether a node may not have published yet what has happened to it while no API server ran.
+func (n *simNode) wasUnserved() bool {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	return time.Since(n.unserved) < time.Minute
 }
 
 func (w *world) groupOf(node string) string {
