@@ -71,10 +71,10 @@ func (n *simNode) heeds(p *process, target history.Origin) {
 	n.world.fault("heeds: node %s has not begun to go back to %s within %s", n.name, target.Short(), patience)
 }
 
-// refused reports whether a guard speaks against what an operator wants.
+// refused reports whether the node has refused an operator's revision, for a guard or for its images.
 func refused(n *simNode) bool {
 	seen, err := history.ReadLastSync(n.state())
-	return err == nil && seen != nil && strings.Contains(seen.Error, "LastControlPlanePod")
+	return err == nil && seen != nil && (strings.Contains(seen.Error, "LastControlPlanePod") || strings.Contains(seen.Error, "the registry does not answer"))
 }
 
 // retry has an operator want what was rolled back to be tried again: all of it, or one revision.
