@@ -44,14 +44,16 @@ func (n *simNode) besides(inProgress history.Transaction, other *simNode, theirs
 		!w.lifts(other, history.Rejection{Origin: change.To, RejectedAt: change.Back.Time}) {
 		w.fault("warned: node %s begins revision %s, from which %s is just returning", n.name, inProgress.To.Short(), other.name)
 	}
-	if change != nil && change.From.Digest != change.To.Digest && len(inProgress.Left) == 0 && !(w.begin.wide && w.groupOf(n.name) == "then") && !change.Kept && !w.lost(other.name) && change.Started.After(other.unlockedAt()) && w.groupOf(other.name) == w.groupOf(n.name) {
+	repairsAlone := change != nil && len(change.Left) > 0 && !w.cluster.Holds(other.name) // after a heal that has left it degraded
+	if change != nil && !repairsAlone && change.From.Digest != change.To.Digest && len(inProgress.Left) == 0 && !(w.begin.wide && w.groupOf(n.name) == "then") && !change.Kept && !w.lost(other.name) && change.Started.After(other.unlockedAt()) && w.groupOf(other.name) == w.groupOf(n.name) {
 		w.fault("at once: node %s begins while %s changes", n.name, other.name)
 	}
 	for _, r := range theirs.Rejected {
 		runs := func(c history.Record) bool { return c.Outcome == history.Confirmed && c.Ended.After(r.RejectedAt) }
-		reverted := theirs.Confirmed != nil && theirs.Confirmed.Time.After(r.Time)              // which changes nothing there, and leaves no record
-		looks := !w.lost(other.name) && !reverted && !slices.ContainsFunc(theirs.Records, runs) // at another commit first
-		same := r.Commit == inProgress.To.Commit || r.Digest == inProgress.To.Digest && looks
+		reverted := theirs.Confirmed != nil && theirs.Confirmed.Time.After(r.Time)                         // which changes nothing there, and leaves no record
+		looks := !w.lost(other.name) && !reverted && !slices.ContainsFunc(theirs.Records, runs)            // at another commit first
+		compares := len(inProgress.Left) > 0 || other.getsTheSame(r.Commit, w.names(inProgress.To.Commit)) // only a repair goes by its own digest
+		same := r.Commit == inProgress.To.Commit || r.Digest == inProgress.To.Digest && looks && compares
 		heard := w.waitsFor(n, other) || !other.wasUnserved()
 		if len(inProgress.Left) > 0 { // a repair asks, but waits for no answer
 			heard = inProgress.Started.Sub(r.RejectedAt) > time.Minute && w.speaks(n) && w.speaks(other)
