@@ -94,6 +94,7 @@ type Agent struct {
 type prepared struct {
 	revision history.Revision
 	err      error
+	accepted bool      // and that is on the disk; a poll during a rollback only prepares
 	until    time.Time // zero: for as long as the commit is the newest
 }
 
@@ -263,7 +264,7 @@ func (a *Agent) applyReplacement(ctx context.Context, q request) (rollout.Outcom
 // follow applies the newest commit.
 func (a *Agent) follow(ctx context.Context, q request) (rollout.Outcome, error) {
 	next, err := a.prepared.revision, a.prepared.err
-	if q.commit == "" || q.commit != next.Commit { // else the prepared revision has been waiting
+	if q.commit == "" || q.commit != next.Commit || !a.prepared.accepted { // else the prepared revision has been waiting
 		next, a.poll, err = a.fetchAndPrepare(ctx, a.besideStandIns)
 		a.alive(0)
 	}
@@ -278,7 +279,11 @@ func (a *Agent) follow(ctx context.Context, q request) (rollout.Outcome, error) 
 		a.last.Wanted, a.place = &next.Origin, new(next.Place)
 	}
 	a.recordNewest()
-	if err := errors.Join(err, a.accept()); err != nil {
+	unaccepted := a.accept()
+	if unaccepted == nil && next.Commit == a.prepared.revision.Commit {
+		a.prepared.accepted = true
+	}
+	if err := errors.Join(err, unaccepted); err != nil {
 		return OutcomeOf(err), err
 	}
 	outcome, err := a.Rollout.Apply(ctx, next, a.options(q))

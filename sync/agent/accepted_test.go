@@ -1,0 +1,68 @@
+package agent
+
+import (
+	"io"
+	"os"
+	"testing"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout"
+)
+
+// A poll during a rollback prepares a commit, and does not accept it. Were it applied so, a server could rewind the node to the commit before.
+func TestAPreparedCommitIsAcceptedBeforeItIsApplied(t *testing.T) {
+	repo := gittest.New(t)
+	repo.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: pods, nodeSelector: {}}]\n")
+	repo.Write("pods/kustomization.yaml", "resources: [web.yaml]\n")
+	repo.Write("pods/web.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: web, namespace: kube-system}\nspec: {containers: [{name: a, image: \"web:1\"}]}\n")
+	repo.Git("add", "-A")
+	repo.Git("commit", "-qm", "web")
+	a := following(t, repo.Dir)
+	next, err := a.Prepare(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	move := func(from, to string) {
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	move(repo.Dir, repo.Dir+".away")
+	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != rollout.Failed {
+		t.Errorf("without Git: %s, %v", outcome, err)
+	}
+	move(repo.Dir+".away", repo.Dir)
+	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != rollout.Confirmed {
+		t.Fatal(outcome, err)
+	}
+	if accepted, err := a.History.Accepted(a.Source.Follows()); err != nil || accepted.Commit != next.Commit || a.last.Polled != "new" {
+		t.Errorf("accepted %q after the poll %q, %v", accepted.Commit, a.last.Polled, err)
+	}
+	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != rollout.Unchanged || a.last.Polled != "" {
+		t.Errorf("an accepted commit: %s after the poll %q, %v", outcome, a.last.Polled, err)
+	}
+}
+
+// following returns an agent of a node without a kubelet.
+func following(t *testing.T, url string) *Agent {
+	t.Helper()
+	store, err := history.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { store.Close() }) //nolint:errcheck // the test is over
+	source, err := gitsrc.New(gitsrc.Config{URL: url, Ref: "main", Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	return &Agent{Node: nodeselect.Node{Name: "n"}, Source: source, History: store, Log: log,
+		Rollout: &rollout.Rollout{Dir: manifestdir.New(t.TempDir()), History: store, Log: log, Node: rollout.Unchecked{}}}
+}
