@@ -161,6 +161,13 @@ func (k *Kubelet) NoImages(lasts time.Duration) {
 	k.noImages = time.Now().Add(lasts)
 }
 
+// NoImagesUntil is when that ends or has ended.
+func (k *Kubelet) NoImagesUntil() time.Time {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	return k.noImages
+}
+
 // IsBusy reports whether somebody waits for images, or the machine shuts down.
 func (k *Kubelet) IsBusy() bool {
 	k.mutex.Lock()

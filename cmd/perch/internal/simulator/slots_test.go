@@ -54,7 +54,7 @@ func (n *simNode) besides(inProgress history.Transaction, other *simNode, theirs
 		looks := !w.lost(other.name) && !reverted && !slices.ContainsFunc(theirs.Records, runs)            // at another commit first
 		compares := len(inProgress.Left) > 0 || other.getsTheSame(r.Commit, w.names(inProgress.To.Commit)) // only a repair goes by its own digest
 		same := r.Commit == inProgress.To.Commit || r.Digest == inProgress.To.Digest && looks && compares
-		heard := w.waitsFor(n, other) || !other.wasUnserved()
+		heard := w.waitsFor(n, other) && !w.lost(other.name) || !other.lags()
 		if len(inProgress.Left) > 0 { // a repair asks, but waits for no answer
 			heard = inProgress.Started.Sub(r.RejectedAt) > time.Minute && w.speaks(n) && w.speaks(other)
 		}
@@ -211,11 +211,11 @@ func (w *world) waitsFor(n, other *simNode) bool {
 	return theirs < own || theirs == own && !w.begin.wide
 }
 
-// wasUnserved reports whether a node may not have published yet what has happened to it while no API server ran.
-func (n *simNode) wasUnserved() bool {
+// lags reports whether a node may not have published yet what has happened to it: no API server ran, or its requests are late.
+func (n *simNode) lags() bool {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	return time.Since(n.unserved) < time.Minute
+	return time.Since(n.unserved) < time.Minute || n.late > 0
 }
 
 func (w *world) groupOf(node string) string {

@@ -22,7 +22,7 @@ func (w *world) hastens() {
 			n.mutex.Lock()
 			p, fit := n.process, !n.alone && !n.cut && !n.full && n.slow == 0 && !n.off && len(n.copies) == 0 && n.held.IsZero() && time.Now().After(n.flaky) && n.refused.Before(pushed)
 			n.mutex.Unlock()
-			if p == nil || !fit || w.git.Newest() != commit || !w.git.AnswersSince(pushed) || w.ctx.Err() != nil {
+			if p == nil || !fit || n.kubelet.NoImagesUntil().After(pushed) || w.git.Newest() != commit || !w.git.AnswersSince(pushed) || w.ctx.Err() != nil {
 				continue
 			}
 			holds, failing := history.ReadHolds(n.state(), ""), p.agent.Rollout.Failing()

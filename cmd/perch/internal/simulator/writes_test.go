@@ -36,7 +36,7 @@ func (n *simNode) carries(p *process, pod string) {
 	if pod == "etcd" && len(inProgress.Left) == 0 { // what mends a node waits for no copy
 		n.snapshots(*inProgress)
 	}
-	if pod == "etcd" && !inProgress.Kept && len(inProgress.Left) == 0 {
+	if pod == "etcd" && !inProgress.Kept && len(inProgress.Left) == 0 && n.changesEtcd(*inProgress) {
 		n.oneMember(inProgress.Started)
 	}
 	n.waits(*inProgress, pod)
@@ -89,10 +89,15 @@ func (n *simNode) oneMember(started time.Time) {
 		if other == n || err != nil || theirs == nil || theirs.Kept || len(theirs.Left) > 0 || theirs.From.Digest == theirs.To.Digest || !theirs.Started.After(other.unlockedAt()) || !started.After(n.unlockedAt()) {
 			continue
 		}
-		if runs, _ := other.kubelet.Runs("etcd.yaml"); runs.Pod != nil && runs.Stamp.Attempt > theirs.Attempt {
+		if runs, _ := other.kubelet.Runs("etcd.yaml"); runs.Pod != nil && runs.Stamp.Attempt > theirs.Attempt && other.changesEtcd(*theirs) {
 			n.world.fault("members: node %s changes its member of etcd, and so does %s", n.name, other.name)
 		}
 	}
+}
+
+// changesEtcd reports whether a commit does. Else the change only undoes an edit of that manifest, which asks etcd alone.
+func (n *simNode) changesEtcd(change history.Transaction) bool {
+	return n.world.names(change.From.Commit).on(n.name)["etcd"] != n.world.names(change.To.Commit).on(n.name)["etcd"]
 }
 
 // waits sees that a change goes no further while a Pod is unhealthy that it has brought.
