@@ -126,6 +126,11 @@ func (n *simNode) rollsBack(e event) {
 		}
 	}
 	done, err := n.steer().Rollback(to, "", nil)
+	if err == nil && !isOnRecord(state, done.Target.Digest) { // nobody can tell which Pods were found beside it, so all stay
+		n.mutex.Lock()
+		n.unsure = true
+		n.mutex.Unlock()
+	}
 	n.operate(done, err)
 	nothing := to == "" && state.Before() == render.Manifests(nil).Digest() // was on the node: nobody goes back there
 	if err != nil && !nothing && (strings.Contains(err.Error(), "is kept on this node") || strings.Contains(err.Error(), "is the beginning of")) {
@@ -135,4 +140,11 @@ func (n *simNode) rollsBack(e event) {
 	if err == nil && to == "" && held == nil && state.Confirmed != nil && done.Target.Digest == state.Confirmed.Digest && (inProgress == nil || inProgress.From.Digest == inProgress.To.Digest) {
 		n.world.fault("elsewhere: node %s goes back to %s, as an operator wants, and that is what it runs", n.name, done.Target.Short())
 	}
+}
+
+// isOnRecord reports whether the node has run a revision, or begun it. One that was only staged is kept all the same.
+func isOnRecord(state history.State, digest string) bool {
+	change := state.InProgress
+	return change != nil && (change.From.Digest == digest || change.To.Digest == digest) ||
+		slices.ContainsFunc(state.Records, func(r history.Record) bool { return r.Digest == digest || r.From == digest })
 }

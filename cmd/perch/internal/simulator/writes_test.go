@@ -68,8 +68,9 @@ func (n *simNode) snapshots(inProgress history.Transaction) {
 	soon := inProgress.Started.Add(-5 * time.Minute)
 	n.mutex.Lock()
 	full := n.refused.After(inProgress.Started) // since then, which keeps no change from its end
+	starts := time.Since(n.ended) < time.Minute // it was replaced by hand, and may have been down when the copy was tried
 	n.mutex.Unlock()
-	if full || inProgress.Started.After(time.Now()) { // the latter by a clock that was ahead
+	if full || starts || inProgress.Started.After(time.Now()) { // the latter by a clock that was ahead
 		return
 	}
 	if _, err := n.kubelet.Runs("etcd.yaml"); err != nil || inProgress.Before["etcd.yaml"] != "" || n.kubelet.BrokenUntil().After(soon) {
