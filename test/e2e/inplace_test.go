@@ -48,12 +48,18 @@ func updatesInPlace(t *testing.T, name, kubelet string) {
 	})
 	r.sub("Flag", func(r *rig) {
 		r.rests(api)
+		was := r.pods()["kube-apiserver"].UID
 		r.start()
 		away := r.changes(api, "another flag", func() {
 			r.addFlag(apiserverFile, "--service-account-signing-key-file=/etc/kubernetes/pki/sa.key", "--event-ttl=2h")
 		})
 		r.stop()
-		r.result("the API server, another flag", away, r.replacedPlainly("kube-apiserver", api, r.n.WriteManifest))
+		if r.pods()["kube-apiserver"].UID == was {
+			r.Error("the Pod was not replaced, so it runs without the flag")
+		}
+		if kubelet != node.OldKubelet { // only the Pods API shows when the old Pod has ended, which saves the kubelet's wait
+			r.result("the API server, another flag", away, r.replacedPlainly("kube-apiserver", api, r.n.WriteManifest))
+		}
 	})
 	r.sub("BadImage", (*rig).takesABadImageBackInPlace)
 }
