@@ -88,6 +88,9 @@ func (n *simNode) learns(state history.State) {
 			break
 		}
 	}
+	if asked && state.Confirmed.Commit == n.world.git.Newest() { // Git names it, too, which counts from the next poll on
+		asked, n.unsure = false, true
+	}
 	for pod, version := range n.world.names(state.Confirmed.Commit) {
 		if _, found := n.found[pod]; found && asked {
 			n.found[pod] = version
