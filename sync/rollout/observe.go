@@ -38,10 +38,24 @@ func (o *observation) step(ctx context.Context, wave int, changed []string, pend
 	if err == nil && !o.in.RolledBack() {
 		return o.r.passed(o.in.transaction, set)
 	}
-	if i := slices.IndexFunc(pending, o.in.repairs); i >= 0 && errors.As(err, new(*health.UnhealthyError)) { // not wrapped: the revision only backs off
-		return fmt.Errorf("%v; the cause may be Pod %s, which was still as an earlier change had left it", err, pending[i].Pod())
+	i := slices.IndexFunc(pending, o.in.repairs)
+	if i < 0 || !errors.As(err, new(*health.UnhealthyError)) {
+		return err
 	}
-	return err
+	if i == 0 && !o.r.canRollBack(o.in.transaction) && o.isDown(ctx, pending[0].Old) { // nothing else would ever repair it
+		o.r.Log.WithError(err).WithField("pod", pending[0].Pod()).Warn("going on with this Pod: it is unhealthy, too, and may be the cause")
+		return nil
+	}
+	return fmt.Errorf("%v; the cause may be Pod %s, which was still as an earlier change had left it", err, pending[i].Pod()) // not wrapped: the revision only backs off
+}
+
+// isDown reports whether a Pod is seen to be unhealthy, so that changing it makes nothing worse.
+func (o *observation) isDown(ctx context.Context, pod *render.Manifest) bool {
+	if pod == nil {
+		return false
+	}
+	unhealthy, err := o.r.Node.UnhealthyPods(ctx, render.Manifests{*pod})
+	return err == nil && unhealthy[pod.File] != ""
 }
 
 // repairs reports whether a change is about a file that a replaced transaction has written or removed.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
@@ -33,6 +34,33 @@ func TestAFixIsNotBlockedForWhatItHasNotRepairedYet(t *testing.T) {
 			has(t, m.apply(fix, rollout.RolledBack), "etcd reaches nobody", "as an earlier change had left it")
 			if state := m.History.State(); state.Rejection(fix.Digest) != nil || !state.Deferred.Has(fix.Digest) {
 				t.Errorf("blocked are %+v, backing off %+v", state.Rejected, state.Deferred)
+			}
+		})
+	}
+}
+
+// A first revision has no rollback that would take the broken Pod away. So a fix goes on to that one, and to no healthy one.
+func TestWithoutAWayBackAFixReachesTheBrokenPod(t *testing.T) {
+	for broken, want := range map[string]string{"proxy.yaml": "etcd.yaml=etcd:2 proxy.yaml=proxy:2", "etcd.yaml": "etcd.yaml=etcd:2 proxy.yaml=proxy:1"} {
+		t.Run(broken, func(t *testing.T) {
+			m := newMachine(t)
+			m.judge = unhealthyWith("proxy:1")
+			m.apply(revision("c1", "etcd=etcd:1", "proxy=proxy:1"), rollout.Degraded)
+			m.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) {
+				return map[string]string{broken: "it crashes"}, nil
+			}
+			m.judge = func(context.Context, health.Want) error {
+				if strings.HasSuffix(m.files(), "proxy:1") {
+					return &health.UnhealthyError{Reason: "etcd reaches nobody"}
+				}
+				return nil
+			}
+			outcome, err := m.Apply(t.Context(), revision("c2", "etcd=etcd:2", "proxy=proxy:2"))
+			if got := m.files(); got != want {
+				t.Errorf("in place %s, want %s (%s: %v)", got, want, outcome, err)
+			}
+			if outcome != rollout.Confirmed {
+				has(t, err, "the cause may be Pod kube-system/proxy")
 			}
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/history"
 )
 
@@ -101,8 +102,11 @@ func (n *simNode) changesEtcd(change history.Transaction) bool {
 	return n.world.names(change.From.Commit).on(n.name)["etcd"] != n.world.names(change.To.Commit).on(n.name)["etcd"]
 }
 
-// waits sees that a change goes no further while a Pod is unhealthy that it has brought.
+// waits sees that a change goes no further while a Pod is unhealthy that it has brought. A fix that cannot be rolled back goes on to a Pod that is down anyway.
 func (n *simNode) waits(inProgress history.Transaction, next string) {
+	if runs, err := n.kubelet.Runs(next + ".yaml"); runs.Pod != nil && err != nil && len(inProgress.Left) > 0 && inProgress.From.Digest == render.Manifests(nil).Digest() {
+		return
+	}
 	brings := n.world.names(inProgress.To.Commit).on(n.name)
 	for _, pod := range pods {
 		runs, _ := n.kubelet.Runs(pod + ".yaml")
