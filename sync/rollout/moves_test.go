@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/history"
@@ -160,4 +161,27 @@ func TestAfterACrashBehindARemovalTheOldPodIsSeenGoneBeforeTheNewOneComes(t *tes
 	if first != "web.yaml=web:1" {
 		t.Errorf("first looked when the folder had %s", first)
 	}
+}
+
+// The kubelet would refuse the new Pod for good, and the revision would be blocked for that.
+func TestAPortOfAPodThatStaysIsNotTaken(t *testing.T) {
+	m := newMachine(t)
+	m.write("his.yaml", string(listeners(t, "", "his=80").Manifests[0].Data))
+	m.apply(listeners(t, "c1", "web=8080"), rollout.Confirmed)
+	next := listeners(t, "c2", "web=80")
+	has(t, m.apply(next, rollout.Refused), "both want host port 80/TCP", filepath.Join(m.dir, "his.yaml"))
+	if got := m.files(); got != "his.yaml=v80 web.yaml=v8080" {
+		t.Error(got)
+	}
+	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "his.yaml"}}
+	m.apply(next, rollout.Confirmed)
+
+	same := listeners(t, "c3", "web=80") // a Pod that has the port may keep it
+	manifest, err := render.Parse("web.yaml", []byte(strings.Replace(string(same.Manifests[0].Data), "v80", "v81", 1)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	same.Manifests[0] = manifest
+	same.Digest = same.Manifests.Digest()
+	m.apply(same, rollout.Confirmed)
 }

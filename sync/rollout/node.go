@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/render/podcheck"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/history"
@@ -104,10 +106,26 @@ func (r *Rollout) guards(ctx context.Context, p *plan) error {
 	change := guard.Change{Before: union(p.inPlace, standInsOf(p.from.Manifests)), After: p.after(), Kubelet: version, Node: r.Kubelet,
 		Undoes: p.undoesEdits(), PutsBack: p.PutsBack}
 	p.asBefore = guard.AsBefore(change)
-	if err := p.check(append(guard.Objections(change), r.fromURL(ctx, p)...)...); err != nil {
+	if err := p.check(slices.Concat(guard.Objections(change), r.portsTaken(p), r.fromURL(ctx, p))...); err != nil {
 		return refuses(ForGuard, err)
 	}
 	return nil
+}
+
+// portsTaken objects to a Pod that is to get a host port of one that stays beside the revision. Rendering has compared the revision's own Pods.
+func (r *Rollout) portsTaken(p *plan) (objections []guard.Objection) {
+	for _, other := range without(p.after(), p.next.Manifests) {
+		for _, change := range p.changes {
+			if change.Action == manifestdir.Remove || change.Pod() == other.String() || change.Old != nil && len(podcheck.Set(change.Old.Pod, other.Pod)) > 0 {
+				continue
+			}
+			for _, clash := range podcheck.Set(change.New.Pod, other.Pod) {
+				objections = append(objections, guard.ForeignFile(other.File, fmt.Sprintf("%s; this revision does not name %s, so that stays: move it out of the folder, or take another port",
+					clash.Message, filepath.Join(r.Dir.Path(), other.File))))
+			}
+		}
+	}
+	return objections
 }
 
 // fromURL objects to Pods that the kubelet's staticPodURL defines as well. Where nobody can tell, the health check will.
