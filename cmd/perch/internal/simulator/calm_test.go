@@ -267,7 +267,7 @@ func (n *simNode) ranBefore() string {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	last := len(n.runs) - 1
-	if last > 0 && n.runs[last-1] == render.Manifests(nil).Digest() { // nothing at all
+	if nothing := render.Manifests(nil).Digest(); last > 0 && n.runs[last-1] == nothing || n.flew.From.Digest == nothing { // or only Pods that are none of perch's
 		return ""
 	}
 	if err != nil || last < 1 || !n.moved || state.Rejection(n.runs[last-1]) != nil || state.Deferred.Has(n.runs[last-1]) || state.Confirmed == nil || state.Confirmed.Digest != n.runs[last] {

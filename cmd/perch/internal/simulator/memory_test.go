@@ -16,7 +16,7 @@ type memory struct {
 	failed    map[string]bool              // the revisions that it has blocked, unless an operator wants them to be tried again
 	pardoned  map[string]time.Time         // when he wanted that; of "" all of them
 	put       map[string]history.Rejection // the revisions that it backs off from, as they were at first
-	hopeless  map[string]bool              // the changes with which the node was unhealthy, and with what was before, too
+	hopeless  map[string]bool              // the changes with which the node was unhealthy, and with what was before, too, if there was anything
 	called    map[string]bool              // the changes that an operator has ended, or etcd
 	last      history.Record
 	returned  time.Time              // since when it returns from a change
@@ -57,6 +57,9 @@ func (n *simNode) learns(state history.State) {
 			n.put[d.Digest] = d
 		}
 	}
+	if inProgress := state.InProgress; inProgress != nil && inProgress.Stuck != "" {
+		n.hopeless[inProgress.To.Digest+inProgress.Started.String()] = true
+	}
 	if inProgress := state.InProgress; inProgress == nil || !inProgress.RolledBack() {
 		n.returned = time.Time{}
 	} else {
@@ -86,6 +89,12 @@ func (n *simNode) learns(state history.State) {
 		if r.Outcome == history.Confirmed {
 			asked = r.Commit == state.Confirmed.Commit && r.Trigger.Kind == history.ByRollback
 			break
+		}
+	}
+	for _, pod := range pods { // a rollback to before Git named a Pod that was found leaves that to its owner again
+		if _, found := n.found[pod]; asked && !found && n.wasThere(pod) && n.world.names(state.Confirmed.Commit)[pod] == "" {
+			runs, _ := n.kubelet.Runs(pod + ".yaml")
+			n.unsure = n.unsure || runs.Pod != nil
 		}
 	}
 	if asked && state.Confirmed.Commit == n.world.git.Newest() { // Git names it, too, which counts from the next poll on

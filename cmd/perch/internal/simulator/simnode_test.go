@@ -54,12 +54,10 @@ func newSimNode(w *world, index int, name string) *simNode {
 	if err := os.MkdirAll(n.folder(), 0o700); err != nil {
 		w.t.Fatal(err)
 	}
-	if w.begin.found {
-		for pod := range content(podImages).on(name) {
-			if pod != "dns" {
-				n.write(pod+".yaml", manifestOf(pod, w.begin.runs))
-				n.found[pod] = w.begin.runs
-			}
+	for _, pod := range pods {
+		if n.wasThere(pod) {
+			n.write(pod+".yaml", manifestOf(pod, w.begin.runs))
+			n.found[pod] = w.begin.runs
 		}
 	}
 	if w.begin.aged {
@@ -73,6 +71,11 @@ func newSimNode(w *world, index int, name string) *simNode {
 	n.kubelet.Needs, n.kubelet.Slower = w.needs, []time.Duration{1013, 1729, 2351}[index]*time.Microsecond // which have nothing in common
 	w.etcd.Add(n.kubelet, "etcd.yaml")
 	return n
+}
+
+// wasThere reports whether a Pod ran on the node before perch came.
+func (n *simNode) wasThere(pod string) bool {
+	return n.world.begin.found && pod != "dns" && content(podImages).on(n.name)[pod] != ""
 }
 
 func (n *simNode) disk() string {

@@ -74,7 +74,7 @@ func (n *simNode) heeds(p *process, target history.Origin) {
 // refused reports whether the node has refused an operator's revision, for a guard or for its images.
 func refused(n *simNode) bool {
 	seen, err := history.ReadLastSync(n.state())
-	return err == nil && seen != nil && (strings.Contains(seen.Error, "LastControlPlanePod") || strings.Contains(seen.Error, "the registry does not answer"))
+	return err == nil && seen != nil && (strings.Contains(seen.Error, "LastControlPlanePod") || strings.Contains(seen.Error, "both want host port") || strings.Contains(seen.Error, "the registry does not answer"))
 }
 
 // retry has an operator want what was rolled back to be tried again: all of it, or one revision.

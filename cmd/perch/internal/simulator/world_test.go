@@ -210,6 +210,7 @@ func (w *world) push(subject string) string {
 	w.before, w.pushed = w.pushed, w.content
 	hash := w.git.Push(subject, w.files())
 	w.newest = hash
+	w.say("", "  commit %.12s has %v", hash, w.content)
 	w.commits.Store(hash, w.content)
 	w.hastens()
 	return hash

@@ -104,7 +104,7 @@ func (n *simNode) changesEtcd(change history.Transaction) bool {
 
 // waits sees that a change goes no further while a Pod is unhealthy that it has brought. A fix that cannot be rolled back goes on to a Pod that is down anyway.
 func (n *simNode) waits(inProgress history.Transaction, next string) {
-	if runs, err := n.kubelet.Runs(next + ".yaml"); runs.Pod != nil && err != nil && len(inProgress.Left) > 0 && inProgress.From.Digest == render.Manifests(nil).Digest() {
+	if runs, _ := n.kubelet.Runs(next + ".yaml"); runs.Pod != nil && n.kubelet.Healthy(next+".yaml") != nil && len(inProgress.Left) > 0 && inProgress.From.Digest == render.Manifests(nil).Digest() {
 		return
 	}
 	brings := n.world.names(inProgress.To.Commit).on(n.name)
