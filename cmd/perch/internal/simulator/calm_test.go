@@ -304,7 +304,7 @@ func (w *world) returns() {
 		time.Sleep(10 * time.Second)
 		waits = ""
 		for n, target := range targets {
-			if state, err := n.stores(); err != nil || (state.InProgress != nil || state.Confirmed.Digest != target) && !refused(n) {
+			if state, err := n.stores(); err != nil || (state.InProgress != nil || state.Confirmed.Digest != target) && !refused(n) && !n.keepsQuorum() {
 				waits = n.name
 			}
 		}
@@ -313,4 +313,13 @@ func (w *world) returns() {
 		}
 	}
 	w.fault("returns: node %s does not come to run the revision before, as an operator wants", waits)
+}
+
+// keepsQuorum reports whether a node waits with its member of etcd, since another one has gone back to a revision without any.
+func (n *simNode) keepsQuorum() bool {
+	seen, err := history.ReadLastSync(n.state())
+	return err == nil && seen != nil && seen.Waits != nil && seen.Waits.For == rollout.ForEtcd && slices.ContainsFunc(n.world.nodes, func(other *simNode) bool {
+		runs, _ := other.kubelet.Runs("etcd.yaml")
+		return runs.Pod == nil
+	})
 }

@@ -75,6 +75,7 @@ func anyOf(r *rand.Rand, among []happening) happening {
 func randomEvent(r *rand.Rand, of happening, pod int) event {
 	after := []time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second, time.Minute, 5 * time.Minute, 20 * time.Minute}[r.IntN(7)]
 	e := event{after: after + time.Duration(r.IntN(1000))*time.Millisecond, what: of.what, node: r.IntN(1 + everywhere), a: r.IntN(1000), b: r.IntN(1000)}
+	e.after = max(e.after, 100*time.Millisecond) // the agents have polled by then, as all have that keep revisions
 	if r.IntN(2) == 0 {
 		e.a, e.b = e.a-e.a%len(pods)+pod, e.b-e.b%len(pods)+pod
 	}
