@@ -59,6 +59,16 @@ func TestABlockOutlivesItsNode(t *testing.T) {
 			}
 		})
 	}
+	t.Run("of a later group, which had repaired itself with the commit", func(t *testing.T) {
+		c := newCluster(t, "a", "b", "x")
+		a, b, x := c.agent("a", t.TempDir()), c.agent("b", t.TempDir()), c.agent("x", t.TempDir())
+		goes(t, a.Acquire(t.Context(), in(cp, c1)))
+		a.Settle(t.Context(), in(cp, c2).failed(), true)
+		c.remove(nodesPath + "/a")
+		refuses(t, b.Acquire(t.Context(), in(canary, c2)))
+		refuses(t, x.Against(t.Context(), in(nodeselect.Group{Name: "later"}, c2, canary, cp).node(false)))
+		goes(t, b.Acquire(t.Context(), in(canary, c3)))
+	})
 	t.Run("that was degraded when its agent started anew, after a try to say so that failed", func(t *testing.T) {
 		c, dir := newCluster(t, "a", "b", "gone"), t.TempDir()
 		goes(t, c.agent("gone", t.TempDir()).Acquire(t.Context(), in(cp, c1)))

@@ -28,12 +28,7 @@ func (t *Cluster) read(ctx context.Context, c *client, want rule.Want, part rule
 		near := v.nearest(want)
 		err = v.readFirst(ctx, c, want, near, near...)
 	case rule.Slots:
-		own := v.Groups[v.group]
-		own.Slots, err = c.slots(ctx, v.group)
-		v.Groups[v.group] = own
-		if err == nil {
-			v.Broken, err = c.departed(ctx, own.Slots, v.matters)
-		}
+		err = v.readSlots(ctx, c, want)
 	case rule.Members:
 		err = t.readMembers(ctx, c)
 	case rule.Others:
@@ -119,6 +114,23 @@ func (v *view) readFirst(ctx context.Context, c *client, want rule.Want, names [
 		return !slices.Contains(names, s.Group) && !(want.Etcd && s.Etcd) && !(want.Again && s.Again)
 	})
 	return v.ask(ctx, c, matters, members)
+}
+
+// readSlots reads the slots of the own group. A deleted Node of any group may have blocked the commit, so a node that will not read all slots later
+// does so here, in the same request.
+func (v *view) readSlots(ctx context.Context, c *client, want rule.Want) error {
+	var groups []string
+	if len(want.Place.Before) > 0 && !want.Repairs {
+		groups = []string{v.group}
+	}
+	slots, err := c.slots(ctx, groups...)
+	own := v.Groups[v.group]
+	own.Slots = rule.Groups(nil, slots)[v.group].Slots
+	v.Groups[v.group] = own
+	if err == nil {
+		v.Broken, err = c.departed(ctx, slots, v.matters)
+	}
+	return err
 }
 
 // readMembers reads the nodes of the own group.
