@@ -43,12 +43,12 @@ func (k *Kubelet) Mirrored(file string) render.Manifest {
 }
 
 // Renews reports whether a file may be written for the sake of its mirror Pod alone: who has deleted that has the kubelet look again for a moment, also if no API
-// server says that there is another one.
-func (k *Kubelet) Renews(file string) bool {
+// server says that there is another one. A slow disk makes the write late.
+func (k *Kubelet) Renews(file string, late time.Duration) bool {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
 	const moment = 31 * time.Second
-	return k.mirrorOf(file).uid == "" || time.Since(k.unmirrored[file]) < moment
+	return k.mirrorOf(file).uid == "" || time.Since(k.unmirrored[file]) < moment+late
 }
 
 func (k *Kubelet) mirrorOf(file string) mirror {

@@ -19,7 +19,7 @@ func (n *simNode) begins(p *process, file string) {
 	w, state := n.world, p.agent.History.State()
 	inProgress := state.InProgress
 	if inProgress == nil {
-		if !n.kubelet.Renews(file) {
+		if !n.kubelet.Renews(file, n.drags("state/state.json")+n.drags("manifests/"+file)) {
 			w.fault("recorded: node %s changes a manifest, and no change is under way", n.name)
 		}
 		return
