@@ -17,7 +17,7 @@ func TestARealNodeFaresAsASimulatedOne(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newSteered(t, "script", nil)
+	s := newSteered(t, "script", afterWeb, nil)
 	newest := s.outcome(diskRecord{})
 	for line := range strings.Lines(string(script)) {
 		outcome, rest, _ := strings.Cut(strings.TrimSpace(line), " ")

@@ -14,11 +14,16 @@ func (s *steered) degrade() past {
 	s.Helper()
 	bad := s.pushBad()
 	s.cripple(s.now.note)
-	s.untilEvery(50*time.Millisecond, 2*time.Minute, "the node is degraded", func() bool { return s.disk().degraded() })
+	s.becomesDegraded()
 	if now := s.disk(); now.blocked(bad.digest) || !now.backsOff(bad.digest) {
 		s.Errorf("it does not back off: %s", s.summary())
 	}
 	return bad
+}
+
+func (s *steered) becomesDegraded() {
+	s.Helper()
+	s.untilEvery(50*time.Millisecond, 2*time.Minute, "the node is degraded", func() bool { return s.disk().degraded() })
 }
 
 // recovers mends what the confirmed revision needs: perch sees by itself that the node is healthy.
@@ -78,7 +83,8 @@ func retriesWhileDegraded(s *steered) {
 		bad, attempt := s.degrade(), s.disk().Attempt
 		s.must(0, "may be tried again", "retry")
 		s.crash()
-		s.untilEvery(50*time.Millisecond, time.Minute, "it is tried again", func() bool { return s.disk().Attempt > attempt && s.disk().degraded() })
+		s.untilEvery(50*time.Millisecond, time.Minute, "it is tried again", func() bool { return s.disk().Attempt > attempt })
+		s.becomesDegraded()
 		s.recovers(bad)
 		return "tried again by the next start"
 	})

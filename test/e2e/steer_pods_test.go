@@ -68,7 +68,7 @@ spec:
 
 func (s *steered) data() string { return filepath.Join(s.n.Dir, "web-data") }
 
-// cripple keeps the kubelet from starting web of a revision, as if a disk were gone: it says so at once. cure mends that.
+// cripple keeps the kubelet from starting web of a revision, as if a disk were gone. That may heal, so perch waits until the deadline. cure mends it.
 func (s *steered) cripple(note string) {
 	s.Helper()
 	if err := os.RemoveAll(filepath.Join(s.data(), note)); err != nil {

@@ -24,21 +24,28 @@ func TestSteering(t *testing.T) {
 	table := &cells{}
 	t.Cleanup(table.print) // when all parts have ended
 	for _, part := range []struct {
-		name string
-		tell func(*steered)
+		name      string
+		storeWave int
+		tell      func(*steered)
 	}{
-		{"idle", steeredWhileIdle},
-		{"forward", steeredForward},
-		{"back", steeredOnTheWayBack},
-		{"degraded", steeredWhileDegraded},
-		{"windows", steeredByWindows},
+		{"idle", afterWeb, steeredWhileIdle},
+		{"forward", afterWeb, steeredForward},
+		{"back", afterWeb, steeredOnTheWayBack},
+		{"degraded", withWeb, steeredWhileDegraded},
+		{"windows", withWeb, steeredByWindows},
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			t.Parallel()
-			part.tell(newSteered(t, "steer-"+part.name, table))
+			part.tell(newSteered(t, "steer-"+part.name, part.storeWave, table))
 		})
 	}
 }
+
+// The waves of the Pod store. If it comes after web, a rollback waits 90 s for an unhealthy web before the deadline begins.
+const (
+	withWeb  = 10
+	afterWeb = 20
+)
 
 // cells is a table of phase and action, and what came of it.
 type cells struct {
@@ -82,13 +89,13 @@ type steered struct {
 // past is a revision by what its web says.
 type past struct{ note, commit, digest string }
 
-func newSteered(t *testing.T, name string, table *cells) *steered {
+func newSteered(t *testing.T, name string, storeWave int, table *cells) *steered {
 	t.Helper()
 	r := newRig(t, node.Options{Name: name, Standalone: true}, "deadline: 45s, soak: 2s")
 	s := &steered{rig: r, table: table, health: newReadiness(t), registry: node.StartRegistry(t), port: r.freePort()}
 	s.put("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays:\n- path: node\n  nodeSelector: {}\n")
 	s.put("node/kustomization.yaml", "resources: [web.yaml, store.yaml]\n")
-	s.put("node/store.yaml", strings.Replace(appPod("store", 20, r.freePort()), "terminationGracePeriodSeconds: 5", "terminationGracePeriodSeconds: 1", 1))
+	s.put("node/store.yaml", strings.Replace(appPod("store", storeWave, r.freePort()), "terminationGracePeriodSeconds: 5", "terminationGracePeriodSeconds: 1", 1))
 	s.start()
 	for range 2 {
 		note := s.next()
