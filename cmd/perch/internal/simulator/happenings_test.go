@@ -45,13 +45,13 @@ var pushes = []happening{
 	}},
 	{what: "force-push", odds: 3, git: func(w *world, e event) {
 		w.content = w.content.with(e)
-		w.commits.Store(w.git.ForcePush("instead of the last one", w.files()), w.content)
+		w.committed(w.git.ForcePush("instead of the last one", w.files()))
 	}},
 	{what: "merge", odds: 3, git: func(w *world, _ event) { w.merge("what was left behind") }},
 	{what: "push what changes no Pod", odds: 20, git: func(w *world, e event) {
 		files := w.files()
 		files["README"] = fmt.Sprint(e.a, e.b)
-		w.commits.Store(w.git.Push("a text", files), w.content)
+		w.committed(w.git.Push("a text", files))
 	}},
 	{what: "move the port to another Pod", odds: 6, git: func(w *world, _ event) {
 		w.content = w.content.renamed()

@@ -40,8 +40,9 @@ func (n *simNode) begins(p *process, file string) {
 	if !heals && !asked {
 		n.begun = inProgress.To.Commit
 	}
+	passes, _ := w.passes.Load(inProgress.To.Commit)
 	for pod, since := range n.copies {
-		if pod != w.letsPod() && since.Before(inProgress.Started) && w.names(inProgress.To.Commit).on(n.name)[pod] != "" {
+		if pod != w.letsPod() && pod != passes && since.Before(inProgress.Started) && w.names(inProgress.To.Commit).on(n.name)[pod] != "" {
 			w.fault("shadowed: node %s begins revision %s, while the kubelet may run a copy of %s that somebody has left", n.name, inProgress.To.Short(), pod)
 		}
 	}

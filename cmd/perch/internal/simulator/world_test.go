@@ -45,6 +45,7 @@ type world struct {
 	calms    atomic.Bool          // all faults have ended
 	before   content              // and before that
 	commits  sync.Map             // the content of each
+	passes   sync.Map             // and the Pod of which it lets a copy lie there
 	paused   map[string]time.Time // since when an operator keeps a group, or all of them, from beginning anything
 	lifted   time.Time            // when an operator let the fleet try again what it had blocked
 
@@ -210,16 +211,22 @@ func (w *world) push(subject string) string {
 	w.before, w.pushed = w.pushed, w.content
 	hash := w.git.Push(subject, w.files())
 	w.newest = hash
-	w.say("", "  commit %.12s has %v", hash, w.content)
-	w.commits.Store(hash, w.content)
+	w.committed(hash)
 	w.hastens()
 	return hash
 }
 
 func (w *world) merge(subject string) string {
 	hash := w.git.Merge(subject, w.files())
-	w.commits.Store(hash, w.content)
+	w.committed(hash)
 	return hash
+}
+
+// committed notes what a new commit says.
+func (w *world) committed(hash string) {
+	w.say("", "  commit %.12s has %v", hash, w.content)
+	w.commits.Store(hash, w.content)
+	w.passes.Store(hash, w.letsPod())
 }
 
 // names says which Pods a commit is about.
