@@ -12,15 +12,20 @@ import (
 // was rolled back last. The last is published long after the node has moved on, since other nodes may still be pulling its images. Other nodes avoid the
 // commit even while it is not known to be to blame.
 func blockedBy(now status.Node) *rule.Block {
+	var target *rule.Block
+	if now.Wanted != nil {
+		if r := now.Rejection(now.Wanted.Digest); r != nil {
+			target = blocked(now.Wanted.Commit, *r)
+		}
+	}
 	if change := now.InProgress; change != nil {
-		if block := blockedOf(*change); block != nil {
+		isNewer := target != nil && target.Digest == change.To.Digest && target.Commit != change.To.Commit // others would take it for a fix
+		if block := blockedOf(*change); block != nil && !isNewer {
 			return block
 		}
 	}
-	if now.Wanted != nil {
-		if r := now.Rejection(now.Wanted.Digest); r != nil {
-			return blocked(now.Wanted.Commit, *r)
-		}
+	if target != nil {
+		return target
 	}
 	replaced := false
 	for _, record := range slices.Backward(now.Records) {

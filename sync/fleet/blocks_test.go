@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 func number(n int32) *intstr.IntOrString { return new(intstr.FromInt32(n)) }
@@ -221,4 +222,19 @@ func TestARetryHoldsWhenTheRollbackThatItWasAboutHasEnded(t *testing.T) {
 	b.Settle(t.Context(), in(cp, old).ran(), true)
 	ended(began.Add(5 * time.Minute)) // it was tried again, and is bad after all
 	refuses(t, b.Acquire(t.Context(), in(cp, c1)))
+}
+
+// A commit that changes only a text makes the same of a degraded node. It is no fix, but may be one for another degraded node.
+func TestADegradedNodeHoldsUpANewerCommitWithTheSameRevision(t *testing.T) {
+	c := newCluster(t, "a", "b")
+	a, b := c.agent("a", t.TempDir()), c.agent("b", t.TempDir())
+	goes(t, a.Acquire(t.Context(), in(pair, c1)))
+	now := in(pair, c1).failed().node(false)
+	now.Deferred = []status.Rejection{{Digest: now.Wanted.Digest, Commit: c1, Reason: "etcd does not start", Time: time.Now(), Until: time.Now().Add(time.Hour)}}
+	a.Cluster.Settle(t.Context(), now)
+	now.Wanted.Commit = c2
+	a.Cluster.Settle(t.Context(), now)
+	waits(t, b.Acquire(t.Context(), in(pair, c2)), "it was rolled back on node a")
+	waits(t, b.Against(t.Context(), in(pair, c2).node(false)), "is not known to be to blame") // which stops no repair
+	refuses(t, b.Acquire(t.Context(), in(pair, c1)))
 }
