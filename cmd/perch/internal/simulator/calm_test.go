@@ -41,10 +41,10 @@ func (w *world) calm() {
 		}
 	}
 	w.arrive(commit)
-	if w.broken() != "" {
+	time.Sleep(time.Minute)
+	if w.arrive(commit); w.broken() != "" { // an edit by hand may have been left to undo
 		return
 	}
-	time.Sleep(time.Minute)
 	for _, n := range w.nodes { // what has hit one as it changed may last
 		time.Sleep(time.Until(n.kubelet.BrokenUntil()))
 	}
