@@ -24,10 +24,11 @@ type simNode struct {
 	kubelet  *simulated.Kubelet
 	life     atomic.Int64 // counts the agents that have died
 	changed  chan struct{}
-	pods     int         // how many ran before the last write
-	changing string      // the change that was begun last
-	writing  atomic.Bool // an event happens in the middle of one of its writes
-	patient  atomic.Bool // for other nodes, and asks them seldom
+	pods     int          // how many ran before the last write
+	changing string       // the change that was begun last
+	writing  atomic.Bool  // an event happens in the middle of one of its writes
+	touched  atomic.Int64 // when somebody last changed the folder by hand, in Unix seconds
+	patient  atomic.Bool  // for other nodes, and asks them seldom
 
 	mutex    sync.Mutex
 	process  *process      // that runs now, or nil
@@ -112,6 +113,7 @@ func (n *simNode) write(file, content string) {
 
 // touch says that somebody has changed the folder.
 func (n *simNode) touch() {
+	n.touched.Store(time.Now().Unix())
 	n.kubelet.Notice()
 	n.kubelet.Pods() // it reads the folder at once
 	select {
