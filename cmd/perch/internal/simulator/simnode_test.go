@@ -36,6 +36,7 @@ type simNode struct {
 	stopped  chan struct{} // there until somebody starts the agent again
 	off      bool          // the kubelet is stopped
 	held     time.Time     // since when a file holds it; zero: none does
+	steered  time.Time     // when an operator's command was last carried out
 	unlocked time.Time     // when its rollout slot was taken away by an operator
 	gone     bool          // its Node was deleted
 	missed   time.Time     // when its Node was last not there, or not Ready

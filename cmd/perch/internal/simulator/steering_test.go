@@ -22,6 +22,7 @@ func (n *simNode) operate(done steer.Done, err error) {
 	n.world.say(n.name, "  %s", done.Message)
 	n.mutex.Lock()
 	p := n.process
+	n.steered = time.Now()
 	if p != nil && done.Target != nil {
 		p.agent.Steer()
 	}
