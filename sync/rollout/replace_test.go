@@ -59,7 +59,10 @@ func TestWithoutAWayBackAFixReachesTheBrokenPod(t *testing.T) {
 			if got := m.files(); got != want {
 				t.Errorf("in place %s, want %s (%s: %v)", got, want, outcome, err)
 			}
-			if outcome != rollout.Confirmed {
+			if want := map[string]rollout.Outcome{"proxy.yaml": rollout.Confirmed, "etcd.yaml": rollout.Degraded}[broken]; outcome != want {
+				t.Fatalf("outcome %s, want %s (%v)", outcome, want, err)
+			}
+			if outcome == rollout.Degraded {
 				has(t, err, "the cause may be Pod kube-system/proxy")
 			}
 		})

@@ -12,7 +12,7 @@ const (
 	Past                       // on which nodes one was rolled back, though another one may run there by now
 	Behind                     // a few nodes of the groups that come first, such as do not run the commit
 	Nearest                    // of the groups that come first those that may not be done: all their nodes, and then their slots
-	Slots                      // of the own group
+	Slots                      // of the own group; of all groups for a first group, and for a repair
 	Members                    // the nodes of the own group, and whether the holders of its slots still have Nodes
 	Others                     // all nodes of the groups that come first, and then the slots of all groups
 	Last                       // Operators, Blocked and Past once more: a node may have blocked the commit just before it released its slot
