@@ -68,6 +68,11 @@ func (h holdings) makeWayFor(taker holdings) bool {
 	return slices.ContainsFunc(taker.newPorts, givesPort) || slices.ContainsFunc(taker.newDirs, givesDir)
 }
 
+// MakesWayFor reports whether a change gives up a host port or a data folder that another one takes.
+func (c Change) MakesWayFor(later Change) bool {
+	return c.Old != nil && later.Action != Remove && holdingsOf(c).makeWayFor(holdingsOf(later))
+}
+
 // ordered returns the changes, each right after those that make way for it. If changes wait for each other in a ring, the replacement with the highest
 // wave is split into a removal and an addition. Only one of a ring is split, so the folder is not emptied.
 func (o *ordering) ordered() (changes []Change) {

@@ -71,6 +71,9 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 	if err != nil {
 		return err
 	}
+	if err := watch.awaitEdited(ctx, scan, besides(in.leftover, written), changes); err != nil {
+		return err
+	}
 	if err := r.carryAll(ctx, in, &watch, changes, attempt); err != nil {
 		return err
 	}

@@ -185,3 +185,25 @@ func TestAPortOfAPodThatStaysIsNotTaken(t *testing.T) {
 	same.Digest = same.Manifests.Digest()
 	m.apply(same, rollout.Confirmed)
 }
+
+// The folder no longer shows that the Pod has the port, and the kubelet would refuse the next one for good.
+func TestAPodThatWasEditedByHandHasEndedBeforeItsPortIsTaken(t *testing.T) {
+	for first, byHand := range map[string]func(*machine){
+		"web.yaml=v3: healthy [web], gone []": func(m *machine) { m.write("web.yaml", string(listeners(t, "", "web=3").Manifests[0].Data)) },
+		": healthy [], gone [web]":            func(m *machine) { _ = os.Remove(filepath.Join(m.dir, "web.yaml")) },
+	} {
+		m := newMachine(t)
+		m.apply(listeners(t, "c1", "web=1"), rollout.Confirmed)
+		byHand(m)
+		seen := m.looks()
+		look := m.judge
+		m.judge = func(ctx context.Context, want health.Want) error {
+			if err := look(ctx, want); err != nil || len(*seen) > 1 {
+				return err
+			}
+			return &health.UnhealthyError{Reason: "the edit is broken, which is not held against the revision"}
+		}
+		m.apply(listeners(t, "c2", "dns=1", "web=2"), rollout.Confirmed)
+		m.saw((*seen)[:1], first)
+	}
+}

@@ -49,6 +49,25 @@ func (o *observation) step(ctx context.Context, wave int, changed []string, pend
 	return fmt.Errorf("%v; the cause may be Pod %s, which was still as an earlier change had left it", err, pending[i].Pod()) // not wrapped: the revision only backs off
 }
 
+// awaitEdited waits for Pods to end that somebody has edited or removed by hand, if they had what a change takes: the plan knows only the folder, and
+// such a Pod may still hold its port. Whether the edit is healthy does not matter.
+func (o *observation) awaitEdited(ctx context.Context, scan manifestdir.Scan, had render.Manifests, changes []manifestdir.Change) error {
+	if o.in.ending { // those that are gone from the folder have been waited for
+		had = only(had, files(scan.Of(had)))
+	}
+	edited := slices.DeleteFunc(had, func(old render.Manifest) bool {
+		return has(scan.Pods(), old) || !slices.ContainsFunc(changes, manifestdir.Change{Old: &old, New: o.in.set.Of(old.File)}.MakesWayFor)
+	})
+	if len(edited) == 0 || o.in.unseen != nil {
+		return nil
+	}
+	want := health.Want{Running: scan.Of(edited), Gone: without(edited, scan.Of(edited)), Patience: longestGrace(edited) + endingMargin}
+	if err := o.r.Node.Wait(ctx, want); err != nil {
+		o.r.Log.WithError(err).Debug("going on after waiting for Pods that have to make way")
+	}
+	return context.Cause(ctx)
+}
+
 // isDown reports whether a Pod is seen to be unhealthy, so that changing it makes nothing worse.
 func (o *observation) isDown(ctx context.Context, pod *render.Manifest) bool {
 	if pod == nil {
