@@ -18,7 +18,7 @@ type byHand struct {
 	edits  int
 	ended  time.Time // when the member of etcd was last replaced by him, or by a node that has lost its rollout slot
 	mine   []string  // files of Pods there that perch has nothing to do with
-	unsure bool      // it was lost which files are perch's own
+	unsure []string  // the Pods of which nobody can tell whether they are perch's own
 
 	spoiled map[string]bool // by digest, the folders of ConfigMaps that he has changed
 }
@@ -51,6 +51,7 @@ func (n *simNode) edit(pod, version string) {
 	n.mutex.Unlock()
 	if version == "" {
 		os.Remove(filepath.Join(n.folder(), pod+".yaml")) //nolint:errcheck // it may not be there
+		n.lessened.Store(time.Now().Unix())
 	} else {
 		n.write(pod+".yaml", manifestOf(pod, version))
 	}
@@ -85,6 +86,7 @@ func (n *simNode) spoil(pod string) {
 		return
 	}
 	n.write(pod+".yaml", simulated.Half)
+	n.lessened.Store(time.Now().Unix())
 	n.touch()
 }
 
@@ -122,6 +124,7 @@ func (n *simNode) tidy() {
 		os.Remove(filepath.Join(n.folder(), pod+".yaml"+simulated.Backup)) //nolint:errcheck // perch is found out where it has done so
 	}
 	clear(n.copies)
+	n.lessened.Store(time.Now().Unix())
 	n.mutex.Unlock()
 	n.touch()
 }

@@ -181,7 +181,7 @@ func (n *simNode) check(last string) {
 		n.mutex.Unlock()
 		manifest, err := n.kubelet.Runs(pod + ".yaml")
 		got := versionOf(manifest)
-		if want == "" && n.unsure {
+		if want == "" && slices.Contains(n.unsure, pod) {
 			continue // what may be somebody else's stays
 		}
 		if got != want || want != "" && err != nil {

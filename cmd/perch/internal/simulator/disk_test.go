@@ -26,7 +26,7 @@ func (n *simNode) boots(stored func()) {
 // forgets leaves of the state what the first release stores.
 func (n *simNode) forgets() {
 	if os.Remove(filepath.Join(n.state(), "own.json")) == nil {
-		n.unsure = true
+		n.unsure = pods
 	}
 }
 
@@ -114,7 +114,7 @@ func (n *simNode) inherits() {
 	}
 	n.jumps(time.Until(storedAt))
 	n.memory = newMemory()
-	n.unsure = true
+	n.unsure = pods
 	store, err := history.View(n.state())
 	if err != nil {
 		n.world.t.Fatal(err)

@@ -2,6 +2,9 @@ package simulator
 
 import (
 	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -93,12 +96,12 @@ func (n *simNode) learns(state history.State) {
 	}
 	for _, pod := range pods { // a rollback to before Git named a Pod that was found leaves that to its owner again
 		if _, found := n.found[pod]; asked && !found && n.wasThere(pod) && n.world.names(state.Confirmed.Commit)[pod] == "" {
-			runs, _ := n.kubelet.Runs(pod + ".yaml")
-			n.unsure = n.unsure || runs.Pod != nil
+			n.doubts(pod)
 		}
 	}
 	if asked && state.Confirmed.Commit == n.world.git.Newest() { // Git names it, too, which counts from the next poll on
-		asked, n.unsure = false, true
+		asked = false
+		n.doubts(slices.Collect(maps.Keys(n.found))...)
 	}
 	for pod, version := range n.world.names(state.Confirmed.Commit) {
 		if _, found := n.found[pod]; found && asked {
@@ -106,6 +109,15 @@ func (n *simNode) learns(state history.State) {
 			continue
 		}
 		delete(n.found, pod)
+	}
+}
+
+// doubts notes that nobody can tell whose some Pods are, if they are in the folder now.
+func (n *simNode) doubts(pods ...string) {
+	for _, pod := range pods {
+		if _, err := os.Stat(filepath.Join(n.folder(), pod+".yaml")); err == nil && !slices.Contains(n.unsure, pod) {
+			n.unsure = append(n.unsure, pod)
+		}
 	}
 }
 

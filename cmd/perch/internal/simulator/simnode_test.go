@@ -27,20 +27,20 @@ type simNode struct {
 	pods     int          // how many ran before the last write
 	changing string       // the change that was begun last
 	writing  atomic.Bool  // an event happens in the middle of one of its writes
-	touched  atomic.Int64 // when somebody last changed the folder by hand, in Unix seconds
+	lessened atomic.Int64 // when somebody last removed or spoiled a file by hand, in Unix seconds
 	patient  atomic.Bool  // for other nodes, and asks them seldom
 
-	mutex    sync.Mutex
-	process  *process      // that runs now, or nil
-	reloads  bool          // the agent ends since it has a new configuration
-	stopped  chan struct{} // there until somebody starts the agent again
-	off      bool          // the kubelet is stopped
-	held     time.Time     // since when a file holds it; zero: none does
-	steered  time.Time     // when an operator's command was last carried out
-	unlocked time.Time     // when its rollout slot was taken away by an operator
-	gone     bool          // its Node was deleted
-	missed   time.Time     // when its Node was last not there, or not Ready
-	refused  time.Time     // when its disk last refused a write
+	mutex     sync.Mutex
+	process   *process      // that runs now, or nil
+	reloads   bool          // the agent ends since it has a new configuration
+	stopped   chan struct{} // there until somebody starts the agent again
+	off       bool          // the kubelet is stopped
+	held      time.Time     // since when a file holds it; zero: none does
+	heldUntil time.Time     // when an operator's last hold was released; in the future while there is one
+	unlocked  time.Time     // when its rollout slot was taken away by an operator
+	gone      bool          // its Node was deleted
+	missed    time.Time     // when its Node was last not there, or not Ready
+	refused   time.Time     // when its disk last refused a write
 	faults
 	byHand
 	memory
@@ -114,7 +114,6 @@ func (n *simNode) write(file, content string) {
 
 // touch says that somebody has changed the folder.
 func (n *simNode) touch() {
-	n.touched.Store(time.Now().Unix())
 	n.kubelet.Notice()
 	n.kubelet.Pods() // it reads the folder at once
 	select {

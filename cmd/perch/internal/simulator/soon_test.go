@@ -21,7 +21,7 @@ func (w *world) hastens() {
 		for _, n := range w.nodes {
 			n.mutex.Lock()
 			p, fit := n.process, !n.alone && !n.cut && !n.full && n.slow == 0 && !n.off && len(n.copies) == 0 && n.held.IsZero() && time.Now().After(n.flaky) && n.refused.Before(pushed)
-			fit = fit && n.steered.Before(pushed) // else it may have been held meanwhile
+			fit = fit && n.heldUntil.Before(pushed)
 			n.mutex.Unlock()
 			fit = fit && (next["dns"] == "" || !n.isHis("dns")) // else somebody's own Pod is in the way of the fix
 			if p == nil || !fit || n.kubelet.NoImagesUntil().After(pushed) || w.git.Newest() != commit || !w.git.AnswersSince(pushed) || w.ctx.Err() != nil {

@@ -20,9 +20,15 @@ func (n *simNode) operate(done steer.Done, err error) {
 		return
 	}
 	n.world.say(n.name, "  %s", done.Message)
+	holds := history.ReadHolds(n.state(), "")
 	n.mutex.Lock()
 	p := n.process
-	n.steered = time.Now()
+	switch {
+	case holds.Node != nil || len(holds.Pods) > 0:
+		n.heldUntil = time.Now().AddDate(1, 0, 0)
+	case n.heldUntil.After(time.Now()):
+		n.heldUntil = time.Now()
+	}
 	if p != nil && done.Target != nil {
 		p.agent.Steer()
 	}
@@ -129,7 +135,7 @@ func (n *simNode) rollsBack(e event) {
 	done, err := n.steer().Rollback(to, "", nil)
 	if err == nil && !isOnRecord(state, done.Target.Digest) { // nobody can tell which Pods were found beside it, so all stay
 		n.mutex.Lock()
-		n.unsure = true
+		n.doubts(pods...)
 		n.mutex.Unlock()
 	}
 	n.operate(done, err)

@@ -133,8 +133,8 @@ func (n *simNode) carried(p *process) {
 	if late := n.kubelet.Pulled(); inProgress != nil && !inProgress.RolledBack() && inProgress.From.Digest != inProgress.To.Digest && len(late) > 0 {
 		n.world.fault("pulled: node %s has ended a Pod before it had the images for the next one, of %s", n.name, late[0])
 	}
-	sudden := time.Since(time.Unix(n.touched.Load(), 0)) < n.drags("manifests/")+time.Second // somebody has spoiled the other Pod within this very write
-	if n.kubelet.Pods() == 0 && n.pods > 0 && len(n.copies) == 0 && !sudden {                // a copy is a Pod, too
+	sudden := time.Since(time.Unix(n.lessened.Load(), 0)) < n.drags("manifests/")+time.Second // somebody has spoiled the other Pod within this very write
+	if n.kubelet.Pods() == 0 && n.pods > 0 && len(n.copies) == 0 && !sudden {                 // a copy is a Pod, too
 		n.world.fault("empty: node %s has left its kubelet without a Pod", n.name)
 	}
 	n.strangers()
