@@ -321,3 +321,29 @@ func (s *site) remove() {
 		s.t.Fatal(err)
 	}
 }
+
+// A repair asks for no slot, which would publish the status. To later groups the node's group would be empty for as long as the repair takes.
+func TestWhatOthersCouldNotBeToldIsToldBeforeARepair(t *testing.T) {
+	s := newSite(t)
+	o := s.others()
+	o.again = func() time.Duration { return time.Hour }
+	s.push("etcd:1")
+	s.sync(rollout.Confirmed)
+	s.push("etcd:2")
+	s.judge = unhealthy
+	s.sync(rollout.Degraded)
+	_, before := o.times()
+	s.push("etcd:3")
+	s.judge = func(want health.Want) error {
+		if image(want) != "etcd:3" {
+			return unhealthy(want)
+		}
+		o.mutex.Lock()
+		defer o.mutex.Unlock()
+		if last := o.told[len(o.told)-1]; len(o.told) == before || last.Wanted.Commit != s.History.State().InProgress.To.Commit || last.AtRest() {
+			t.Errorf("when the repair began, others had last been told %+v", last)
+		}
+		return nil
+	}
+	s.sync(rollout.Confirmed)
+}

@@ -29,6 +29,9 @@ func (a *Agent) against(ctx context.Context, next history.Revision) error {
 	now := a.Status()
 	now.Wanted, now.Place = &next.Origin, &next.Place
 	err := a.Fleet.Against(ctx, now)
+	if !a.settles.IsZero() { // the repair takes minutes, and later groups wait only for nodes that they know of
+		a.settle(ctx)
+	}
 	if errors.As(err, new(*rule.NotNow)) {
 		return nil
 	}
