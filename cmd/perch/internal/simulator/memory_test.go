@@ -83,7 +83,7 @@ func (n *simNode) learns(state history.State) {
 		n.runs = append(n.runs, state.Confirmed.Digest)
 		changed := n.manifests.Load()
 		n.moved, n.began = changed != n.began, changed
-		if state.Confirmed.Commit == "" && n.last.Trigger.Kind == history.ByRollback && n.last.Outcome == history.Confirmed {
+		if n.last.Trigger.Kind == history.ByRollback && n.last.Outcome == history.Confirmed {
 			n.findsAgain(state.Confirmed.Digest)
 		}
 	}
@@ -121,7 +121,7 @@ func (n *simNode) doubts(pods ...string) {
 	}
 }
 
-// findsAgain notes that an operator has brought back Pods as perch had found them, which no commit names.
+// findsAgain notes that an operator has brought back Pods as perch had found them: by themselves, or beside those of a commit.
 func (n *simNode) findsAgain(digest string) {
 	store, err := history.View(n.state())
 	if err != nil {
