@@ -83,6 +83,23 @@ func TestAManifestThatIsPutRightHidesNothingAboutGit(t *testing.T) {
 	}
 }
 
+func TestAnEditThatStaysForAHoldHidesNothingAboutGit(t *testing.T) {
+	s := newSite(t)
+	s.push("etcd:1")
+	s.sync(rollout.Confirmed)
+	s.hold(func(h *history.Holds) { h.Node = &history.Hold{} })
+	s.pushTypo()
+	published := s.latest()
+	s.running(t, "0 3 1 1 *")
+	s.soon("the first sync is over", func() bool { return s.lastSync().Outcome == "Failed" })
+	why := s.lastSync().Error
+	s.edit("etcd.yaml", strings.Replace(s.file("etcd.yaml"), "etcd:1", "etcd:by-hand", 1))
+	s.soon("the edit is published", func() bool { return len(published.get().LastSync.Drift) == 1 })
+	if last := published.get().LastSync; last.Outcome != "Failed" || last.Error != why {
+		t.Errorf("published is %+v", last)
+	}
+}
+
 // A pull may take an hour. Whoever has pushed a fix looks into the status, and is not told of the commit before.
 func TestWhatTheCommitBeforeHasWaitedForIsNotSaidOfTheNextOne(t *testing.T) {
 	s := newSite(t)

@@ -80,8 +80,8 @@ func (a *Agent) renewMirrors(ctx context.Context) {
 	a.Rollout.RenewMirrors(ctx)
 }
 
-// healNow undoes edits between two syncs, and updates the record of the last sync. A successful heal does not hide that the poll has failed, or that a
-// commit is refused or waits.
+// healNow undoes edits between two syncs, and updates the record of the last sync. A heal that succeeds or waits does not hide that the poll has failed,
+// or that a commit is refused or waits.
 func (a *Agent) healNow(ctx context.Context) {
 	outcome, err := a.Heal(ctx)
 	if outcome == rollout.Unchanged && slices.Equal(a.last.Drift, a.drift.seen) {
@@ -91,7 +91,7 @@ func (a *Agent) healNow(ctx context.Context) {
 	var synced *history.LastSync
 	if outcome != rollout.Unchanged && outcome != rollout.Interrupted {
 		a.reportDegraded(outcome, err)
-		if outcome != rollout.Confirmed || a.last.Polled != "failed" && a.last.Refused == nil && a.last.Waits == nil {
+		if outcome != rollout.Confirmed && outcome != rollout.Held || a.last.Polled != "failed" && a.last.Refused == nil && a.last.Waits == nil {
 			a.last.Time, a.last.Outcome, a.last.Error, a.last.Polled = now(), string(outcome), text(err), ""
 			synced = new(a.last)
 		}
