@@ -25,7 +25,7 @@ func (w *world) calm() {
 		time.Sleep(apart)
 	}
 	commit := w.newest
-	if !w.begin.done || w.content.bad() || w.git.Newest() != commit || slices.ContainsFunc(w.nodes, (*simNode).refusesNewest) {
+	if !w.begin.done || w.content.bad() || w.git.Newest() != commit || slices.ContainsFunc(w.nodes, (*simNode).refusesNewest) || w.dropsEtcd() {
 		w.content = w.final()
 		commit = w.merge("the last commit")
 	}
@@ -66,6 +66,14 @@ func (n *simNode) refusesNewest() bool {
 	}
 	return !n.world.content.on(n.name).controls() || state.InProgress != nil && state.InProgress.RolledBack() && same(state.InProgress.To.Commit) ||
 		slices.ContainsFunc(state.Rejected, func(r history.Rejection) bool { return same(r.Commit) })
+}
+
+// dropsEtcd reports whether the newest commit takes away members of etcd that a fleet has come to run. For its quorum no more than one may go.
+func (w *world) dropsEtcd() bool {
+	return len(w.nodes) > 1 && w.content["etcd"] == "" && slices.ContainsFunc(w.nodes, func(n *simNode) bool {
+		state, _ := n.stores()
+		return state.Confirmed != nil && w.names(state.Confirmed.Commit)["etcd"] != "" || state.InProgress != nil && w.names(state.InProgress.To.Commit)["etcd"] != ""
+	})
 }
 
 // mends ends the faults of a node. What is flaky gets better by itself.
