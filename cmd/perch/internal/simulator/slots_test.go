@@ -75,10 +75,10 @@ func (n *simNode) spreads(inProgress history.Transaction, other *simNode, theirs
 	stands := slices.ContainsFunc(theirs.Deferred, func(d history.Rejection) bool {
 		return d.Commit == commit && inProgress.Started.Sub(d.RejectedAt) >= heard && !w.lifts(other, d)
 	})
-	returnedHere := func(r history.Record) bool { // perhaps under another commit, which changes only a text
-		return returned(r) || r.Digest == inProgress.To.Digest && rolledBack(r.Commit)(r)
-	}
-	if err != nil || !stands || slices.ContainsFunc(own.Records, returnedHere) || !w.speaks(other) || n.wasHopeless(own) {
+	n.mutex.Lock()
+	left := len(n.left[inProgress.To.Digest]) > 0 // perhaps under another commit, or a fix has ended that rollback
+	n.mutex.Unlock()
+	if err != nil || !stands || left || slices.ContainsFunc(own.Records, returned) || !w.speaks(other) || n.wasHopeless(own) {
 		return // who has returned from it as well tries it again by itself, and who is degraded has nothing to lose
 	}
 	first := slices.IndexFunc(theirs.Records, returned)
