@@ -35,7 +35,7 @@ func (n *simNode) operate(done steer.Done, err error) {
 	n.mutex.Unlock()
 	n.ask()
 	if p != nil && done.Target != nil && len(n.world.nodes) == 1 {
-		time.AfterFunc(patience+aside, func() { n.heeds(p, *done.Target) })
+		time.AfterFunc(patience+aside, func() { n.heeds(p, *done.Target, false) })
 	}
 }
 
@@ -45,8 +45,8 @@ const patience = 20 * time.Second
 // quorumChecks is what they add to that if the node's etcd is down: each of the two has to see it down for five seconds.
 const quorumChecks = 10 * time.Second
 
-// heeds sees that a rollback is under way by now.
-func (n *simNode) heeds(p *process, target history.Origin) {
+// heeds sees that a rollback is under way by now. Late says that the node has had the time for its quorum checks, which come after all else.
+func (n *simNode) heeds(p *process, target history.Origin, late bool) {
 	holds := history.ReadHolds(n.state(), "")
 	hold := holds.Node
 	state, err := n.stores()
@@ -54,7 +54,7 @@ func (n *simNode) heeds(p *process, target history.Origin) {
 	same := n.process == p && !p.dead && n.held.IsZero() && !n.off && !n.full && n.slow == 0 && len(n.copies) == 0 && len(holds.Pods) == 0
 	n.mutex.Unlock()
 	if inProgress := state.InProgress; inProgress != nil && inProgress.RolledBack() && inProgress.To.Digest == target.Digest && inProgress.Problem() == "" {
-		time.AfterFunc(patience+aside, func() { n.heeds(p, target) }) // what is on its way back comes to its end
+		time.AfterFunc(patience+aside, func() { n.heeds(p, target, false) }) // what is on its way back comes to its end
 		return
 	}
 	if err != nil || !same || n.world.ctx.Err() != nil || hold == nil || hold.Revision != target.Digest || state.Reaches(target.Digest) || state.Phase() == string(rollout.Degraded) {
@@ -68,11 +68,11 @@ func (n *simNode) heeds(p *process, target history.Origin) {
 		return
 	}
 	if n.kubelet.IsBusy() {
-		time.AfterFunc(patience+aside, func() { n.heeds(p, target) })
+		time.AfterFunc(patience+aside, func() { n.heeds(p, target, false) })
 		return
 	}
-	if _, err := n.kubelet.Runs("etcd.yaml"); err != nil && time.Since(hold.Since) < patience+quorumChecks {
-		time.AfterFunc(quorumChecks, func() { n.heeds(p, target) })
+	if _, err := n.kubelet.Runs("etcd.yaml"); err != nil && !late {
+		time.AfterFunc(quorumChecks, func() { n.heeds(p, target, true) })
 		return
 	}
 	n.world.fault("heeds: node %s has not begun to go back to %s within %s", n.name, target.Short(), patience)
