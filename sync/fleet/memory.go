@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/history"
 )
 
 // memory is what a Cluster keeps on the node's disk.
@@ -55,9 +57,13 @@ func (t *Cluster) remember(holds bool) error {
 	return nil
 }
 
-// runsSince returns since when this node runs a commit, counted from the first call for it.
-func (t *Cluster) runsSince(commit string, now time.Time) time.Time {
-	if t.memory.Runs == commit {
+// runsSince returns since when this node runs a commit, counted from the first call for it. If the node has left the commit and changed to it again,
+// the count begins anew.
+func (t *Cluster) runsSince(commit string, records []history.Record, now time.Time) time.Time {
+	again := func(r history.Record) bool { // a time in the future is from a clock that was ahead
+		return r.Commit == commit && r.Outcome == history.Confirmed && r.Ended.After(t.memory.Since) && !r.Ended.After(now)
+	}
+	if t.memory.Runs == commit && !slices.ContainsFunc(records, again) {
 		return t.memory.Since
 	}
 	t.memory.Runs, t.memory.Since = commit, now.UTC().Truncate(time.Second)

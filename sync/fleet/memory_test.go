@@ -1,0 +1,33 @@
+package fleet
+
+import (
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/history"
+)
+
+// An operator rolls a canary back, and forward again. Nobody may have asked what it ran meanwhile.
+func TestASoakBeginsAnewOnceTheNodeHasChangedToItsCommitAgain(t *testing.T) {
+	first := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	now := first.Add(10 * time.Minute)
+	for name, c := range map[string]struct {
+		outcome string
+		ended   time.Time
+		want    time.Time
+	}{
+		"the change that brought it":  {history.Confirmed, first, first},
+		"another change to it":        {history.Confirmed, now.Add(-time.Second), now},
+		"an edit that was undone":     {history.Healed, now.Add(-time.Second), first},
+		"a clock that has been ahead": {history.Confirmed, now.Add(time.Hour), first},
+	} {
+		node := &Cluster{memory: readMemory(t.TempDir())}
+		node.runsSince("c1", nil, first)
+		records := []history.Record{{Origin: history.Origin{Commit: "c1"}, Outcome: c.outcome, Ended: c.ended}}
+		for _, at := range []time.Time{now, now.Add(time.Minute)} {
+			if got := node.runsSince("c1", records, at); !got.Equal(c.want) {
+				t.Errorf("%s: at %s it runs since %s, want %s", name, at, got, c.want)
+			}
+		}
+	}
+}
