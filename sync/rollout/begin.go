@@ -104,7 +104,7 @@ func (r *Rollout) note(p *plan) error {
 	next, state, own := p.next, r.History.State(), ownOf(p.next, p.adopted)
 	confirmed := state.Confirmed
 	same := confirmed != nil && confirmed.Digest == next.Digest && confirmed.Commit == next.Commit
-	if same && (next.Kept || reflect.DeepEqual(own, r.History.Own())) {
+	if same && (next.Kept || reflect.DeepEqual(own, r.History.Own()) && !state.Deferred.Has(next.Digest)) {
 		return nil
 	}
 	if next.Kept && len(p.adopted) == 0 && !r.isAsked(p) { // a heal, and somebody has undone the edit meanwhile
@@ -121,6 +121,7 @@ func (r *Rollout) note(p *plan) error {
 		state.Add(record)
 	}
 	state.Confirmed = &next.Origin
+	state.Forgive(next.Digest) // its back-off is over, and other nodes wait until it has run here
 	if err := r.History.Confirm(state, own); err != nil {
 		return err
 	}

@@ -68,3 +68,27 @@ func TestWithoutAWayBackAFixReachesTheBrokenPod(t *testing.T) {
 		})
 	}
 }
+
+// Other nodes wait for a revision that backs off until it has run here. It never would, if there is nothing to change for it.
+func TestARevisionThatIsFoundInPlaceBacksOffNoMore(t *testing.T) {
+	for _, commit := range []string{"c1", "c3"} {
+		m := newMachine(t)
+		m.write("web.yaml", pod("web", "web:1"))
+		m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+		m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "the runtime hangs"} }
+		m.apply(revision("c2", "etcd=etcd:1", "web=web:2"), rollout.Degraded)
+		revert := revision(commit, "etcd=etcd:1")
+		m.apply(revert, rollout.Degraded)
+		m.judge = func(context.Context, health.Want) error { return nil }
+		if outcome, err := m.Resume(t.Context()); outcome != rollout.RolledBack || !m.History.State().Deferred.Has(revert.Digest) {
+			t.Fatalf("%s (%v), and %+v back off", outcome, err, m.History.State().Deferred)
+		}
+		if _, err := m.Retry([]string{revert.Digest}); err != nil {
+			t.Fatal(err)
+		}
+		m.apply(revert, rollout.Unchanged)
+		if state := m.History.State(); state.Deferred.Has(revert.Digest) || state.Confirmed.Commit != commit {
+			t.Errorf("the node runs %s, and %+v back off", state.Confirmed.Commit, state.Deferred)
+		}
+	}
+}
