@@ -65,6 +65,7 @@ func (p *process) writes(path string) error {
 	if path == "manifests/etcd.yaml" {
 		n.spares(p)
 	}
+	began := time.Now()
 	if n.meanwhile(path); p.isDead() {
 		return errDead
 	}
@@ -72,7 +73,7 @@ func (p *process) writes(path string) error {
 	switch {
 	case isManifest && !strings.HasPrefix(pod, "."):
 		n.begins(p, pod)
-		n.carries(p, strings.TrimSuffix(pod, ".yaml"))
+		n.carries(p, strings.TrimSuffix(pod, ".yaml"), time.Since(began))
 	case path == "manifests": // something there has been replaced
 		n.kubelet.Notice()
 		n.carried(p)

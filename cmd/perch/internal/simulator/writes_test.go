@@ -12,7 +12,7 @@ import (
 // This file holds what each write to staticPodPath has to hold.
 
 // carries is called before an agent changes the manifest of a Pod. What a change has broken is put back whatever else is so.
-func (n *simNode) carries(p *process, pod string) {
+func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 	inProgress := p.agent.History.State().InProgress
 	if inProgress != nil {
 		n.manifests.Add(1)
@@ -41,7 +41,7 @@ func (n *simNode) carries(p *process, pod string) {
 		n.oneMember(inProgress.Started)
 	}
 	n.waits(*inProgress, pod)
-	if !inProgress.Kept {
+	if !inProgress.Kept && stalled < 10*time.Second { // else the kubelet has started the Pod before the second write of its manifest, which was to save that wait
 		n.leaves(*inProgress, pod)
 	}
 }
