@@ -78,11 +78,11 @@ func (n *simNode) heeds(p *process, target history.Origin, late bool) {
 	n.world.fault("heeds: node %s has not begun to go back to %s within %s", n.name, target.Short(), patience)
 }
 
-// refused reports whether the node has told the operator why it does not begin his revision: a guard, its images, or a write that has failed.
+// refused reports whether the node has told the operator why it does not begin his revision: a guard, somebody's file, its images, or a write that has failed.
 func refused(n *simNode) bool {
 	seen, err := history.ReadLastSync(n.state())
 	says := func(why string) bool { return strings.Contains(seen.Error, why) }
-	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both want host port", "the registry does not answer", "input/output error"}, says)
+	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both want host port", "is in the way of Pod", "the registry does not answer", "input/output error"}, says)
 }
 
 // retry has an operator want what was rolled back to be tried again: all of it, or one revision.
