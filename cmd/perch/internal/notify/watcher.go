@@ -13,6 +13,7 @@ import (
 // event.
 type Memory struct {
 	Confirmed  string          `json:"confirmed,omitempty"` // a digest
+	Since      time.Time       `json:"since,omitzero"`      // when the change to it ended, by the node's records
 	Found      bool            `json:"found,omitempty"`     // that was found on the node, and no commit had named it yet
 	Degraded   bool            `json:"degraded,omitempty"`
 	Stale      bool            `json:"stale,omitempty"`
@@ -54,7 +55,7 @@ func NewWatcher(memory *Memory, now status.Node) *Watcher {
 		w.memory = *memory
 		return w
 	}
-	w.memory.Confirmed = digestOf(now.Confirmed)
+	w.memory.Confirmed, w.memory.Since = digestOf(now.Confirmed), w.since()
 	for _, back := range w.rolledBackRevisions() {
 		w.memory.RolledBack = append(w.memory.RolledBack, keyOf(back))
 	}
@@ -70,14 +71,14 @@ func (w *Watcher) Next(now status.Node) []Event {
 		return nil
 	}
 	w.now, w.events = now, nil
-	reported := w.memory.Confirmed
+	reported, since := w.memory.Confirmed, w.memory.Since
 	w.rolledBack()
 	w.confirmed()
 	w.health()
 	w.refusals()
 	w.staleness()
 	w.updateStanding()
-	return append(w.missed(reported), w.events...)
+	return append(w.missed(reported, since), w.events...)
 }
 
 func (w *Watcher) emit(kind Kind, at time.Time, reason, message string, about *Revision) {
@@ -122,19 +123,29 @@ func (w *Watcher) confirmed() {
 		w.emit(Confirmed, w.at(), "", w.unchecked(), revisionOf(runs))
 	}
 	w.memory.Confirmed, w.memory.Found = digestOf(runs), runs != nil && runs.Commit == ""
+	w.memory.Since = w.since()
+}
+
+// since returns when the node last came to run a revision; zero if that is not on record.
+func (w *Watcher) since() time.Time {
+	for _, r := range slices.Backward(w.now.Records) {
+		if r.Outcome == history.Confirmed || r.Outcome == history.Adopted {
+			return r.Ended
+		}
+	}
+	return time.Time{}
 }
 
 // missed returns the events for revisions that were confirmed after the one reported last, and have none yet, the oldest first: an agent may die
 // before it reports one, and the next agent goes on to a newer commit.
-func (w *Watcher) missed(reported string) (missed []Event) {
+func (w *Watcher) missed(reported string, since time.Time) (missed []Event) {
 	runs := digestOf(w.now.Confirmed)
 	if reported == runs {
-		return nil
+		return w.roundTrip(runs, since)
 	}
 	for _, r := range slices.Backward(w.now.Records) {
 		if r.Outcome == history.Confirmed && r.Digest != reported && (r.Digest != runs || w.emitted(Confirmed) == nil) {
-			ran := revisionOf(&r.Origin)
-			missed = slices.Insert(missed, 0, newEvent(w.now.Name, Confirmed, r.Ended, "", w.unchecked(), ran, ran))
+			missed = slices.Insert(missed, 0, w.eventOf(r))
 		}
 		if r.Digest == reported || r.From == reported {
 			return missed
@@ -144,6 +155,26 @@ func (w *Watcher) missed(reported string) (missed []Event) {
 		return nil
 	}
 	return missed
+}
+
+// roundTrip is missed for a node that runs the revision reported last. It may have run another one since, which a revert has undone.
+func (w *Watcher) roundTrip(runs string, since time.Time) (missed []Event) {
+	at := slices.IndexFunc(w.now.Records, func(r history.Record) bool { return r.Digest == runs && r.Ended.Equal(since) })
+	later := w.now.Records[at+1:]
+	if at < 0 || !slices.ContainsFunc(later, func(r history.Record) bool { return r.Outcome == history.Confirmed && r.Digest != runs }) {
+		return nil
+	}
+	for _, r := range later {
+		if r.Outcome == history.Confirmed && (r.Digest != runs || w.emitted(Confirmed) == nil) {
+			missed = append(missed, w.eventOf(r))
+		}
+	}
+	return missed
+}
+
+func (w *Watcher) eventOf(confirmed history.Record) Event {
+	ran := revisionOf(&confirmed.Origin)
+	return newEvent(w.now.Name, Confirmed, confirmed.Ended, "", w.unchecked(), ran, ran)
 }
 
 // wentForward reports whether the last change reached its target, and was not rolled back.

@@ -62,9 +62,10 @@ func (s Seen) arrived() Seen {
 	return s
 }
 
-// went adds the record of a change.
+// went adds the record of a change, which has ended a minute after the one before.
 func (s Seen) went(from, to, outcome string) Seen {
-	s.Records = append(slices.Clone(s.Records), history.Record{Origin: *origin(to), From: origin(from).Digest, Outcome: outcome, Ended: start})
+	ended := start.Add(time.Duration(len(s.Records)) * time.Minute)
+	s.Records = append(slices.Clone(s.Records), history.Record{Origin: *origin(to), From: origin(from).Digest, Outcome: outcome, Ended: ended})
 	return s
 }
 
@@ -116,6 +117,11 @@ var stories = []struct {
 		{healthy("c").went("a", "b", "Confirmed").went("b", "c", "Confirmed"), "", ""}}},
 	{"or rolls a newer one back", []step{{seen: healthy("a")},
 		{healthy("b").went("a", "b", "Confirmed").went("b", "c", "RolledBack").back("c", 1), "Confirmed RolledBack", "RolledBack d-b"}}},
+	{"or returns to the one that was reported", []step{{seen: healthy("a").went("z", "a", "Confirmed")},
+		{healthy("a").went("z", "a", "Confirmed").went("a", "b", "Confirmed").went("b", "a", "Confirmed"), "Confirmed Confirmed", "Confirmed d-a"},
+		{healthy("a").went("z", "a", "Confirmed").went("a", "b", "Confirmed").went("b", "a", "Confirmed"), "", ""}}},
+	{"a revert that replaces a change is no other revision", []step{{seen: healthy("a").went("z", "a", "Confirmed")},
+		{healthy("a").went("z", "a", "Confirmed").went("a", "b", "Replaced").went("a", "a", "Confirmed"), "", "Confirmed d-a"}}},
 	{"another commit that changes nothing here", []step{{seen: healthy("a")},
 		{runs(&history.Origin{Digest: "d-a", Commit: "c-z"}), "", "Confirmed d-a"}}},
 	{"what was found on the node is nobody's revision", []step{{seen: empty},
