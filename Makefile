@@ -48,7 +48,7 @@ e2e: needs-e2e build ## the proofs on a real kubelet, containerd, etcd and API s
 e2e-fleet: needs-e2e build ## the proofs on three real control-plane nodes behind a load balancer; needs root and Linux
 	test/e2e-fleet.sh $(E2E_FLEET)
 
-e2e-kubeadm: needs-e2e build ## kubeadm upgrade on a real node of Kubernetes 1.36 that perch looks after; needs root and Linux, and builds 1.36 the first time
+e2e-kubeadm: needs-e2e build ## upgrades and a join by the real kubeadm, on real nodes of Kubernetes 1.36 that perch looks after; needs root and Linux, and builds 1.36 the first time
 	test/components/build.sh kubernetes-1.36 >/dev/null
 	cd test && $(GO) test -tags e2ekubeadm -count=1 -timeout 60m -v ./e2ekubeadm
 

@@ -103,7 +103,6 @@ type upgraded struct {
 	tl     *node.Timeline
 	config string
 	etcd   string // its version in the end
-	agent  *node.Program
 }
 
 func newUpgraded(t *testing.T, name string) *upgraded {
@@ -134,14 +133,20 @@ func newUpgraded(t *testing.T, name string) *upgraded {
 	u.configure()
 	u.perch(0, "init", u.git.Dir, "--node", name, "--manifests", u.n.ManifestDir)
 	commit := u.git.CommitAll("take over " + name)
-	log := filepath.Join(u.n.Dir, "perch.log")
-	if u.agent, err = u.n.Run(log, u.binary(), "run", "--config", u.config); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { u.agent.Signal(syscall.SIGTERM); <-u.agent.Done() })
-	go u.follow("agent  ", log)
+	u.startAgent()
 	u.confirms(commit)
 	return u
+}
+
+func (u *upgraded) startAgent() {
+	u.Helper()
+	log := filepath.Join(u.n.Dir, "perch.log")
+	agent, err := u.n.Run(log, u.binary(), "run", "--config", u.config)
+	if err != nil {
+		u.Fatal(err)
+	}
+	u.Cleanup(func() { agent.Signal(syscall.SIGTERM); <-agent.Done() })
+	go u.follow(u.n.Name, log)
 }
 
 func (u *upgraded) binary() string {
@@ -320,11 +325,17 @@ func (u *upgraded) takeIn(then ...string) {
 		u.perch(0, command)
 	}
 	u.confirms(commit)
+	u.restartsNothing(before)
+	u.runs(node.KubernetesVersion)
+}
+
+// restartsNothing sees that these containers still run, and that the manifests are what Git says.
+func (u *upgraded) restartsNothing(before string) {
+	u.Helper()
 	time.Sleep(5 * time.Second) // what would restart had begun to
 	if after := u.containers(); after != before {
 		u.Errorf("running are %s, want %s", after, before)
 	}
-	u.runs(node.KubernetesVersion)
 	u.until(time.Minute, "no drift is left", func() error { return u.drifts(0) })
 }
 
@@ -338,7 +349,9 @@ func (u *upgraded) containers() string {
 	running := map[string]string{}
 	for _, pod := range pods {
 		for _, c := range pod.Status.ContainerStatuses {
-			running[pod.Name] = c.ContainerID
+			if c.ContainerID != "" { // CoreDNS gets none
+				running[pod.Name] = c.ContainerID
+			}
 		}
 	}
 	return fmt.Sprint(running)

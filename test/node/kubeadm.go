@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -79,13 +80,15 @@ func (e *ExitError) Error() string {
 	return fmt.Sprintf("%s ends with %d: %s", e.program, e.Code, e.said)
 }
 
+// KubeadmEtcds are the images of etcd that kubeadm 1.36 and 1.37 ask for.
+func (n *Node) KubeadmEtcds() []Image {
+	return []Image{{Name: kubeadmEtcd6, Program: n.programs.etcd("3.6"), As: "etcd"}, {Name: kubeadmEtcd7, Program: n.programs.etcd("3.7"), As: "etcd"}}
+}
+
 // Kubeadm36 makes the control plane of a node that is a kubeadm node, as kubeadm 1.36 does, and returns when its API server is ready and has kubeadm's configuration.
 func (n *Node) Kubeadm36(ctx context.Context) error {
-	p, images := n.programs, []Image{
-		{Name: kubeadmEtcd6, Program: n.programs.etcd("3.6"), As: "etcd"},
-		{Name: kubeadmEtcd7, Program: n.programs.etcd("3.7"), As: "etcd"},
-		{Name: "registry.k8s.io/kube-scheduler:" + FormerKubernetes36, Program: n.programs.kube36("kube-scheduler"), As: "kube-scheduler"},
-	}
+	p := n.programs
+	images := append(n.KubeadmEtcds(), Image{Name: "registry.k8s.io/kube-scheduler:" + FormerKubernetes36, Program: p.kube36("kube-scheduler"), As: "kube-scheduler"})
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
 		images = append(images, Image{Name: "registry.k8s.io/" + name + ":" + Kubernetes36, Program: p.kube36(name), As: name})
 	}
@@ -117,6 +120,27 @@ func (n *Node) UploadKubeadmConfig(ctx context.Context) error {
 	_, err := n.Do(ctx, n.programs.kube36("kubeadm"), "init", "phase", "upload-config", "all", "--config="+n.kubeadmConfig(), "--kubeconfig="+n.Kubeconfig)
 	return err
 }
+
+// KubeadmAddons installs CoreDNS and kube-proxy as kubeadm 1.36 does. Their images, and the others that the newest kubeadm looks for before an upgrade, hold
+// another program: keep their Pods from being started.
+func (n *Node) KubeadmAddons(ctx context.Context) error {
+	said, err := n.Do(ctx, n.programs.kubeadm(), "config", "images", "list", "--kubernetes-version="+KubernetesVersion)
+	if err != nil {
+		return err
+	}
+	var images []Image
+	for _, name := range regexp.MustCompile(`(?m)^\S+/(kube-proxy|coredns|pause):\S+$`).FindAllString(said, -1) {
+		images = append(images, Image{Name: name, Program: n.programs.helper("pause"), As: "pause"})
+	}
+	if err := n.ImportImages(ctx, images...); err != nil {
+		return err
+	}
+	_, err = n.Do(ctx, n.programs.kube36("kubeadm"), "init", "phase", "addon", "all", "--config="+n.kubeadmConfig())
+	return err
+}
+
+// Kubeadm is the path of the newest kubeadm.
+func (n *Node) Kubeadm() string { return n.programs.kubeadm() }
 
 func (n *Node) kubeadmConfig() string { return filepath.Join(n.Dir, "kubeadm-upgrade.yaml") }
 

@@ -10,9 +10,6 @@ nodeRegistration:
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: v1.36.3
-certificatesDir: {{.PKI}}
-etcd:
-  local: {dataDir: {{.EtcdDataDir}}}
 controlPlaneEndpoint: {{.Member.Endpoint}}
 encryptionAlgorithm: ECDSA-P256
 ---

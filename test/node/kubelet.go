@@ -60,6 +60,12 @@ func (n *Node) RestartKubelet(ctx context.Context) error {
 	return n.StartKubelet(ctx)
 }
 
+// UpgradeKubelet stops the kubelet, and starts the newest one.
+func (n *Node) UpgradeKubelet(ctx context.Context) error {
+	n.options.Kubelet = NewestKubelet
+	return n.RestartKubelet(ctx)
+}
+
 // get returns an error unless url answers 200.
 func get(ctx context.Context, client *http.Client, url string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)

@@ -30,6 +30,8 @@ var toured = map[string]map[string]string{
 		"Hold a node":                      "TestOperationsAsTheyAreWritten",
 		"Retry a revision":                 "TestOperationsAsTheyAreWritten",
 		"Change the agent's configuration": "TestOperationsAsTheyAreWritten",
+
+		"Upgrade Kubernetes by a minor version": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2ekubeadm
 	},
 	"docs/rollouts.md": {"Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/fleetcommands
 	"docs/disaster.md": { // which needs three nodes, and so is in test/e2efleet
@@ -70,7 +72,7 @@ func commands(text string) (blocks []string) {
 // A command that no test runs says what was true once.
 func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 	ci, tests := read(t, ".ci/run"), ""
-	for _, folder := range []string{"scripts", "fleetcommands", "e2efleet", "e2e"} {
+	for _, folder := range []string{"scripts", "fleetcommands", "e2efleet", "e2ekubeadm", "e2e"} {
 		files, _ := filepath.Glob("../" + folder + "/*_test.go") //nolint:errcheck // the pattern is good
 		for _, file := range files {
 			tests += read(t, filepath.Join("test/scripts", file))
