@@ -3,6 +3,7 @@ package pause
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 )
 
@@ -30,4 +31,15 @@ func End(bell chan<- struct{}) {
 	case bell <- struct{}{}:
 	default:
 	}
+}
+
+// Jitter returns a random time below longest, so that nodes do not act in step. Nil is the global source.
+func Jitter(random *rand.Rand, longest time.Duration) time.Duration {
+	switch {
+	case longest <= 0:
+		return 0
+	case random != nil:
+		return time.Duration(random.Int64N(int64(longest)))
+	}
+	return rand.N(longest) //nolint:gosec // it needs no secrecy
 }

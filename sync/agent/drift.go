@@ -87,8 +87,7 @@ func (a *Agent) healed(ctx context.Context, outcome rollout.Outcome) {
 		d.seen = left.Versions
 	}
 	if d.waits == nil || time.Since(d.again) > quietHealing {
-		d.waits = backoff.NewExponentialBackOff()
-		d.waits.InitialInterval, d.waits.MaxInterval, d.waits.Multiplier, d.waits.RandomizationFactor = firstHealWait, longestHealWait, 2, 0
+		d.waits = &backoff.ExponentialBackOff{InitialInterval: firstHealWait, MaxInterval: longestHealWait, Multiplier: 2}
 	}
 	d.again = time.Now().Add(d.waits.NextBackOff())
 }

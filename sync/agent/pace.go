@@ -6,6 +6,8 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 	"github.com/robfig/cron/v3"
+
+	"github.com/perch-gitops/perch/internal/pause"
 )
 
 // Pace says when Git is polled: on a schedule, with jitter so that a fleet spreads out, and with back-off while Git does not answer.
@@ -33,25 +35,13 @@ func (p *Pace) next(now time.Time, failed bool) time.Time {
 	}
 	if p.waits == nil {
 		interval := p.Schedule.Next(at).Sub(at)
-		p.waits = backoff.NewExponentialBackOff()
-		p.waits.InitialInterval, p.waits.MaxInterval, p.waits.Multiplier, p.waits.RandomizationFactor = min(interval, slowest), min(slowestInIntervals*interval, slowest), 2, 0
+		p.waits = &backoff.ExponentialBackOff{InitialInterval: min(interval, slowest), MaxInterval: min(slowestInIntervals*interval, slowest), Multiplier: 2}
 	}
 	wait := p.waits.NextBackOff()
-	for later := now.Add(wait/2 + p.upTo(wait)); at.Before(later); {
+	for later := now.Add(wait/2 + pause.Jitter(p.Random, wait)); at.Before(later); {
 		at = p.Schedule.Next(at)
 	}
 	return at.Add(p.jitter())
 }
 
-func (p *Pace) jitter() time.Duration { return p.upTo(p.Jitter) }
-
-// upTo needs no secrecy, only to differ from node to node.
-func (p *Pace) upTo(longest time.Duration) time.Duration {
-	switch {
-	case longest <= 0:
-		return 0
-	case p.Random != nil:
-		return time.Duration(p.Random.Int64N(int64(longest)))
-	}
-	return rand.N(longest) //nolint:gosec // see above
-}
+func (p *Pace) jitter() time.Duration { return pause.Jitter(p.Random, p.Jitter) }

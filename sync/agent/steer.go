@@ -84,7 +84,7 @@ func (s *steering) take(before request) request {
 	return q
 }
 
-// wasSteered reports whether Steer was called since the last call of look.
+// wasSteered reports whether Steer was called since the last call of take.
 func (s *steering) wasSteered() bool {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()

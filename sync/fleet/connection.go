@@ -3,6 +3,8 @@ package fleet
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/pause"
 )
 
 // connection holds the client between requests if the next one comes soon, since a handshake costs more than most requests. After a failure it backs
@@ -52,7 +54,7 @@ func (l *connection) answered(next time.Duration) {
 func (l *connection) failed(err error, now time.Time) time.Duration {
 	l.close()
 	wait := min(firstBack<<min(l.failures, 10), longestBack)
-	wait = max(wait/2+upTo(l.random, wait/2), retryAfter(err))
+	wait = max(wait/2+pause.Jitter(l.random, wait/2), retryAfter(err))
 	l.failures++
 	l.err = err
 	l.back = now.Add(wait)
@@ -70,15 +72,7 @@ func (l *connection) holdsBack(now time.Time) time.Duration {
 
 // jitter returns a random delay to add to a wait.
 func (l *connection) jitter(after time.Duration) time.Duration {
-	return upTo(l.random, min(after/4, mostJitter)+time.Second/4)
+	return pause.Jitter(l.random, min(after/4, mostJitter)+time.Second/4)
 }
 
 const mostJitter = 5 * time.Second
-
-// upTo only has to differ from node to node.
-func upTo(random *rand.Rand, longest time.Duration) time.Duration {
-	if random != nil {
-		return time.Duration(random.Int64N(int64(longest)))
-	}
-	return rand.N(longest) //nolint:gosec // see above
-}

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -205,7 +204,7 @@ func controlOf(l *coordinationv1.Lease) rule.Control {
 func markOf(value string) rule.Mark {
 	var mark rule.Mark
 	if json.Unmarshal([]byte(value), &mark) != nil {
-		return rule.Mark{By: "somebody", Reason: value, Time: time.Time{}}
+		return rule.Mark{By: "somebody", Reason: value}
 	}
 	return mark
 }

@@ -43,8 +43,7 @@ func (t *Cluster) Serve(ctx context.Context) {
 	long, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(t.pace.goodbye, cancel) })()
-	waits := backoff.NewExponentialBackOff()
-	waits.InitialInterval, waits.MaxInterval, waits.Multiplier, waits.RandomizationFactor = t.pace.first, t.pace.longest, 2, 0
+	waits := backoff.ExponentialBackOff{InitialInterval: t.pace.first, MaxInterval: t.pace.longest, Multiplier: 2}
 	refusals := 0 // in a row
 	for {
 		next, events := t.due()
@@ -77,7 +76,7 @@ func (t *Cluster) Serve(ctx context.Context) {
 			t.config.Log.WithError(err).Debug("the cluster could not be told what becomes of this node; it is tried again")
 		}
 		wait := waits.NextBackOff()
-		if !pause.For(ctx, max(wait/2+upTo(t.config.Random, wait), retryAfter(err))) {
+		if !pause.For(ctx, max(wait/2+pause.Jitter(t.config.Random, wait), retryAfter(err))) {
 			return
 		}
 	}

@@ -195,8 +195,7 @@ func (r *Rollout) Wants() string { return r.unpulled.digest }
 // pullLater records that images are missing, and when to pull again.
 func (r *Rollout) pullLater(next history.Revision, err error) error {
 	if r.unpulled.digest != next.Digest {
-		waits := backoff.NewExponentialBackOff()
-		waits.InitialInterval, waits.MaxInterval, waits.Multiplier, waits.RandomizationFactor = firstImageWait, longestImageWait, 2, 0 // the polls of nodes are apart as it is
+		waits := &backoff.ExponentialBackOff{InitialInterval: firstImageWait, MaxInterval: longestImageWait, Multiplier: 2} // no jitter: the polls of nodes are apart as it is
 		r.unpulled = missingImages{digest: next.Digest, waits: waits}
 	}
 	r.unpulled.again = time.Now().Add(r.unpulled.waits.NextBackOff())
