@@ -91,8 +91,10 @@ func (v view) advice() string {
 		return "`" + v.release() + "`, after which the node goes to what Git names: push a fix or a revert first"
 	case v.Held != nil:
 		return v.release()
-	case v.unavailable() != "":
-		return v.unavailable()
+	case v.Now != nil && !v.Now.Kubelet.Healthy: // the state of the Pods is not known: that comes before all advice about them
+		return "see why the kubelet does not answer: `journalctl -u kubelet -e`"
+	case v.Now != nil && !v.Now.Runtime.Healthy:
+		return "see why the container runtime does not answer: `journalctl -u containerd -e`, or its own name"
 	case degraded:
 		return "push a fix, and `perch sync`; or `perch hold`, mend the node by hand, and `perch release`"
 	}
@@ -111,44 +113,19 @@ func (v view) advice() string {
 			}
 		}
 	}
-	if v.Unusable() != "" {
+	switch {
+	case v.Unusable() != "":
 		return "do as the last error says, or push a fix; nothing changes on this node until then"
-	}
-	if text := v.waitingForOthers(); text != "" {
-		return text
-	}
-	if v.LastSync != nil && len(v.LastSync.Drift) > 0 {
-		return keepOrUndo + "; `perch plan` shows the difference"
-	}
-	if !v.Agent {
-		return "`systemctl enable --now perch`, or `perch once`"
-	}
-	if v.Health == status.Unhealthy && !v.Changes() {
-		return "`crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e` say more"
-	}
-	return ""
-}
-
-// unavailable says where to look if the state of the Pods is not known. It comes before all other advice.
-func (v view) unavailable() string {
-	switch {
-	case v.Now == nil:
-		return ""
-	case !v.Now.Kubelet.Healthy:
-		return "see why the kubelet does not answer: `journalctl -u kubelet -e`"
-	case !v.Now.Runtime.Healthy:
-		return "see why the container runtime does not answer: `journalctl -u containerd -e`, or its own name"
-	}
-	return ""
-}
-
-// waitingForOthers says what to do while other nodes of the fleet, or members of etcd, block this one.
-func (v view) waitingForOthers() string {
-	switch {
 	case v.Waits != nil && v.Waits.For == rollout.ForSlot:
 		return "`perch fleet status` shows who holds a rollout slot and why; it goes on by itself. If the cluster cannot be asked until this change is done: `perch sync --alone`"
 	case v.Waits != nil && v.Waits.For == rollout.ForEtcd:
 		return "repair etcd, as the reason says; it goes on by itself"
+	case v.LastSync != nil && len(v.LastSync.Drift) > 0:
+		return keepOrUndo + "; `perch plan` shows the difference"
+	case !v.Agent:
+		return "`systemctl enable --now perch`, or `perch once`"
+	case v.Health == status.Unhealthy && !v.Changes():
+		return "`crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e` say more"
 	}
 	return ""
 }
