@@ -19,19 +19,10 @@ type Request struct {
 	Digest    string                `json:"digest,omitempty"`
 	To        string                `json:"to,omitempty"`
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
-
-	by string // who sends it
 }
 
 // operatorHeader names the operator. It is no field of Request, since agents of older versions refuse unknown fields.
 const operatorHeader = "Perch-Operator"
-
-// nodeFor returns the node, with the operator's name for its records.
-func (h handler) nodeFor(o Request) steer.Node {
-	node := h.Node
-	node.By = plain.Text(o.by, 64)
-	return node
-}
 
 // Response says what was done. If the client waits, it has the result of the next sync.
 type Response struct {
@@ -41,13 +32,16 @@ type Response struct {
 
 const maxRequestBytes = 64 << 10
 
-func (h handler) actions() map[string]func(Request) (steer.Done, error) {
-	return map[string]func(Request) (steer.Done, error){
-		"/v1/hold":     func(o Request) (steer.Done, error) { return h.nodeFor(o).Hold(o.Pod, o.Reason) },
-		"/v1/release":  func(o Request) (steer.Done, error) { return h.Node.Release(o.Pod) },
-		"/v1/rollback": func(o Request) (steer.Done, error) { return h.nodeFor(o).Rollback(o.To, o.Reason, o.Overrides) },
-		"/v1/retry": func(o Request) (steer.Done, error) {
-			done, err := h.Node.Retry(o.Digest)
+// command carries out a request on a node that knows the operator's name, for its records.
+type command func(steer.Node, Request) (steer.Done, error)
+
+func (h handler) actions() map[string]command {
+	return map[string]command{
+		"/v1/hold":     func(n steer.Node, o Request) (steer.Done, error) { return n.Hold(o.Pod, o.Reason) },
+		"/v1/release":  func(n steer.Node, o Request) (steer.Done, error) { return n.Release(o.Pod) },
+		"/v1/rollback": func(n steer.Node, o Request) (steer.Done, error) { return n.Rollback(o.To, o.Reason, o.Overrides) },
+		"/v1/retry": func(n steer.Node, o Request) (steer.Done, error) {
+			done, err := n.Retry(o.Digest)
 			if err == nil {
 				h.RetryImages()
 			}
@@ -57,7 +51,7 @@ func (h handler) actions() map[string]func(Request) (steer.Done, error) {
 }
 
 // action carries out a command and requests a sync, so that the status is soon up to date.
-func (h handler) action(act func(Request) (steer.Done, error)) http.Handler {
+func (h handler) action(act command) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		is, ok := boolParameters(w, r, "wait")
 		if !ok {
@@ -70,8 +64,9 @@ func (h handler) action(act func(Request) (steer.Done, error)) http.Handler {
 			writeJSON(w, http.StatusBadRequest, errorBody{fmt.Sprintf("the request's body is not valid: %v", err)})
 			return
 		}
-		request.by = r.Header.Get(operatorHeader)
-		done, err := act(request)
+		node := h.Node
+		node.By = plain.Text(r.Header.Get(operatorHeader), 64)
+		done, err := act(node, request)
 		switch {
 		case errors.As(err, new(*steer.ConflictError)):
 			writeJSON(w, http.StatusConflict, errorBody{err.Error()})

@@ -5,7 +5,7 @@
 //	GET  /v1/history            200 and what `perch history -o json` prints
 //	POST /v1/sync               202: the agent polls Git; with ?alone=true without waiting for a rollout slot,
 //	                            with ?putBack=true undoing manual changes, versions of the control plane included
-//	POST /v1/hold               {"pod": "", "reason": ""}: 200 and an Answer; an empty pod is the whole node
+//	POST /v1/hold               {"pod": "", "reason": ""}: 200 and a Response; an empty pod is the whole node
 //	POST /v1/release            {"pod": ""}
 //	POST /v1/retry              {"digest": ""}: empty means all that were rolled back
 //	POST /v1/rollback           {"to": "", "reason": "", "overrides": []}: empty means the previous revision
