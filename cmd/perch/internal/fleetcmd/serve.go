@@ -37,10 +37,10 @@ While the API server is down the page shows the last state, says how old that is
 			if err != nil {
 				return err
 			}
-			page, err := fleetpage.Listen(fleetpage.Options{Listen: listen, Read: func(ctx context.Context) (any, error) {
+			page, err := fleetpage.Listen(listen, func(ctx context.Context) (any, error) {
 				seen, err := fleet.Look(ctx, c)
 				return fleetview.Of(seen), err
-			}})
+			})
 			if err != nil {
 				return cli.Exit(cli.ExitUsage, err)
 			}

@@ -29,25 +29,19 @@ const (
 	idleWait    = time.Minute
 )
 
-// Options say what is shown, and where.
-type Options struct {
-	// Listen is a loopback address and a port. A port alone is 127.0.0.1's, and port 0 is any that is free.
-	Listen string
-	// Read reads the fleet. The result is served as JSON at /api/v1/fleet. Calls are never concurrent.
-	Read func(context.Context) (any, error)
-}
-
-// Listen opens the address. The caller calls Serve.
-func Listen(o Options) (*serve.Listener, error) {
-	address, err := serve.Loopback(o.Listen, 9475, "and from another machine take `ssh -t -L PORT:127.0.0.1:PORT HOST sudo perch fleet serve --listen PORT`, or put a proxy with authentication before it")
+// Listen opens a loopback address and a port. A port alone is 127.0.0.1's, and port 0 is any that is free. The caller calls Serve.
+//
+// Read reads the fleet. Its result is served as JSON at /api/v1/fleet. Calls are never concurrent.
+func Listen(listen string, read func(context.Context) (any, error)) (*serve.Listener, error) {
+	address, err := serve.Loopback(listen, 9475, "and from another machine take `ssh -t -L PORT:127.0.0.1:PORT HOST sudo perch fleet serve --listen PORT`, or put a proxy with authentication before it")
 	if err != nil {
-		return nil, fmt.Errorf("--listen is %q, %w", o.Listen, err)
+		return nil, fmt.Errorf("--listen is %q, %w", listen, err)
 	}
 	socket, err := net.Listen("tcp", address.String())
 	if err != nil {
 		return nil, err
 	}
-	return newPage(socket, newPoller(o.Read, defaults)), nil
+	return newPage(socket, newPoller(read, defaults)), nil
 }
 
 func newPage(socket net.Listener, reports *poller) *serve.Listener {

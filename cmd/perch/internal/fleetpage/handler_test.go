@@ -231,7 +231,7 @@ func TestAClusterThatNeverAnswered(t *testing.T) {
 
 func TestItListensOnLoopbackOnly(t *testing.T) {
 	for _, listen := range []string{"0.0.0.0:9475", ":9475x", "192.0.2.1:9475", "[::]:9475", "example.com:80", "", "127.0.0.1", "127.0.0.1:99999", "nonsense"} {
-		if page, err := Listen(Options{Listen: listen}); err == nil {
+		if page, err := Listen(listen, nil); err == nil {
 			page.Socket.Close()
 			t.Errorf("it listens at %q", listen)
 		} else if !strings.Contains(err.Error(), fmt.Sprintf("--listen is %q, ", listen)) {
@@ -239,7 +239,7 @@ func TestItListensOnLoopbackOnly(t *testing.T) {
 		}
 	}
 	for _, listen := range []string{"127.0.0.1:0", "localhost:0", "0", ":0", "127.0.0.9:0"} {
-		page, err := Listen(Options{Listen: listen})
+		page, err := Listen(listen, nil)
 		if err != nil {
 			t.Errorf("%q: %v", listen, err)
 			continue
