@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -25,13 +24,13 @@ func complete(o *cli.Options, root *cobra.Command) {
 		}
 		return names
 	}
-	groups := func(f fleet.Fleet) []string { return slices.Collect(maps.Keys(fleetcmd.GroupsOf(f))) }
+	groups := fleetNames(fleetcmd.GroupsOf)
 	for _, place := range []struct {
 		command, flag string // without a flag it is the argument
 		names         func(*cli.Options, *cobra.Command) []string
 	}{
 		{"rollback", "", keptRevisions}, {"retry", "", blockedRevisions}, {"hold", "pod", runningPods}, {"release", "pod", runningPods},
-		{"fleet pause", "group", fleetNames(groups)}, {"fleet resume", "group", fleetNames(groups)}, {"fleet unlock", "", fleetNames(nodes)},
+		{"fleet pause", "group", groups}, {"fleet resume", "group", groups}, {"fleet unlock", "", fleetNames(nodes)},
 	} {
 		command, _, _ := root.Find(strings.Fields(place.command)) //nolint:errcheck // a test asks for each of them
 		offer := func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {

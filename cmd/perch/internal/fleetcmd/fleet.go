@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -56,22 +58,18 @@ func (at Cluster) Config(o *cli.Options) (fleet.Config, error) { return at.conne
 
 // connect uses the agent's credentials only if it may: they must not allow to change the whole fleet.
 func (at Cluster) connect(o *cli.Options, agents bool) (fleet.Config, error) {
-	c := fleet.Config{Kubeconfig: at.Kubeconfig, Namespace: at.Namespace, Operator: true, Version: cli.Version}
 	own, err := config.Load(o.Config) // only nodes have one
-	if err == nil && c.Namespace == "" {
-		c.Namespace = own.Kubernetes.Namespace
+	if err != nil {
+		own = config.AgentConfiguration{}
 	}
-	if c.Namespace == "" {
-		c.Namespace = config.DefaultNamespace
-	}
-	if c.Kubeconfig == "" {
-		c.Kubeconfig = os.Getenv("KUBECONFIG")
-	}
+	c := fleet.Config{Operator: true, Version: cli.Version}
+	c.Namespace = cmp.Or(at.Namespace, own.Kubernetes.Namespace, config.DefaultNamespace)
+	c.Kubeconfig = cmp.Or(at.Kubeconfig, os.Getenv("KUBECONFIG"))
 	if c.Kubeconfig != "" {
 		return c, nil
 	}
 	var places []string
-	if err == nil && agents && own.Kubernetes.Kubeconfig != "" {
+	if agents && own.Kubernetes.Kubeconfig != "" {
 		places = append(places, own.Kubernetes.Kubeconfig)
 	}
 	places = append(places, "/etc/kubernetes/admin.conf")
@@ -110,11 +108,11 @@ func requireReason(command, reason string) error {
 	return nil
 }
 
-// GroupsOf returns the groups of a fleet's nodes.
-func GroupsOf(f fleet.Fleet) map[string]bool {
+// GroupsOf returns the groups of a fleet's nodes, sorted.
+func GroupsOf(f fleet.Fleet) []string {
 	groups := map[string]bool{}
 	for _, m := range f.Members {
 		groups[m.Group] = true
 	}
-	return groups
+	return slices.Sorted(maps.Keys(groups))
 }

@@ -84,8 +84,8 @@ func Pause(ctx context.Context, c fleet.Config, group, reason string) (Result, e
 		if err != nil {
 			return Result{}, wrapClusterError(c, err)
 		}
-		if groups := GroupsOf(seen); !groups[group] {
-			return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("no node is in a group %q: the groups are %s; nothing was paused", group, cmp.Or(strings.Join(slices.Sorted(maps.Keys(groups)), ", "), "not known yet")))
+		if groups := GroupsOf(seen); !slices.Contains(groups, group) {
+			return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("no node is in a group %q: the groups are %s; nothing was paused", group, cmp.Or(strings.Join(groups, ", "), "not known yet")))
 		}
 	}
 	mark := rule.Mark{By: operator(ctx, c), Time: time.Now().UTC().Truncate(time.Second), Reason: plain.OneLine(reason)}

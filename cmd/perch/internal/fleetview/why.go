@@ -52,8 +52,8 @@ func (v *view) why(m fleet.Member) string {
 // next covers a node that nothing seems to block. Two reasons are known to the node alone: whether the commit changes etcd, and since when
 // it waits for a group without nodes.
 func (v *view) next(m fleet.Member) string {
-	for _, slot := range v.Slots {
-		if slot.Etcd && slot.Holder != "" && slot.Holder != m.Name && !v.Gone[slot.Holder] {
+	for _, slot := range v.holders() {
+		if slot.Etcd && slot.Holder != m.Name {
 			return "it is next, unless it is to change etcd: one node at a time does, and now that is node " + slot.Holder + " of group " + slot.Group
 		}
 	}
