@@ -3,6 +3,7 @@ package webhook
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -99,8 +100,8 @@ func (h *handler) verify(r *http.Request) *refusal {
 		}
 		return read(io.Discard, r.Body) // else the sender may not see the answer
 	}
-	claimed := h.provider.signatureOf(r.Header)
-	if claimed == nil {
+	claimed, err := hex.DecodeString(h.provider.signature(r.Header))
+	if err != nil || len(claimed) != sha256.Size {
 		return invalidSignature("the signature is missing or none")
 	}
 	mac, body := hmac.New(sha256.New, key), io.Reader(r.Body)
@@ -165,8 +166,6 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, why *refusal) {
 func answer(w http.ResponseWriter, status int, text string) {
 	// The body may have taken longer than the time for an answer, which the server counts from the header.
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(serve.AnswerWait)) //nolint:errcheck // then the server's own holds
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.WriteHeader(status)
-	io.WriteString(w, text+"\n") //nolint:errcheck // the client has hung up
+	// Error writes a line of plain text, whatever the status.
+	http.Error(w, text, status)
 }

@@ -3,7 +3,6 @@ package webhook
 import (
 	"crypto/sha256"
 	"crypto/subtle"
-	"encoding/hex"
 	"io"
 	"net/http"
 	"slices"
@@ -93,15 +92,6 @@ func event(pushes []string, ping string, headers ...string) func(http.Header) st
 			return Ignored
 		}
 	}
-}
-
-// signatureOf returns the signature of a request, or nil: then the body need not be read.
-func (p provider) signatureOf(h http.Header) []byte {
-	sum, err := hex.DecodeString(p.signature(h))
-	if err != nil || len(sum) != sha256.Size {
-		return nil
-	}
-	return sum
 }
 
 // same compares in a time that reveals neither the first difference nor the length of the secret.

@@ -7,6 +7,7 @@ package webhook
 import (
 	"crypto/tls"
 	"fmt"
+	"log"
 	"net"
 	"time"
 
@@ -73,6 +74,6 @@ func newListener(socket net.Listener, encryption *tls.Config, provider string, o
 	looks := newTrigger(o.Poll)
 	l := serve.New("webhook", socket, newHandler(providers[provider], o, looks.request))
 	l.Server.ReadTimeout = requestWait // the time for an answer is counted from the header; the handler sets it anew when it has read the body
-	l.Server.ErrorLog, l.Background = debugLog(o.Log), looks.run
+	l.Server.ErrorLog, l.Background = log.New(debugLog{o.Log}, "", 0), looks.run
 	return l
 }
