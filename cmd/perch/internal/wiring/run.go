@@ -123,9 +123,6 @@ func (s *service) awaitReload(ctx context.Context, c config.AgentConfiguration, 
 		notify(fmt.Sprintf("%s\nMONOTONIC_USEC=%d", daemon.SdNotifyReloading, monotonic().Microseconds()))
 		next, err := s.options.Load()
 		if err == nil {
-			_, err = next.Schedule()
-		}
-		if err == nil {
 			s.log.Info("the configuration was read again")
 			stop()
 			return &next
