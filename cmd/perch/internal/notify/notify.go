@@ -24,9 +24,6 @@ const (
 	Dropped   = "dropped"   // it was given up
 )
 
-// Results are the values that Options.Result gets.
-var Results = []string{Delivered, Retried, Dropped}
-
 const (
 	maxQueued  = 32             // events of one target
 	maxAge     = 24 * time.Hour // after that an event is dropped
@@ -45,7 +42,7 @@ type Options struct {
 	Node, Version string
 	Dir           string // the agent's state.dir
 	Log           logrus.FieldLogger
-	Result        func(result string) // gets the result of each attempt: one of Results
+	Result        func(result string) // gets the result of each attempt: Delivered, Retried or Dropped
 	Transport     http.RoundTripper   // sends the events; nil: over the network
 }
 

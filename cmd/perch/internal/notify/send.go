@@ -11,7 +11,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -136,7 +135,6 @@ func (c Config) client() (*http.Client, error) {
 		Transport: &http.Transport{
 			Proxy:                  func(r *http.Request) (*url.URL, error) { return proxy(r.URL) },
 			OnProxyConnectResponse: access.ProxyAnswered,
-			DialContext:            (&net.Dialer{}).DialContext,
 			TLSClientConfig:        trust,
 			DisableKeepAlives:      true,
 			DisableCompression:     true,

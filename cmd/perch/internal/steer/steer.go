@@ -113,7 +113,8 @@ func (n Node) Release(pod string) (Done, error) {
 			return Done{}, &ConflictError{fmt.Sprintf("it is not known whether Pod %s is held: %s", name, hold.Reason)}
 		}
 		if _, held := holds.Pods[name]; !held {
-			return Done{}, &ConflictError{fmt.Sprintf("Pod %s is not held; held are: %s", name, listed(slices.Sorted(maps.Keys(holds.Pods))))}
+			others := strings.Join(slices.Sorted(maps.Keys(holds.Pods)), ", ")
+			return Done{}, &ConflictError{fmt.Sprintf("Pod %s is not held; held are: %s", name, cmp.Or(others, "none"))}
 		}
 		return n.change(func(h *history.Holds) { delete(h.Pods, name) }, fmt.Sprintf("released Pod %s", name))
 	}
@@ -247,7 +248,7 @@ func (n Node) pod(name string) (string, error) {
 	name = qualified(name)
 	pods, err := history.Pods(n.Dir)
 	if err == nil && len(pods) > 0 && !slices.Contains(pods, name) { // what cannot be read keeps nobody from holding a Pod
-		return "", &ConflictError{fmt.Sprintf("this node has no Pod %s; it has: %s", name, listed(pods))}
+		return "", &ConflictError{fmt.Sprintf("this node has no Pod %s; it has: %s", name, strings.Join(pods, ", "))}
 	}
 	return name, nil
 }
@@ -264,13 +265,6 @@ func qualified(pod string) string {
 		return "kube-system/" + pod
 	}
 	return pod
-}
-
-func listed(names []string) string {
-	if len(names) == 0 {
-		return "none"
-	}
-	return strings.Join(names, ", ")
 }
 
 func now() time.Time { return time.Now().UTC().Truncate(time.Second) }

@@ -1,6 +1,7 @@
 package wiring
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"sync"
@@ -71,8 +72,5 @@ func messageOf(e notices.Event) string {
 			parts = append(parts, part)
 		}
 	}
-	if len(parts) == 0 {
-		return string(e.Kind)
-	}
-	return strings.Join(parts, ": ")
+	return cmp.Or(strings.Join(parts, ": "), string(e.Kind))
 }

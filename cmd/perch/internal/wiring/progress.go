@@ -19,8 +19,7 @@ type progress struct {
 	log      logrus.FieldLogger
 	terminal bool
 
-	mutex  sync.Mutex
-	record history.Progress
+	mutex sync.Mutex // one step is recorded at a time
 
 	nextFetchLine time.Time // when the download is shown next
 	fetchShown    bool      // it was
@@ -40,8 +39,8 @@ func newProgress(store *history.Store, log logrus.FieldLogger, out io.Writer) *p
 func (p *progress) say(step string) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	p.record = history.Progress{Step: step, Since: time.Now().UTC().Truncate(time.Second)}
-	p.store.SaveProgress(p.record) //nolint:errcheck // the log has what matters
+	record := history.Progress{Step: step, Since: time.Now().UTC().Truncate(time.Second)}
+	p.store.SaveProgress(record) //nolint:errcheck // the log has what matters
 	mayHang()
 }
 
