@@ -84,7 +84,7 @@ func recovered(memory filesys.FileSystem, overlay string, run runFunc) (objects 
 	objects, err = run(memory, path.Join(mount, inMemory(overlay)))
 	if err != nil && !errors.As(err, new(timeout)) {
 		// One line, and the paths as they are in the repository.
-		err = fmt.Errorf("kustomize: %s", plain.Middle(inTree(strings.ReplaceAll(strings.Join(strings.Fields(err.Error()), " "), mount+"/", "")), mostError))
+		err = fmt.Errorf("kustomize: %s", plain.Middle(inTree(strings.ReplaceAll(plain.OneLine(err.Error()), mount+"/", "")), mostError))
 	}
 	return objects, err
 }

@@ -150,14 +150,14 @@ func (c *configs) manifest(doc map[string]any, nodeName string) (m Manifest, tex
 // limitsOf are perch's own conditions on a Pod.
 func limitsOf(m Manifest) (ps strictyaml.Problems) {
 	if len(m.File) > maxFileName {
-		ps = append(ps, strictyaml.Problem{Field: "metadata.name", Message: fmt.Sprintf("the file name %s is longer than %d bytes", m.File, maxFileName)})
+		ps.Add("metadata.name", "the file name %s is longer than %d bytes", m.File, maxFileName)
 	}
 	if n := len(m.Bytes(math.MaxInt32)); n >= maxManifestBytes {
-		ps = append(ps, strictyaml.Problem{Message: fmt.Sprintf("%d bytes are too many: the kubelet reads less than %d", n, maxManifestBytes)})
+		ps.Add("", "%d bytes are too many: the kubelet reads less than %d", n, maxManifestBytes)
 	}
 	if wave, ok := m.Pod.Annotations[WaveAnnotation]; ok {
 		if _, err := parseWave(wave); err != nil {
-			ps = append(ps, strictyaml.Problem{Field: "metadata.annotations[" + WaveAnnotation + "]", Message: fmt.Sprintf("%q must be a whole number from 0 to %d", wave, maxWave)})
+			ps.Add("metadata.annotations["+WaveAnnotation+"]", "%q must be a whole number from 0 to %d", wave, maxWave)
 		}
 	}
 	return ps

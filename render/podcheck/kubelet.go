@@ -47,12 +47,9 @@ func asStatic(pod *core.Pod, nodeName string) {
 	pod.Name = pod.Name + "-" + strings.ToLower(nodeName)
 	pod.Namespace = cmp.Or(pod.Namespace, metav1.NamespaceDefault)
 	pod.Spec.NodeName = nodeName
-	if pod.Annotations == nil {
-		pod.Annotations = map[string]string{}
-	}
-	pod.Annotations["kubernetes.io/config.hash"] = uid
-	pod.Annotations[digestAnnotation] = strings.Repeat("0", 64)
-	pod.Annotations[attemptAnnotation] = strings.Repeat("0", 10)
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, "kubernetes.io/config.hash", uid)
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, digestAnnotation, strings.Repeat("0", 64))
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, attemptAnnotation, strings.Repeat("0", 10))
 	helper.AddOrUpdateTolerationInPod(pod, &core.Toleration{Operator: "Exists", Effect: core.TaintEffectNoExecute})
 	pod.Status.Phase = core.PodPending
 }

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -65,15 +66,12 @@ const mostBehind = 1000
 
 // leader is the one that this node's member follows, or the first of the others that follows one. If it is 0 there is no quorum to lose.
 func (c cluster) leader() uint64 {
-	if own, found := c.find(c.own); found && own.status.GetLeader() != 0 {
-		return own.status.Leader
-	}
+	own, _ := c.find(c.own)
+	leader := own.status.GetLeader()
 	for _, m := range c.members {
-		if m.status.GetLeader() != 0 {
-			return m.status.Leader
-		}
+		leader = cmp.Or(leader, m.status.GetLeader())
 	}
-	return 0
+	return leader
 }
 
 var alarm = regexp.MustCompile(`alarm:\s*([A-Z_]+)`)

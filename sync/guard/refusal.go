@@ -2,7 +2,6 @@ package guard
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 )
 
@@ -30,7 +29,7 @@ func (e *Error) Error() string {
 	b.WriteString("to make it all the same, add to perch.yaml (under overrides, if it has some):\noverrides:")
 	for _, o := range e.Objections {
 		// What Go quotes, YAML reads: in double quotes they have the same escapes.
-		fmt.Fprintf(&b, "\n- guard: %s\n  of: %s", o.Guard, strconv.Quote(o.Of))
+		fmt.Fprintf(&b, "\n- guard: %s\n  of: %q", o.Guard, o.Of)
 	}
 	return b.String()
 }

@@ -16,12 +16,7 @@ type transition struct {
 // another name still starts on the old one's data.
 func transitions(before, after []part) []transition {
 	var steps []transition
-	var gone []part
-	for _, p := range before {
-		if !has(after, p) {
-			gone = append(gone, p)
-		}
-	}
+	gone := slices.DeleteFunc(slices.Clone(before), func(p part) bool { return has(after, p) })
 	for _, p := range after {
 		p.after = true
 		step := transition{in: &p}

@@ -73,9 +73,7 @@ func (n *Node) sandboxRuns(ctx context.Context, l *observer, manifest render.Man
 				err = fmt.Errorf("pod %s, container %s is not ready: %w", manifest, spec.Name, err)
 			}
 		}
-		if unhealthy == nil {
-			unhealthy = err
-		}
+		unhealthy = cmp.Or(unhealthy, err)
 	}
 	return found, unhealthy
 }

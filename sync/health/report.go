@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -93,8 +94,7 @@ func (n *Node) Report(ctx context.Context, set render.Manifests) (Report, error)
 		Evidence: now.weakest.String(), Pods: now.pods,
 	}
 	if url := n.apiServerURL(set); url != "" {
-		answer := witness(url, l.apiServer())
-		report.APIServer = &answer
+		report.APIServer = new(witness(url, l.apiServer()))
 	}
 	report.StaticPodURL = n.reportURL(bounded)
 	return report, nil
@@ -140,9 +140,7 @@ func (n *Node) glance(ctx context.Context, l *observer, set render.Manifests, ku
 	sandboxes, err := n.sandboxes(ctx) // after the Pods: see look
 	now.runtime = err
 	for i, manifest := range set {
-		if unhealthy[i] == nil {
-			unhealthy[i] = err
-		}
+		unhealthy[i] = cmp.Or(unhealthy[i], err)
 		if unhealthy[i] == nil {
 			unhealthy[i] = n.wholly(l, pods[i], sandboxes)
 		}

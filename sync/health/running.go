@@ -129,9 +129,7 @@ func (n *Node) problem(pod *corev1.Pod, watch *podWatch) error {
 		if errors.As(err, new(*hopelessError)) {
 			return err
 		}
-		if waits == nil {
-			waits = err
-		}
+		waits = cmp.Or(waits, err)
 	}
 	if waits != nil {
 		return waits

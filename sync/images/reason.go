@@ -15,7 +15,7 @@ const maxReason = 1000
 // reason is what the runtime says, fit for a log: on one line, without the secrets that URLs carry, and without what differs from
 // try to try although the cause is the same.
 func reason(err error, secrets ...string) string {
-	text := strings.Join(strings.Fields(status.Convert(err).Message()), " ")
+	text := plain.OneLine(status.Convert(err).Message())
 	text = address.ReplaceAllStringFunc(text, withoutSecrets)
 	text = query.ReplaceAllString(text, "")
 	text = bearer.ReplaceAllString(text, "$1 …")

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -66,10 +67,7 @@ func httpRequest(ctx context.Context, spec *corev1.HTTPGetAction, address string
 	if err != nil {
 		target = &url.URL{Path: spec.Path} // what the kubelet makes of it
 	}
-	target.Scheme, target.Host = strings.ToLower(string(spec.Scheme)), address
-	if target.Scheme == "" {
-		target.Scheme = "http"
-	}
+	target.Scheme, target.Host = cmp.Or(strings.ToLower(string(spec.Scheme)), "http"), address
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
 	if err != nil {
 		return nil, err
