@@ -52,7 +52,7 @@ func (e *Etcd) missing(ctx context.Context, pod *corev1.Pod, target *uint64) err
 	if *target == 0 {
 		*target = c.committed()
 	}
-	own, _ := c.find(c.own)
+	own, _ := c.ownMember()
 	if own.status.RaftAppliedIndex < *target {
 		return fmt.Errorf("it has applied raft index %d and has to catch up with %d", own.status.RaftAppliedIndex, *target)
 	}
@@ -61,7 +61,7 @@ func (e *Etcd) missing(ctx context.Context, pod *corev1.Pod, target *uint64) err
 
 // apart says why this node's member is not one of a quorum, or nil.
 func (c cluster) apart() error {
-	own, _ := c.find(c.own)
+	own, _ := c.ownMember()
 	switch {
 	case !own.started:
 		return errors.New("the other members do not know yet that it has started")

@@ -66,7 +66,7 @@ const mostBehind = 1000
 
 // leader is the one that this node's member follows, or the first of the others that follows one. If it is 0 there is no quorum to lose.
 func (c cluster) leader() uint64 {
-	own, _ := c.find(c.own)
+	own, _ := c.ownMember()
 	leader := own.status.GetLeader()
 	for _, m := range c.members {
 		leader = cmp.Or(leader, m.status.GetLeader())

@@ -12,7 +12,7 @@ import (
 // patches objects to the next minor release while any member runs a patch that is too old for it, whatever this node's manifest says. A
 // member that does not answer is objected to in any case.
 func (c cluster) patches(next *version.Version) []guard.Objection {
-	own, _ := c.find(c.own)
+	own, _ := c.ownMember()
 	runs, err := version.ParseGeneric(own.status.GetVersion())
 	if err != nil || next == nil || next.Major() != runs.Major() || next.Minor() != runs.Minor()+1 {
 		return nil

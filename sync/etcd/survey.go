@@ -46,7 +46,7 @@ func (e *Etcd) survey(ctx context.Context, a access) (cluster, error) {
 	}
 	all.Wait()
 	slices.SortFunc(c.members, func(a, b member) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.id, b.id)) })
-	own, found := c.find(c.own)
+	own, found := c.ownMember()
 	switch {
 	case !found:
 		return cluster{}, fmt.Errorf("ask etcd: the member at %s is in no list of members, its own included; it was removed from its cluster, and has to be added again (etcdctl member add) with empty data", a.endpoint)
@@ -115,8 +115,8 @@ func (e *Etcd) examine(ctx context.Context, a access, m *etcdserverpb.Member, ow
 	return seen
 }
 
-func (c cluster) find(id uint64) (member, bool) {
-	at := slices.IndexFunc(c.members, func(m member) bool { return m.id == id })
+func (c cluster) ownMember() (member, bool) {
+	at := slices.IndexFunc(c.members, func(m member) bool { return m.id == c.own })
 	if at < 0 {
 		return member{}, false
 	}

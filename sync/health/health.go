@@ -150,7 +150,7 @@ func (n *Node) answers(ctx context.Context, inPlace render.Manifests) error {
 		}
 	}
 	if older {
-		return n.initialising(func() error { return apiServerReady(ctx, n.apiServerURL(inPlace)) })
+		return n.initialising(apiServerReady(ctx, n.apiServerURL(inPlace)))
 	}
 	return nil
 }

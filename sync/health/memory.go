@@ -99,9 +99,9 @@ func (n *Node) save(proven process) error {
 }
 
 // initialising returns ErrInitialising if an older kubelet may still be waiting for its API server: that does not answer, and the kubelet is not known
-// to have reached it.
-func (n *Node) initialising(apiServer func() error) error {
-	if apiServer() == nil {
+// to have reached it. Answer is what asking that API server has returned.
+func (n *Node) initialising(answer error) error {
+	if answer == nil {
 		return nil
 	}
 	if running, err := n.kubelet(); err == nil && n.isProven(running) {

@@ -126,7 +126,7 @@ func (n *Node) podsOfKubelet(ctx context.Context) (pods []*corev1.Pod, knows boo
 		if err := n.kubeletHealthz(ctx); err != nil {
 			return nil, false, err
 		}
-		return pods, n.initialising(func() error { return n.kubeletsAPIServer(ctx) }) == nil, nil
+		return pods, n.initialising(n.kubeletsAPIServer(ctx)) == nil, nil
 	case answer == nil:
 		return pods, true, nil
 	case isInitialising(answer):

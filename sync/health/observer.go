@@ -38,6 +38,6 @@ func (l *observer) begin(ctx context.Context, n *Node, set render.Manifests) {
 		if l.watch.initialising() {
 			return n.waitsForSources(ErrInitialising)
 		}
-		return n.waitsForSources(n.initialising(l.apiServer))
+		return n.waitsForSources(n.initialising(l.apiServer()))
 	})
 }

@@ -28,7 +28,7 @@ type podWatch struct {
 	polled time.Time // when it was filled by /pods
 	source evidence  // where it has them from, or byRuntime: the kubelet shows none; 0 while nothing is known
 	err    error     // why the mirror is empty, if it is
-	breaks int       // how often it was lost after it had synced
+	broken bool      // it has been lost after it had synced
 
 	// shutdown names the Pod that the kubelet has ended because the machine shuts down; the Pod itself leaves the mirror. It is kept until the watch
 	// loses the kubelet, since a restarted kubelet starts its Pods again.
@@ -122,7 +122,7 @@ func (w *podWatch) replace(pods []*corev1.Pod) {
 	defer w.mutex.Unlock()
 	defer pause.End(w.changed)
 	if w.synced && w.source == byPodsAPI {
-		w.breaks++
+		w.broken = true
 	}
 	before := w.pods
 	w.pods, w.synced, w.source, w.err, w.polled = map[types.UID]*corev1.Pod{}, true, byKubeletPods, nil, time.Now()
@@ -140,7 +140,7 @@ func (w *podWatch) down(err error, source evidence) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	if w.synced {
-		w.breaks++
+		w.broken = true
 	}
 	if isInitialising(err) {
 		source = byRuntime
@@ -189,7 +189,7 @@ func isInitialising(err error) bool { return status.Code(err) == codes.FailedPre
 func (w *podWatch) broke() bool {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	return w.breaks > 0
+	return w.broken
 }
 
 // shuttingDown returns an error if the kubelet has ended or refused a Pod because the machine shuts down.
