@@ -2,9 +2,9 @@ package render
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
@@ -22,18 +22,17 @@ type Problem struct {
 // String gives the one line that a person reads:
 // render overlay "overlays/cp": base/etcd.yaml line 12: Pod kube-system/etcd: spec.hostnetwork: unknown field
 func (p Problem) String() string {
-	var b strings.Builder
-	if p.Overlay != "" {
-		fmt.Fprintf(&b, "render overlay %q: ", p.Overlay)
-	}
 	msg := strictyaml.Problem{Field: p.Field, Message: p.Message}.String()
 	if p.Pod != "" {
 		msg = "Pod " + p.Pod + ": " + msg
 	}
-	if p.File == "" {
-		return b.String() + msg
+	if p.File != "" {
+		msg = strictyaml.Problem{Line: p.Line, Message: msg}.In(p.File)
 	}
-	return b.String() + strictyaml.Problem{Line: p.Line, Message: msg}.In(p.File)
+	if p.Overlay != "" {
+		msg = fmt.Sprintf("render overlay %q: %s", p.Overlay, msg)
+	}
+	return msg
 }
 
 // Problems is everything that is wrong with what the repository says. To render the same
@@ -49,4 +48,12 @@ func (ps Problems) sorted() Problems {
 		return cmp.Or(cmp.Compare(a.Overlay, b.Overlay), cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line))
 	})
 	return slices.Compact(ps)
+}
+
+// problemsIn returns the problems that an error holds. Any other error is one problem.
+func problemsIn(err error) strictyaml.Problems {
+	if ps, are := errors.AsType[strictyaml.Problems](err); are {
+		return ps
+	}
+	return strictyaml.Problems{{Message: err.Error()}}
 }

@@ -29,9 +29,8 @@ func (w *walker) locate(rendered []byte, name, field, origin string) from {
 			}
 		}
 	}
-	for _, doc := range w.documentsOf(at.file, name) {
-		at.line = doc.Near(translate(field, out, doc))
-		break
+	if docs := w.documentsOf(at.file, name); len(docs) > 0 {
+		at.line = docs[0].Near(translate(field, out, docs[0]))
 	}
 	return at
 }

@@ -3,7 +3,6 @@ package render
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"path"
@@ -98,24 +97,18 @@ func (w *walker) pod(doc map[string]any, origin, nodeName string, configs *confi
 		w.problem(at.file, at.line, "", "%s %q (%s): only Pods can be rendered, since the kubelet runs nothing else from files", kind, name, apiVersion)
 		return Manifest{}, false
 	}
+	pod := name
 	if ns, ok := metadata["namespace"]; ok {
-		name = fmt.Sprint(ns) + "/" + name
-	}
-	report := func(found []byte, p strictyaml.Problem) {
-		at := w.locate(found, fmt.Sprint(metadata["name"]), p.Field, origin)
-		if by, why := w.added(found, fmt.Sprint(metadata["name"]), p.Field, at.file); why != "" {
-			at, p.Message = by, p.Message+why
-		}
-		w.problems = append(w.problems, Problem{Overlay: w.overlay, File: at.file, Line: at.line, Pod: name, Field: p.Field, Message: p.Message})
+		pod = fmt.Sprint(ns) + "/" + name
 	}
 	m, found, err := configs.manifest(doc, nodeName)
 	if err != nil {
-		var ps strictyaml.Problems
-		if !errors.As(err, &ps) {
-			ps = strictyaml.Problems{{Message: err.Error()}}
-		}
-		for _, p := range ps {
-			report(found, p)
+		for _, p := range problemsIn(err) {
+			at := w.locate(found, name, p.Field, origin)
+			if by, why := w.added(found, name, p.Field, at.file); why != "" {
+				at, p.Message = by, p.Message+why
+			}
+			w.problems = append(w.problems, Problem{Overlay: w.overlay, File: at.file, Line: at.line, Pod: pod, Field: p.Field, Message: p.Message})
 		}
 		return Manifest{}, false
 	}

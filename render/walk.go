@@ -173,11 +173,7 @@ func isControl(r rune) bool { return r >= 0x7f && r < 0xa0 }
 
 // strict records the problems of a file that strictyaml found.
 func (w *walker) strict(file string, err error) {
-	var ps strictyaml.Problems
-	if !errors.As(err, &ps) {
-		ps = strictyaml.Problems{{Message: err.Error()}}
-	}
-	for _, p := range ps {
+	for _, p := range problemsIn(err) {
 		w.problem(file, p.Line, p.Field, "%s", p.Message)
 	}
 }
