@@ -42,7 +42,7 @@ type Problems []Problem
 // Error gives one line for each problem.
 func (ps Problems) Error() string { return strictyaml.LinesOf(ps, Problem.String) }
 
-// sorted orders by overlay, file and line, and leaves out what two overlays share.
+// sorted orders by overlay, file and line, and leaves out a problem that repeats the one before it.
 func (ps Problems) sorted() Problems {
 	slices.SortStableFunc(ps, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Overlay, b.Overlay), cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line))

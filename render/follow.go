@@ -63,7 +63,7 @@ func (w *walker) follow(dir string, at from, ref reference, chain []string) erro
 	case objects:
 		before, most := w.included, w.src.limits.included
 		if w.included += len(content); w.included > most {
-			if before <= most { // reported before
+			if before <= most { // else it was reported before
 				w.problem(at.file, at.line, at.field, "with %q more than %d bytes of objects are included: is something included over and over?", ref.value, most)
 			}
 			return nil
