@@ -23,7 +23,7 @@ configuration says otherwise. It is root's alone. Requests and answers are JSON.
   GET  /healthz               200: the agent answers
   GET  /readyz                200: the last sync succeeded, and the agent works; 503: why not
 
-A POST answers with {"message", "holds", "target", "retried"}: what was done, durably but for a retry, which is with the next sync. With ?wait=true it also has "result" with "outcome",
+A POST answers with {"message", "holds", "target", "retried"}: what was done, durably; a retry takes effect with the next sync. With ?wait=true it also has "result" with "outcome",
 "commit", "digest", "error", "newest" (the commit that Git names), "health" and "fallback" (why a mirror was followed): what came of the sync that began after the request; sync answers with that alone. The outcomes are
 Unchanged, Confirmed, RolledBack, Refused, Held, Degraded, Failed and Interrupted.
 
