@@ -244,7 +244,7 @@ func TestStatusIsTheSameEverywhere(t *testing.T) {
 				now, screen := s.status(), s.run("status")
 				last := now.LastSync
 
-				if now.State != "Confirmed" || now.Confirmed.Digest != first.Digest || last.Outcome != c.outcome || now.Newest.Commit != s.repo.Head() || (now.Runs() && now.Unusable() == "") != c.runs {
+				if now.State != "Confirmed" || now.Confirmed.Digest != first.Digest || last.Outcome != c.outcome || now.Newest.Commit != s.repo.Head() || now.UpToDate() != c.runs {
 					t.Errorf("status: %s", s.run("status", "-o", "json"))
 				}
 				if says := strings.Contains(screen, "the node runs what Git names"); says != c.runs {
@@ -266,7 +266,8 @@ func TestStatusIsTheSameEverywhere(t *testing.T) {
 				text := s.metrics()
 				for _, line := range []string{fmt.Sprintf("perch_node_state{state=%q} 1", now.State), fmt.Sprintf("perch_last_sync_outcome{outcome=%q} 1", c.outcome),
 					fmt.Sprintf("perch_revision_info{commit=%q,digest=%q} 1", now.Confirmed.Commit, now.Confirmed.Digest), fmt.Sprintf("perch_drifted_manifests %d", c.drift),
-					fmt.Sprintf("perch_waiting{for=%q} %d", "hold", strings.Count(c.waits, "hold"))} {
+					fmt.Sprintf("perch_waiting{for=%q} %d", "hold", strings.Count(c.waits, "hold")),
+					fmt.Sprintf("perch_up_to_date{commit=%q} %d", s.repo.Head(), map[bool]int{true: 1}[c.runs])} {
 					if !strings.Contains(text, line+"\n") {
 						t.Errorf("metrics: there is no %s", line)
 					}

@@ -121,6 +121,9 @@ func (n Node) Runs() bool {
 	return n.Wanted != nil && n.Confirmed != nil && n.Wanted.Digest == n.Confirmed.Digest
 }
 
+// UpToDate reports whether the node runs the newest commit that it has seen in Git, with no change open.
+func (n Node) UpToDate() bool { return n.Runs() && n.Unusable() == "" && n.InProgress == nil }
+
 // Unusable is why this node cannot use the commit that Git names; empty if it can.
 func (n Node) Unusable() string {
 	if n.Newest == nil {

@@ -83,6 +83,7 @@ func (s *current) Collect(to chan<- prometheus.Metric) {
 	series(to, Fallbacks, fallbackOf(last), "perch_source_fallback",
 		"1 for why a mirror is followed, 0 for the others: the Git server fails, or names what is refused; all 0: no mirror is.", "why")
 	gauge(to, 1, "perch_revision_info", "The confirmed revision of this node; always 1.", "commit", "digest", runs.Commit, runs.Digest)
+	gauge(to, flag(n.UpToDate()), "perch_up_to_date", "1 if this node runs the newest commit that it has seen in Git; 0 if not, for whatever reason.", "commit", valueOf(n.Newest).Commit)
 	gauge(to, seconds(runs.Time), "perch_revision_commit_timestamp_seconds", "When the confirmed revision was committed, in seconds since 1970.")
 	gauge(to, seconds(valueOf(n.InProgress).Started), "perch_flight_started_timestamp_seconds", "When the change in progress began, in seconds since 1970; 0: there is none.")
 	gauge(to, seconds(now.changes.last), "perch_last_change_timestamp_seconds", "When the last change of this node ended, in seconds since 1970; 0: none is known.")
