@@ -19,15 +19,8 @@ kind: ` + nodeselect.Kind + `
 overlays: []
 `
 
-// withNode appends an entry for a node to the fleet file. The rest stays as it is, comments included.
+// withNode appends an entry for a node to a valid fleet file. The rest stays as it is, comments included.
 func withNode(data []byte, overlay string, node nodeselect.Node) ([]byte, error) {
-	fleet, err := nodeselect.Parse(data)
-	if err != nil {
-		return nil, err
-	}
-	if slices.ContainsFunc(fleet.Overlays, func(o nodeselect.Overlay) bool { return o.Path == overlay }) {
-		return nil, fmt.Errorf("%s names %s already: remove that entry to add the node anew", nodeselect.File, overlay)
-	}
 	entry := fmt.Sprintf("path: %s\nnodeNames: [%s]\n", quoted(overlay), quoted(node.Name))
 	if len(node.Labels) > 0 {
 		var labels []string

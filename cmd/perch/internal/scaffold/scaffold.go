@@ -108,11 +108,14 @@ func Add(ctx context.Context, existing fs.FS, node nodeselect.Node, known map[st
 	if err != nil {
 		return Repository{}, err
 	}
-	if _, err := fs.Stat(existing, overlay); err == nil {
-		if slices.ContainsFunc(before.Overlays, func(o nodeselect.Overlay) bool { return o.Path == overlay }) {
-			return renew(ctx, existing, before, nodeselect.Node{Name: node.Name, Labels: known}, manifests)
-		}
+	named := slices.ContainsFunc(before.Overlays, func(o nodeselect.Overlay) bool { return o.Path == overlay })
+	switch _, err := fs.Stat(existing, overlay); {
+	case err == nil && named:
+		return renew(ctx, existing, before, nodeselect.Node{Name: node.Name, Labels: known}, manifests)
+	case err == nil:
 		return Repository{}, fmt.Errorf("the repository has %s already, which %s does not name: remove it to make it anew", overlay, nodeselect.File)
+	case named:
+		return Repository{}, fmt.Errorf("%s names %s already: remove that entry to add the node anew", nodeselect.File, overlay)
 	}
 	fleet, err := withNode(data, overlay, node)
 	if err != nil {
