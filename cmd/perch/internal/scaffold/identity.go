@@ -47,7 +47,6 @@ func newIdentity(name string, manifests render.Manifests) identity {
 			}
 		}
 	}
-	slices.Sort(k.addresses)
 	return k
 }
 

@@ -121,19 +121,16 @@ const patchHead = `# Where this node differs from base in more than its values. 
 
 // write adds the overlay's kustomization and values to the files.
 func (o *overlay) write() {
-	resources, text := slices.Clone(o.resources), kustomizeHeader
-	valued := len(o.Values) > 0 // else the component is empty, which kustomize refuses
-	if valued {
+	resources, components := o.resources, ""
+	if len(o.Values) > 0 { // else the component is empty, which kustomize refuses
+		components = list("components", []string{"../../" + path.Dir(componentFile)})
 		resources = append([]string{valuesFile}, resources...)
 		o.files[path.Join(o.Overlay, valuesFile)] = valuesDocument(o.Values)
 	}
 	if o.onBase {
 		resources = append([]string{"../../" + baseFolder}, resources...)
 	}
-	text += list("resources", resources)
-	if valued {
-		text += list("components", []string{"../../" + path.Dir(componentFile)})
-	}
+	text := kustomizeHeader + list("resources", resources) + components
 	if len(o.patches) > 0 {
 		text += "patches:\n" + strings.Join(o.patches, "")
 	}

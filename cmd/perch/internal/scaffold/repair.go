@@ -30,9 +30,6 @@ func Repair(folder string) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", componentFile, err)
 	}
-	if paths == nil {
-		return 0, nil
-	}
 	changed := 0
 	for _, node := range paths.Content() {
 		if exact := exactPath(node.Value); exact != node.Value {

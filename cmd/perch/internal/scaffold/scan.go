@@ -99,8 +99,8 @@ func cannotBeAdopted(folder string, m render.Manifest) string {
 // accepted returns what perch would refuse to write of a manifest.
 func accepted(folder, nodeName string, m render.Manifest) error {
 	_, err := podcheck.Check(m.Data, nodeName)
-	var problems strictyaml.Problems
-	if err == nil || !errors.As(err, &problems) {
+	problems, are := errors.AsType[strictyaml.Problems](err)
+	if !are {
 		return err
 	}
 	problems = slices.DeleteFunc(problems, func(p strictyaml.Problem) bool { // perch ran here before
