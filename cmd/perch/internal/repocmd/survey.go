@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/strictyaml"
@@ -21,8 +20,7 @@ type survey struct {
 	unused findings // overlays without a node, and entries without an effect
 	fleet  nodeselect.Fleet
 
-	groups  []fleetGroup // of the rollout; none without one
-	noFleet bool         // there is no fleet file
+	noFleet bool // there is no fleet file
 }
 
 // surveyFleet renders the whole set of every node. A returned error is not the repository's fault.
@@ -45,28 +43,25 @@ func surveyFleet(ctx context.Context, tree fs.FS, batch *render.Batch, nodes []n
 		return s, nil
 	}
 	s.fleet = fleet
-	if s.groups, err = groupsIn(fleet, nodes); err != nil {
-		return s, err
-	}
 	used, line := map[string]bool{}, strictyaml.Line(data, "overlays")
 	for _, node := range nodes {
-		var none *nodeselect.NoMatchError
+		var set render.Manifests
 		overlays, err := fleet.Select(node)
-		if errors.As(err, &none) {
+		if err == nil {
+			set, err = batch.Overlays(ctx, overlays, node.Name)
+		}
+		switch none, isNone := errors.AsType[*nodeselect.NoMatchError](err); {
+		case ctx.Err() != nil:
+			return s, context.Cause(ctx)
+		case errors.Is(err, gitsrc.ErrDamagedCache):
+			return s, err
+		case isNone:
 			s.none[node.Name] = true
 			s.errors.addNoMatch(none, line)
-		} else if err == nil {
-			var set render.Manifests
-			if set, err = batch.Overlays(ctx, overlays, node.Name); err == nil {
-				s.sets[node.Name] = set
-			}
-		}
-		if ctx.Err() != nil {
-			return s, context.Cause(ctx)
-		} else if errors.Is(err, gitsrc.ErrDamagedCache) {
-			return s, err
-		} else if err != nil && none == nil {
+		case err != nil:
 			s.errors.addError(node.Name, err)
+		default:
+			s.sets[node.Name] = set
 		}
 		for _, overlay := range overlays {
 			used[overlay] = true
@@ -111,7 +106,6 @@ func (s *survey) tally() (revisions, pods int) {
 
 // at sets the revision of each finding.
 func at(revision string, list []finding) []finding {
-	list = slices.Clone(list)
 	for i := range list {
 		list[i].Revision = revision
 	}

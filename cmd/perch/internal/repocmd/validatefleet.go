@@ -59,7 +59,10 @@ func validateFleet(ctx context.Context, tree fs.FS, before side, path string, ku
 		}
 	}
 	(&unmatched{tree: tree}).warn(s.fleet, sets, &s.unused)
-	v = FleetValidation{Nodes: len(nodes), Groups: s.groups, Errors: s.errors.list(), Warnings: s.unused.list()}
+	v = FleetValidation{Nodes: len(nodes), Errors: s.errors.list(), Warnings: s.unused.list()}
+	if v.Groups, err = groupsIn(s.fleet, nodes); err != nil {
+		return v, err
+	}
 	old := &survey{}
 	if v.Refusals = []finding{}; before.tree != nil {
 		old, err = surveyFleet(ctx, before.tree, render.NewBatch(before.tree), nodes, func() {})
