@@ -63,32 +63,27 @@ func (f Fleet) Select(n Node) ([]string, error) {
 		}
 	}
 	if len(paths) == 0 && !f.AllowEmpty {
-		return nil, f.noMatch(n)
+		none := &NoMatchError{Node: n}
+		for _, o := range f.Overlays {
+			none.Wants = append(none.Wants, o.Path+" wants "+o.wants())
+		}
+		return nil, none
 	}
 	return paths, nil
-}
-
-// noMatch returns an error that says what to compare.
-func (f Fleet) noMatch(n Node) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s: no overlay is for node %s", File, n)
-	var wants []string
-	for _, o := range f.Overlays {
-		wants = append(wants, o.Path+" wants "+o.wants())
-		b.WriteString("\n  " + wants[len(wants)-1])
-	}
-	if len(f.Overlays) == 0 {
-		b.WriteString(": it lists none")
-	}
-	b.WriteString("\nset node.labels in the agent's own configuration on this node, or allowEmpty: true here to let a node run none")
-	return &NoMatchError{Node: n, Wants: wants, msg: b.String()}
 }
 
 // NoMatchError says that no overlay is for a node, and what each one wants.
 type NoMatchError struct {
 	Node  Node
 	Wants []string // such as "overlays/edge wants a name like edge-*"
-	msg   string
 }
 
-func (e *NoMatchError) Error() string { return e.msg }
+// Error says what to compare.
+func (e *NoMatchError) Error() string {
+	wants := ": it lists none"
+	if len(e.Wants) > 0 {
+		wants = "\n  " + strings.Join(e.Wants, "\n  ")
+	}
+	return fmt.Sprintf("%s: no overlay is for node %s%s\n", File, e.Node, wants) +
+		"set node.labels in the agent's own configuration on this node, or allowEmpty: true here to let a node run none"
+}
