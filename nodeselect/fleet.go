@@ -42,7 +42,6 @@
 package nodeselect
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
@@ -99,17 +98,10 @@ func Parse(data []byte) (Fleet, error) {
 			problems[i].Message += "; labels stand below matchLabels: nodeSelector: {matchLabels: {name: value}}"
 		}
 	}
-	if decodable(problems) {
-		problems = append(problems, f.problems(doc, problems)...)
-	}
+	problems = append(problems, f.problems(doc, problems)...)
 	if len(problems) > 0 {
 		problems.Sort()
 		return Fleet{}, strictyaml.FileProblems{File: File, Problems: problems}
 	}
 	return f, nil
-}
-
-// decodable reports whether each problem is about a field. After any other, nothing of the document is known.
-func decodable(problems strictyaml.Problems) bool {
-	return !slices.ContainsFunc(problems, func(p strictyaml.Problem) bool { return p.Field == "" })
 }

@@ -16,6 +16,9 @@ func (f Fleet) problems(doc strictyaml.Document, known strictyaml.Problems) stri
 	for _, p := range known {
 		v.at[p.Field] = true
 	}
+	if v.at[""] { // after a problem that is about no field, nothing of the document is known
+		return nil
+	}
 	v.fleet(f)
 	for i, p := range v.found {
 		v.found[i].Line = doc.Near(p.Field)
