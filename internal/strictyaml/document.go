@@ -80,8 +80,7 @@ func (d Document) node() *yaml.Node { return follow(d.root) }
 
 // Line returns the line of a field such as spec.containers[0].image or
 // metadata.annotations[perch/wave], 0 where there is no such field.
-// For a field of a mapping it is the line of its key. An index may be *, for the first
-// element that has the rest of the field.
+// For a field of a mapping it is the line of its key.
 func (d Document) Line(field string) int {
 	if _, line, missing := locate(d.node(), field, d.node().Line, 0); missing == "" {
 		return line

@@ -42,13 +42,6 @@ func steps(n *yaml.Node, path string, depth int) []step {
 			return nil
 		}
 		rest := strings.TrimPrefix(path[end+1:], ".")
-		if path[1:end] == "*" {
-			out := make([]step, len(n.Content))
-			for i, c := range n.Content {
-				out[i] = step{c, c.Line, rest}
-			}
-			return out
-		}
 		i, err := strconv.Atoi(path[1:end])
 		if err != nil || i < 0 || i >= len(n.Content) {
 			return nil
