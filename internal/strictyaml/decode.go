@@ -139,8 +139,8 @@ func unknownField(err error, into reflect.Type) Problem {
 		p := Problem{Field: strings.TrimPrefix(fe.FieldPath(), "."), Message: "unknown field"}
 		if why := invisible(p.Field); why != "" {
 			p.Message += ": " + why
-		} else {
-			p.Message += suggestion(p.Field, into)
+		} else if meant := nearest(p.Field, into); meant != "" {
+			p.Message += "; did you mean " + meant + "?"
 		}
 		return p
 	}

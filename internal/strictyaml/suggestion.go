@@ -7,14 +7,6 @@ import (
 	"strings"
 )
 
-// suggestion ends the message about an unknown field, with the field that was probably meant.
-func suggestion(path string, in reflect.Type) string {
-	if field := nearest(path, in); field != "" {
-		return "; did you mean " + field + "?"
-	}
-	return ""
-}
-
 // nearest returns the field that was probably meant; empty if there is none.
 func nearest(path string, in reflect.Type) string {
 	at := strings.LastIndex(path, ".")
@@ -61,8 +53,7 @@ func fields(of reflect.Type) map[string]reflect.Type {
 	if of.Kind() != reflect.Struct {
 		return all
 	}
-	for i := range of.NumField() {
-		field := of.Field(i)
+	for field := range of.Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		switch {
 		case name == "" && field.Anonymous:
