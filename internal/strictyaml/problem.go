@@ -11,11 +11,11 @@ import (
 	"github.com/perch-gitops/perch/internal/plain"
 )
 
-// Problem is one thing that is wrong with a document.
+// Problem is one thing that is wrong with a document. As JSON it is what perch config check prints.
 type Problem struct {
-	Line    int    // 1-based; 0 is unknown
-	Field   string // such as source.schedule or spec.containers[0].image; empty is the document
-	Message string
+	Line    int    `json:"line,omitempty"`  // 1-based; 0 is unknown
+	Field   string `json:"field,omitempty"` // such as source.schedule or spec.containers[0].image; empty is the document
+	Message string `json:"message"`
 }
 
 // String gives the one line that a person reads: "line 7: source.urll: unknown field".
@@ -50,30 +50,23 @@ type Problems []Problem
 // Error gives one line for each problem.
 func (ps Problems) Error() string { return LinesOf(ps, Problem.String) }
 
-// LinesOf is Lines for problems of any kind.
-func LinesOf[P any](problems []P, line func(P) string) string {
-	lines := make([]string, len(problems))
-	for i, p := range problems {
-		lines[i] = line(p)
-	}
-	return Lines(lines)
-}
-
 // maxLines is how many problems an error names: nobody reads more at once.
 const maxLines = 50
 
-// Lines is the text of an error that has one line for each problem, cut to what a person reads and a log takes.
-func Lines(lines []string) string {
-	if more := len(lines) - maxLines; more > 1 {
-		lines = append(slices.Clone(lines[:maxLines]), fmt.Sprintf("and %d more like these", more))
+// LinesOf is the text of an error that has one line for each problem, cut to what a person reads and a log takes.
+func LinesOf[P any](problems []P, line func(P) string) string {
+	lines := make([]string, len(problems))
+	for i, p := range problems {
+		lines[i] = plain.Middle(line(p), MaxLine)
 	}
-	for i, line := range lines {
-		lines[i] = plain.Middle(line, maxLine)
+	if more := len(lines) - maxLines; more > 1 {
+		lines = append(lines[:maxLines], fmt.Sprintf("and %d more like these", more))
 	}
 	return strings.Join(lines, "\n")
 }
 
-const maxLine = 4000 // bytes; a field's name may be as long as a file
+// MaxLine is how many bytes of one problem are shown: a field's name may be as long as a file.
+const MaxLine = 4000
 
 // About reports whether one of the problems is that of a field, or of one above or below it.
 func (ps Problems) About(field string) bool {
@@ -85,6 +78,13 @@ func (ps Problems) About(field string) bool {
 // Add adds what is wrong with a field.
 func (ps *Problems) Add(field, format string, args ...any) {
 	*ps = append(*ps, Problem{Field: field, Message: fmt.Sprintf(format, args...)})
+}
+
+// Note adds an error about a field, unless it is nil.
+func (ps *Problems) Note(field string, err error) {
+	if err != nil {
+		ps.Add(field, "%v", err)
+	}
 }
 
 // Err returns nil where there is no problem. A Problems of length zero put into

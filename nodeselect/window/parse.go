@@ -14,23 +14,14 @@ import (
 )
 
 // parse reads what is written, and says everything that is wrong with it.
-func (w Window) parse() (opening, strictyaml.Problems) {
-	var (
-		o        opening
-		problems strictyaml.Problems
-		err      error
-	)
-	note := func(field string, err error) {
-		if err != nil {
-			problems = append(problems, strictyaml.Problem{Field: field, Message: err.Error()})
-		}
-	}
+func (w Window) parse() (o opening, problems strictyaml.Problems) {
+	var err error
 	o.times, err = parseSchedule(w.Schedule)
-	note("schedule", err)
+	problems.Note("schedule", err)
 	o.duration, err = parseDuration(w.Duration)
-	note("duration", err)
+	problems.Note("duration", err)
 	o.zone, err = parseZone(w.TimeZone)
-	note("timeZone", err)
+	problems.Note("timeZone", err)
 	return o, problems
 }
 

@@ -64,19 +64,14 @@ func (c AgentConfiguration) missing() (found strictyaml.Problems) {
 		if f.file == "" {
 			continue
 		}
-		if _, err := f.read(f.file); err != nil {
-			found.Add(f.field, "%v", err)
-		}
+		_, err := f.read(f.file)
+		found.Note(f.field, err)
 	}
 	if c.Source.Verify.Mode == signature.Required {
-		if err := signature.New(c.Source.Verify).Ready(); err != nil {
-			found.Add("source.verify", "%v", err)
-		}
+		found.Note("source.verify", signature.New(c.Source.Verify).Ready())
 	}
 	if dir := c.Kubelet.StaticPodPath; dir != "" {
-		if err := manifestdir.New(dir).Check(); err != nil {
-			found.Add("kubelet.staticPodPath", "%v", err)
-		}
+		found.Note("kubelet.staticPodPath", manifestdir.New(dir).Check())
 	}
 	return found
 }

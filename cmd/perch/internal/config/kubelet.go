@@ -25,9 +25,7 @@ func (c *AgentConfiguration) fromKubelet() strictyaml.Problems {
 		*c, c.Started = written, running
 		return c.completeBy(c.flagsOf(running, files), true)
 	}
-	if err != nil {
-		problems.Add("kubelet.flags", "%v", err)
-	}
+	problems.Note("kubelet.flags", err)
 	return problems
 }
 
@@ -55,27 +53,20 @@ func (c AgentConfiguration) flagsOf(running health.Started, files flags) flags {
 // completeBy uses the kubelet's flags first, then its configuration file, then its defaults.
 func (c *AgentConfiguration) completeBy(flags flags, running bool) strictyaml.Problems {
 	var found strictyaml.Problems
-	wrong := func(field string, err error) {
-		if err != nil {
-			found.Add(field, "%v", err)
-		}
-	}
 	if named := flags.path("config"); c.Kubelet.Config == defaultKubeletConfig && (named != "" || running) {
 		c.Kubelet.Config = named // a kubelet without that flag reads none
 	}
 	file, err := c.readKubelet(flags)
-	wrong("kubelet.config", err)
+	found.Note("kubelet.config", err)
 	if _, given := flags.values["pod-manifest-path"]; given {
 		file.StaticPodPath = flags.path("pod-manifest-path") // an empty one, too
 	}
 	setDefault(&c.Kubelet.StaticPodPath, absolute(file.StaticPodPath, flags.folder))
 	setDefault(&c.Kubelet.RootDir, flags.path("root-dir"))
 	setDefault(&c.Kubelet.RootDir, "/var/lib/kubelet")
-	if c.Kubelet.Healthz == "" {
-		c.Kubelet.Healthz = healthz(file, flags)
-	}
+	setDefault(&c.Kubelet.Healthz, healthz(file, flags))
 	if c.Kubelet.Healthz == "" && c.Health.Mode != HealthNone {
-		wrong("kubelet.healthz", errors.New("the kubelet's healthzPort is 0, so nobody can tell whether it runs: remove that from its configuration, or from its flags, and restart it"))
+		found.Add("kubelet.healthz", "the kubelet's healthzPort is 0, so nobody can tell whether it runs: remove that from its configuration, or from its flags, and restart it")
 	}
 	setDefault(&c.Runtime.Endpoint, health.Endpoint(flags.values["container-runtime-endpoint"]))
 	setDefault(&c.Runtime.Endpoint, health.Endpoint(file.ContainerRuntimeEndpoint))
@@ -87,7 +78,7 @@ func (c *AgentConfiguration) completeBy(flags flags, running bool) strictyaml.Pr
 		c.Kubelet.Kubeconfig = new(flags.path("kubeconfig"))
 	}
 	c.Node.Name, err = nodeName(c.Node.Name, flags)
-	wrong("node.name", err)
+	found.Note("node.name", err)
 	setDefault(&c.Kubelet.NodeIP, nodeIP(c.Node.Name, flags))
 	return found
 }
@@ -126,8 +117,7 @@ func fileCheck(file kubeletConfiguration, flags flags) time.Duration {
 // nodeName is the node's name as the kubelet chooses it: its flag, else the host's name, trimmed and in lower case
 // (k8s.io/component-helpers/node/util, GetHostname).
 func nodeName(configured string, flags flags) (string, error) {
-	name := configured
-	setDefault(&name, flags.values["hostname-override"])
+	name := cmp.Or(configured, flags.values["hostname-override"])
 	if name == "" {
 		host, err := os.Hostname()
 		if err != nil {

@@ -108,8 +108,6 @@ func (c AgentConfiguration) unresolved() strictyaml.Problems {
 	if c.Kubelet.StaticPodPath == "" {
 		found.Add("kubelet.staticPodPath", "is set neither here nor in %s: this kubelet runs no static Pods", cmp.Or(c.Kubelet.Config, "the kubelet's flags"))
 	}
-	if err := c.Node.Validate(); err != nil {
-		found.Add("node", "%v", err)
-	}
+	found.Note("node", c.Node.Validate())
 	return found
 }

@@ -28,17 +28,11 @@ func NewConfig(o *cli.Options) *cobra.Command {
 
 // Check is what config check prints.
 type Check struct {
-	File     string          `json:"file"`
-	Valid    bool            `json:"valid"`
-	Node     string          `json:"node,omitempty"`    // as the kubelet names it
-	Follows  string          `json:"follows,omitempty"` // the repository
-	Problems []configProblem `json:"problems"`
-}
-
-type configProblem struct {
-	Line    int    `json:"line,omitempty"` // 1-based
-	Field   string `json:"field,omitempty"`
-	Message string `json:"message"`
+	File     string              `json:"file"`
+	Valid    bool                `json:"valid"`
+	Node     string              `json:"node,omitempty"`    // as the kubelet names it
+	Follows  string              `json:"follows,omitempty"` // the repository
+	Problems strictyaml.Problems `json:"problems"`
 }
 
 func newConfigCheck(o *cli.Options) *cobra.Command {
@@ -88,17 +82,14 @@ that a node that was not set up is quiet, and one with a broken configuration is
 }
 
 func checked(file string, c config.AgentConfiguration, err error) Check {
-	check := Check{File: file, Valid: err == nil, Problems: []configProblem{}}
-	var problems strictyaml.Problems
-	switch {
+	check := Check{File: file, Valid: err == nil, Problems: strictyaml.Problems{}}
+	switch problems, are := errors.AsType[strictyaml.Problems](err); {
 	case err == nil:
 		check.Node, check.Follows = c.Node.Name, c.Source.URL
-	case errors.As(err, &problems):
-		for _, p := range problems {
-			check.Problems = append(check.Problems, configProblem(p))
-		}
+	case are:
+		check.Problems = problems
 	default:
-		check.Problems = append(check.Problems, configProblem{Message: err.Error()})
+		check.Problems = strictyaml.Problems{{Message: err.Error()}}
 	}
 	return check
 }
