@@ -192,7 +192,7 @@ func parse(path string, data []byte, machine func(*AgentConfiguration) strictyam
 		return c, err
 	}
 	if isEmpty && len(problems) > 0 {
-		return c, inFile(path, problems)
+		return c, strictyaml.FileProblems{File: path, Problems: problems}
 	}
 	unreadable := problems
 	for _, p := range append(c.problems(), machine(&c)...) {
@@ -201,11 +201,14 @@ func parse(path string, data []byte, machine func(*AgentConfiguration) strictyam
 			problems = append(problems, p)
 		}
 	}
+	if len(problems) == 0 {
+		return c, nil
+	}
 	problems.Sort()
 	slices.SortStableFunc(problems, func(a, b strictyaml.Problem) int { // what is missing may be so for what is written: that comes first
 		return cmp.Compare(min(b.Line, 1), min(a.Line, 1))
 	})
-	return c, inFile(path, problems.Err())
+	return c, strictyaml.FileProblems{File: path, Problems: problems}
 }
 
 // misnamedFields suggests the right field for names of other tools, and for fields without their parent.
@@ -218,22 +221,12 @@ var misnamedFields = map[string]string{
 
 // isFleet recognises a fleet file in place of the configuration.
 func isFleet(data []byte) strictyaml.Problems {
-	doc, err := strictyaml.Single(data)
-	if err != nil {
-		return nil
-	}
+	doc, _ := strictyaml.Single(data) // DecodeRest says what is wrong with it
 	if kind, _ := doc.Scalar("kind"); kind != nodeselect.Kind {
 		return nil
 	}
 	return strictyaml.Problems{{Line: doc.Line("kind"), Field: "kind", Message: "is Fleet: this is the perch.yaml of a repository, which says what the nodes run; an agent is configured by " +
 		DefaultPath + " on its node, and the kind of that is " + Kind}}
-}
-
-func inFile(path string, err error) error {
-	if problems, are := errors.AsType[strictyaml.Problems](err); are {
-		return strictyaml.FileProblems{File: path, Problems: problems}
-	}
-	return err
 }
 
 func (c *AgentConfiguration) setDefaults() {
@@ -244,9 +237,7 @@ func (c *AgentConfiguration) setDefaults() {
 	if c.Kubelet.Restart == nil {
 		c.Kubelet.Restart = []string{"systemctl", "restart", "kubelet"}
 	}
-	if c.Runtime.PullImages == nil {
-		c.Runtime.PullImages = new(true)
-	}
+	setDefault(&c.Runtime.PullImages, new(true))
 	setDefault(&c.Health.Deadline.Duration, 5*time.Minute)
 	setDefault(&c.Health.Soak.Duration, 30*time.Second)
 	setDefault(&c.State.Dir, defaultState)
@@ -281,8 +272,5 @@ func (c *AgentConfiguration) defaultSocket() string {
 }
 
 func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
+	*field = cmp.Or(*field, value)
 }

@@ -58,9 +58,7 @@ func (s *Source) setDefaults() {
 	setDefault(&s.History, gitsrc.FastForwardOnly)
 	setDefault(&s.Schedule, "@every 30s")
 	setDefault(&s.Timeout.Duration, 2*time.Minute)
-	if s.Alarms.Unverified == nil {
-		s.Alarms.Unverified = &metav1.Duration{Duration: 24 * time.Hour}
-	}
+	setDefault(&s.Alarms.Unverified, &metav1.Duration{Duration: 24 * time.Hour})
 	if schedule, err := s.schedule(); err == nil && s.Jitter == nil {
 		first := schedule.Next(time.Now())
 		s.Jitter = &metav1.Duration{Duration: min(schedule.Next(first).Sub(first)/jitterPart, jitterAtMost)}
