@@ -54,3 +54,12 @@ func TestManifestsOfBothSources(t *testing.T) {
 		})
 	}
 }
+
+// None of these can be parsed, so nobody is asked.
+func TestThePasswordOfABrokenURLIsNotShown(t *testing.T) {
+	for _, address := range []string{"http://user:hunter2@127.0.0.1:port/pods", "http://user:hunter2/x@127.0.0.1/pods", "http://user:hunter2%@127.0.0.1/pods"} {
+		if _, err := BothSources(t.Context(), t.TempDir(), address); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("error %v, want one without the password", err)
+		}
+	}
+}
