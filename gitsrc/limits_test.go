@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
+	"os"
 	"strings"
 	"testing"
 
@@ -112,6 +114,25 @@ func TestLimitsOnFetching(t *testing.T) {
 		s, _ := source(t, srv.url(), func(c *gitsrc.Config) { c.Ref, c.Semver, c.Limits.RefListBytes = "", "1", 2000 })
 		wantLimit(t, fetchError(t, s, "list the refs"), gitsrc.LimitError{What: "bytes in the list of refs", Limit: 2000})
 	})
+}
+
+// Zero means the default, so who wants no limit writes the largest number there is.
+func TestTheLargestLimitOnFetchingIsNone(t *testing.T) {
+	r := gittest.New(t)
+	for url, where := range map[string]string{serve(t, r).url(): "over HTTP", r.Dir: "from a folder"} {
+		t.Run(where, func(t *testing.T) {
+			s, cfg := source(t, url, fetchBytes(math.MaxInt64))
+			for i := range 2 {
+				want := r.Commit("a.yaml", fmt.Sprintln(where, i))
+				if got := fetch(t, s).Hash; got != want {
+					t.Errorf("the commit is %s, want %s", got, want)
+				}
+			}
+			if packs, _ := fs.Glob(os.DirFS(cfg.Dir), "objects/pack/*.pack"); len(packs) != 2 {
+				t.Errorf("the cache has %d packs after two downloads: it was cloned afresh", len(packs))
+			}
+		})
+	}
 }
 
 func TestObjectsThatUnfoldTooFarAreRefused(t *testing.T) {

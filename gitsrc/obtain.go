@@ -25,6 +25,9 @@ const minPacks, maxPacks = 60, 100
 // fill the disk with refused commits.
 const maxFetches = 2
 
+// overfull reports whether the cache holds more than that. It divides, since the limit may be the largest number there is.
+func (s *Source) overfull() bool { return s.cache.bytes()/maxFetches > s.cfg.Limits.FetchBytes }
+
 // obtain makes this commit or tag the cache's tip. It downloads it if it is new.
 func (s *Source) obtain(ctx context.Context, from *endpoint, tip plumbing.Hash) error {
 	if err := from.failed.blocks(tip); err != nil {
@@ -70,7 +73,7 @@ func (s *Source) get(ctx context.Context, from *endpoint, tip plumbing.Hash) err
 		if err := s.cache.check(ctx, tip); err != nil {
 			return err
 		}
-	case s.cache.bytes() > maxFetches*s.cfg.Limits.FetchBytes: // refused commits stay in it
+	case s.overfull(): // refused commits stay in it
 		if err := s.clone(ctx, from, tip); err != nil {
 			return fmt.Errorf("the cache holds more than %d times source.limits.fetchBytes and has to be cloned afresh: %w", maxFetches, err)
 		}

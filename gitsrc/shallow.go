@@ -63,7 +63,7 @@ func (s *Source) deepen(ctx context.Context, from *endpoint, tip plumbing.Hash, 
 		return err
 	case depth > deepest:
 		err = fmt.Errorf("%w: the server has no more of its history; run git fetch --unshallow there", ErrCorrupt)
-	case s.cache.bytes() > maxFetches*s.cfg.Limits.FetchBytes:
+	case s.overfull():
 		err = &LimitError{What: "bytes downloaded", Limit: s.cfg.Limits.FetchBytes}
 	default:
 		err = s.downloadPart(ctx, from, s.cache, tip, haves, part{depth: depth, bare: true})

@@ -26,7 +26,7 @@ type metered struct {
 
 func (c metered) Read(p []byte) (n int, err error) {
 	if c.m.left >= 0 {
-		n, err = c.Reader.Read(p[:min(int64(len(p)), c.m.left+1)]) // one byte more than allowed, to notice that there are more
+		n, err = c.Reader.Read(p[:min(int64(len(p))-1, c.m.left)+1]) // one byte more than allowed, to notice that there are more
 		c.m.received += int64(n)
 		c.m.left -= int64(n)
 	}
