@@ -16,14 +16,14 @@ import (
 // accept reads a commit from the cache, checks who signed it and what it descends from, and describes it. What a mirror names may be an
 // old copy.
 func (s *Source) accept(ctx context.Context, from *endpoint, found remote.Ref, after Accepted) (*Commit, error) {
-	if from != s.endpoints[0] {
-		if err := s.lags(ctx, found, after); err != nil {
-			return nil, err
-		}
-	}
 	named, err := s.cache.peel(found.Hash)
 	if err != nil {
 		return nil, err
+	}
+	if from != s.endpoints[0] {
+		if err := s.lags(ctx, named.commit, found.Name, after); err != nil {
+			return nil, err
+		}
 	}
 	signer, err := s.verify(named, found)
 	if err != nil {

@@ -7,8 +7,6 @@ import (
 
 	"github.com/Masterminds/semver/v3"
 	"github.com/go-git/go-git/v5/plumbing"
-
-	"github.com/perch-gitops/perch/gitsrc/remote"
 )
 
 // errLags says that a mirror does not have a commit yet that this node knows.
@@ -17,30 +15,26 @@ var errLags = errors.New("it lags behind")
 // lags returns errLags if what a mirror names may only be an old copy. While source.url does not answer, that is no rewind to
 // refuse. Nor may the node go back to it where source.history would allow that. Without the cache the two cannot be told
 // apart.
-func (s *Source) lags(ctx context.Context, found remote.Ref, after Accepted) error {
+func (s *Source) lags(ctx context.Context, newest plumbing.Hash, tag string, after Accepted) error {
 	if s.target.pinned() {
 		return nil
-	}
-	named, err := s.cache.peel(found.Hash)
-	if err != nil {
-		return nil // accept reports what is wrong
 	}
 	known := []string{s.cfg.MinimumCommit}
 	if after.Follows == s.target.text {
 		known = append(known, after.Commit)
-		if isOlder(found.Name, after.Tag) {
-			return lagsBehind(named.commit, after.Tag)
+		if isOlder(tag, after.Tag) {
+			return lagsBehind(newest, after.Tag)
 		}
 	}
 	for _, commit := range known {
 		if commit == "" {
 			continue
 		}
-		switch behind, err := s.isBehind(ctx, named.commit, plumbing.NewHash(commit)); {
+		switch behind, err := s.isBehind(ctx, newest, plumbing.NewHash(commit)); {
 		case err != nil:
 			return err
 		case behind:
-			return lagsBehind(named.commit, commit)
+			return lagsBehind(newest, commit)
 		}
 	}
 	return nil
