@@ -30,15 +30,15 @@ func (w *httpWire) exchange(req *http.Request, kind string, bound limit.Error, r
 		return withoutURL(err)
 	}
 	defer resp.Body.Close()
-	body := metered{Reader: resp.Body, m: m}
-	if err := acceptable(resp, body, want); err != nil {
+	m.from = resp.Body
+	if err := acceptable(resp, m, want); err != nil {
 		return err
 	}
-	if err := read(resp.Request.URL, newPktReader(body)); err != nil {
+	if err := read(resp.Request.URL, newPktReader(m)); err != nil {
 		client.CloseIdleConnections()
 		return err
 	}
-	_, _ = io.CopyN(io.Discard, body, 4<<10) // a connection can only be reused if the response was read to its end
+	_, _ = io.CopyN(io.Discard, m, 4<<10) // a connection can only be reused if the response was read to its end
 	return nil
 }
 

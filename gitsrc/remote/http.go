@@ -81,7 +81,7 @@ func (w *httpWire) discover(ctx context.Context, prefix string) (refs []Ref, err
 		return nil, fmt.Errorf("url %s: %w", w.address, err)
 	}
 	req.Header.Set("Git-Protocol", "version=2")
-	err = w.exchange(req, "advertisement", w.listBound(), func(final *url.URL, r *pktReader) error {
+	err = w.exchange(req, "advertisement", w.options.listBound(), func(final *url.URL, r *pktReader) error {
 		at, err := w.redirected(final)
 		if err != nil {
 			return err
@@ -114,7 +114,7 @@ func (w *httpWire) list(ctx context.Context, prefix string) (refs []Ref, err err
 	if err != nil {
 		return nil, err
 	}
-	err = w.post(ctx, question, w.listBound(), func(r *pktReader) (err error) {
+	err = w.post(ctx, question, w.options.listBound(), func(r *pktReader) (err error) {
 		refs, err = readRefs(r, prefix)
 		return err
 	})
@@ -132,17 +132,13 @@ func (w *httpWire) fetch(ctx context.Context, want plumbing.Hash, haves []plumbi
 	if err != nil {
 		return err
 	}
-	err = w.post(ctx, question, limit.Error{What: "bytes downloaded", Limit: w.options.PackBytes}, func(r *pktReader) error {
+	err = w.post(ctx, question, w.options.packBound(), func(r *pktReader) error {
 		return readPack(g, r, to, len(part) > 0)
 	})
 	if err != nil {
 		w.mayHaveChanged(ctx, err) // part of a pack may be written, so the next poll finds out
 	}
 	return err
-}
-
-func (w *httpWire) listBound() limit.Error {
-	return limit.Error{What: "bytes in the list of refs", Limit: w.options.ListBytes}
 }
 
 func (w *httpWire) post(ctx context.Context, question []byte, bound limit.Error, read func(*pktReader) error) error {

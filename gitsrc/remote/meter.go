@@ -8,37 +8,31 @@ import (
 
 // meter counts the bytes of a connection, and ends a response that is too large.
 type meter struct {
+	from           io.Reader
 	sent, received int64
 	left           int64 // bytes that may still come
 	bound          limit.Error
 }
 
+func (o Options) listBound() limit.Error {
+	return limit.Error{What: "bytes in the list of refs", Limit: o.ListBytes}
+}
+
+func (o Options) packBound() limit.Error {
+	return limit.Error{What: "bytes downloaded", Limit: o.PackBytes}
+}
+
 // allow sets the limit of the next response.
-func (m *meter) allow(what string, bytes int64) {
-	m.left, m.bound = bytes, limit.Error{What: what, Limit: bytes}
-}
+func (m *meter) allow(bound limit.Error) { m.left, m.bound = bound.Limit, bound }
 
-type metered struct {
-	io.Reader
-	io.Writer
-	m *meter
-}
-
-func (c metered) Read(p []byte) (n int, err error) {
-	if c.m.left >= 0 {
-		n, err = c.Reader.Read(p[:min(int64(len(p))-1, c.m.left)+1]) // one byte more than allowed, to notice that there are more
-		c.m.received += int64(n)
-		c.m.left -= int64(n)
+func (m *meter) Read(p []byte) (n int, err error) {
+	if m.left >= 0 {
+		n, err = m.from.Read(p[:min(int64(len(p))-1, m.left)+1]) // one byte more than allowed, to notice that there are more
+		m.received += int64(n)
+		m.left -= int64(n)
 	}
-	if c.m.left < 0 {
-		over := c.m.bound
-		return 0, &over
+	if m.left < 0 {
+		return 0, new(m.bound)
 	}
-	return n, err
-}
-
-func (c metered) Write(p []byte) (int, error) {
-	n, err := c.Writer.Write(p)
-	c.m.sent += int64(n)
 	return n, err
 }

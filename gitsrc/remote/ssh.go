@@ -64,7 +64,7 @@ func (w *sshWire) fetch(ctx context.Context, want plumbing.Hash, haves []plumbin
 		if err != nil {
 			return err
 		}
-		c.meter.allow("bytes downloaded", w.options.PackBytes)
+		c.meter.allow(w.options.packBound())
 		if err := c.ask(question); err != nil {
 			return err
 		}
@@ -161,7 +161,7 @@ func (w *sshWire) start(ctx context.Context, patience time.Duration, prefix stri
 	}
 	// Servers that do not accept this variable speak version 0.
 	_ = c.session.Setenv("GIT_PROTOCOL", "version=2")
-	c.meter.allow("bytes in the list of refs", w.options.ListBytes)
+	c.meter.allow(w.options.listBound())
 	err = c.session.Start(uploadPack + " " + shellQuote(w.address.Path))
 	if err == nil {
 		c.server, c.refs, err = readAdvertisement(c.answer, prefix)

@@ -17,7 +17,6 @@ type sshSession struct {
 	conn    *sshConn
 	session *ssh.Session
 	in      io.WriteCloser
-	wire    metered
 	answer  *pktReader
 	meter   *meter
 	stderr  *firstBytes
@@ -27,7 +26,7 @@ type sshSession struct {
 	refs    []Ref // that the server had in it
 }
 
-// session opens a session in the connection. A timeout of zero means none.
+// session opens a session in the connection. A patience of zero means no limit.
 func (c *sshConn) session(ctx context.Context, patience time.Duration, report func(sent, received int64)) (_ *sshSession, err error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.conn.Close() })
 	defer func() {
@@ -45,18 +44,18 @@ func (c *sshConn) session(ctx context.Context, patience time.Duration, report fu
 	if t.in, err = t.session.StdinPipe(); err != nil {
 		return nil, err
 	}
-	out, err := t.session.StdoutPipe()
-	if err != nil {
+	if t.meter.from, err = t.session.StdoutPipe(); err != nil {
 		return nil, err
 	}
 	t.session.Stderr = t.stderr
-	t.wire = metered{Reader: out, Writer: t.in, m: t.meter}
-	t.answer = newPktReader(t.wire)
+	t.answer = newPktReader(t.meter)
 	return t, nil
 }
 
 func (t *sshSession) ask(question []byte) error {
-	if _, err := t.wire.Write(question); err != nil {
+	n, err := t.in.Write(question)
+	t.meter.sent += int64(n)
+	if err != nil {
 		return fmt.Errorf("send the question: %w", err)
 	}
 	return nil
@@ -66,7 +65,7 @@ func (t *sshSession) ask(question []byte) error {
 // requests.
 func (t *sshSession) end() bool {
 	defer t.closed()
-	_, _ = t.wire.Write([]byte("0000")) // fails if the server has ended already
+	_ = t.ask([]byte("0000")) // fails if the server has ended already
 	_ = t.in.Close()
 	return t.wait() != errSessionTimeout
 }
