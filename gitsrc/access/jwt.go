@@ -7,10 +7,9 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/json"
 	"encoding/pem"
 	"errors"
-	"strconv"
+	"fmt"
 	"time"
 )
 
@@ -22,14 +21,8 @@ func appJWT(keyPEM []byte, appID int64, now time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	claims, err := json.Marshal(map[string]any{
-		"iat": now.Add(-time.Minute).Unix(),
-		"exp": now.Add(9 * time.Minute).Unix(),
-		"iss": strconv.FormatInt(appID, 10),
-	})
-	if err != nil {
-		return "", err
-	}
+	begins, ends := now.Add(-time.Minute), now.Add(9*time.Minute)
+	claims := fmt.Appendf(nil, `{"exp":%d,"iat":%d,"iss":"%d"}`, ends.Unix(), begins.Unix(), appID)
 	encode := base64.RawURLEncoding.EncodeToString
 	text := encode([]byte(`{"alg":"RS256","typ":"JWT"}`)) + "." + encode(claims)
 	digest := sha256.Sum256([]byte(text))
