@@ -71,12 +71,7 @@ const scissors = "# ------------------------ >8 ------------------------\n"
 
 // paragraphs returns the lines of a message, without what git leaves out before and after it.
 func paragraphs(message string) []string {
-	if strings.HasPrefix(message, scissors) {
-		return nil
-	}
-	if i := strings.Index(message, "\n"+scissors); i >= 0 {
-		message = message[:i+1]
-	}
+	message, _, _ = strings.Cut("\n"+message, "\n"+scissors) // which may be the first line
 	lines := strings.Split(message, "\n")
 	for len(lines) > 0 && isBlank(lines[0]) {
 		lines = lines[1:]

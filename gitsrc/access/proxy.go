@@ -26,10 +26,7 @@ func Proxy() (func(*url.URL) (*url.URL, error), error) {
 func proxies() (httpproxy.Config, error) {
 	c := *httpproxy.FromEnvironment()
 	for _, p := range []namedFile{{"HTTP_PROXY", c.HTTPProxy}, {"HTTPS_PROXY", c.HTTPSProxy}} {
-		if p.name == "" {
-			continue
-		}
-		if u := parseProxy(p.name); u == nil {
+		if p.name != "" && parseProxy(p.name) == nil {
 			// The value may hold a password, so it is not repeated.
 			return c, fmt.Errorf("the environment's %s is no proxy; write it like http://proxy.example.com:3128", p.field)
 		}
@@ -55,7 +52,7 @@ func proxySecrets() []string {
 	c := httpproxy.FromEnvironment()
 	for _, value := range []string{c.HTTPProxy, c.HTTPSProxy} {
 		u := parseProxy(value)
-		if value == "" || u == nil {
+		if u == nil {
 			continue
 		}
 		if password, _ := u.User.Password(); password != "" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/plain"
@@ -27,7 +28,7 @@ func (c Config) Validate(scheme, host string) (found strictyaml.Problems) {
 	if c.GitHubApp != nil {
 		c.GitHubApp.validate(wrong)
 	}
-	for _, f := range append(append(c.passwords(), c.tls()...), c.ssh()...) {
+	for _, f := range slices.Concat(c.passwords(), c.tls(), c.ssh()) {
 		if f.field != "githubApp" {
 			validateName(f, wrong)
 		}
@@ -45,7 +46,7 @@ func (c Config) validateScheme(scheme, host string, wrong report) {
 	}
 	switch scheme {
 	case "local":
-		refuse(append(append(c.passwords(), c.tls()...), c.ssh()...), "is of no use: the repository is on this machine")
+		refuse(slices.Concat(c.passwords(), c.tls(), c.ssh()), "is of no use: the repository is on this machine")
 		if c.Username != "" {
 			wrong("username", "is of no use: the repository is on this machine")
 		}
@@ -121,6 +122,5 @@ func validateName(f namedFile, wrong report) {
 // IsLoopback reports that what is sent to a host, named with or without its port, does not leave this machine.
 func IsLoopback(host string) bool {
 	name := (&url.URL{Host: host}).Hostname()
-	ip := net.ParseIP(name)
-	return strings.EqualFold(name, "localhost") || (ip != nil && ip.IsLoopback())
+	return strings.EqualFold(name, "localhost") || net.ParseIP(name).IsLoopback()
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/perch-gitops/perch/internal/plain"
@@ -51,10 +52,7 @@ func (r *pktReader) next() (pktKind, []byte, error) {
 		return 0, nil, garbage("it announces a line of %d bytes", n)
 	}
 	size := int(n) - len(r.head)
-	if cap(r.line) < size {
-		r.line = make([]byte, size)
-	}
-	r.line = r.line[:size]
+	r.line = slices.Grow(r.line[:0], size)[:size]
 	if _, err := io.ReadFull(r.r, r.line); err != nil {
 		return 0, nil, ended(err)
 	}

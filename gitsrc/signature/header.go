@@ -15,7 +15,6 @@ type header struct {
 	name  string
 	value []byte // continuation lines without their leading space, joined by \n; without the last \n
 	raw   []byte // all its bytes
-	lines int
 }
 
 // headers splits an object at its first empty line. The body begins with that line.
@@ -38,13 +37,12 @@ func headers(raw []byte) (list []header, body []byte, err error) {
 			last := &list[len(list)-1]
 			last.value = append(append(last.value, '\n'), line[1:]...)
 			last.raw = append(last.raw, rest[:len(line)+1]...)
-			last.lines++
 		} else {
 			name, value, ok := bytes.Cut(line, []byte(" "))
 			if !ok || len(name) == 0 {
 				return nil, nil, refuse(Broken, "the header %q has no value; it was not made by git", firstLine(line))
 			}
-			list = append(list, header{string(name), bytes.Clone(value), bytes.Clone(rest[:len(line)+1]), 1})
+			list = append(list, header{string(name), bytes.Clone(value), bytes.Clone(rest[:len(line)+1])})
 		}
 		rest = after
 	}
@@ -52,8 +50,8 @@ func headers(raw []byte) (list []header, body []byte, err error) {
 
 // single returns the value of a header that has one line.
 func (h header) single() (string, error) {
-	if h.lines != 1 {
-		return "", refuse(Broken, "the header %q has %d lines; it was not made by git", plain.Text(h.name, 80), h.lines)
+	if lines := bytes.Count(h.raw, []byte("\n")); lines != 1 {
+		return "", refuse(Broken, "the header %q has %d lines; it was not made by git", plain.Text(h.name, 80), lines)
 	}
 	return string(h.value), nil
 }
