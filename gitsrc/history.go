@@ -34,7 +34,7 @@ type Accepted struct {
 // Refusal says that the repository names a commit which this node does not accept. The node stays at the last one that it
 // accepted.
 type Refusal struct {
-	Reason string // one of Reasons
+	Reason string // one of the reasons below, or of those of the package signature
 	Commit string
 	Text   string // what is wrong, and what to do
 }
@@ -205,7 +205,7 @@ func (c *cache) walk(ctx context.Context, from plumbing.Hash, seen map[plumbing.
 	return ends, nil
 }
 
-// parents reads them from a commit object, whose header lines end with the first that is not one of the first three kinds.
+// parents reads them from a commit object, up to the first line that names neither its tree nor a parent.
 func parents(raw []byte) (hashes []plumbing.Hash) {
 	for line := range strings.Lines(string(raw)) {
 		hex, isParent := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "parent ")
