@@ -172,11 +172,15 @@ func (u *upgraded) page(name, heading string, want int) (blocks []string) {
 	return blocks
 }
 
+// anyMachine lets kubeadm upgrade on a machine that was not made for Kubernetes, such as one with cgroups v1. All its other checks count.
+const anyMachine = `kubeadm() { [ "$1" != upgrade ] || set -- "$@" --ignore-preflight-errors=SystemVerification; command kubeadm "$@"; }
+`
+
 // types runs commands on the node, with the newest kubeadm, and returns what they said.
 func (u *upgraded) types(commands string) string {
 	u.Helper()
 	path := "PATH=" + filepath.Dir(u.n.Kubeadm()) + ":" + filepath.Dir(u.binary()) + ":" + os.Getenv("PATH")
-	said, err := u.n.Do(u.Context(), append(append([]string{"env", path}, gittest.Env...), "bash", "-euc", commands)...)
+	said, err := u.n.Do(u.Context(), append(append([]string{"env", path}, gittest.Env...), "bash", "-euc", anyMachine+commands)...)
 	if err != nil {
 		u.Fatalf("%s\n%v", commands, err)
 	}

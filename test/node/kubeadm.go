@@ -98,7 +98,9 @@ func (n *Node) Kubeadm36(ctx context.Context) error {
 	if err := n.writeTemplate(n.kubeadmConfig(), kubeadmUpgradeConfig); err != nil {
 		return err
 	}
-	if _, err := n.Do(ctx, "cp", n.KubeletConfig, n.KubeadmFlags, "/var/lib/kubelet/"); err != nil { // where kubeadm upgrade keeps a copy of them
+	const kubeletFiles = `cp "$1" "$2" /var/lib/kubelet/
+printf 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\ncontainerRuntimeEndpoint: %s\n' "$3" >/var/lib/kubelet/instance-config.yaml`
+	if _, err := n.Do(ctx, "sh", "-ec", kubeletFiles, "sh", n.KubeletConfig, n.KubeadmFlags, n.CRIEndpoint); err != nil { // where kubeadm upgrade looks for them
 		return err
 	}
 	for _, phase := range []string{"etcd local", "control-plane all"} {
