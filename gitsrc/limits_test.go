@@ -117,15 +117,18 @@ func TestLimitsOnFetching(t *testing.T) {
 }
 
 // Zero means the default, so who wants no limit writes the largest number there is.
-func TestTheLargestLimitOnFetchingIsNone(t *testing.T) {
+func TestTheLargestLimitsAreNone(t *testing.T) {
+	const most = math.MaxInt64
+	none := gitsrc.Limits{FetchBytes: most, Objects: most, ObjectBytes: most, FileBytes: most, Files: most, TotalBytes: most}
 	r := gittest.New(t)
 	for url, where := range map[string]string{serve(t, r).url(): "over HTTP", r.Dir: "from a folder"} {
 		t.Run(where, func(t *testing.T) {
-			s, cfg := source(t, url, fetchBytes(math.MaxInt64))
+			s, cfg := source(t, url, func(c *gitsrc.Config) { c.Limits = none })
 			for i := range 2 {
 				want := r.Commit("a.yaml", fmt.Sprintln(where, i))
-				if got := fetch(t, s).Hash; got != want {
-					t.Errorf("the commit is %s, want %s", got, want)
+				got := fetch(t, s)
+				if text, err := fs.ReadFile(got.FS(), "a.yaml"); got.Hash != want || string(text) != fmt.Sprintln(where, i) {
+					t.Errorf("the commit is %s, want %s; its file is %q: %v", got.Hash, want, text, err)
 				}
 			}
 			if packs, _ := fs.Glob(os.DirFS(cfg.Dir), "objects/pack/*.pack"); len(packs) != 2 {
