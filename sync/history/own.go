@@ -126,28 +126,34 @@ func (s *Store) deriveOwn(confirmed Origin) Own {
 
 // FoundBeside returns the files that were not perch's when the node ran a revision, or tried it, and that Git has named since. A rollback to that
 // revision keeps their Pods.
-func (s *Store) FoundBeside(digest string) []string {
+func (s *Store) FoundBeside(digest string) (found []string, err error) {
+	load := func(digest string) Revision { // empty if it is gone or damaged: nobody will ever know more of it
+		revision, failed := s.Load(digest)
+		if errors.As(failed, new(*fs.PathError)) && !errors.Is(failed, fs.ErrNotExist) {
+			err = fmt.Errorf("find out which Pods a rollback keeps: %w; if the disk cannot read that again, remove %s", failed, s.revisionPath(digest))
+		}
+		return revision
+	}
 	since, confirmed := s.state.lastUse(digest)
-	var found, named []string
-	if before, err := s.Load(confirmed); err == nil && before.Commit != "" {
+	var named []string
+	if before := load(confirmed); before.Commit != "" {
 		for _, manifest := range before.Manifests {
 			named = append(named, manifest.File)
 		}
 	}
 	for _, record := range s.state.Records[since:] {
-		revision, err := s.Load(record.Digest)
-		if err != nil || !record.ran() {
+		if !record.ran() {
 			continue
 		}
-		from, _ := s.Load(record.From) // without it nothing was written, or nobody can tell
-		for _, manifest := range revision.Manifests {
+		from := load(record.From) // without it nothing was written, or nobody can tell
+		for _, manifest := range load(record.Digest).Manifests {
 			if !slices.Contains(named, manifest.File) && (from.Digest == "" || from.Manifests.Of(manifest.File) != nil) {
 				found = append(found, manifest.File)
 			}
 			named = append(named, manifest.File)
 		}
 	}
-	return found
+	return found, err
 }
 
 // lastUse returns the index of the first record after the node last ran a revision. If it never did, that is the first one after it last tried it, and

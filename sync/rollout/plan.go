@@ -74,8 +74,11 @@ func (r *Rollout) survey(p *plan) error {
 		p.from.Digest = p.from.Manifests.Digest()
 	}
 	if lacks := without(p.from.Manifests, union(p.next.Manifests, standInsOf(p.from.Manifests))); p.next.Kept && len(lacks) > 0 {
-		beside := only(lacks, r.History.FoundBeside(p.next.Digest)) // Git has named these since, but the rollback keeps them
-		p.adopted = append(p.adopted, files(scan.Of(besides(beside, p.adopted)))...)
+		beside, err := r.History.FoundBeside(p.next.Digest) // Git has named these since, but the rollback keeps them
+		if err != nil {
+			return err
+		}
+		p.adopted = append(p.adopted, files(scan.Of(besides(only(lacks, beside), p.adopted)))...)
 	}
 	if err := scan.InTheWay(p.next.Manifests, known); err != nil {
 		return err
