@@ -115,6 +115,7 @@ func (u *upgraded) upgradesKubelet(block string) {
 	if err := json.Unmarshal([]byte(u.perch(0, "status", "-o", "json")), &now); err != nil || now.Health != "Healthy" || !strings.Contains(now.Evidence, "Pods API") {
 		u.Errorf("with the new kubelet the status is %+v: %v", now, err)
 	}
+	u.confirms(u.git.Revert()) // kubeadm does not know that flag, and a node is about to join
 }
 
 // isJoinedBy has kubeadm add a control-plane node, and takes that into the repository. No Pod restarts for it, and the next push reaches both nodes.
