@@ -29,7 +29,7 @@ func (n *simNode) edit(pod, version string) {
 		return
 	}
 	state, err := n.stores()
-	claimed := err == nil && state.InProgress != nil && n.world.names(state.InProgress.To.Commit).on(n.name)[pod] != ""
+	claimed := err == nil && n.claims(state.InProgress, pod)
 	if !claimed && n.hasFound(pod) && n.mayBeClaiming(pod) {
 		return
 	}
@@ -65,6 +65,11 @@ func (n *simNode) edit(pod, version string) {
 			}
 		})
 	}
+}
+
+// claims reports whether a change takes a Pod over, or replaces one that did.
+func (n *simNode) claims(change *history.Transaction, pod string) bool {
+	return change != nil && (n.world.names(change.To.Commit).on(n.name)[pod] != "" || len(change.Left) > 0 && slices.Contains(change.Adopted, pod+".yaml"))
 }
 
 // mayBeClaiming reports whether the agent is in the middle of a write, and its target names a Pod. It may be recording the change that takes that Pod over:
