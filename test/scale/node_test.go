@@ -152,7 +152,8 @@ func (n *node) change(ctx context.Context, cluster *fleet.Cluster, now *status.N
 		}
 	}
 	n.running.Store(&now.Wanted.Commit)
-	n.changes = append(n.changes, history.Record{Origin: *now.Wanted, Outcome: history.Confirmed, Started: began.UTC(), Ended: time.Now().UTC()})
+	ended := time.Now().UTC().Truncate(time.Second) // as an agent records it; a later one would count as another change, after which the node soaks anew
+	n.changes = append(n.changes, history.Record{Origin: *now.Wanted, Outcome: history.Confirmed, Started: began.UTC(), Ended: ended})
 	n.changing.Store(false)
 	now.Confirmed, now.Records = now.Wanted, n.changes
 	commit := now.Wanted.Commit
