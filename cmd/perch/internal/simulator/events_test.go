@@ -151,6 +151,7 @@ func (w *world) fleet() fleet.Config {
 
 // resume ends all pauses.
 func (w *world) resume() {
+	w.resumes.Add(1)
 	w.mutex.Lock()
 	clear(w.paused)
 	w.mutex.Unlock()

@@ -183,11 +183,14 @@ var clusterEvents = []happening{
 		n.inject(func(f *faults) { f.changes = 1 + e.a%6 })
 	}},
 	{what: "pause the fleet", many: true, odds: 2, do: func(w *world, e event) {
-		group := []string{"", "first", "then"}[e.a%3]
+		group, resumes := []string{"", "first", "then"}[e.a%3], w.resumes.Load()
 		if w.steer(fleetcmd.Pause, group) {
 			w.mutex.Lock()
 			defer w.mutex.Unlock()
 			w.paused[group] = time.Now()
+			if w.resumes.Load() != resumes {
+				w.paused[group] = time.Time{}
+			}
 		}
 	}},
 	{what: "resume the fleet", many: true, odds: 4, do: func(w *world, _ event) { w.resume() }},

@@ -70,8 +70,8 @@ func (n *simNode) begins(p *process, file string) {
 	}
 	w.mutex.Lock()
 	paused := slices.ContainsFunc([]string{"", w.groupOf(n.name)}, func(group string) bool {
-		since, is := w.paused[group]
-		return is && inProgress.Started.After(since.Add(time.Minute)) // who had its slot before may begin
+		since := w.paused[group]
+		return !since.IsZero() && inProgress.Started.After(since.Add(time.Minute)) // who had its slot before may begin
 	})
 	w.mutex.Unlock()
 	if paused && !replaces(state, *inProgress) {

@@ -46,7 +46,8 @@ type world struct {
 	before   content              // and before that
 	commits  sync.Map             // the content of each
 	passes   sync.Map             // and the Pod of which it lets a copy lie there
-	paused   map[string]time.Time // since when an operator keeps a group, or all of them, from beginning anything
+	paused   map[string]time.Time // since when an operator keeps a group, or all of them, from beginning anything; zero: a resume has overlapped, and may have won
+	resumes  atomic.Int64         // how many have begun
 	lifted   time.Time            // when an operator let the fleet try again what it had blocked
 
 	mutex  sync.Mutex
