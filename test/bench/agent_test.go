@@ -62,7 +62,13 @@ func (i installation) expect(outcome string) {
 	}
 }
 
-func (i installation) record() (last struct{ Outcome, Commit, Error string }) {
+// synced is what an agent records of a sync.
+type synced struct {
+	Outcome, Commit, Error string
+	Newest                 struct{ Commit string }
+}
+
+func (i installation) record() (last synced) {
 	i.b.Helper()
 	record := text(filepath.Join(i.state, lastSync))
 	if err := json.Unmarshal([]byte(record), &last); err != nil {
@@ -83,8 +89,9 @@ func (i installation) once(outcome string) *exec.Cmd {
 // agent is a running `perch run`.
 type agent struct {
 	installation
-	pid   int
-	syncs *renames
+	pid    int
+	syncs  *renames
+	newest string // the commit that it has found last
 }
 
 // start starts an agent and waits until it has polled Git for the first time.
@@ -133,9 +140,17 @@ func (a *agent) ask() {
 // await waits for the end of a poll of Git, and for its outcome.
 func (a *agent) await(outcome string) {
 	a.b.Helper()
-	for a.syncs.next() != lastSync {
+	a.awaitRecord()
+	if newest := a.record().Newest.Commit; newest != a.newest { // a new commit is recorded as soon as it is found, and again at the end
+		a.newest = newest
+		a.awaitRecord()
 	}
 	a.expect(outcome)
+}
+
+func (a *agent) awaitRecord() {
+	for a.syncs.next() != lastSync {
+	}
 }
 
 func write(b testing.TB, path, content string) {
