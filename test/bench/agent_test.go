@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// lastSync is the record of the agent that it replaces at the end of each poll of Git.
+// lastSync is the record of the agent that it replaces at the end of each poll of Git, and when it finds a new commit.
 const lastSync = "last-sync.json"
 
 // installation is a node's configuration, its state and its staticPodPath, without a kubelet: there is no health to wait
