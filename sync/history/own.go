@@ -130,7 +130,7 @@ func (s *Store) FoundBeside(digest string) (found []string, err error) {
 	load := func(digest string) Revision { // empty if it is gone or damaged: nobody will ever know more of it
 		revision, failed := s.Load(digest)
 		if errors.As(failed, new(*fs.PathError)) && !errors.Is(failed, fs.ErrNotExist) {
-			err = fmt.Errorf("find out which Pods a rollback keeps: %w; if the disk cannot read that again, remove %s", failed, s.revisionPath(digest))
+			err = fmt.Errorf("find out which Pods a rollback keeps: %w; it is not begun, and the next sync tries again; if the disk still cannot read that, remove %s", failed, s.revisionPath(digest))
 		}
 		return revision
 	}

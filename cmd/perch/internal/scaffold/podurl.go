@@ -63,7 +63,7 @@ func fetch(ctx context.Context, address string) ([]byte, error) {
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return nil, errors.New("it cannot be parsed") // url.Error repeats the URL with its password
+		return nil, errors.New("it cannot be parsed; write it like https://boot.example.com/pods, and percent-encode signs in a password") // url.Error repeats the URL with its password
 	}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
