@@ -101,7 +101,7 @@ source:
 # - url: https://hooks.example.com/perch   # https, or http on this machine
 #   urlFile: ""                            # instead of url, a file of mode 0600, where the URL is a secret, as Slack's is
 #   format: json                           # slack: for Slack, Mattermost and others
-#   events: [RolledBack, Degraded, Recovered, Refused, Stale]   # and Confirmed
+#   events: [RolledBack, Degraded, Recovered, Refused, Stale, Warning]   # and Confirmed
 #   secretFile: /etc/perch/hook-secret     # signs the body: X-Hub-Signature-256, as GitHub does
 #   bearerTokenFile: /etc/perch/hook-token
 #   caFile: /etc/perch/ca.crt              # in place of the system's

@@ -42,6 +42,14 @@ groups:
       description: >-
         {{ $value }} of them differ from what the confirmed revision says, and are left so: `drift: report` is set, or something changes them again
         and again. `perch status` on the node names them, `perch plan` shows the difference. Push the change, or have perch put it right.
+  - alert: PerchWarning
+    expr: perch_warnings > 0
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: perch on {{ $labels.instance }} has a warning of kind {{ $labels.kind }}
+      description: >-
+        The node still follows Git. `perch status` on the node describes the problem and what to do about it.
   - alert: PerchHeld
     expr: perch_held == 1 or perch_held_pods > 0
     for: 24h

@@ -75,6 +75,21 @@ tests:
   - expr: ALERTS{alertname="PerchChangeTakesTooLong", alertstate="firing"}
     eval_time: 2h
     exp_samples: []
+- name: "PerchWarning: a warning that lasts"
+  interval: 1m
+  input_series:
+  - {series: 'perch_warnings{instance="cp-1", job="perch", kind="secrets"}', values: '0x5 1x90'}
+  promql_expr_test:
+  - {expr: 'ALERTS{alertname="PerchWarning", alertstate="firing"}', eval_time: 60m, exp_samples: []} # not yet
+  - expr: ALERTS{alertname="PerchWarning", alertstate="firing"}
+    eval_time: 70m
+    exp_samples: [{labels: 'ALERTS{alertname="PerchWarning", alertstate="firing", instance="cp-1", job="perch", kind="secrets", severity="warning"}', value: 1}]
+- name: "PerchWarning: a warning that clears"
+  interval: 1m
+  input_series:
+  - {series: 'perch_warnings{instance="cp-1", job="perch", kind="peers"}', values: '0x5 1x30 0x60'}
+  promql_expr_test:
+  - {expr: 'ALERTS{alertname="PerchWarning", alertstate="firing"}', eval_time: 70m, exp_samples: []}
 - name: "PerchDrift: drift that stays"
   interval: 1m
   input_series:

@@ -87,6 +87,8 @@ type Agent struct {
 	last       history.LastSync
 	unrecorded bool // the failure to record the last sync has been logged
 
+	loggedWarnings []history.Warning
+
 	rollingBack, applyingHeld, resuming, healing, following reporter
 }
 
@@ -113,7 +115,7 @@ func (a *Agent) Sync(ctx context.Context) (rollout.Outcome, error) { return a.sy
 // syncBy is Sync. Given the commit that was prepared last and is waiting, it does not poll.
 func (a *Agent) syncBy(ctx context.Context, commit string) (rollout.Outcome, error) {
 	verified, before := a.verified(), a.History.LastSync()
-	a.last, a.poll = history.LastSync{Newest: before.Newest, Wanted: before.Wanted}, poll{}
+	a.last, a.poll = history.LastSync{Newest: before.Newest, Wanted: before.Wanted, Warnings: before.Warnings}, poll{}
 	outcome, err := a.steeredSync(ctx, request{commit: commit})
 	stopped := ctx.Err() != nil && outcome == rollout.Failed
 	if stopped {
@@ -125,6 +127,7 @@ func (a *Agent) syncBy(ctx context.Context, commit string) (rollout.Outcome, err
 	a.watchFreshness(verified)
 	a.last.Time, a.last.Outcome, a.last.Error, a.last.Drift = now(), string(outcome), text(err), a.drift.seen
 	a.last.Waits, a.last.Polled, a.last.Refused = waits(err), a.polled(), a.refusal(outcome, err)
+	a.updateWarnings(ctx)
 	this := a.last
 	if before := a.History.LastSync(); stopped && !before.Time.IsZero() { // the sync was cancelled; keep the previous record, which the fleet relies on
 		a.last = before

@@ -84,7 +84,9 @@ func (a *Agent) renewMirrors(ctx context.Context) {
 // or that a commit is refused or waits.
 func (a *Agent) healNow(ctx context.Context) {
 	outcome, err := a.Heal(ctx)
-	if outcome == rollout.Unchanged && slices.Equal(a.last.Drift, a.drift.seen) {
+	// Some warnings are about the newest commit. Until this process has rendered one, it keeps the recorded warnings.
+	warningsChanged := a.prepared.revision.Commit != "" && a.updateWarnings(ctx)
+	if outcome == rollout.Unchanged && slices.Equal(a.last.Drift, a.drift.seen) && !warningsChanged {
 		return
 	}
 	a.last.Drift = a.drift.seen

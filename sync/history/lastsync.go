@@ -39,6 +39,9 @@ type LastSync struct {
 
 	// StandIns are the static Pods that stand in for normal ones while there is no API server.
 	StandIns []StandIn `json:"standIns,omitempty"`
+
+	// Warnings are the lasting problems of the node that do not stop it from following Git.
+	Warnings []Warning `json:"warnings,omitempty"`
 }
 
 // StandIn is where a stand-in stood when it was last looked at.

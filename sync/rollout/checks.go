@@ -96,6 +96,8 @@ type Preview struct {
 	Against []*No // the objections that are known without requests or pulls
 	InPlace render.Manifests
 
+	Warnings []history.Warning
+
 	Outcome Outcome // what Apply would return without a change; empty: it would begin
 	Why     error   // as Apply says it
 }
@@ -103,7 +105,7 @@ type Preview struct {
 // Preview returns what Apply would do, without changing or recording anything.
 func (r *Rollout) Preview(ctx context.Context, next history.Revision, o Options) (Preview, error) {
 	p := r.plan(next, o)
-	preview := Preview{Changes: r.withFiles(p.changes), InPlace: p.inPlace}
+	preview := Preview{Changes: r.withFiles(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
 	preview.Outcome, preview.Why = r.stillOpen(next)
 	for _, check := range r.checks() {
 		if check.acts {

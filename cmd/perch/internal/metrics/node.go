@@ -97,6 +97,7 @@ func (s *current) Collect(to chan<- prometheus.Metric) {
 	gauge(to, float64(len(n.Rejected)), "perch_rejected_revisions", "Revisions that were rolled back on this node and are not tried again.")
 	gauge(to, float64(len(n.Deferred)), "perch_deferred_revisions", "Revisions that were rolled back on this node without blame, to be tried again later.")
 	gauge(to, float64(len(valueOf(n.LastSync).Drift)), "perch_drifted_manifests", "Manifests of this node that somebody has changed by hand.")
+	collectWarnings(to, valueOf(n.LastSync).Warnings)
 	gauge(to, seconds(last.Verified), "perch_source_last_verified_timestamp_seconds",
 		"When the Git server, and not a mirror, last named a commit that this node trusts, in seconds since 1970; 0: not since this agent started.")
 	gauge(to, flag(last.Alarm != ""), "perch_source_stale",
@@ -106,6 +107,17 @@ func (s *current) Collect(to chan<- prometheus.Metric) {
 		"When the certificate ends that has to be renewed first of those that this node needs, in seconds since 1970; 0: none is known.", "file", "used_by", file, first.UsedBy)
 	gauge(to, seconds(first.RenewBy), "perch_certificate_renew_by_timestamp_seconds",
 		"By when it should have been renewed, in seconds since 1970; 0: none is known.", "file", "used_by", file, first.UsedBy)
+}
+
+// collectWarnings sends the number of warnings of each kind.
+func collectWarnings(to chan<- prometheus.Metric, warnings []history.Warning) {
+	counts := map[history.WarningKind]float64{}
+	for _, warning := range warnings {
+		counts[warning.Kind]++
+	}
+	for _, kind := range history.WarningKinds {
+		gauge(to, counts[kind], "perch_warnings", "Lasting problems of this node that perch status lists as warnings, by kind.", "kind", string(kind))
+	}
 }
 
 // gauge sends one series. Labels has all names first, then all values.

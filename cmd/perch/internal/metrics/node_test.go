@@ -108,3 +108,10 @@ func TestTheTextIsPerchsAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestMetrics_CountsWarningsByKind(t *testing.T) {
+	m := metrics.New("v1")
+	warnings := []history.Warning{{Kind: history.WarningSecrets, Message: "a"}, {Kind: history.WarningSecrets, Message: "b"}, {Kind: history.WarningPeers}}
+	m.Publish(status.Node{LastSync: &history.LastSync{Warnings: warnings}}, false)
+	has(t, scrape(t, m), `perch_warnings{kind="secrets"} 2`, `perch_warnings{kind="peers"} 1`, `perch_warnings{kind="override"} 0`)
+}

@@ -120,6 +120,7 @@ func newPreview(node string, next history.Revision, planned rollout.Preview) Pre
 			p.Waits = no.Reason
 		}
 	}
+	p.Warnings = planned.Warnings
 	p.Upgrade = guard.BeforeUpgrade(planned.InPlace)
 	for _, change := range planned.Changes {
 		e := explain.Of(change)

@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/terminal"
 	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
@@ -29,6 +30,7 @@ type Preview struct {
 	Upgrade  string           `json:"beforeUpgrade,omitempty"` // what to do before an upgrade that is not perch's, such as kubeadm's
 
 	Downtimes []explain.Downtime `json:"downtimes,omitempty"`
+	Warnings  []history.Warning  `json:"warnings,omitempty"`
 }
 
 // exitStatus returns the exit code of a sync that begins nothing, or else whether there are changes.
@@ -96,6 +98,9 @@ func (p Preview) within(width int, out io.Writer) error {
 	}
 	if p.Upgrade != "" {
 		say("\nBefore an upgrade: %s.", p.Upgrade)
+	}
+	for _, warning := range p.Warnings {
+		say("\nWarning: %s.", warning.Message)
 	}
 	return w.Err
 }

@@ -217,6 +217,9 @@ func (v view) lastSync() {
 	for _, drift := range last.Drift {
 		v.Painted("Drift", drift, v.paint.Yellow)
 	}
+	for _, warning := range last.Warnings {
+		v.Painted("Warning", warning.Message, v.paint.Yellow)
+	}
 }
 
 // shownAlready reports whether another row has the reason of an error.

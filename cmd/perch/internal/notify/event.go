@@ -21,10 +21,11 @@ const (
 	Recovered  Kind = "Recovered"  // it is no longer degraded
 	Refused    Kind = "Refused"    // this node does not use what Git names, and nothing was changed
 	Stale      Kind = "Stale"      // there was no acceptable commit for too long, or the newest is too old
+	Warning    Kind = "Warning"    // the node has a new lasting problem that does not stop it from following Git
 )
 
 // Kinds are all of them.
-var Kinds = []Kind{Confirmed, RolledBack, Degraded, Recovered, Refused, Stale}
+var Kinds = []Kind{Confirmed, RolledBack, Degraded, Recovered, Refused, Stale, Warning}
 
 // The bounds of text written by others, in bytes.
 const (
@@ -38,7 +39,7 @@ type Event struct {
 	ID        string    `json:"id"` // the same if the event is sent twice
 	Kind      Kind      `json:"event"`
 	Time      time.Time `json:"time"`
-	Reason    string    `json:"reason,omitempty"`    // of a refusal, in a word
+	Reason    string    `json:"reason,omitempty"`    // of a refusal, or the kind of a warning, in a word
 	Message   string    `json:"message,omitempty"`   // for a person: what `perch status` says
 	Revision  *Revision `json:"revision,omitempty"`  // that it is about, where it is known
 	Confirmed *Revision `json:"confirmed,omitempty"` // that the node runs, or is to run
@@ -58,6 +59,9 @@ func newEvent(node string, kind Kind, at time.Time, reason, message string, abou
 	named := []string{node, string(kind), e.Time.Format(time.RFC3339Nano), e.Reason}
 	if e.Revision != nil {
 		named = append(named, e.Revision.Digest, e.Revision.Commit)
+	}
+	if kind == Warning { // one sync can raise several warnings of one kind
+		named = append(named, e.Message)
 	}
 	sum := sha256.Sum256([]byte(strings.Join(named, "\x00")))
 	e.ID = hex.EncodeToString(sum[:16])

@@ -26,7 +26,7 @@ const (
 //	  "id": "5d0c…",                          the same if it is told twice
 //	  "event": "RolledBack",                  one of Kinds
 //	  "time": "2026-03-01T10:00:00Z",         when it happened
-//	  "reason": "below-minimum",              of Refused: as in perch_refusals_total, or guard:NAME, image, secret, taken-back
+//	  "reason": "below-minimum",              of Refused: as in perch_refusals_total, or guard:NAME, image, secret, taken-back; of Warning: its kind
 //	  "message": "…",                         for a person, up to 1500 bytes
 //	  "revision": {"digest": "…", "commit": "…", "subject": "…", "author": "…"},    that it is about
 //	  "confirmed": {"digest": "…", "commit": "…", "subject": "…", "author": "…"}    that the node runs
@@ -80,6 +80,7 @@ var sentences = map[Kind]string{
 	Recovered:  "is not degraded any more",
 	Refused:    "does not run what Git names; nothing was changed",
 	Stale:      "has not seen a commit that it accepts for too long",
+	Warning:    "needs attention",
 }
 
 func slackText(node string, e Event) string {

@@ -20,6 +20,8 @@ type Memory struct {
 	RolledBack []string        `json:"back,omitempty"`    // keys of what was rolled back
 	Refused    []refused       `json:"refused,omitempty"` // the newest last
 	Standing   status.Standing `json:"standing"`
+
+	Warnings []history.Warning `json:"warnings,omitempty"`
 }
 
 type refused struct {
@@ -77,6 +79,7 @@ func (w *Watcher) Next(now status.Node) []Event {
 	w.health()
 	w.refusals()
 	w.staleness()
+	w.emitNewWarnings()
 	w.updateStanding()
 	return append(w.missed(reported, since), w.events...)
 }
@@ -262,6 +265,16 @@ func (w *Watcher) staleness() {
 		w.emit(Stale, w.at(), "", alarm, nil)
 	}
 	w.memory.Stale = alarm != ""
+}
+
+// emitNewWarnings reports each warning once for as long as it lasts.
+func (w *Watcher) emitNewWarnings() {
+	for _, warning := range w.now.LastSync.Warnings {
+		if !slices.Contains(w.memory.Warnings, warning) {
+			w.emit(Warning, w.at(), string(warning.Kind), warning.Message, nil)
+		}
+	}
+	w.memory.Warnings = w.now.LastSync.Warnings
 }
 
 // emitted returns the last event of a kind in this sync, or nil.

@@ -331,3 +331,35 @@ func TestTextOfOthersIsBounded(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestWatcher_ReportsEachWarningOnceWhileItLasts(t *testing.T) {
+	first := history.Warning{Kind: history.WarningSecrets, Message: "cannot decrypt a.yaml"}
+	second := history.Warning{Kind: history.WarningSecrets, Message: "cannot decrypt b.yaml"}
+	node := healthy("a")
+	memory := NewWatcher(nil, node.Node).Memory()
+	for i, step := range []struct {
+		warnings []history.Warning
+		want     []string
+	}{
+		{[]history.Warning{first}, []string{first.Message}},
+		{[]history.Warning{first}, nil},
+		{[]history.Warning{first, second}, []string{second.Message}},
+		{nil, nil},
+		{[]history.Warning{first, second}, []string{first.Message, second.Message}},
+	} {
+		watcher := NewWatcher(&memory, node.Node) // the agent restarts between any two syncs
+		var messages []string
+		ids := map[string]bool{}
+		for _, event := range watcher.Next(node.synced(func(last *history.LastSync) { last.Warnings = step.warnings }).Node) {
+			if event.Kind != Warning || event.Reason != "secrets" || ids[event.ID] {
+				t.Errorf("sync %d: event = %+v, want a Warning for the reason secrets with an ID of its own", i, event)
+			}
+			ids[event.ID] = true
+			messages = append(messages, event.Message)
+		}
+		if !slices.Equal(messages, step.want) {
+			t.Errorf("sync %d: messages = %q, want %q", i, messages, step.want)
+		}
+		memory = watcher.Memory()
+	}
+}

@@ -1,0 +1,30 @@
+package agent
+
+import (
+	"context"
+	"slices"
+
+	"github.com/perch-gitops/perch/sync/history"
+)
+
+// updateWarnings puts the node's current warnings into the record of the last sync, and logs those that this process has not logged yet. It reports
+// whether the record has changed.
+func (a *Agent) updateWarnings(ctx context.Context) bool {
+	if ctx.Err() != nil {
+		return false
+	}
+	var next history.Revision
+	if a.prepared.err == nil {
+		next = a.prepared.revision
+	}
+	warnings := a.Rollout.Warnings(ctx, next)
+	for _, warning := range warnings {
+		if !slices.Contains(a.loggedWarnings, warning) {
+			a.Log.WithField("kind", warning.Kind).Warn(warning.Message)
+		}
+	}
+	a.loggedWarnings = warnings
+	changed := !slices.Equal(warnings, a.last.Warnings)
+	a.last.Warnings = warnings
+	return changed
+}
