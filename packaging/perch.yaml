@@ -108,5 +108,5 @@ source:
 #   timeout: 10s                           # of one try
 # kubernetes:                              # the cluster: its nodes change one after the other, and each Node says where its node stands; off
 #   kubeconfig: /etc/perch/kubeconfig      # of this agent's own identity, perch:node:NAME
-#   coordination: none                     # required, as it is with a kubeconfig: nothing new is begun without a rollout slot
+#   coordination: required                 # the default with a kubeconfig: no change without a rollout slot; none: never wait for other nodes
 #   namespace: perch-system                # of the Leases that are the rollout slots

@@ -61,6 +61,9 @@ func (e *Etcd) Remove(node int) bool {
 // Rejoin adds it again, if it was removed.
 func (e *Etcd) Rejoin(node int) { e.removed.CompareAndSwap(e.members[node], nil) }
 
+// IsMember reports whether the member of a node, counted from 0, belongs to the cluster.
+func (e *Etcd) IsMember(node int) bool { return e.removed.Load() != e.members[node] }
+
 // voters are the members but for one that was removed.
 func (e *Etcd) voters() []*member {
 	return slices.DeleteFunc(slices.Clone(e.members), func(m *member) bool { return m == e.removed.Load() })

@@ -14,7 +14,7 @@ import (
 // reporter logs the result of one step of a sync, but only if it has changed: the loop meets the same error at every poll.
 type reporter struct {
 	last  string    // the wording of what was logged last; empty after a success
-	waits string    // what the revision was logged to wait for, if that is a slot or etcd
+	waits string    // what the revision was logged to wait for, if that is other nodes
 	since time.Time // when
 	about string    // the commit
 }
@@ -65,7 +65,7 @@ func (r *reporter) report(ctx context.Context, log logrus.FieldLogger, outcome r
 // stillWaits reports whether the same wait was logged a short time ago.
 func (r *reporter) stillWaits(err error) bool {
 	w := waits(err)
-	if w == nil || w.For != rollout.ForSlot && w.For != rollout.ForEtcd {
+	if w == nil || !rollout.DependsOnOtherNodes(*w) {
 		r.waits = ""
 		return false
 	}

@@ -63,6 +63,7 @@ func (a *Agent) wait(ctx context.Context, next time.Time, asked, changed <-chan 
 			if a.Rollout.Due() || len(a.toRetry()) > 0 {
 				return // a schedule of once a day is for new commits
 			}
+			a.Rollout.ObservePeers(ctx)
 			a.askAgain(ctx)
 			a.renewMirrors(ctx)
 			if len(a.drift.seen) > 0 && !a.ReportDrift && time.Now().After(a.drift.again) {

@@ -37,6 +37,11 @@ type request struct {
 // options translates a request for package rollout.
 func (a *Agent) options(q request) rollout.Options {
 	o := rollout.Options{PutsBack: q.putBack, LeaveDrift: a.leavesDrift(q), Current: a.current}
+	o.IsAlone = func() bool { return q.alone || a.steering.isAloneRequested() }
+	o.CheckStandIns = func(ctx context.Context) time.Time {
+		a.standIn(ctx)
+		return a.standsIn
+	}
 	if a.Fleet != nil {
 		o.RollsBack = a.publishRollback
 		if !q.alone {
@@ -61,7 +66,7 @@ func (a *Agent) Steer() {
 // after the request is not among them. Any goroutine may call it.
 func (a *Agent) Retry() { a.steering.want(func(q *request) { q.retry = true }) }
 
-// GoAlone makes the next sync go without a rollout slot. Any goroutine may call it.
+// GoAlone makes the next sync go without a rollout slot, and ends a wait for the API servers of other nodes. Any goroutine may call it.
 func (a *Agent) GoAlone() { a.steering.want(func(q *request) { q.alone = true }) }
 
 // PutBack makes the next sync undo all edits by hand, upgrades of the control plane included. Any goroutine may call it.
@@ -82,6 +87,13 @@ func (s *steering) take(before request) request {
 	q.alone, q.putBack, q.commit = q.alone || before.alone, q.putBack || before.putBack, before.commit
 	q.steered, s.next, s.steered = s.steered, request{}, false
 	return q
+}
+
+// isAloneRequested reports whether GoAlone was called since the last call of take.
+func (s *steering) isAloneRequested() bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return s.next.alone
 }
 
 // wasSteered reports whether Steer was called since the last call of take.

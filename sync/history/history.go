@@ -93,6 +93,8 @@ type Transaction struct {
 	Kept    bool      `json:"kept,omitempty"` // it goes to a revision that was kept on this node; see Revision.Kept
 	// Overrides are those of the fleet file with which it was begun.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
+	// Etcd describes the etcd member before it got an image that may be of a newer minor version.
+	Etcd *EtcdBaseline `json:"etcd,omitempty"`
 }
 
 // Unhealthy says by file why a Pod was unhealthy. A Pod that was unhealthy before a change, and is not part of it, is not held

@@ -61,7 +61,7 @@ type Newest struct {
 
 // Waits says what an acceptable revision waits for.
 type Waits struct {
-	For    string    `json:"for"` // hold, podHold, window, turn, etcd, version or standIn
+	For    string    `json:"for"` // hold, podHold, window, turn, etcd, peers, version or standIn
 	Reason string    `json:"reason"`
 	Again  time.Time `json:"again,omitzero"` // when it is looked at again, before the next sync
 	Until  time.Time `json:"until,omitzero"` // when that ends by itself; zero: it does not

@@ -75,6 +75,7 @@ func (r *Rollout) replace(state *history.State, replaced history.Transaction, t 
 		t.Before = replaced.Before
 	}
 	t.Keeps = replaced.Keeps
+	t.Etcd = replaced.Etcd
 	if replaced.RolledBack() && !replaced.Back.Asked && replaced.To.Digest != t.To.Digest && !state.Deferred.Has(replaced.To.Digest) {
 		state.Defer(history.Rejection{Origin: replaced.To, Reason: replaced.Back.Reason, RejectedAt: now()})
 	}

@@ -67,7 +67,7 @@ func (r *Rollout) checks() []check {
 		[]check{{ask: r.rejections}, {ask: r.folder}, {ask: r.need}},
 		r.operators(),
 		[]check{{ask: r.kubelet, acts: true}, {ask: r.guards}, {ask: r.secrets}, {ask: r.standIns}, {ask: r.founds, acts: true}, {ask: r.images, acts: true}, {ask: r.blockedElsewhere, acts: true},
-			{ask: r.quorum, acts: true}, {ask: r.slot, acts: true}, {ask: r.snapshots, acts: true}, {ask: r.quorumByNow, acts: true}, {ask: r.standIns, acts: true},
+			{ask: r.quorum, acts: true}, {ask: r.checkPeers, acts: true}, {ask: r.slot, acts: true}, {ask: r.snapshots, acts: true}, {ask: r.quorumByNow, acts: true}, {ask: r.standIns, acts: true},
 			{ask: r.git, acts: true}, {ask: r.folderByNow, acts: true}})
 }
 

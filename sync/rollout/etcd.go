@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/internal/pause"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
@@ -27,6 +31,10 @@ type Etcd struct {
 	Stagger func(ctx context.Context, old render.Manifest) time.Duration
 	// Founds reports whether a new member would found a second cluster, although this node belongs to one. Nil: not checked.
 	Founds func(ctx context.Context, next render.Manifest) bool
+	// Baseline describes the member before it gets another image. Nil: nothing is recorded.
+	Baseline func(ctx context.Context, old render.Manifest) history.EtcdBaseline
+	// CheckMigration reports whether the cluster has moved beyond the old version; see etcd.Etcd.CheckMigration. Nil: only the data are read.
+	CheckMigration func(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []history.EtcdMember) etcd.Migration
 }
 
 // founds refuses an etcd that would found a second cluster. Its API server would serve an empty cluster to clients of the load balancer.
@@ -104,7 +112,7 @@ func (r *Rollout) pollQuorum(ctx context.Context, t *transaction, change manifes
 			r.Log.WithError(err).WithField("pod", change.Pod()).Warn("waiting with this Pod until etcd can spare its member")
 			r.progress("waiting until etcd can spare its member: " + err.Error())
 		}
-		pause.For(ctx, askEtcdSoon)
+		r.pause(ctx, askEtcdSoon)
 	}
 }
 
@@ -113,7 +121,7 @@ func (r *Rollout) snapshotLate(ctx context.Context, t *transaction, member rende
 	if t.heals() || len(t.Left) > 0 || r.Etcd.Saved(member).After(t.Started.Add(-longestUnsaved)) { // a repair waits for no copy
 		return false
 	}
-	if err := r.Etcd.Snapshot(ctx, member); err != nil && ctx.Err() == nil {
+	if err := r.takeSnapshot(ctx, member); err != nil && ctx.Err() == nil {
 		r.Log.WithError(err).WithField("pod", member.String()).Warn("going on without a snapshot: the change is in progress")
 	}
 	return true

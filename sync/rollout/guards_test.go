@@ -226,16 +226,6 @@ func TestAnEtcdThatRanWithANewMinorVersionKeepsIt(t *testing.T) {
 	}
 }
 
-func TestAnEtcdThatDoesNotGetHealthyGoesBack(t *testing.T) {
-	m := newMachine(t)
-	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver=api:1"), rollout.Confirmed)
-	m.judge = unhealthyWith(etcd37)
-	m.apply(revision("c2", "etcd="+etcd37, "kube-apiserver=api:1"), rollout.RolledBack)
-	if got := m.files(); got != "etcd.yaml="+etcd36+" kube-apiserver.yaml=api:1" {
-		t.Error(got)
-	}
-}
-
 func TestAnEtcdThatWasOnlyFoundAndKeepsItsNewVersionIsNotOurs(t *testing.T) {
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", etcd36))

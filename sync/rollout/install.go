@@ -46,6 +46,7 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 		return err
 	}
 	in.set = inFolder(scan, in.set, in.RolledBack())
+	in.excused = slices.Concat(in.excused, in.startedStandIns(scan.Of(in.set)))
 	if edited := r.editedWhileHeld(scan, in); len(edited) > 0 {
 		if !in.RolledBack() && in.From.Digest != in.To.Digest {
 			return &blameless{fmt.Sprintf("somebody has changed Pod %s meanwhile, which is held; that stays, and the revision waits for `perch release --pod %[1]s`", edited[0])}
@@ -89,10 +90,8 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 func (r *Rollout) carryAll(ctx context.Context, in installation, watch *observation, changes []manifestdir.Change, attempt int) error {
 	var failed []error
 	for i, change := range changes {
-		if !in.RolledBack() {
-			if err := r.waitForQuorum(ctx, in.transaction, change); err != nil {
-				return err
-			}
+		if err := r.prepareWrite(ctx, in.transaction, change); err != nil {
+			return err
 		}
 		change.UID = r.updatable(ctx, in, change)
 		err := r.carry(ctx, in.transaction, change, attempt)
@@ -108,6 +107,23 @@ func (r *Rollout) carryAll(ctx context.Context, in installation, watch *observat
 		}
 	}
 	return errors.Join(failed...)
+}
+
+// prepareWrite returns nil once a change may be written. A rollback waits for no other node, but must not put an old etcd on migrated data.
+func (r *Rollout) prepareWrite(ctx context.Context, t *transaction, change manifestdir.Change) error {
+	if !t.RolledBack() {
+		if err := r.recordEtcdBaseline(ctx, t, change); err != nil {
+			return err
+		}
+		return r.waitToWrite(ctx, t, change)
+	}
+	if !touchesEtcd(change) {
+		return nil
+	}
+	if r.pinUpgradedEtcd(ctx, t) {
+		return errEtcdPinned
+	}
+	return context.Cause(ctx) // a cancelled check has not decided
 }
 
 var done = map[manifestdir.Action]string{
@@ -148,7 +164,7 @@ func (r *Rollout) carry(ctx context.Context, t *transaction, change manifestdir.
 	}
 	ctx, cancel := context.WithTimeout(ctx, longestGrace(render.Manifests{*change.Old})+endingMargin)
 	defer cancel()
-	ended, err := r.Node.Ending(ctx, *change.Old, write)
+	ended, err := r.waitForEnd(ctx, *change.Old, write)
 	if err != nil || !ended {
 		return err
 	}

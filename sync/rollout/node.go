@@ -168,7 +168,8 @@ func (r *Rollout) images(ctx context.Context, p *plan) error {
 	if r.unpulled.digest == p.next.Digest && time.Now().Before(r.unpulled.again) {
 		return r.unpulled.no
 	}
-	err := r.Node.Pull(ctx, set)
+	var err error
+	r.block(ctx, func() { err = r.Node.Pull(ctx, set) })
 	if err == nil || ctx.Err() != nil {
 		r.unpulled = missingImages{}
 		return err

@@ -19,6 +19,7 @@ func (r *Rollout) passed(t *transaction, healthy render.Manifests) error {
 			if err := r.moveStart(t, *t.to.Of(manifest.File)); err != nil {
 				return err
 			}
+			r.log(t.To).WithField("pod", manifest.String()).Info("is healthy with its new version, and keeps it if the rest has to go back: its data do not")
 		}
 	}
 	return nil
@@ -47,7 +48,6 @@ func (r *Rollout) moveStart(t *transaction, manifest render.Manifest) error {
 	if err != nil {
 		return fmt.Errorf("record that Pod %s keeps its new version: %w", manifest, err)
 	}
-	r.log(t.To).WithField("pod", manifest.String()).Info("is healthy with its new version, and keeps it if the rest has to go back: its data do not")
 	return nil
 }
 

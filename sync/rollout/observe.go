@@ -62,7 +62,7 @@ func (o *observation) awaitEdited(ctx context.Context, scan manifestdir.Scan, ha
 		return nil
 	}
 	want := health.Want{Running: scan.Of(edited), Gone: without(edited, scan.Of(edited)), Patience: longestGrace(edited) + endingMargin}
-	if err := o.r.Node.Wait(ctx, want); err != nil {
+	if err := o.r.waitForHealth(ctx, want); err != nil {
 		o.r.Log.WithError(err).Debug("going on after waiting for Pods that have to make way")
 	}
 	return context.Cause(ctx)
@@ -161,7 +161,7 @@ func (o *observation) check(ctx context.Context, want health.Want) error {
 	} else {
 		want.Ending = longestGrace(union(o.in.set, o.in.leftover))
 	}
-	unhealthy := o.r.Node.Wait(ctx, want)
+	unhealthy := o.r.waitForHealth(ctx, want)
 	if unhealthy == nil {
 		o.in.spent = false // the node has got healthy since
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -153,6 +152,11 @@ func (r *Rollout) isAsked(p *plan) bool {
 	return hold != nil && hold.Revision == p.next.Digest
 }
 
+// DependsOnOtherNodes reports whether a revision waits for a rollout slot, for etcd or for a peer.
+func DependsOnOtherNodes(w history.Waits) bool {
+	return w.For == ForSlot || w.For == ForEtcd || w.For == ForPeers
+}
+
 // refused asks other nodes, unless they have refused the same commit a short time ago.
 func (r *Rollout) refused(ctx context.Context, p *plan, ask func() error) error {
 	if r.refusal.commit == p.next.Commit && time.Now().Before(r.refusal.again) {
@@ -189,7 +193,7 @@ func (r *Rollout) stagger(ctx context.Context, member render.Manifest) bool {
 		return false
 	}
 	r.progress(fmt.Sprintf("waiting for %s, so that no two members of etcd are changed at the same moment", wait.Round(time.Second)))
-	pause.For(ctx, wait)
+	r.pause(ctx, wait)
 	return true
 }
 
@@ -200,7 +204,7 @@ func (r *Rollout) snapshots(ctx context.Context, p *plan) error {
 		return nil
 	}
 	for _, member := range r.members(p) {
-		err := r.Etcd.Snapshot(ctx, *member.Old)
+		err := r.takeSnapshot(ctx, *member.Old)
 		switch {
 		case err == nil:
 		case p.replaces != nil && ctx.Err() == nil:

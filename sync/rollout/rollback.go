@@ -63,12 +63,17 @@ func (r *Rollout) RollBack(reason string) (bool, error) {
 	return true, r.save(t)
 }
 
-// restore puts the old revision back, but keeps upgrades by hand that happen meanwhile.
+// restore puts the old revision back, but keeps upgrades by hand that happen meanwhile, and an etcd that may have migrated its data. If that leaves
+// nothing to roll back, the transaction is no longer marked as rolled back.
 func (r *Rollout) restore(ctx context.Context, t *transaction) error {
 	for {
 		r.keepUpgraded(t)
 		unhealthy := r.putBack(ctx, t)
-		if ctx.Err() != nil || len(r.upgraded(t)) == 0 {
+		if ctx.Err() != nil {
+			return unhealthy
+		}
+		isPinned := errors.Is(unhealthy, errEtcdPinned) || unhealthy != nil && r.pinUpgradedEtcd(ctx, t)
+		if !t.RolledBack() || !isPinned && len(r.upgraded(t)) == 0 {
 			return unhealthy
 		}
 	}
@@ -81,7 +86,7 @@ func (r *Rollout) putBack(ctx context.Context, t *transaction) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return r.install(ctx, installation{transaction: t, set: t.from, leftover: t.ours(t.to, t.left), since: t.Back.Attempt,
+	return r.installWithStandIns(ctx, installation{transaction: t, set: t.from, leftover: t.ours(t.to, t.left), since: t.Back.Attempt,
 		spent: t.Back.Degraded != "", ending: t.resumed, excused: excused(t), unseen: unseen})
 }
 

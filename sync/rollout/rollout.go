@@ -19,6 +19,7 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/peers"
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
@@ -45,6 +46,8 @@ type Rollout struct {
 	Node    Node
 	Kubelet guard.Node // the kubelet's settings that guards need
 	Etcd    *Etcd      // is asked before a member of etcd is taken down; nil: there is nobody to ask
+	// Peers keeps the API servers of the cluster from restarting at the same time. Nil: this node does not wait for others.
+	Peers *peers.Tracker
 	// NormalPods returns the state of the Pods that a stand-in stands in for; see health.Node. Nil: there can be no stand-ins.
 	NormalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Facts, error)
 	Mirrors    Mirrors // of this node's Pods; nil: they could not be renewed, so no Pod is updated in place
@@ -81,10 +84,15 @@ type Options struct {
 	Current func(ctx context.Context, next history.Revision) error
 	// RollsBack is called when a rollback starts, and the func that it returns when the rollback ends.
 	RollsBack func(context.Context) (over func())
+	// IsAlone reports whether an operator has told the node not to wait for its peers. That can happen in the middle of a change.
+	IsAlone func() bool
+	// CheckStandIns is called while the change blocks. It calls StandIn if that is due, and returns when it is due next; zero: there are no stand-ins.
+	CheckStandIns func(context.Context) time.Time
 }
 
 // Apply makes the node run a revision. An error says why it does not; the outcome says what the node runs instead.
 func (r *Rollout) Apply(ctx context.Context, next history.Revision, o Options) (Outcome, error) {
+	defer r.useStandInCheck(o)()
 	if err := r.restage(next); err != nil {
 		return Failed, err
 	}
@@ -167,6 +175,7 @@ func (r *Rollout) Resume(ctx context.Context, o Options) (Outcome, error) {
 	if err := r.Dir.Check(); err != nil { // it may be mounted late, and that is no fault of the revision
 		return Failed, err
 	}
+	defer r.useStandInCheck(o)()
 	t := &transaction{Transaction: *change, resumed: true}
 	if r.open == nil { // an earlier process began it
 		r.log(t.To).Info("finishing what an earlier start began")
@@ -186,6 +195,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 	if err := r.writeVolumes(t.from, t.to); err != nil { // of one that was begun before: both ends had them then
 		r.log(t.To).WithError(err).Error("Pods may have to wait for their files")
 	}
+	t.options = o
 	t.metered = r.Node.MeterAPIServer(ctx, t.Away != nil, t.from, t.to)
 	defer t.metered()
 	if !t.RolledBack() {
@@ -207,13 +217,25 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 		}
 		r.rollBack(t, unhealthy)
 	}
-	if o.RollsBack != nil {
-		defer o.RollsBack(ctx)()
+	outcome, err := r.finishRollback(ctx, t)
+	if errors.Is(err, errEtcdPinned) {
+		t.Away = t.away()
+		return r.finish(ctx, t, o)
+	}
+	return outcome, err
+}
+
+// finishRollback brings a rollback to its end. It returns errEtcdPinned if there is nothing to roll back after all.
+func (r *Rollout) finishRollback(ctx context.Context, t *transaction) (Outcome, error) {
+	if t.options.RollsBack != nil {
+		defer t.options.RollsBack(ctx)()
 	}
 	r.failing.Store(&Failing{Change: t.Clone(), State: r.History.State(), from: t.from, to: t.to, holds: r.History.Holds})
 	defer r.failing.Store(nil)
 	unhealthy := r.restore(ctx, t)
 	switch {
+	case !t.RolledBack():
+		return Degraded, errEtcdPinned
 	case unhealthy == nil:
 		return r.close(t)
 	case ctx.Err() != nil:
@@ -228,7 +250,7 @@ func (r *Rollout) advance(ctx context.Context, t *transaction) error {
 	if t.Starts > maxStarts && r.canRollBack(t) {
 		return fmt.Errorf("the agent or the machine went down %d times during the change to this revision", t.Starts)
 	}
-	return r.install(ctx, installation{transaction: t, set: t.target(), leftover: t.ours(t.from, t.left), since: t.Attempt,
+	return r.installWithStandIns(ctx, installation{transaction: t, set: t.target(), leftover: t.ours(t.from, t.left), since: t.Attempt,
 		spent: t.Stuck != "", ending: t.resumed || t.inMotion, excused: excused(t)})
 }
 

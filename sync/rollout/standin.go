@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/perch-gitops/perch/render"
@@ -140,14 +141,21 @@ func waitsForNormal(why string) error {
 type standInState struct {
 	watches map[string]standin.Watch // by file
 	pulled  time.Time                // when their images were last seen to be here
+
+	// The remaining fields serve checks during a change; see block.
+	check     func(context.Context) time.Time // Options.CheckStandIns
+	onChange  func()                          // is called after a stand-in has started or stopped; may be nil
+	mutex     sync.Mutex                      // is held during such a check
+	isBlocked bool                            // such a check is running
 }
 
-// StandIn checks the normal Pods once, and starts or stops their stand-ins. It returns the state of each stand-in. Call it every ten seconds while no
-// change is in progress.
+// StandIn checks the normal Pods once, and starts or stops their stand-ins. It returns the state of each stand-in. Call it every ten seconds. During a
+// change, call it only from Options.CheckStandIns.
 func (r *Rollout) StandIn(ctx context.Context) []history.StandIn {
 	set := r.toStandIn()
 	if len(set) == 0 || r.NormalPods == nil {
-		r.standing = standInState{}
+		r.standing.watches = nil
+		r.standing.pulled = time.Time{}
 		return nil
 	}
 	if r.standing.watches == nil {
@@ -162,7 +170,7 @@ func (r *Rollout) StandIn(ctx context.Context) []history.StandIn {
 		}
 		all, needed = append(all, now), needed || needs || err != nil
 	}
-	if !needed {
+	if !needed && !r.standing.isBlocked {
 		r.keepImages(ctx, set)
 	}
 	return all
@@ -175,7 +183,7 @@ func (r *Rollout) toStandIn() render.Manifests {
 		own, _ := r.own()
 		return standInsOf(own.Manifests)
 	}
-	if change.Problem() == "" {
+	if change.Problem() == "" && !r.standing.isBlocked {
 		if left, err := r.missing(*change); err != nil || len(left) > 0 { // it goes on; else only a full disk keeps it from being ended
 			return nil
 		}
@@ -223,6 +231,9 @@ func (r *Rollout) checkStandIn(ctx context.Context, m render.Manifest) (now hist
 			log.Infof("stopped the stand-in: a normal Pod with %s is back", rule.Selector)
 		}
 	case standin.Leave:
+	}
+	if action != standin.Leave && err == nil && r.standing.onChange != nil {
+		r.standing.onChange()
 	}
 	if facts.Shares != "" { // the normal Pod came after the stand-in, or has changed
 		now.Problem = "it " + sharing(rule, facts)

@@ -18,6 +18,7 @@ type transaction struct {
 	resumed  bool               // it was begun before, by this process or an earlier one
 	inMotion bool               // it was begun in the middle of another one, whose Pods may still be ending
 	metered  func() health.Away // ends the measuring of its API server; nil: nothing is measured
+	options  Options
 }
 
 // heals reports whether the change only undoes what somebody did by hand.

@@ -9,6 +9,6 @@ import (
 // Warnings returns the lasting problems of this node, in a stable order. Next is the newest revision that the node has rendered; its digest is empty if
 // there is none. Warnings is called after every poll and changes nothing, so each source of warnings has to be cheap.
 func (r *Rollout) Warnings(ctx context.Context, next history.Revision) []history.Warning {
-	var warnings []history.Warning
+	warnings := r.peerWarnings(ctx)
 	return warnings
 }

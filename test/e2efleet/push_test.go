@@ -16,6 +16,7 @@ func TestAFleet(t *testing.T) {
 	w := newWorld(t, "rollout: {groups: [{name: control-plane, nodeNames: [\"cp-*\"], maxUnavailable: 1}]}\n")
 	w.run("one push upgrades all", w.onePush)
 	w.run("a bad commit stops at the first node", w.badCommit)
+	w.run("without a kubeconfig", w.withoutKubeconfig)
 	w.run("all are told to go back at once", w.allGoBack)
 	w.run("a member of etcd is down", w.memberIsDown)
 	w.run("there is no API server", w.noAPI)

@@ -97,8 +97,8 @@ type Health struct {
 // Kubernetes says how to reach the cluster that this node is part of.
 type Kubernetes struct {
 	Kubeconfig string `json:"kubeconfig,omitempty"` // of this agent; none: it does not contact the cluster. Read at each use
-	// Coordination says whether the nodes change one after another: required, which a kubeconfig makes the default, or
-	// none.
+	// Coordination says how this node waits for others. With required, the default if there is a kubeconfig, it takes rollout slots. With none it does not
+	// wait at all. Without a value it takes no slots, but its API server still restarts only while those of its peers are ready.
 	Coordination string `json:"coordination,omitempty"`
 	Namespace    string `json:"namespace,omitempty"` // of the fleet's Leases; perch-system
 }
@@ -246,10 +246,9 @@ func (c *AgentConfiguration) setDefaults() {
 	setDefault(&c.Etcd.Snapshots, filepath.Join(c.State.Dir, "etcd"))
 	setDefault(&c.Etcd.Keep, 3)
 	setDefault(&c.Kubernetes.Namespace, DefaultNamespace)
-	if c.Kubernetes.Kubeconfig == "" {
-		setDefault(&c.Kubernetes.Coordination, CoordinationNone)
+	if c.Kubernetes.Kubeconfig != "" {
+		setDefault(&c.Kubernetes.Coordination, CoordinationRequired)
 	}
-	setDefault(&c.Kubernetes.Coordination, CoordinationRequired)
 	setDefault(&c.Socket, c.defaultSocket())
 	if c.Kubelet.Flags == nil {
 		c.Kubelet.Flags = slices.Clone(defaultFlags)

@@ -184,6 +184,7 @@ func TestTheSampleIsTrue(t *testing.T) {
 	named.Kubelet.NodeIP, named.Kubelet.API = "", health.KubeletAPI{}
 	named.Source.Semver, named.Source.Auth, named.Source.Mirrors, named.Webhook, named.Metrics = "", access.Config{}, nil, webhook.Config{}, monitor.Config{}
 	named.Notifications, named.Kubernetes.Kubeconfig, named.Secrets = nil, "", Secrets{}
+	named.Kubernetes.Coordination = "" // its default depends on the kubeconfig
 	named.Etcd.Endpoint, named.Etcd.CertificateAuthority, named.Etcd.ClientCertificate, named.Etcd.ClientKey = "", "", "", ""
 	named.Source.Verify, named.Source.Limits = short.Source.Verify, short.Source.Limits
 	if !reflect.DeepEqual(short, named) {
@@ -196,7 +197,7 @@ func TestTheSampleIsTrue(t *testing.T) {
 	if long.Kubelet.RootDir == "" || long.Health.APIServer == "" || long.State.Dir == "" || len(long.Kubelet.Flags) != 4 ||
 		long.Source.Auth.GitHubApp == nil || len(long.Source.Mirrors) != 1 || long.Source.Verify.AllowedSigners == "" || long.Webhook.Listen == "" ||
 		long.Metrics.Listen == "" || long.Metrics.Textfile == "" || len(long.Notifications) != 1 || long.Notifications[0].Timeout.Duration != 10*time.Second ||
-		len(long.Notifications[0].Events) != 5 || long.Kubernetes.Kubeconfig == "" || len(long.Secrets.Identities) != 1 {
+		len(long.Notifications[0].Events) != 6 || long.Kubernetes.Kubeconfig == "" || len(long.Secrets.Identities) != 1 {
 		t.Errorf("not all settings were found in the comments: %+v", long)
 	}
 }

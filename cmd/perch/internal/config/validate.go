@@ -39,7 +39,9 @@ func (c AgentConfiguration) problems() strictyaml.Problems {
 	for _, message := range validation.IsDNS1123Label(c.Kubernetes.Namespace) {
 		wrong("kubernetes.namespace", "%q: %s", c.Kubernetes.Namespace, message)
 	}
-	wrong.unless("kubernetes.coordination", c.Kubernetes.Coordination, CoordinationRequired, CoordinationNone)
+	if c.Kubernetes.Coordination != "" {
+		wrong.unless("kubernetes.coordination", c.Kubernetes.Coordination, CoordinationRequired, CoordinationNone)
+	}
 	if coordination := c.Kubernetes.Coordination; coordination == CoordinationRequired && c.Kubernetes.Kubeconfig == "" {
 		wrong("kubernetes.coordination", "is %q, and there is no kubernetes.kubeconfig to reach the cluster by", coordination)
 	}

@@ -10,8 +10,10 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/wiring"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/packaging"
+	"github.com/perch-gitops/perch/sync/history"
 )
 
 func NewConfig(o *cli.Options) *cobra.Command {
@@ -33,6 +35,7 @@ type Check struct {
 	Node     string              `json:"node,omitempty"`    // as the kubelet names it
 	Follows  string              `json:"follows,omitempty"` // the repository
 	Problems strictyaml.Problems `json:"problems"`
+	Warnings []history.Warning   `json:"warnings,omitempty"`
 }
 
 func newConfigCheck(o *cli.Options) *cobra.Command {
@@ -41,8 +44,9 @@ func newConfigCheck(o *cli.Options) *cobra.Command {
 		Use:   "check",
 		Short: "Say everything that is wrong with the agent's configuration",
 		Long: `check reads the configuration as perch run does, the kubelet's files that it leans on, and the files that it names, and says
-everything that is wrong with file, line and field, also what the systemd unit would keep perch from. It changes nothing and asks
-no server. It exits with 2 if there are mistakes.
+everything that is wrong with file, line and field, also what the systemd unit would keep perch from. It changes nothing, and exits
+with 2 if there are mistakes. On a control-plane node it also asks etcd for its members and probes their API servers, to warn
+about missing coordination. Warnings do not change the exit code.
 
 With --offline it looks at the configuration alone, for a pipeline or a laptop.
 
@@ -69,6 +73,9 @@ that a node that was not set up is quiet, and one with a broken configuration is
 				return cli.Exit(cli.ExitUsage, err)
 			}
 			check := checked(o.Config, loaded, err)
+			if check.Valid && !offline {
+				check.Warnings = wiring.PeerWarnings(cmd.Context(), loaded)
+			}
 			err = o.Print(cmd.OutOrStdout(), check, check.text)
 			if err == nil && !check.Valid {
 				return &cli.ExitError{Code: cli.ExitUsage}
@@ -100,6 +107,11 @@ func (c Check) text(out io.Writer) error {
 		node = "node " + c.Node
 	}
 	_, err := fmt.Fprintf(out, "%s: good: %s follows %s\n", c.File, node, c.Follows)
+	for _, warning := range c.Warnings {
+		if err == nil {
+			_, err = fmt.Fprintf(out, "%s: warning: %s\n", c.File, warning.Message)
+		}
+	}
 	return err
 }
 

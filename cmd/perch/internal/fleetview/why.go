@@ -72,6 +72,7 @@ func (v *view) next(m fleet.Member) string {
 // waitReasons says what a node waits for if it has no message of its own.
 var waitReasons = map[string]string{
 	"etcd":      "it waits until it is safe to touch this etcd member; perch status there says for what",
+	"peers":     "it waits until the API servers of the other control-plane nodes are ready; perch status there says for which",
 	"window":    "it waits for its maintenance window",
 	"hold":      "an operator holds the node; perch release there lets it go on",
 	"podHold":   "an operator holds a Pod of the node; perch release there lets it go on",

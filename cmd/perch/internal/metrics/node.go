@@ -19,7 +19,7 @@ var (
 	// Phases are the states of a node, as history.State.Phase returns them.
 	Phases = []string{"Waiting", "Confirmed", "Changing", "TurningBack", "Degraded"}
 	// Waits are the reasons for which a valid revision waits.
-	Waits = []string{rollout.ForWindow, rollout.ForHold, rollout.ForPodHold, rollout.ForSlot, rollout.ForEtcd, rollout.ForVersion, rollout.ForStandIn, "deferral"}
+	Waits = []string{rollout.ForWindow, rollout.ForHold, rollout.ForPodHold, rollout.ForSlot, rollout.ForEtcd, rollout.ForPeers, rollout.ForVersion, rollout.ForStandIn, "deferral"}
 )
 
 // current is what is shown. A scrape gets one snapshot: exactly one state and one revision at any time.

@@ -118,6 +118,8 @@ func (v view) advice() string {
 		return "do as the last error says, or push a fix; nothing changes on this node until then"
 	case v.Waits != nil && v.Waits.For == rollout.ForSlot:
 		return "`perch fleet status` shows who holds a rollout slot and why; it goes on by itself. If the cluster cannot be asked until this change is done: `perch sync --alone`"
+	case v.Waits != nil && v.Waits.For == rollout.ForPeers:
+		return "the change starts by itself when the other API servers are ready; to start it now: `perch sync --alone`"
 	case v.Waits != nil && v.Waits.For == rollout.ForEtcd:
 		return "repair etcd, as the reason says; it goes on by itself"
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0:

@@ -78,7 +78,7 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 	}
 	store.HoldFile = c.HoldFile
 	log := o.Logger(io.Discard)
-	r := &rollout.Rollout{Dir: manifestdir.New(c.Kubelet.StaticPodPath), History: store, Log: log, Node: rollout.Unchecked{}, Kubelet: c.KubeletNode(),
+	r := &rollout.Rollout{Dir: manifestdir.New(c.Kubelet.StaticPodPath), History: store, Log: log, Node: rollout.Unchecked{}, Kubelet: c.KubeletNode(), Peers: wiring.ViewPeers(c),
 		Volumes: rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)}}
 	if c.Health.Mode != config.HealthNone {
 		node, err := health.New(wiring.HealthConfig(c))
@@ -141,7 +141,7 @@ func (p *Preview) addAgentState(now status.Node) {
 		return
 	}
 	switch {
-	case now.Waits != nil && (now.Waits.For == rollout.ForSlot || now.Waits.For == rollout.ForEtcd):
+	case now.Waits != nil && rollout.DependsOnOtherNodes(*now.Waits):
 		p.Outcome, p.Error, p.Waits = rollout.Held, last.Error, now.Waits.Reason
 	case last.Refused != nil && (last.Refused.Reason == history.ReasonElsewhere || last.Refused.Reason == history.ReasonImage):
 		p.Outcome, p.Error, p.Refused = rollout.Refused, last.Error, last.Error

@@ -29,9 +29,9 @@ func NewSync(o *cli.Options) *cobra.Command {
 --wait it waits until that has come to its end: the sync that began after the request, whose outcome is the exit code as with
 once. Only root may ask.
 
-With --alone this node waits neither for a rollout slot, nor for what its fleet has paused or another node has blocked. It
-takes no slot, so another node may change at the same moment: see perch fleet status first. It is for a cluster whose API
-does not come back without this change. etcd is asked all the same.
+With --alone this node does not wait for a rollout slot or for the API servers of other nodes, and ignores what its fleet has
+paused or another node has blocked. Another node may then change at the same moment: see perch fleet status first. Use it when
+the cluster's API does not come back without this change. etcd's quorum is still checked.
 
 With --put-back it undoes what somebody has changed by hand in staticPodPath. That includes what is left in place otherwise:
 another version of a control-plane component, as kubeadm upgrade writes it, and all of it with drift: report. To get back to
@@ -93,7 +93,7 @@ rolled back, 4 refused or held, 5 degraded.`,
 }
 
 // aloneUsage warns; the help of sync explains it.
-const aloneUsage = "do not wait for a rollout slot; another node may change at the same moment"
+const aloneUsage = "do not wait for a rollout slot or other API servers; another node may change at the same moment"
 
 const putBackUsage = "undo what somebody has changed by hand on this node, another version of the control plane included"
 

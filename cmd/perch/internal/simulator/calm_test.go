@@ -230,7 +230,7 @@ func (n *simNode) unmirrored() string {
 
 // freed sees that nobody keeps a rollout slot who is healthy: it would keep others from the next commit.
 func (w *world) freed() {
-	if len(w.nodes) == 1 || w.broken() != "" {
+	if !w.hasSlots() || w.broken() != "" {
 		return
 	}
 	holder, err := "", error(nil)

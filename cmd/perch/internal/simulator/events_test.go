@@ -43,6 +43,7 @@ func (w *world) later(after time.Duration, do func()) {
 }
 
 func (w *world) do(e event) {
+	w.forgetFinishedRestarts()
 	if e.nth > 0 {
 		w.awaits(e)
 		return

@@ -65,6 +65,10 @@ func (p *process) writes(path string) error {
 	if path == "manifests/etcd.yaml" {
 		n.spares(p)
 	}
+	if file := strings.TrimPrefix(path, "manifests/"); file == "etcd.yaml" || file == apiServerFile {
+		n.world.forgetFinishedRestarts()
+		n.checkAPIServerRestart(p, file)
+	}
 	began := time.Now()
 	if n.meanwhile(path); p.isDead() {
 		return errDead
@@ -223,6 +227,7 @@ func (n *simNode) live() {
 	a := &agent.Agent{Node: nodeselect.Node{Name: n.name}, Source: source, Rollout: r, History: store, Log: log, RollbackPoll: wiring.RollbackPoll, Watch: n.watch, Render: source.Render}
 	members := etcd.New(etcd.Config{Dir: filepath.Join(state, "etcd"), Log: log, Dial: simulated.Refuse, Connect: w.etcd.Connect(n.index)})
 	wiring.UseEtcd(r, members, 2*time.Minute, log, func(string) {}, wiring.Hooks{})
+	r.Peers = n.newPeerTracker(members, state)
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	p := &process{node: n, name: name, agent: a, asked: make(chan struct{}, 1), cancel: cancel}
@@ -247,12 +252,12 @@ func (p *process) tells(ctx context.Context, state string, log logrus.FieldLogge
 	beside := simulated.Network{To: n.world.cluster, Takes: n.takes(7300 * time.Microsecond), Fate: p.asksAPIServer}
 	speaks := fleet.Config{Node: n.name, Namespace: "perch-system", Version: "v0", Log: log, Transport: twoWays{loop, beside}, Random: n.chance(1)}
 	var cluster *fleet.Cluster
-	if len(n.world.nodes) > 1 {
+	if n.world.hasSlots() {
 		cluster = fleet.New(speaks, state)
 		if p.agent.Fleet = cluster; !n.world.begin.keen {
 			p.agent.Fleet = &asksLess{Cluster: cluster, node: n}
 		}
-	} else {
+	} else if !n.world.begin.noKubeconfig {
 		cluster = fleet.New(speaks, "")
 	}
 	told, toldAll := wiring.NotifyWith(ctx, p.agent.Status(), notifier, cluster)

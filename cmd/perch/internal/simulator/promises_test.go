@@ -74,7 +74,7 @@ func (n *simNode) begins(p *process, file string) {
 		return !since.IsZero() && inProgress.Started.After(since.Add(time.Minute)) // who had its slot before may begin
 	})
 	w.mutex.Unlock()
-	if paused && !replaces(state, *inProgress) {
+	if paused && w.hasSlots() && !replaces(state, *inProgress) {
 		w.fault("paused: node %s begins revision %s although its group is paused", n.name, inProgress.To.Short())
 	}
 	n.isNext(*inProgress)

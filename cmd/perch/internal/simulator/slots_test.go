@@ -15,6 +15,9 @@ import (
 
 // isNext sees that a node which begins a change is one that may, by what the other nodes have made of the commit.
 func (n *simNode) isNext(inProgress history.Transaction) {
+	if n.world.begin.noKubeconfig {
+		return
+	}
 	n.holdsSlot(inProgress)
 	n.comes(inProgress)
 	n.soaks(inProgress)

@@ -37,6 +37,9 @@ func (n *simNode) hear(w http.ResponseWriter, r *http.Request) {
 	if last := len(n.news) - 1; last >= 0 && n.from == n.process && sameNews(n.news[last], news) {
 		n.world.fault("once: node %s tells twice that it is %s: %s", n.name, news.Kind, news.Message)
 	}
+	if news.Kind == notices.Warning { // it is about no revision
+		return
+	}
 	n.stands(news)
 	n.from, n.news = n.process, append(n.news, news)
 }

@@ -36,6 +36,8 @@ type world struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
+	restarts restartLog
+
 	pushes   sync.Mutex           // one happens at a time, though some come from within what an agent does
 	content  content              // of the newest commit
 	pushed   content              // what was pushed last
@@ -73,6 +75,8 @@ type start struct {
 	jinxed  int    // for so many minutes all Pods of a node are unhealthy as it first changes something for the last commit; 0: they are not
 	loses   int    // one of so many requests for the API server is lost for some minutes of the last commit still; 0: none
 	content content
+
+	noKubeconfig bool // the nodes of a fleet take no rollout slots
 }
 
 func startOf(seed uint64) start {
@@ -113,6 +117,7 @@ func startOf(seed uint64) start {
 	if !s.first && r.IntN(2) == 0 {
 		s.content[withFiles] = versions[r.IntN(3)]
 	}
+	s.noKubeconfig = s.nodes > 1 && r.IntN(3) == 0
 	return s
 }
 
@@ -120,6 +125,7 @@ func newWorld(t *testing.T, l *lab, begin start, aloud bool) *world {
 	begin.groups = cmp.Or(begin.groups, oneFirst)
 	disks, commits := l.place()
 	w := &world{t: t, root: disks, aloud: aloud, inodes: l.inMemory, begin: begin, began: time.Now(), git: simulated.NewGit(commits), etcd: &simulated.Etcd{}, content: begin.content, pushed: begin.content, paused: map[string]time.Time{}}
+	w.restarts.stoppedAt = map[*simNode]time.Time{}
 	w.ctx, w.cancel = context.WithCancel(t.Context())
 	names := []string{"n1", "n2", "n3"}[:begin.nodes]
 	w.cluster = simulated.NewCluster(names...)

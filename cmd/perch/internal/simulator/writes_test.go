@@ -37,7 +37,7 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 	if pod == "etcd" && len(inProgress.Left) == 0 { // what mends a node waits for no copy
 		n.snapshots(*inProgress)
 	}
-	if pod == "etcd" && !inProgress.Kept && len(inProgress.Left) == 0 && n.changesEtcd(*inProgress) {
+	if pod == "etcd" && n.world.hasSlots() && !inProgress.Kept && len(inProgress.Left) == 0 && n.changesEtcd(*inProgress) {
 		n.oneMember(inProgress.Started)
 	}
 	n.waits(*inProgress, pod)

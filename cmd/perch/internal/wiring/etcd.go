@@ -13,17 +13,24 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
 // wireEtcd makes a rollout ask etcd before it changes a member, and wait for that member afterwards.
 func wireEtcd(c config.AgentConfiguration, r *rollout.Rollout, log logrus.FieldLogger, progress *progress, hooks Hooks) {
-	if c.Health.Mode == config.HealthNone || c.Etcd.Mode == config.HealthNone {
-		return
+	if members := newEtcd(c, log); members != nil {
+		UseEtcd(r, members, c.Health.Deadline.Duration, log, progress.say, hooks)
 	}
-	members := etcd.New(etcd.Config{Dir: c.Etcd.Snapshots, Keep: c.Etcd.Keep, Endpoint: c.Etcd.Endpoint, CertificateAuthority: c.Etcd.CertificateAuthority,
+}
+
+// newEtcd returns nil if the configuration forbids asking etcd. The log may be nil.
+func newEtcd(c config.AgentConfiguration, log logrus.FieldLogger) *etcd.Etcd {
+	if c.Health.Mode == config.HealthNone || c.Etcd.Mode == config.HealthNone {
+		return nil
+	}
+	return etcd.New(etcd.Config{Dir: c.Etcd.Snapshots, Keep: c.Etcd.Keep, Endpoint: c.Etcd.Endpoint, CertificateAuthority: c.Etcd.CertificateAuthority,
 		ClientCertificate: c.Etcd.ClientCertificate, ClientKey: c.Etcd.ClientKey, Log: log})
-	UseEtcd(r, members, c.Health.Deadline.Duration, log, progress.say, hooks)
 }
 
 // UseEtcd makes a rollout ask these members of etcd what may change and when, and whether a member is back.
@@ -44,7 +51,12 @@ func UseEtcd(r *rollout.Rollout, members *etcd.Etcd, deadline time.Duration, log
 			}
 			return members.MayChange(ctx, old.Pod, pod)
 		},
-		Saved: func(old render.Manifest) time.Time { return members.Saved(old.Pod) },
+		Baseline: func(ctx context.Context, old render.Manifest) history.EtcdBaseline {
+			alive()
+			return members.Baseline(ctx, old.Pod)
+		},
+		CheckMigration: members.CheckMigration,
+		Saved:          func(old render.Manifest) time.Time { return members.Saved(old.Pod) },
 		Snapshot: func(ctx context.Context, old render.Manifest) error {
 			_, err := members.Snapshot(ctx, old.Pod, func(step string) {
 				alive()

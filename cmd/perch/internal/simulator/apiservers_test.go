@@ -1,0 +1,168 @@
+package simulator
+
+import (
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/peers"
+)
+
+// This file checks that the agents of a fleet leave at least one API server ready, with or without rollout slots.
+
+const apiServerFile = "kube-apiserver.yaml"
+
+// restartLog records when the agent of each node has last stopped a ready API server, other than for a rollback.
+type restartLog struct {
+	mutex     sync.Mutex
+	stoppedAt map[*simNode]time.Time
+}
+
+func (n *simNode) newPeerTracker(members *etcd.Etcd, stateDir string) *peers.Tracker {
+	servers := simulated.APIServers{File: apiServerFile, Local: n.index}
+	for _, node := range n.world.nodes {
+		servers.Kubelets = append(servers.Kubelets, node.kubelet)
+	}
+	return peers.New(peers.Config{Etcd: members, APIServer: "https://127.0.0.1:6443", HasSlots: n.world.hasSlots(),
+		File: filepath.Join(stateDir, "peers.json"), Transport: servers})
+}
+
+// hasSlots reports whether the nodes have a kubeconfig with which they take rollout slots.
+func (w *world) hasSlots() bool { return len(w.nodes) > 1 && !w.begin.noKubeconfig }
+
+func (n *simNode) isAPIServerReady() bool { return n.kubelet.Healthy(apiServerFile) == nil }
+
+// checkAPIServerRestart is called before an agent changes the manifest of the API server or of etcd. A ready API server may be interrupted only while no
+// other one is down because its agent has restarted it. With three nodes, agents therefore never take away the last one.
+func (n *simNode) checkAPIServerRestart(p *process, file string) {
+	w := n.world
+	change := p.agent.History.State().InProgress
+	if change == nil || change.RolledBack() || p.agent.Rollout.Failing() != nil || !n.isAPIServerReady() {
+		return
+	}
+	endsRollback := change.From.Digest == change.To.Digest && len(change.Left) > 0
+	hasStalled := n.drags("manifests/"+file) > 0 || n.drags("state/state.json") > 0 // then the write comes long after the check
+	member, _ := n.kubelet.Runs("etcd.yaml")
+	if endsRollback || hasStalled || member.Pod == nil {
+		return
+	}
+	w.restarts.mutex.Lock()
+	defer w.restarts.mutex.Unlock()
+	for _, other := range w.nodes {
+		stoppedAt, wasStopped := w.restarts.stoppedAt[other]
+		if other == n || !wasStopped || !w.etcd.IsMember(other.index) || !w.etcd.IsMember(n.index) {
+			continue
+		}
+		if since := time.Since(stoppedAt); since < peers.GoneAfter && !other.isAPIServerReady() {
+			w.fault("available: node %s changes %s while the API server of %s, which was restarted %s ago, is not ready", n.name, file, other.name, since.Round(time.Second))
+		}
+	}
+	if file == apiServerFile {
+		w.restarts.stoppedAt[n] = time.Now()
+	}
+}
+
+// forgetFinishedRestarts is called before anything can stop an API server. Whatever stops one that is ready again is a new cause.
+func (w *world) forgetFinishedRestarts() {
+	w.restarts.mutex.Lock()
+	defer w.restarts.mutex.Unlock()
+	for n := range w.restarts.stoppedAt {
+		if n.isAPIServerReady() {
+			delete(w.restarts.stoppedAt, n)
+		}
+	}
+}
+
+func TestFleet_RestartsAPIServersOneAtATimeWithoutAKubeconfig(t *testing.T) {
+	lab := newLab(t)
+	pushAPIServer := func(w *world, version string) string {
+		w.content = content{"etcd": w.content["etcd"], "kube-apiserver": version}
+		commit := w.push("another API server")
+		for _, n := range w.nodes {
+			n.ask()
+			time.Sleep(apart)
+		}
+		return commit
+	}
+	for name, test := range map[string]struct {
+		act  func(w *world)
+		want string // the version of the API server that all nodes run in the end
+	}{
+		"a push":                            {func(w *world) { pushAPIServer(w, "3") }, "3"},
+		"a push of a server that is slow":   {func(w *world) { pushAPIServer(w, "4:slow") }, "4:slow"},
+		"a push that every node rolls back": {func(w *world) { pushAPIServer(w, "3:bad") }, "1"},
+		"a push that also changes etcd": {func(w *world) {
+			w.content = content{"etcd": "3"}
+			pushAPIServer(w, "3")
+		}, "3"},
+		"an operator's rollback on all nodes": {func(w *world) {
+			w.arrive(pushAPIServer(w, "3"))
+			for _, n := range w.nodes {
+				n.operate(n.steer().Rollback("", "", nil))
+				time.Sleep(apart)
+			}
+		}, "1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, lab, start{nodes: 3, found: true, runs: "1", noKubeconfig: true, content: content{"etcd": "1", "kube-apiserver": "1"}}, true)
+				defer w.end()
+				w.arrive(w.newest)
+				test.act(w)
+				for range 15 * 60 {
+					time.Sleep(time.Second + aside)
+					if ready := slices.DeleteFunc(slices.Clone(w.nodes), func(n *simNode) bool { return !n.isAPIServerReady() }); len(ready) < 2 {
+						t.Fatalf("%d of 3 API servers are ready\n%s", len(ready), w.told())
+					}
+				}
+				for _, n := range w.nodes {
+					if runs, err := n.kubelet.Runs(apiServerFile); err != nil || versionOf(runs) != test.want {
+						t.Errorf("node %s runs API server %q (%v), want %q\n%s", n.name, versionOf(runs), err, test.want, w.told())
+					}
+				}
+				if broken := w.broken(); broken != "" {
+					t.Errorf("%s\n%s", broken, w.told())
+				}
+			})
+		})
+	}
+}
+
+func TestFleet_StopsWaitingForAnAPIServerThatIsGone(t *testing.T) {
+	lab := newLab(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, lab, start{nodes: 3, found: true, runs: "1", noKubeconfig: true, content: content{"etcd": "1", "kube-apiserver": "1"}}, true)
+		defer w.end()
+		w.arrive(w.newest)
+		first, dead := w.nodes[0], w.nodes[2]
+		dead.stop()
+		dead.kubelet.Break("", time.Hour)
+		wantVersion := func(want string) {
+			t.Helper()
+			if runs, _ := first.kubelet.Runs(apiServerFile); versionOf(runs) != want {
+				t.Fatalf("node %s runs API server %q, want %q\n%s", first.name, versionOf(runs), want, w.told())
+			}
+		}
+		push := func(version string) {
+			w.content = content{"etcd": "1", "kube-apiserver": version}
+			w.push("another API server")
+			first.ask()
+		}
+
+		push("3")
+		time.Sleep(peers.GoneAfter - time.Second)
+		wantVersion("1")
+		time.Sleep(3 * time.Minute)
+		wantVersion("3")
+
+		time.Sleep(20 * time.Minute)
+		push("2")
+		time.Sleep(2 * time.Minute)
+		wantVersion("2")
+	})
+}

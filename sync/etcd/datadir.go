@@ -1,0 +1,75 @@
+package etcd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"runtime/debug"
+	"syscall"
+	"time"
+
+	"go.etcd.io/bbolt"
+	bbolterrors "go.etcd.io/bbolt/errors"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+)
+
+// dataLockTimeout is how long to wait for etcd to close its database. An etcd that crashes at every start has it open only briefly.
+const dataLockTimeout = 5 * time.Second
+
+// readClusterVersion reads the cluster version from the database of a Pod's member, without writing to it. It fails while an etcd has the database open.
+// The names of the file, the bucket and the key are etcd's (server/storage/datadir/datadir.go and server/storage/schema/bucket.go).
+func readClusterVersion(pod *corev1.Pod) (*version.Version, error) {
+	member, _ := controlplane.Find(pod, controlplane.Etcd)
+	dataDir, err := controlplane.HostFile(pod, member.Container, member.Get("data-dir"))
+	if err != nil {
+		return nil, fmt.Errorf("--data-dir: %w", err)
+	}
+	file := path.Join(dataDir, "member", "snap", "db")
+	value, err := readKey(file, "cluster", "clusterVersion")
+	if errors.Is(err, bbolterrors.ErrTimeout) {
+		return nil, fmt.Errorf("%s is in use", file)
+	}
+	if err != nil {
+		return nil, err
+	}
+	clusterVersion := parseVersion(value)
+	if clusterVersion == nil {
+		return nil, fmt.Errorf("%s holds no cluster version", file)
+	}
+	return clusterVersion, nil
+}
+
+// readKey returns a value from a bbolt database, or the empty string if it is not there.
+func readKey(file, bucket, key string) (value string, err error) {
+	// bbolt maps the file into memory, and panics or faults if the file is damaged.
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	opened, err := os.Open(file)
+	if err != nil {
+		return "", err
+	}
+	defer func() {
+		if recover() != nil {
+			// A mapping that bbolt has left behind would keep the lock, and with it keep etcd from starting.
+			_ = syscall.Flock(int(opened.Fd()), syscall.LOCK_UN)
+			_ = opened.Close()
+			err = fmt.Errorf("%s is damaged", file)
+		}
+	}()
+	db, err := bbolt.Open(file, 0, &bbolt.Options{ReadOnly: true, Timeout: dataLockTimeout,
+		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return opened, nil }})
+	if err != nil {
+		return "", fmt.Errorf("open %s: %w", file, err)
+	}
+	defer db.Close() //nolint:errcheck // nothing was written
+	err = db.View(func(tx *bbolt.Tx) error {
+		if b := tx.Bucket([]byte(bucket)); b != nil {
+			value = string(b.Get([]byte(key)))
+		}
+		return nil
+	})
+	return value, err
+}

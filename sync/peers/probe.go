@@ -1,0 +1,175 @@
+package peers
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/sync/etcd"
+)
+
+// probeTimeout bounds one request. The API server allows its own check of etcd two seconds (--etcd-readycheck-timeout).
+const probeTimeout = 3 * time.Second
+
+// readiness is the result of a request to /readyz, from the worst to the best.
+type readiness int
+
+const (
+	notListening readiness = iota
+	unready
+	unauthorized // the server responds, but does not tell anonymous clients whether it is ready
+	ready
+)
+
+type probeResult struct {
+	readiness readiness
+	url       string
+	problem   string // empty if the server is ready
+}
+
+// peerResult is the best result among the URLs of one peer.
+type peerResult struct {
+	member etcd.Member
+	probeResult
+}
+
+// newProbeClient returns a client that does not verify certificates, like the kubelet's probes (pkg/probe/http). It sends no credentials, uses no proxy,
+// and reads only the status code.
+func newProbeClient(transport http.RoundTripper) *http.Client {
+	if transport == nil {
+		transport = &http.Transport{
+			DisableKeepAlives: true,                                  // an old connection could outlive the listener
+			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // see above
+		}
+	}
+	return &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+}
+
+// probePeers probes the API servers of all peers in parallel. Members that advertise only loopback addresses are on this machine, and are no peers.
+func (t *Tracker) probePeers(ctx context.Context, localMember *corev1.Pod, ports []string) []peerResult {
+	others := slices.DeleteFunc(t.record.Membership.Others(), func(member etcd.Member) bool { return len(hostsOf(member)) == 0 })
+	results := make([]peerResult, len(others))
+	var probes sync.WaitGroup
+	for i, member := range others {
+		urls := urlsOf(member, ports, t.record.find(member.ID).LastReadyURL)
+		probes.Go(func() {
+			result := t.probeAll(ctx, urls)
+			// Without /readyz, the state of the peer's etcd member is the only sign of an API server that listens but cannot serve.
+			if result.readiness == unauthorized && !t.config.Etcd.HasLeader(ctx, localMember, member) {
+				result.problem = "its etcd member is down"
+			}
+			results[i] = peerResult{member, result}
+		})
+	}
+	probes.Wait()
+	return results
+}
+
+// probeAll returns the best result among several URLs of one server.
+func (t *Tracker) probeAll(ctx context.Context, urls []string) probeResult {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make([]probeResult, len(urls))
+	var probes sync.WaitGroup
+	for i, url := range urls {
+		probes.Go(func() {
+			results[i] = t.probe(ctx, url)
+			if results[i].readiness >= unauthorized {
+				cancel()
+			}
+		})
+	}
+	probes.Wait()
+	return slices.MaxFunc(results, func(a, b probeResult) int { return int(a.readiness - b.readiness) })
+}
+
+func (t *Tracker) probe(ctx context.Context, url string) probeResult {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/readyz", nil)
+	if err != nil {
+		return probeResult{unready, url, err.Error()}
+	}
+	response, err := t.client.Do(request)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return probeResult{notListening, url, url + " refuses connections"}
+	}
+	if err != nil {
+		return probeResult{unready, url, url + " does not respond"}
+	}
+	defer response.Body.Close() //nolint:errcheck // only the status code matters
+	switch response.StatusCode {
+	case http.StatusOK:
+		return probeResult{ready, url, ""}
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return probeResult{unauthorized, url, ""}
+	default:
+		return probeResult{unready, url, fmt.Sprintf("%s/readyz returns %d", url, response.StatusCode)}
+	}
+}
+
+// urlsOf returns the URLs at which the API server beside a member may listen.
+func urlsOf(member etcd.Member, ports []string, lastReadyURL string) []string {
+	var urls []string
+	hosts := hostsOf(member)
+	if last, err := url.Parse(lastReadyURL); err == nil && slices.Contains(hosts, last.Hostname()) {
+		urls = append(urls, lastReadyURL)
+	}
+	for _, host := range hosts {
+		for _, port := range ports {
+			urls = appendUnique(urls, "https://"+net.JoinHostPort(host, port))
+		}
+	}
+	return urls
+}
+
+// hostsOf returns the hosts that a member advertises, without those that would lead back to this machine.
+func hostsOf(member etcd.Member) []string {
+	var hosts []string
+	for _, advertised := range slices.Concat(member.ClientURLs, member.PeerURLs) {
+		u, err := url.Parse(advertised)
+		if err != nil {
+			continue
+		}
+		host := u.Hostname()
+		ip := net.ParseIP(host)
+		isLocal := host == "" || host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
+		if !isLocal {
+			hosts = appendUnique(hosts, host)
+		}
+	}
+	return hosts
+}
+
+// portsOf returns the ports of HTTPS URLs. It skips empty ones.
+func portsOf(urls ...string) []string {
+	var ports []string
+	for _, text := range urls {
+		if text == "" {
+			continue
+		}
+		port := "443"
+		if u, err := url.Parse(text); err == nil && u.Port() != "" {
+			port = u.Port()
+		}
+		ports = appendUnique(ports, port)
+	}
+	return ports
+}
+
+func appendUnique(list []string, value string) []string {
+	if slices.Contains(list, value) {
+		return list
+	}
+	return append(list, value)
+}

@@ -1,0 +1,153 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+)
+
+// This file keeps a rollback from starting an old etcd on data that a newer minor version has migrated. Whether that has happened depends on the versions
+// of the members, and not on the health of the Pod: an etcd with a mistyped probe serves and migrates like any other.
+
+// errEtcdPinned restarts a rollback whose target has changed.
+var errEtcdPinned = errors.New("the rollback keeps the upgraded etcd")
+
+// recordEtcdBaseline records the state of the etcd member before a change gives it an image that may be of a newer minor version.
+func (r *Rollout) recordEtcdBaseline(ctx context.Context, t *transaction, change manifestdir.Change) error {
+	if r.Etcd == nil || r.Etcd.Baseline == nil || !takesEtcdDown(change) {
+		return nil
+	}
+	old := *change.Old
+	isRecorded := t.Etcd != nil && t.Etcd.Image == etcdOf(old).Container.Image
+	if isRecorded || !has(t.from, old) || len(findEtcdUpgrades(old, t.to)) == 0 {
+		return nil
+	}
+	baseline := r.Etcd.Baseline(ctx, old)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	t.Etcd = &baseline
+	return r.save(t)
+}
+
+// pinUpgradedEtcd makes a rollback keep the upgraded etcd if the old one may be unable to read the data. It reports whether the target of the
+// rollback has changed. It is called just before the old manifest is written, and again if the node is unhealthy with that manifest.
+func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
+	scan, err := r.Dir.Scan()
+	if err != nil {
+		return false // no manifest can be written either
+	}
+	for _, old := range t.from {
+		upgrades := slices.Concat(findEtcdUpgrades(old, t.to), findEtcdUpgrades(old, t.left))
+		if len(upgrades) == 0 {
+			continue
+		}
+		upgraded := upgrades[0]
+		if i := slices.IndexFunc(upgrades, func(m render.Manifest) bool { return has(scan.Pods(), m) }); i >= 0 {
+			upgraded = upgrades[i]
+		}
+		found := scan.Pods().Of(old.File)
+		hasOldImage := found != nil && etcdOf(*found).Container.Image == etcdOf(old).Container.Image
+		if hasOldImage && found.Stamp.Attempt <= t.Attempt && len(t.Left) == 0 {
+			continue // the change has not reached etcd
+		}
+		migration := r.checkMigration(ctx, t, old, upgraded)
+		if ctx.Err() != nil {
+			return false
+		}
+		// Without evidence, a migration is assumed if the tags show an upgrade. That does not overturn an earlier decision to restore the old image.
+		isAssumed := migration.State == etcd.MaybeMigrated && etcdOf(upgraded).Version() != nil && !hasOldImage
+		if migration.State == etcd.Migrated || isAssumed {
+			r.keepEtcdProgram(t, old, upgraded, migration.Reason)
+			return true
+		}
+		if !hasOldImage {
+			r.Log.WithField("pod", old.String()).Info("restoring the previous image of etcd: " + migration.Reason)
+		}
+	}
+	return false
+}
+
+// checkMigration gathers the evidence on whether the old etcd can still read the data.
+func (r *Rollout) checkMigration(ctx context.Context, t *transaction, old, upgraded render.Manifest) (migration etcd.Migration) {
+	var baseline history.EtcdBaseline
+	if t.Etcd != nil && t.Etcd.Image == etcdOf(old).Container.Image {
+		baseline = *t.Etcd
+	}
+	oldVersion := etcdOf(old).Version()
+	if oldVersion == nil {
+		oldVersion, _ = version.ParseGeneric(baseline.Version)
+	}
+	if oldVersion == nil {
+		return etcd.Migration{State: etcd.NotMigrated, Reason: "its version is unknown, so no upgrade can be detected"}
+	}
+	if next := etcdOf(upgraded).Version(); next != nil && !etcd.IsNewerMinor(next, oldVersion) {
+		return etcd.Migration{State: etcd.NotMigrated, Reason: "the minor version has not risen"}
+	}
+	r.block(ctx, func() {
+		if r.Etcd == nil || r.Etcd.CheckMigration == nil {
+			migration = etcd.CheckData(old.Pod, oldVersion)
+			return
+		}
+		migration = r.Etcd.CheckMigration(ctx, old.Pod, upgraded.Pod, oldVersion, baseline.Others)
+	})
+	return migration
+}
+
+// keepEtcdProgram changes the target of a rollback, so that it keeps the image, command, environment and files of the upgraded etcd. If the change
+// consists of nothing else, no rollback is left, and the transaction goes forward again.
+func (r *Rollout) keepEtcdProgram(t *transaction, old, upgraded render.Manifest, reason string) {
+	log := r.log(t.To).WithField("pod", old.String())
+	merged, err := mergeEtcdProgram(old, upgraded)
+	if err != nil {
+		log.WithError(err).Error("keeping the whole new manifest of etcd, because it cannot be merged with the old one")
+		merged = upgraded
+		merged.File = old.File
+	}
+	kept := fmt.Sprintf("etcd keeps the image %s with its command, environment and files, because %s", etcdOf(upgraded).Container.Image, reason)
+	log.Warn(kept)
+	t.Back.Reason += "; " + kept
+	if union(render.Manifests{merged}, t.from).Digest() == t.target().Digest() {
+		t.Stuck = t.Back.Reason
+		t.Back = nil
+	}
+	if err := r.moveStart(t, merged); err != nil {
+		log.WithError(err).Error("continuing the rollback without a record of that")
+	}
+}
+
+// findEtcdUpgrades returns the manifests that replace an etcd with an image that is, or may be, of a newer minor version.
+func findEtcdUpgrades(old render.Manifest, candidates render.Manifests) render.Manifests {
+	before, runs := controlplane.Find(old.Pod, controlplane.Etcd)
+	if !runs {
+		return nil
+	}
+	var upgrades render.Manifests
+	for _, m := range candidates {
+		after, runs := controlplane.Find(m.Pod, controlplane.Etcd)
+		if !runs || after.Container.Image == before.Container.Image {
+			continue
+		}
+		isRenamed := candidates.Of(old.File) == nil
+		isSameMinor := before.Version() != nil && after.Version() != nil && !etcd.IsNewerMinor(after.Version(), before.Version())
+		if (m.File == old.File || isRenamed) && !isSameMinor {
+			upgrades = append(upgrades, m)
+		}
+	}
+	return upgrades
+}
+
+// etcdOf returns the etcd that a Pod runs, or the zero value.
+func etcdOf(m render.Manifest) controlplane.Component {
+	component, _ := controlplane.Find(m.Pod, controlplane.Etcd)
+	return component
+}
