@@ -70,7 +70,7 @@ func byOverlay(ctx context.Context, before side, fleet nodeselect.Fleet) (sets m
 		if _, err := fs.Stat(before.tree, overlay.Path); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		set, err := render.Overlays(ctx, before.tree, []string{overlay.Path}, anyNode)
+		set, err := render.Overlays(ctx, before.tree, []string{overlay.Path}, defaultNodeName(overlay))
 		if errors.Is(err, gitsrc.ErrDamagedCache) {
 			return nil, nil, fmt.Errorf("--since: %w", err)
 		} else if err != nil {

@@ -70,7 +70,7 @@ func surveyFleet(ctx context.Context, tree fs.FS, batch *render.Batch, nodes []n
 	}
 	for i, overlay := range fleet.Overlays {
 		if !used[overlay.Path] {
-			s.checkUnused(ctx, batch, overlay.Path, fmt.Sprintf("overlays[%d]", i), data)
+			s.checkUnused(ctx, batch, overlay, fmt.Sprintf("overlays[%d]", i), data)
 		}
 	}
 	return s, nil
@@ -83,10 +83,10 @@ func (s *survey) broken(node string) bool {
 }
 
 // checkUnused checks an overlay that no node uses, as validate does without an inventory.
-func (s *survey) checkUnused(ctx context.Context, batch *render.Batch, overlay, field string, fleetFile []byte) {
+func (s *survey) checkUnused(ctx context.Context, batch *render.Batch, overlay nodeselect.Overlay, field string, fleetFile []byte) {
 	s.unused.add("", "", finding{File: nodeselect.File, Line: strictyaml.Line(fleetFile, field), Field: field,
-		Message: fmt.Sprintf("overlay %s is for no node of the inventory", overlay)})
-	if _, err := batch.Overlays(ctx, []string{overlay}, anyNode); err != nil {
+		Message: fmt.Sprintf("overlay %s is for no node of the inventory", overlay.Path)})
+	if _, err := batch.Overlays(ctx, []string{overlay.Path}, defaultNodeName(overlay)); err != nil {
 		s.errors.addError("", err)
 	}
 }

@@ -139,7 +139,11 @@ func validateTree(ctx context.Context, tree fs.FS, before side, node string, kub
 	sets := map[string]render.Manifests{}
 	for _, overlay := range fleet.Overlays {
 		result := overlayValidity{Path: overlay.Path, Pods: []string{}}
-		manifests, err := render.Overlays(ctx, tree, []string{overlay.Path}, node)
+		name := node
+		if name == anyNode {
+			name = defaultNodeName(overlay)
+		}
+		manifests, err := render.Overlays(ctx, tree, []string{overlay.Path}, name)
 		if err == nil {
 			err = cmp.Or(kubelet.refuses(manifests), scaffold.CheckPods(tree, manifests))
 		}
