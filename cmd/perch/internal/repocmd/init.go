@@ -21,6 +21,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/standin"
 )
 
 // initOptions are the flags of init.
@@ -49,10 +50,11 @@ renders the result as the agent will, and compares it with the manifests in plac
 or there is no repository. It writes nothing outside DIR, and does not run git.
 
 With --into a further node is added to such a repository; nothing changes for the nodes in it. A node that is in it already is taken in as it
-runs now: so the manifests that kubeadm upgrade has written get into the repository.
+runs now: so the manifests that kubeadm upgrade has written get into the repository. Files, patches, comments and stand-ins that
+you wrote are kept. init names the flags and volumes that the repository has and the node runs without.
 
 Secrets do not belong into a repository: a value that looks like one is an error. init names the files that Pods mount from this node. With
---with-files it copies them, as ConfigMaps that no Pod uses yet; files with secrets stay on the node.
+--with-files it copies them, as ConfigMaps that no Pod uses yet; files that may hold secrets stay on the node.
 Comments of manifests are lost. Addresses do not become the downward API's $(HOST_IP): that would be another Pod, which
 restarts. The README.md in the repository says how to do that later.`,
 		Example: `  perch init fleet
@@ -194,7 +196,8 @@ func (i *initOptions) run(ctx context.Context, folder string) (_ Initialised, er
 	}
 	result := Initialised{Folder: folder, Node: i.node.Name, Overlay: repository.Overlay, Digest: digest,
 		Pods: []string{}, Values: append([]string{}, slices.Sorted(maps.Keys(repository.Values))...),
-		Patched: append([]string{}, repository.Patched...), Own: append([]string{}, repository.Own...), Starts: repository.Starts, Lost: repository.Lost, Absent: append([]string{}, repository.Absent...),
+		Patched: append([]string{}, repository.Patched...), Own: append([]string{}, repository.Own...), Starts: repository.Starts, Absent: append([]string{}, repository.Absent...),
+		Pending: repository.Pending, Omissions: repository.Omissions, OmissionPatches: repository.OmissionPatches,
 		LeftOut: append([]scaffold.SkippedFile{}, found.LeftOut...), Comments: append([]string{}, found.Commented...), added: i.into, renewed: repository.Renewed, moved: repository.Moved, from: from, url: i.url, agents: i.agents(),
 		Downtimes: shortenable(found.Manifests), Files: mounted, OtherFiles: scaffold.OtherFiles(repository.Tree(), mounted), withFiles: i.files}
 	for _, m := range found.Manifests {
@@ -208,6 +211,9 @@ func (i *initOptions) make(ctx context.Context, folder string, found scaffold.Fo
 	if i.into {
 		existing, err := os.OpenRoot(folder) // and never closed: the repository is read until the end
 		if err != nil {
+			return scaffold.Repository{}, err
+		}
+		if err := i.checkLeftOut(ctx, existing.FS()); err != nil {
 			return scaffold.Repository{}, err
 		}
 		return scaffold.Add(ctx, existing.FS(), i.node, i.labels, found.Manifests)
@@ -226,6 +232,29 @@ func (i *initOptions) make(ctx context.Context, folder string, found scaffold.Fo
 	return scaffold.New(ctx, i.node, found.Manifests)
 }
 
+// checkLeftOut refuses to leave out a Pod that the repository has for this node: the agent would remove a manifest that it no longer renders.
+func (i *initOptions) checkLeftOut(ctx context.Context, tree fs.FS) error {
+	if len(i.leaveOut) == 0 {
+		return nil
+	}
+	set, _ := agent.Manifests(ctx, tree, nodeselect.Node{Name: i.node.Name, Labels: i.labels}) //nolint:errcheck // a new node has no Pods, and Add reports other errors
+	for _, file := range i.leaveOut {
+		if m := set.Of(file); m != nil {
+			return fmt.Errorf("--leave-out %s: %s has Pod %s for this node; run init without this flag, or remove the Pod from the repository first", file, m.Overlay, m)
+		}
+	}
+	return nil
+}
+
+// isExpectedChange reports whether the agent would make a change without init, too. It installs a stand-in only when that is needed.
+func isExpectedChange(repository scaffold.Repository, change manifestdir.Change) bool {
+	if change.Action != manifestdir.Add {
+		return slices.Contains(repository.Pending, change.Pod())
+	}
+	_, isStandIn := standin.Of(change.New.Pod)
+	return isStandIn || slices.Contains(repository.Starts, change.Pod())
+}
+
 // verify renders the repository as the agent will. It returns an error if a Pod on this node would restart, start or stop.
 func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository, found render.Manifests) (string, error) {
 	set, err := agent.Manifests(ctx, repository.Tree(), nodeselect.Node{Name: i.node.Name, Labels: i.labels})
@@ -241,7 +270,7 @@ func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository
 	}
 	problems := []error{scan.InTheWay(set, nil)}
 	for _, change := range scan.Plan(set, nil) {
-		if change.Action == manifestdir.Add && slices.Contains(repository.Starts, change.Pod()) {
+		if isExpectedChange(repository, change) {
 			continue
 		}
 		e := explain.Of(change)

@@ -19,15 +19,18 @@ type Initialised struct {
 	Node     string                 `json:"node"`
 	Overlay  string                 `json:"overlay"`
 	Pods     []string               `json:"pods"`
-	Digest   string                 `json:"digest"`           // of the node's revision
-	Values   []string               `json:"values"`           // names of values that only this node has
-	Patched  []string               `json:"patched"`          // Pods that differ from base in more than that
-	Own      []string               `json:"own"`              // Pods that no other node has
-	Absent   []string               `json:"absent"`           // Pods of base that this node does not run
-	Starts   []string               `json:"starts,omitempty"` // Pods that are new to this node, from overlays that are for it already
-	Lost     []string               `json:"lost,omitempty"`   // flags that the repository had for this node, and that it does not run any more
+	Digest   string                 `json:"digest"`            // of the node's revision
+	Values   []string               `json:"values"`            // names of values that only this node has
+	Patched  []string               `json:"patched"`           // Pods that differ from base in more than that
+	Own      []string               `json:"own"`               // Pods that no other node has
+	Absent   []string               `json:"absent"`            // Pods of base that this node does not run
+	Starts   []string               `json:"starts,omitempty"`  // Pods that the repository has for this node, and that it does not run yet
+	Pending  []string               `json:"pending,omitempty"` // Pods that this node runs from another commit, and that stay as the repository has them
 	LeftOut  []scaffold.SkippedFile `json:"leftOut"`
 	Comments []string               `json:"commentsLost"` // files whose comments are not in the repository
+
+	scaffold.Omissions
+	OmissionPatches []string `json:"omissionPatches,omitempty"` // the files that remove omissions for this node
 
 	Downtimes []explain.Downtime `json:"downtimes,omitempty"` // that a setting would shorten; it is not in the repository, since Pods restart for it
 
@@ -85,6 +88,7 @@ func (r Initialised) text(out io.Writer) error {
 	if r.url != "" {
 		w.Printf("perch leaves the Pods of %s alone until the kubelet has that as its staticPodURL no more.\n", r.url)
 	}
+	r.printOmissions(w)
 	w.Printf("\nNext, look at it and push it:\n\n  cd %s\n", r.Folder)
 	if !r.added {
 		w.Printf("  git init -b main                         # unless it is a clone\n")
@@ -112,7 +116,7 @@ func (r Initialised) filesText(w *terminal.Writer) {
 		if f.Secret == "" {
 			plain = append(plain, f.String())
 		} else {
-			secret = append(secret, f.String())
+			secret = append(secret, fmt.Sprintf("%s: %s", f, f.Secret))
 		}
 	}
 	switch list := strings.Join(plain, ", "); {
@@ -125,7 +129,7 @@ func (r Initialised) filesText(w *terminal.Writer) {
 		w.Printf("Files that Pods mount from this node, and that a push does not change: %s; --with-files makes ConfigMaps of them\n", list)
 	}
 	if len(secret) > 0 {
-		w.Printf("Files that look like secrets, and stay on the node: %s; encrypted by sops they could be in the repository\n", strings.Join(secret, ", "))
+		w.Printf("Files that may hold secrets stay on the node. To manage one with perch, encrypt it with sops, or copy it yourself if it is harmless:\n  %s\n", strings.Join(secret, "\n  "))
 	}
 	for _, f := range r.OtherFiles {
 		w.Printf("%s differs from the one in components/files: before you use that, give this node a ConfigMap of its own\n", f)
@@ -151,11 +155,16 @@ func (r Initialised) renewedText(out io.Writer) error {
 	} else if len(r.Patched) > 0 {
 		w.Printf("Different from base in more than its own values, and so patched in %s: %s\n", r.Overlay, strings.Join(r.Patched, ", "))
 	}
-	if len(r.Lost) > 0 {
-		w.Printf("\nThe repository had flags that this node does not run any more: %s\n", strings.Join(r.Lost, ", "))
-		w.Printf("kubeadm writes what its ClusterConfiguration says. To have them back, write them into the repository before you push. So that the next upgrade keeps them:\n\n")
-		w.Printf("  perch render %s --node %s -o kubeadm\n", r.Folder, r.Node)
+	if len(r.Absent) > 0 {
+		w.Printf("Pods of the repository that this node does not run, removed by a patch in %s: %s\n", r.Overlay, strings.Join(r.Absent, ", "))
 	}
+	if len(r.Starts) > 0 {
+		w.Printf("The repository keeps these Pods, and perch will start them on this node unless you remove them: %s\n", strings.Join(r.Starts, ", "))
+	}
+	if len(r.Pending) > 0 {
+		w.Printf("The repository keeps its own version of these Pods, which the node runs from another commit; perch will restart them: %s\n", strings.Join(r.Pending, ", "))
+	}
+	r.printOmissions(w)
 	w.Printf("\nNext, look at it and push it:\n\n  cd %s\n  git diff\n  git add -A && git commit -m 'take in the upgrade of %s'\n  git push origin HEAD:main\n", r.Folder, r.Node)
 	w.Printf("\nThen, on the node, if you hold it:\n\n  perch release\n")
 	return w.Err

@@ -41,7 +41,8 @@ func NewRender(o *cli.Options) *cobra.Command {
 the result. It needs no configuration and no node: run it before you push.
 
 With -o kubeadm it prints what the control plane has beyond kubeadm's own defaults, as the fields of kubeadm's ClusterConfiguration. kubeadm upgrade and join
-write manifests by that, and know nothing of the repository: what is missing there is gone after the next upgrade.`,
+write manifests by that, and know nothing of the repository: what is missing there is gone after the next upgrade. A comment names the flags
+and volumes that a ClusterConfiguration cannot hold, such as those of ConfigMaps and Secrets.`,
 		Example: `  perch render examples/fleet --node cp-1 --label node-role.kubernetes.io/control-plane=
 
   # Which files would a node get?
@@ -98,12 +99,20 @@ func writeForKubeadm(out io.Writer, node string, manifests render.Manifests) err
 		return err
 	}
 	w := &terminal.Writer{Out: out}
-	if len(fields) == 0 {
-		w.Printf("# The control plane of node %s has no flag, variable or folder of the host that kubeadm would not give it by itself.\n", node)
-		return w.Err
+	omitted := scaffold.OmittedForKubeadm(node, manifests)
+	if len(omitted) > 0 {
+		w.Printf("# Warning: these cannot be in a ClusterConfiguration, so kubeadm upgrade and kubeadm join start the control plane without them:\n")
+		for _, item := range omitted {
+			w.Printf("#   %s\n", item)
+		}
 	}
-	w.Printf("# Fields of kubeadm's ClusterConfiguration (kubeadm.k8s.io/v1beta4), by the manifests of node %s. What else they have, such as resources or further\n"+
-		"# containers, kubeadm takes as patches: kubeadm upgrade apply --patches.\n%s", node, fields)
+	switch {
+	case len(fields) > 0:
+		w.Printf("# Fields of kubeadm's ClusterConfiguration (kubeadm.k8s.io/v1beta4), by the manifests of node %s. What else they have, such as resources or further\n"+
+			"# containers, kubeadm takes as patches: kubeadm upgrade apply --patches.\n%s", node, fields)
+	case len(omitted) == 0:
+		w.Printf("# The control plane of node %s has no flag, variable or folder of the host that kubeadm would not give it by itself.\n", node)
+	}
 	return w.Err
 }
 

@@ -30,12 +30,18 @@ func podsOfBase(tree fs.FS) (pods []basePod) {
 			return nil
 		}
 		data, _ := fs.ReadFile(tree, file)
-		if document, err := kyaml.Parse(string(data)); err == nil && document.GetKind() == "Pod" {
+		if document, err := kyaml.Parse(string(data)); err == nil && isPod(document) {
 			pods = append(pods, basePod{file, cmp.Or(document.GetNamespace(), "default"), document.GetName(), document})
 		}
 		return nil
 	})
 	return pods
+}
+
+// isPod reports whether a document is a Pod. The accessors of kyaml panic on a list of odd length, such as a JSON patch.
+func isPod(document *kyaml.RNode) bool {
+	metadata := findValue(document.YNode(), "metadata")
+	return metadata != nil && metadata.Kind == kyaml.MappingNode && document.GetKind() == "Pod"
 }
 
 // CheckBase compares base with the slots of nodes' values. It reports values that have no effect, since they are not PER-NODE, and slots

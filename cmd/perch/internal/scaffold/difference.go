@@ -1,11 +1,11 @@
 package scaffold
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/render/podcheck"
 )
 
 // operation is one step of a JSON patch (RFC 6902).
@@ -22,69 +23,41 @@ type operation struct {
 	Value any    `json:"value,omitempty"`
 }
 
-// difference is a JSON patch that makes one Pod of another. kustomize applies it to the first one as the repository has it.
-func difference(from, to render.Manifest) ([]byte, error) {
-	a, err := decode(from.Content())
+// generatePatches returns the JSON patches that turn a Pod of the repository into a running one: the changes, and then the omissions.
+func generatePatches(from, to render.Manifest) ([]patchFile, error) {
+	if from.Digest == to.Digest {
+		return nil, nil
+	}
+	if isStandIn(from) && !isStandIn(to) {
+		return nil, fmt.Errorf("%s: Pod %s is a stand-in in the repository, but a plain static Pod on this node; "+
+			"remove the annotation %s in the repository or the manifest on the node, and run init again", to.File, to, podcheck.StandsInFor)
+	}
+	source, err := sourceDocument(from)
 	if err != nil {
 		return nil, err
 	}
-	b, err := decode(to.Content())
+	running, err := restoreReferences(from, to)
 	if err != nil {
 		return nil, err
 	}
-	if from.Source != nil {
-		source, err := decode(from.Source)
-		if err != nil {
-			return nil, err
-		}
-		a, b = source, referring(source, a, b)
+	complete := restoreOmissions(from.Pod, source, running)
+	patches := []patchFile{
+		{operations: difference(source, complete)},
+		{operations: difference(complete, running), isOmissions: true},
 	}
-	var p patcher // a test comes before each operation: a later edit of base is an error then, and is not undone for this node
-	p.value("", a, b)
-	return yaml.Marshal(p.operations)
+	return slices.DeleteFunc(patches, func(p patchFile) bool { return len(p.operations) == 0 }), nil
 }
 
-// referring returns a part of a Pod that runs, with references to ConfigMaps where it has what they became: source is the same part with them, and became is that with
-// ConfigMaps in their places.
-func referring(source, became, runs any) any {
-	if reflect.DeepEqual(became, runs) {
-		return source
-	}
-	switch runs := runs.(type) {
-	case map[string]any:
-		source, _ := source.(map[string]any)
-		became, _ := became.(map[string]any)
-		result := map[string]any{}
-		for key, value := range runs {
-			if before, had := source[key]; had {
-				result[key] = referring(before, became[key], value)
-			} else if !reflect.DeepEqual(became[key], value) { // else the ConfigMaps have brought it
-				result[key] = value
-			}
-		}
-		return result
-	case []any:
-		source, _ := source.([]any)
-		became, _ := became.([]any)
-		if len(source) != len(became) { // variables that came from a whole ConfigMap
-			return runs
-		}
-		result := slices.Clone(runs)
-		for i, item := range runs {
-			same := slices.IndexFunc(became, func(other any) bool {
-				return reflect.DeepEqual(other, item) || nameOf(item) != "" && nameOf(other) == nameOf(item)
-			})
-			if same >= 0 {
-				result[i] = referring(source[same], became[same], item)
-			}
-		}
-		return result
-	}
-	return runs
+// difference returns the operations that turn one document into another. A test precedes each change, so that a later edit of base is an
+// error and is not undone for this node.
+func difference(from, to map[string]any) []operation {
+	var p patcher
+	p.value("", from, to)
+	return p.operations
 }
 
 // decode reads a Pod. It always has annotations: render has kustomize write there where an object is from, so each is patched by itself.
-func decode(data []byte) (any, error) {
+func decode(data []byte) (map[string]any, error) {
 	pod, err := fieldsOf(data)
 	if metadata, ok := pod["metadata"].(map[string]any); ok && metadata["annotations"] == nil {
 		metadata["annotations"] = map[string]any{}
@@ -212,10 +185,12 @@ func (p *patcher) testWhole(path string, item any) {
 	p.add("test", path, item)
 }
 
-// refers reports whether a part of a Pod names a ConfigMap. kustomize adds the hash of its content to the name only after the patch.
+var referenceField = regexp.MustCompile(`"(configMap|configMapRef|configMapKeyRef|secret)":\{`)
+
+// refers reports whether a part of a Pod names a ConfigMap or Secret. A patch cannot test that name, which kustomize changes later.
 func refers(part any) bool {
 	text, err := json.Marshal(part)
-	return err == nil && bytes.Contains(text, []byte(`"configMap`))
+	return err == nil && referenceField.Match(text)
 }
 
 func nameOf(item any) string {

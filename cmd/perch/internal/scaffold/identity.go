@@ -75,6 +75,11 @@ func (k identity) own(m render.Manifest, field, value string) bool {
 	if slices.ContainsFunc(controlplane.Of(m.Pod), func(c controlplane.Component) bool { return slices.Contains(identityFields[c.Name], field) }) {
 		return true
 	}
+	return k.isMentionedIn(value)
+}
+
+// isMentionedIn reports whether a value contains the node's name or one of its addresses.
+func (k identity) isMentionedIn(value string) bool {
 	if mentions(value, k.name, "-") {
 		return true
 	}

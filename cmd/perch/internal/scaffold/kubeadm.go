@@ -56,6 +56,26 @@ const (
 // kubeadmVolumes are the names of the volumes that kubeadm mounts by itself.
 var kubeadmVolumes = strings.Fields("ca-certs etc-ca-certificates etc-pki etc-pki-ca-trust etc-pki-tls-certs k8s-certs usr-local-share-ca-certificates usr-share-ca-certificates flexvolume-dir kubeconfig")
 
+// retiredKubeadmFlags are the flags that only older releases of kubeadm set.
+var retiredKubeadmFlags = map[string][]string{
+	controlplane.Etcd: {"--experimental-initial-corrupt-check=true", "--experimental-watch-progress-notify-interval=5s"},
+}
+
+// isKubeadmDefault reports whether an item of a list in a control-plane Pod is a flag or volume that kubeadm writes without being asked.
+func isKubeadmDefault(pod *corev1.Pod, field string, item any) bool {
+	for _, component := range controlplane.Of(pod) {
+		if isVolumeList(field) {
+			return slices.Contains(kubeadmVolumes, nameOf(item)) && !refers(item)
+		}
+		word, _ := item.(string)
+		flag, value, _ := strings.Cut(strings.TrimPrefix(word, "--"), "=")
+		if value != "" && kubeadmFlags[component.Name][flag] == value || slices.Contains(retiredKubeadmFlags[component.Name], word) {
+			return true
+		}
+	}
+	return false
+}
+
 // The fields of kubeadm's ClusterConfiguration, v1beta4, that a component's flags, variables and mounts go to.
 type kubeadmComponent struct {
 	ExtraArgs    []kubeadmArg    `json:"extraArgs,omitempty"`
@@ -87,7 +107,7 @@ func ForKubeadm(node string, set render.Manifests) ([]byte, error) {
 				continue
 			}
 			written := configMapMounts(m.Pod.Spec, c.Container)
-			found := kubeadmComponent{ExtraArgs: extraArgs(c.Container, defaults, certificates, func(value string) bool { return marks.own(m, "", value) || isIn(written, value) })}
+			found := kubeadmComponent{ExtraArgs: extraArgs(c.Container, defaults, certificates, func(value string) bool { return marks.own(m, "", value) || namesFileIn(written, value) })}
 			found.ExtraEnvs = slices.DeleteFunc(slices.Clone(c.Container.Env), func(e corev1.EnvVar) bool { return strings.HasSuffix(strings.ToLower(e.Name), "_proxy") }) // those of kubeadm's own shell
 			if c.Name != controlplane.Etcd {
 				found.ExtraVolumes = extraVolumes(m.Pod.Spec, c.Container)
@@ -132,6 +152,22 @@ func isIn(places []string, file string) bool {
 	return slices.ContainsFunc(places, func(place string) bool { return file == place || strings.HasPrefix(file, place+"/") })
 }
 
+// namesFileIn reports whether a flag's value, which may be a list such as "cert,key:name", names a file in one of these places.
+func namesFileIn(places []string, value string) bool {
+	return slices.ContainsFunc(splitPaths(value), func(file string) bool { return isIn(places, file) })
+}
+
+// splitPaths returns the absolute paths in a flag's value.
+func splitPaths(value string) []string {
+	var paths []string
+	for _, part := range strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune(",:=", r) }) {
+		if path.IsAbs(part) {
+			paths = append(paths, path.Clean(part))
+		}
+	}
+	return paths
+}
+
 // certificatesDir is the field of that name, which kubeadm's own flags follow.
 func certificatesDir(set render.Manifests) string {
 	for _, m := range set {
@@ -145,19 +181,11 @@ func certificatesDir(set render.Manifests) string {
 // extraArgs returns the flags that kubeadm would not set by itself. A repeated flag is listed with all its values, since the first of them
 // replaces kubeadm's own. Values of this node alone are left out: all nodes read the same ClusterConfiguration.
 func extraArgs(c corev1.Container, defaults map[string]string, certificates string, own func(value string) bool) []kubeadmArg {
-	var all, extra []kubeadmArg
+	var extra []kubeadmArg
+	all := parseArgs(c)
 	count := map[string]int{}
-	for _, word := range slices.Concat(c.Command, c.Args) {
-		if flag, isFlag := strings.CutPrefix(word, "--"); isFlag {
-			name, value, given := strings.Cut(flag, "=")
-			if !given {
-				value = "true" // unless the next word is its value
-			}
-			all = append(all, kubeadmArg{name, value})
-			count[name]++
-		} else if len(all) > 0 {
-			all[len(all)-1].Value = word
-		}
+	for _, arg := range all {
+		count[arg.Name]++
 	}
 	for _, arg := range all {
 		usual, given := defaults[arg.Name]
@@ -167,6 +195,23 @@ func extraArgs(c corev1.Container, defaults map[string]string, certificates stri
 		extra = append(extra, arg)
 	}
 	return extra
+}
+
+// parseArgs returns the long flags of a container in their order.
+func parseArgs(c corev1.Container) []kubeadmArg {
+	var all []kubeadmArg
+	for _, word := range slices.Concat(c.Command, c.Args) {
+		if flag, isFlag := strings.CutPrefix(word, "--"); isFlag {
+			name, value, given := strings.Cut(flag, "=")
+			if !given {
+				value = "true" // unless the next word is its value
+			}
+			all = append(all, kubeadmArg{name, value})
+		} else if len(all) > 0 {
+			all[len(all)-1].Value = word
+		}
+	}
+	return all
 }
 
 // extraVolumes returns the host's folders and files that kubeadm would not mount by itself.

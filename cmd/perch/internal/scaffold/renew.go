@@ -4,125 +4,109 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"path"
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/standin"
 )
 
-// This file updates a node that the repository has already, as after `kubeadm upgrade`. Nothing changes for the other nodes. Base is what
-// most nodes run. While few are upgraded, these have patches. Once it takes fewer patches to keep the others as they are, base moves on. So
-// the last upgrade leaves no patch.
-
-// renew writes a node's overlay anew. The fleet file has its entry already.
+// renew updates the overlay of a node that the repository has already, as after `kubeadm upgrade` or a new disk. Nothing changes for the
+// other nodes.
 func renew(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
-	overlay := path.Join(overlaysFolder, node.Name)
-	before, err := render.Overlays(ctx, existing, []string{overlay}, node.Name)
+	r := newRepository(existing, map[string][]byte{}, node.Name)
+	r.Renewed = true
+	previous, err := render.Overlays(ctx, existing, []string{r.Overlay}, node.Name)
 	if err != nil {
-		return Repository{}, fmt.Errorf("%w; mend it, or remove %s and its entry in %s to make it anew", err, overlay, nodeselect.File)
+		return Repository{}, fmt.Errorf("%w; correct %s, and run init again", err, r.Overlay)
 	}
-	fleet.Overlays = slices.DeleteFunc(slices.Clone(fleet.Overlays), func(o nodeselect.Overlay) bool { return o.Path == overlay })
-	rest, starts, err := otherOverlays(ctx, existing, fleet, node, manifests)
+	others := fleet
+	others.Overlays = slices.DeleteFunc(slices.Clone(fleet.Overlays), func(o nodeselect.Overlay) bool { return o.Path == r.Overlay })
+	running, starts, err := otherOverlays(ctx, existing, others, node, manifests)
 	if err != nil {
 		return Repository{}, err
 	}
-	r, err := build(ctx, existing, map[string][]byte{}, node, rest)
+	r.Starts = starts
+	unpatched, err := r.updateOverlay(ctx, node.Name, previous, running)
 	if err != nil {
-		return r, err
+		return Repository{}, err
 	}
-	if moved := moveBase(ctx, existing, fleet, node, rest, r); moved != nil {
+	if moved := r.moveBase(ctx, others, node.Name, podVersions{previous: previous, unpatched: unpatched, running: r.withoutPending(running)}); moved != nil {
 		r = *moved
 	}
-	r.Starts, r.Renewed, r.Lost = starts, true, lostFlags(before, rest)
-	r.stale = staleFiles(existing, r.files)
-	return r, nil
+	err = r.describeOverlay(node.Name, running)
+	return r, err
 }
 
-// moveBase makes base of what a node runs, if that leaves fewer patches in the repository and changes no other node's Pods; else
-// it returns nil.
-func moveBase(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nodeselect.Node, manifests render.Manifests, stays Repository) *Repository {
-	if len(stays.Patched) == 0 {
-		return nil
-	}
-	files, all, own, err := newBase(node, manifests)
-	if err != nil || len(own) > 0 || len(stays.Absent) > 0 || len(stays.Own) > 0 || !onlyResources(existing) {
-		return nil
-	}
-	if slices.ContainsFunc(podsOfBase(existing), func(p basePod) bool { return files[p.file] == nil }) {
-		return nil // somebody has put it elsewhere, and would go on to edit that
-	}
-	moved, err := build(ctx, existing, files, node, all)
+// updateOverlay makes the node's overlay render the running Pods. It returns the overlay's Pods without generated patches.
+func (r *Repository) updateOverlay(ctx context.Context, node string, previous, running render.Manifests) (render.Manifests, error) {
+	o, err := openOverlay(r, node)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	patchesNow, patchesThen := len(stays.Patched), len(moved.Patched)
-	for _, o := range fleet.Overlays {
-		name := path.Base(o.Path)
-		before, err := render.Overlays(ctx, existing, []string{o.Path}, name)
-		if err != nil {
-			return nil
-		}
-		if o.Path == path.Join(overlaysFolder, name) && slices.Equal(o.NodeNames, []string{name}) {
-			patches, err := fs.Glob(existing, o.Path+"/*-patch.yaml")
-			if err != nil {
-				return nil
-			}
-			then, err := build(ctx, existing, files, nodeselect.Node{Name: name}, before)
-			if err != nil {
-				return nil
-			}
-			patchesNow, patchesThen = patchesNow+len(patches), patchesThen+len(then.Patched)
-		}
-		after, err := render.Overlays(ctx, moved.tree, []string{o.Path}, name)
-		if err != nil || after.Digest() != before.Digest() {
-			return nil
+	o.pinDependedOnPatches(ctx, previous)
+	for _, m := range previous {
+		if got := running.Of(m.File); got != nil && isPending(m, *got) {
+			r.Pending = append(r.Pending, m.String())
 		}
 	}
-	if patchesThen >= patchesNow {
-		return nil
+	slots, err := readSlots(r.tree)
+	if err != nil {
+		return nil, err
 	}
-	moved.Moved = true
-	return &moved
+	adopted := r.withoutPending(running)
+	r.Values = valuesOf(slots, node, running)
+	hasNewValues, err := o.updateValues(valuesOf(slots, node, previous), valuesOf(slots, node, adopted))
+	if err != nil {
+		return nil, err
+	}
+	var changed render.Manifests
+	for _, m := range adopted {
+		o.includePod(m)
+		if was := previous.Of(m.File); was == nil || was.Digest != m.Digest || hasNewValues {
+			changed = append(changed, m)
+		}
+	}
+	unpatched, err := o.renderUnpatched(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("render %s with this node's values: %w", r.Overlay, err)
+	}
+	if err := o.adopt(unpatched, changed); err != nil {
+		return nil, err
+	}
+	for _, m := range previous {
+		switch {
+		case running.Of(m.File) != nil, isStandIn(m):
+		case len(controlplane.Of(m.Pod)) > 0:
+			// kubeadm writes every component that a node should run, and an etcd that starts without data may found a second cluster.
+			o.excludePod(m.Namespace, m.Name)
+		default:
+			// A new disk lacks the Pods that only the repository has.
+			r.Starts = append(r.Starts, m.String())
+		}
+	}
+	r.record(previous, adopted)
+	r.record(unpatched, adopted)
+	return unpatched, o.save(ctx, adopted)
 }
 
-// lostFlags returns the flags that the repository has and the components no longer do: kubeadm upgrade writes what its own configuration
-// says.
-func lostFlags(before, after render.Manifests) []string {
-	var lost []string
-	for _, m := range before {
-		now := after.Of(m.File)
-		if now == nil {
-			continue
-		}
-		for _, was := range controlplane.Of(m.Pod) {
-			is, runs := controlplane.Find(now.Pod, was.Name)
-			for _, flag := range was.Flags() {
-				if runs && !slices.Contains(is.Flags(), flag) {
-					lost = append(lost, was.Name+" --"+flag)
-				}
-			}
-		}
+// isPending reports whether perch wrote a running Pod from another commit, and no patch could keep that version without detaching a
+// ConfigMap, a Secret or a stand-in. The repository's version stays then.
+func isPending(desired, running render.Manifest) bool {
+	if desired.Digest == running.Digest || running.Stamp.Digest != running.Digest {
+		return false
 	}
-	return lost
+	_, err := restoreReferences(desired, running)
+	return err != nil || isStandIn(desired)
 }
 
-// staleFiles returns the files that rewritten overlays no longer have. Their kustomizations do not name them.
-func staleFiles(existing fs.FS, files map[string][]byte) []string {
-	var stale []string
-	for name := range files {
-		folder, isOverlay := path.Dir(name), path.Base(name) == kustomization && path.Dir(path.Dir(name)) == overlaysFolder
-		if !isOverlay {
-			continue
-		}
-		entries, _ := fs.ReadDir(existing, folder) // it may be new
-		for _, entry := range entries {
-			if at := path.Join(folder, entry.Name()); files[at] == nil && path.Ext(at) == ".yaml" && !entry.IsDir() {
-				stale = append(stale, at)
-			}
-		}
-	}
-	slices.Sort(stale)
-	return stale
+func (r *Repository) withoutPending(set render.Manifests) render.Manifests {
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return slices.Contains(r.Pending, m.String()) })
+}
+
+// isStandIn reports whether a Pod is in staticPodPath only while it is needed, so that its absence means nothing.
+func isStandIn(m render.Manifest) bool {
+	_, is := standin.Of(m.Pod)
+	return is
 }

@@ -20,6 +20,8 @@ import (
 	"slices"
 	"strings"
 
+	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
+
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -46,14 +48,17 @@ type Repository struct {
 	Patched []string          // Pods that differ from base in more than the values
 	Own     []string          // Pods that only the overlay has
 	Absent  []string          // Pods of base that the node does not run
-	Starts  []string          // Pods that overlays for several nodes start on this one
+	Starts  []string          // Pods that the repository has for this node, and that it does not run yet
+	Pending []string          // Pods that the node runs from another commit, and that stay as the repository has them
 	Renewed bool              // the repository had this node already
-	Moved   bool              // base is what this node runs now, and other nodes that do not are patched
-	Lost    []string          // flags that the repository had for this node, and that it does not run any more
+	Moved   bool              // base has this node's upgrade now, and other nodes that do not are patched
+
+	Omissions
+	OmissionPatches []string // the files that remove omissions for this node
 
 	files map[string][]byte // what is to be written, by path
 	stale []string          // files that go
-	tree  fs.FS             // all of the repository
+	tree  layered           // all of the repository
 }
 
 // Tree returns the whole repository as it will be.
@@ -61,7 +66,7 @@ func (r Repository) Tree() fs.FS { return r.tree }
 
 // New makes a repository from the manifests of one node.
 func New(ctx context.Context, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
-	files, all, _, err := newBase(node, manifests)
+	files, all, err := newBase(node, manifests)
 	if err != nil {
 		return Repository{}, err
 	}
@@ -72,24 +77,29 @@ func New(ctx context.Context, node nodeselect.Node, manifests render.Manifests) 
 	return build(ctx, nil, files, node, all)
 }
 
-// newBase makes base from a node's Pods, with the component that puts nodes' values into it. It returns all files, and the Pods that do not
-// fit into base.
-func newBase(node nodeselect.Node, manifests render.Manifests) (files map[string][]byte, all, own render.Manifests, err error) {
+// newBase makes base from a node's Pods, with the component that puts nodes' values into it. It returns the files, and all Pods:
+// those that do not fit into base come last.
+func newBase(node nodeselect.Node, manifests render.Manifests) (files map[string][]byte, all render.Manifests, err error) {
+	for _, m := range manifests {
+		if err := checkCopyable(m); err != nil {
+			return nil, nil, err
+		}
+	}
 	shared, own, slots, err := divide(node, manifests)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, nil, err
 	}
 	files = map[string][]byte{}
 	var names []string
 	for _, m := range shared {
 		names = append(names, m.File)
 		if files[path.Join(baseFolder, m.File)], err = withPlaceholders(m, slots); err != nil {
-			return nil, nil, nil, err
+			return nil, nil, err
 		}
 	}
 	files[baseFile] = []byte(kustomizeHeader + list("resources", names))
 	files[componentFile] = component(slots)
-	return files, append(shared, own...), own, nil
+	return files, append(shared, own...), nil
 }
 
 // Add makes what a node adds to a repository of New: its overlay, and its entry in the fleet file. A node that is there already is updated;
@@ -113,7 +123,7 @@ func Add(ctx context.Context, existing fs.FS, node nodeselect.Node, known map[st
 	case err == nil && named:
 		return renew(ctx, existing, before, nodeselect.Node{Name: node.Name, Labels: known}, manifests)
 	case err == nil:
-		return Repository{}, fmt.Errorf("the repository has %s already, which %s does not name: remove it to make it anew", overlay, nodeselect.File)
+		return Repository{}, fmt.Errorf("the repository has %s already, which %s does not name: add an entry for it to keep it, or move it away", overlay, nodeselect.File)
 	case named:
 		return Repository{}, fmt.Errorf("%s names %s already: remove that entry to add the node anew", nodeselect.File, overlay)
 	}
@@ -157,7 +167,7 @@ func otherOverlays(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, 
 		return nil, nil, fmt.Errorf("%s gives this node all that it runs already, by %s: there is nothing to add", nodeselect.File, strings.Join(overlays, ", "))
 	}
 	for _, m := range given {
-		if manifests.Of(m.File) == nil {
+		if manifests.Of(m.File) == nil && !isStandIn(m) {
 			starts = append(starts, m.String())
 		}
 	}
@@ -176,11 +186,41 @@ func IsOurs(tree fs.FS) error {
 
 // build adds a node's overlay to what files and the existing tree hold together.
 func build(ctx context.Context, existing fs.FS, files map[string][]byte, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
-	r := Repository{Overlay: path.Join(overlaysFolder, node.Name), Values: map[string]string{}, files: files, tree: layered{existing, files}}
-	o := &overlay{Repository: &r}
-	if err := o.fromBase(ctx, node, manifests); err != nil {
+	r := newRepository(existing, files, node.Name)
+	if err := r.createOverlay(ctx, node.Name, manifests); err != nil {
 		return r, err
 	}
-	o.write()
-	return r, nil
+	err := r.describeOverlay(node.Name, manifests)
+	return r, err
+}
+
+// describeOverlay fills in how the node's finished overlay differs from base.
+func (r *Repository) describeOverlay(node string, running render.Manifests) error {
+	o, err := openOverlay(r, node)
+	if err != nil {
+		return err
+	}
+	for _, entry := range o.patches {
+		switch {
+		case entry.isRemoval:
+			addOnce(&r.Absent, entry.pod)
+		case entry.isGeneratedFile():
+			addOnce(&r.Patched, entry.pod)
+		}
+		if entry.patch.isOmissions {
+			r.OmissionPatches = append(r.OmissionPatches, entry.file)
+		}
+	}
+	for _, m := range running {
+		for _, resource := range o.resources {
+			document, err := readYAMLFile(r.tree, path.Join(r.Overlay, resource.Value))
+			if err != nil {
+				continue // a directory, such as base
+			}
+			if pod := kyaml.NewRNode(document.root); isPod(pod) && pod.GetName() == m.Name && pod.GetNamespace() == m.Namespace {
+				addOnce(&r.Own, m.String())
+			}
+		}
+	}
+	return nil
 }

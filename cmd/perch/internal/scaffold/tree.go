@@ -2,6 +2,8 @@ package scaffold
 
 import (
 	"io/fs"
+	"maps"
+	"path"
 	"slices"
 	"strings"
 	"testing/fstest"
@@ -45,4 +47,36 @@ func (l layered) ReadDir(name string) ([]fs.DirEntry, error) {
 	}
 	slices.SortFunc(all, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	return all, nil
+}
+
+// newRepository starts the changes for a node. existing is nil for a new repository.
+func newRepository(existing fs.FS, files map[string][]byte, node string) Repository {
+	return Repository{Overlay: path.Join(overlaysFolder, node), files: files, tree: layered{existing, files}}
+}
+
+// clone returns a repository whose files can change independently.
+func (r *Repository) clone() Repository {
+	cloned := *r
+	cloned.files = maps.Clone(r.files)
+	cloned.stale = slices.Clone(r.stale)
+	cloned.tree = layered{r.tree.under, cloned.files}
+	return cloned
+}
+
+func (r *Repository) hasFile(name string) bool {
+	_, err := fs.Stat(r.tree, name)
+	return err == nil && !slices.Contains(r.stale, name)
+}
+
+func (r *Repository) putFile(name string, data []byte) {
+	r.files[name] = data
+	r.stale = slices.DeleteFunc(r.stale, func(stale string) bool { return stale == name })
+}
+
+// removeFile marks a file for removal. It stays visible in the tree, where no kustomization names it any more.
+func (r *Repository) removeFile(name string) {
+	delete(r.files, name)
+	if r.hasFile(name) {
+		r.stale = append(r.stale, name)
+	}
 }

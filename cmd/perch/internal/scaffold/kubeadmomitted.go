@@ -1,0 +1,64 @@
+package scaffold
+
+import (
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+)
+
+// kubeadmEtcdVolumes are the only volumes that kubeadm gives etcd (cmd/kubeadm/app/phases/etcd/local.go).
+var kubeadmEtcdVolumes = []string{"etcd-data", "etcd-certs"}
+
+// OmittedForKubeadm names the flags and volumes that ForKubeadm leaves out although kubeadm does not set them itself, each with the reason.
+func OmittedForKubeadm(node string, set render.Manifests) []string {
+	var omitted []string
+	marks := newIdentity(node, set)
+	for _, m := range set {
+		for _, c := range controlplane.Of(m.Pod) {
+			defaults, isKubeadms := kubeadmFlags[c.Name]
+			if !isKubeadms {
+				continue
+			}
+			mounts := configMapMounts(m.Pod.Spec, c.Container)
+			for _, arg := range extraArgs(c.Container, defaults, certificatesDir(set), func(string) bool { return false }) {
+				if namesFileIn(mounts, arg.Value) {
+					addOnce(&omitted, fmt.Sprintf("%s --%s: names a file of a ConfigMap or Secret", c.Name, arg.Name))
+				} else if marks.isMentionedIn(arg.Value) {
+					addOnce(&omitted, fmt.Sprintf("%s --%s: contains this node's name or address", c.Name, arg.Name))
+				}
+			}
+			args := parseArgs(c.Container)
+			for _, flag := range c.Flags() {
+				value, isDefault := defaults[flag]
+				isDefault = isDefault && (value == "" || value == c.Get(flag))
+				if !isDefault && !slices.ContainsFunc(args, func(arg kubeadmArg) bool { return normalizeFlag(arg.Name) == flag }) {
+					addOnce(&omitted, fmt.Sprintf("%s --%s: is set in a script or with a single dash", c.Name, flag))
+				}
+			}
+			for _, volume := range m.Pod.Spec.Volumes {
+				isMounted := slices.ContainsFunc(c.Container.VolumeMounts, func(mount corev1.VolumeMount) bool { return mount.Name == volume.Name })
+				if reason := explainOmittedVolume(c.Name, volume); isMounted && reason != "" {
+					addOnce(&omitted, fmt.Sprintf("%s volume %s: %s", c.Name, volume.Name, reason))
+				}
+			}
+		}
+	}
+	return omitted
+}
+
+// explainOmittedVolume returns why a ClusterConfiguration cannot describe a volume, or "" if it can.
+func explainOmittedVolume(component string, volume corev1.Volume) string {
+	switch {
+	case isConfigMap(volume.HostPath):
+		return "is a ConfigMap or Secret"
+	case volume.HostPath == nil:
+		return "is not a hostPath"
+	case component == controlplane.Etcd && !slices.Contains(kubeadmEtcdVolumes, volume.Name):
+		return "kubeadm has no extraVolumes for etcd"
+	}
+	return ""
+}

@@ -1,0 +1,228 @@
+package scaffold
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"reflect"
+	"slices"
+	"strings"
+
+	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
+)
+
+// yamlFile is a YAML file that people also edit. Encoding it keeps their comments, blank lines and line endings.
+type yamlFile struct {
+	name     string
+	root     *kyaml.Node // the top-level mapping, which callers edit
+	document *kyaml.Node
+	original []byte
+	comments []string
+	unedited string // the encoding before any edit
+	hasMore  bool   // the file has further documents
+}
+
+func readYAMLFile(tree fs.FS, name string) (*yamlFile, error) {
+	data, err := fs.ReadFile(tree, name)
+	if err != nil {
+		return nil, err
+	}
+	f := &yamlFile{name: name, original: data, document: &kyaml.Node{}}
+	decoder := kyaml.NewDecoder(strings.NewReader(normalizeText(data)))
+	if err := decoder.Decode(f.document); err != nil {
+		return nil, fmt.Errorf("parse %s: %w", name, err)
+	}
+	if len(f.document.Content) != 1 || f.document.Content[0].Kind != kyaml.MappingNode {
+		return nil, fmt.Errorf("parse %s: the document is not a mapping", name)
+	}
+	f.root = f.document.Content[0]
+	f.hasMore = !errors.Is(decoder.Decode(&kyaml.Node{}), io.EOF)
+	f.comments = collectComments(f.document)
+	f.unedited, err = f.marshal(f.root)
+	return f, err
+}
+
+// normalizeText removes a byte order mark and the carriage returns of a Windows checkout.
+func normalizeText(data []byte) string {
+	return strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
+}
+
+func (f *yamlFile) marshal(root *kyaml.Node) (string, error) {
+	document := *f.document
+	document.Content = []*kyaml.Node{root}
+	style := kyaml.SequenceIndentStyle(kyaml.DeriveSeqIndentStyle(normalizeText(f.original)))
+	data, err := kyaml.MarshalWithOptions(&document, &kyaml.EncoderOptions{SeqIndent: style})
+	if err != nil {
+		return "", fmt.Errorf("encode %s: %w", f.name, err)
+	}
+	return string(data), nil
+}
+
+// encode returns the file with root as its content. Without an edit, that is the original byte for byte.
+func (f *yamlFile) encode(root *kyaml.Node) ([]byte, error) {
+	text, err := f.marshal(root)
+	if err != nil {
+		return nil, err
+	}
+	if text == f.unedited {
+		return f.original, nil
+	}
+	if f.hasMore {
+		return nil, fmt.Errorf("%s has more than one YAML document, so init cannot edit it; keep one document in the file, and run init again", f.name)
+	}
+	missing := findMissingComments(f.comments, text)
+	if restored := restoreLayout(normalizeText(f.original), text, missing); hasSameContent(restored, text) {
+		text = restored
+	}
+	for _, comment := range findMissingComments(f.comments, text) {
+		text += comment + "\n"
+	}
+	if bytes.Contains(f.original, []byte("\r\n")) {
+		text = strings.ReplaceAll(text, "\n", "\r\n")
+	}
+	return []byte(text), nil
+}
+
+func collectComments(node *kyaml.Node) []string {
+	var comments []string
+	for _, block := range []string{node.HeadComment, node.LineComment, node.FootComment} {
+		for line := range strings.Lines(block) {
+			if line = strings.TrimSpace(line); line != "" {
+				comments = append(comments, line)
+			}
+		}
+	}
+	for _, child := range node.Content {
+		comments = append(comments, collectComments(child)...)
+	}
+	return comments
+}
+
+func findMissingComments(comments []string, text string) []string {
+	return slices.DeleteFunc(slices.Clone(comments), func(comment string) bool { return strings.Contains(text, comment) })
+}
+
+// restoreLayout puts back what the encoder drops: blank lines, the spacing within unchanged lines, and the comments of removed nodes.
+func restoreLayout(original, encoded string, missingComments []string) string {
+	oldLines, oldWords := splitLines(original)
+	newLines, newWords := splitLines(encoded)
+	common := commonLengths(oldWords, newWords)
+	var result []string
+	for i, j := 0, 0; i < len(oldLines) || j < len(newLines); {
+		switch {
+		case i < len(oldLines) && j < len(newLines) && oldWords[i] == newWords[j]:
+			line := newLines[j]
+			if indentOf(line) == indentOf(oldLines[i]) {
+				line = oldLines[i]
+			}
+			result = append(result, line)
+			i++
+			j++
+		case j < len(newLines) && (i == len(oldLines) || common[i][j+1] >= common[i+1][j]):
+			result = append(result, newLines[j])
+			j++
+		default:
+			line := strings.TrimSpace(oldLines[i])
+			if line == "" {
+				result = append(result, "")
+			} else if at := slices.IndexFunc(missingComments, func(c string) bool { return strings.HasSuffix(line, c) }); at >= 0 {
+				result = append(result, indentOf(oldLines[i])+missingComments[at])
+			}
+			i++
+		}
+	}
+	return strings.Join(result, "\n") + "\n"
+}
+
+// splitLines returns the lines of a text, and the same lines without their spacing.
+func splitLines(text string) (lines []string, words []any) {
+	lines = strings.Split(strings.TrimSuffix(text, "\n"), "\n")
+	for _, line := range lines {
+		words = append(words, strings.Join(strings.Fields(line), ""))
+	}
+	return lines, words
+}
+
+func indentOf(line string) string {
+	return line[:len(line)-len(strings.TrimLeft(line, " "))]
+}
+
+func hasSameContent(a, b string) bool {
+	first, err := fieldsOf([]byte(a))
+	if err != nil {
+		return false
+	}
+	second, err := fieldsOf([]byte(b))
+	return err == nil && reflect.DeepEqual(first, second)
+}
+
+// findKey returns the index of a key in the content of a mapping node, or -1. The value follows the key.
+func findKey(mapping *kyaml.Node, key string) int {
+	if mapping == nil || mapping.Kind != kyaml.MappingNode {
+		return -1
+	}
+	for i := 0; i < len(mapping.Content); i += 2 {
+		if mapping.Content[i].Value == key {
+			return i
+		}
+	}
+	return -1
+}
+
+// findValue returns the value of a key in a mapping node, or nil.
+func findValue(mapping *kyaml.Node, key string) *kyaml.Node {
+	if at := findKey(mapping, key); at >= 0 {
+		return mapping.Content[at+1]
+	}
+	return nil
+}
+
+// listItems returns a copy of the list under a key of a mapping node.
+func listItems(mapping *kyaml.Node, key string) []*kyaml.Node {
+	if list := findValue(mapping, key); list != nil {
+		return slices.Clone(list.Content)
+	}
+	return nil
+}
+
+// withListItems returns a copy of a mapping node with other items under a key. A list that becomes empty is removed.
+func withListItems(mapping *kyaml.Node, key string, items []*kyaml.Node) *kyaml.Node {
+	if slices.Equal(items, listItems(mapping, key)) {
+		return mapping
+	}
+	result := *mapping
+	result.Content = slices.Clone(mapping.Content)
+	list := kyaml.Node{Kind: kyaml.SequenceNode}
+	at := findKey(mapping, key)
+	switch {
+	case at < 0:
+		result.Content = append(result.Content, newStringNode(key), &list)
+	case len(items) == 0:
+		result.Content = slices.Delete(result.Content, at, at+2)
+	default:
+		if old := mapping.Content[at+1]; len(old.Content) > 0 {
+			list = *old
+		}
+		result.Content[at+1] = &list
+	}
+	list.Content = items
+	return &result
+}
+
+func newStringNode(value string) *kyaml.Node {
+	node := &kyaml.Node{}
+	setString(node, value)
+	return node
+}
+
+// setString changes a scalar node and keeps its comments.
+func setString(node *kyaml.Node, value string) {
+	node.Kind = kyaml.ScalarNode
+	node.Tag = kyaml.NodeTagString
+	node.Value = value
+	if kyaml.IsValueNonString(value) {
+		node.Style = kyaml.DoubleQuotedStyle
+	}
+}
