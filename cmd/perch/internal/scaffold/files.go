@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -25,7 +26,7 @@ import (
 type MountedFile struct {
 	Path   string `json:"path"`
 	Pod    string `json:"pod"`
-	Secret string `json:"secret,omitempty"` // what looks like one in it; it stays on the node then
+	Secret string `json:"secret,omitempty"` // why it may hold one; it stays on the node then
 
 	manifest   render.Manifest
 	volume     string
@@ -40,6 +41,7 @@ func (f MountedFile) String() string { return fmt.Sprintf("%s (%s)", f.Path, f.P
 // and a folder that the kubelet makes, or that has others in it.
 func MountedFiles(manifests render.Manifests) []MountedFile {
 	var found []MountedFile
+	credentialFiles := findCredentialFiles(manifests)
 	for _, m := range manifests {
 		for _, v := range m.Pod.Spec.Volumes {
 			source := v.HostPath
@@ -50,7 +52,7 @@ func MountedFiles(manifests render.Manifests) []MountedFile {
 				continue
 			}
 			file := MountedFile{Path: source.Path, Pod: m.String(), manifest: m, volume: v.Name, files: map[string][]byte{}}
-			if err := file.read(); err == nil && file.holdsText() {
+			if err := file.read(credentialFiles); err == nil && file.holdsText() {
 				found = append(found, file)
 			}
 		}
@@ -70,11 +72,12 @@ func onlyRead(pod *corev1.Pod, volume string) bool {
 }
 
 // read reads what a ConfigMap can hold.
-func (f *MountedFile) read() error {
+func (f *MountedFile) read(credentialFiles map[string]string) error {
 	info, err := os.Stat(f.Path)
 	if err != nil {
 		return err
 	}
+	f.Secret = checkAccess(f.Path, info.Mode(), credentialFiles)
 	names := []string{f.Path}
 	if f.isFolder = info.IsDir(); f.isFolder {
 		entries, err := os.ReadDir(f.Path)
@@ -103,26 +106,10 @@ func (f *MountedFile) read() error {
 		f.files[filepath.Base(name)] = data
 		f.executable = f.executable || info.Mode()&0o100 != 0
 		if f.Secret == "" {
-			f.Secret = secretIn(name, data)
+			f.Secret = cmp.Or(checkAccess(name, info.Mode(), credentialFiles), checkContent(name, data))
 		}
 	}
 	return nil
-}
-
-var kubeconfig = regexp.MustCompile(`(?m)^\s*(client-key|client-key-data|token|tokenFile):`)
-
-// secretIn says what looks like a secret in a file; empty: nothing does.
-func secretIn(name string, data []byte) string {
-	if kubeconfig.Match(data) {
-		return name + " has the credentials of a kubeconfig"
-	}
-	var s search
-	for line := range bytes.Lines(data) {
-		if s.text("", "", string(line)); len(s.found) > 0 {
-			return name + ": " + s.found[0].Message
-		}
-	}
-	return ""
 }
 
 const filesFolder = "components/files"

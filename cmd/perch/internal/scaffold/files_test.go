@@ -42,7 +42,9 @@ func TestFilesThatPodsMountBecomeConfigMaps(t *testing.T) {
 			t.Fatal(err)
 		}
 		put(t, dir, name, text)
+		chmod(t, filepath.Join(dir, name), 0o644)
 	}
+	chmod(t, filepath.Join(dir, "errors"), 0o755)
 	manifests, node := manifestsIn(t, filepath.Join(dir, "manifests"), "cp-1"), nodeselect.Node{Name: "cp-1"}
 	mounted := MountedFiles(manifests)
 	var names []string

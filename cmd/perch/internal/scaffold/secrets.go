@@ -27,11 +27,16 @@ func Secrets(folder string, manifests render.Manifests, allowed []string) error 
 		if err := yaml.Unmarshal(m.Content(), &doc); err != nil {
 			return err
 		}
+		// Earlier releases refused values that only describe a secret, so --allow-secrets may still name them.
+		wide := search{includesMetadata: true}
+		wide.value("", "", doc)
+		for _, p := range wide.found {
+			unused = slices.DeleteFunc(unused, func(field string) bool { return field == m.File+":"+p.Field })
+		}
 		s := search{}
 		s.value("", "", doc)
 		for _, p := range s.found {
 			at := m.File + ":" + p.Field
-			unused = slices.DeleteFunc(unused, func(field string) bool { return field == at })
 			if slices.Contains(allowed, at) {
 				continue
 			}
@@ -49,7 +54,10 @@ func Secrets(folder string, manifests render.Manifests, allowed []string) error 
 }
 
 // search goes through a Pod.
-type search struct{ found strictyaml.Problems }
+type search struct {
+	found            strictyaml.Problems
+	includesMetadata bool // it also finds values that only describe a secret
+}
 
 // value checks the value of a field. Called is the name that goes with it, such as that of a variable.
 func (s *search) value(field, called string, v any) {
@@ -130,18 +138,18 @@ func (s *search) text(field, called, value string) {
 			return
 		}
 	}
-	if isSecret(called, value) {
+	if s.isSecret(called, value) {
 		s.found.Add(field, "%s looks like a secret", strings.TrimLeft(called, "-"))
 		return
 	}
 	for _, variable := range variableInText.FindAllStringSubmatch(value, -1) {
-		if isSecret(variable[1], variable[2]) {
+		if s.isSecret(variable[1], variable[2]) {
 			s.found.Add(field, "%s looks like a secret", variable[1])
 			return
 		}
 	}
 	for _, flag := range flagInText.FindAllStringSubmatch(value, -1) {
-		if isSecret(flag[1], flag[2]) {
+		if s.isSecret(flag[1], flag[2]) {
 			s.found.Add(field, "--%s looks like a secret", flag[1])
 			return
 		}
@@ -152,7 +160,7 @@ func (s *search) text(field, called, value string) {
 var secretReference = regexp.MustCompile(`^/[a-z][a-z0-9._-]+(/[A-Za-z0-9@._-]+)+/?$|^\$[({A-Za-z_]|^` + "`")
 
 // isSecret judges a value by its name. A path is no secret: the file stays on the node.
-func isSecret(called, value string) bool {
+func (s *search) isSecret(called, value string) bool {
 	if value == "" || secretReference.MatchString(value) {
 		return false
 	}
@@ -162,7 +170,7 @@ func isSecret(called, value string) bool {
 	if _, err := strconv.ParseBool(value); err == nil && len(value) > 1 {
 		return false
 	}
-	if noSecret.MatchString(called) {
+	if noSecret.MatchString(called) || !s.includesMetadata && describesSecret(called, value) {
 		return false
 	}
 	if secretName.MatchString(called) {
@@ -180,6 +188,36 @@ func isSecret(called, value string) bool {
 	_, notNumber := strconv.ParseFloat(value, 64)
 	_, notDuration := time.ParseDuration(value)
 	return notNumber != nil && notDuration != nil && !notSecretValues[value]
+}
+
+// secretMetadata pairs the names of settings that describe a secret with the values that such a setting has. Both must match.
+var secretMetadata = []struct{ name, value *regexp.Regexp }{
+	{
+		regexp.MustCompile(`(?i)(version|revision|generation|count|length|size|limit|ttl|timeout|interval|period|[-_.]age|seconds|days|syncs|retries|rotated|updated|[-_.]at)$`),
+		regexp.MustCompile(`^v?\d[\d.:TZ+-]*$|^(\d+(\.\d+)?(ms|s|m|h|d))+$`),
+	},
+	{
+		regexp.MustCompile(`(?i)(namespace|type|provider|backend|format|policy)$`),
+		regexp.MustCompile(`^[A-Za-z]+([-./][A-Za-z]+)*$`),
+	},
+	{
+		regexp.MustCompile(`(?i)(^|[-_./])(enable|disable|use|require|skip)[-_.]|(enabled|disabled|required)$`),
+		regexp.MustCompile(`(?i)^(0|1|yes|no|on|off)$`),
+	},
+	{
+		regexp.MustCompile(`(?i)^checksum/|checksum$`),
+		regexp.MustCompile(`^(sha256:)?[0-9a-f]{64}$`),
+	},
+}
+
+// describesSecret reports whether a setting is about a secret without being one, such as its version.
+func describesSecret(called, value string) bool {
+	for _, metadata := range secretMetadata {
+		if metadata.name.MatchString(called) && metadata.value.MatchString(value) {
+			return true
+		}
+	}
+	return false
 }
 
 // etcdClusterName matches the so-called token by which etcd tells clusters apart.

@@ -48,6 +48,10 @@ func TestSecretsAreNotCopied(t *testing.T) {
 		"a peer without a password":      {`    env: [{name: bgp_peers, value: "192.0.2.1:65000::false,192.0.2.2:65000::false"}]`, ""},
 		"a variable that another names":  {`    args: [--token=$(TOKEN)]`, ""},
 		"controllers":                    {`    args: ["--controllers=*,bootstrapsigner,tokencleaner"]`, ""},
+		"a version of a secret":          {`    env: [{name: SECRETS_VERSION, value: "1"}, {name: SECRET_REVISION, value: v2}, {name: SECRET_ROTATED_AT, value: "2026-01-31"}]`, ""},
+		"settings about secrets":         {`    args: [--secret-namespace=kube-system, --secret-ttl=5m, --password-min-length=12, --enable-secrets=1, --credential-provider=vault]`, ""},
+		"a secret named like a version":  {`    env: [{name: SECRET_VERSION, value: hunter2}]`, `SECRET_VERSION looks`},
+		"a short number as a password":   {`    env: [{name: PASSWORD, value: "1"}]`, `PASSWORD looks`},
 		"what only sounds like one":      {`    args: [--bypass=x, --compass=y, --keyboard=z]`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,5 +101,12 @@ func TestKubeadmsManifestsHoldNoSecrets(t *testing.T) {
 				t.Errorf("%s: %v", folder, err)
 			}
 		}
+	}
+}
+
+func TestSecrets_AllowsHarmlessValuesExplicitly(t *testing.T) {
+	folder, manifests := pods(t, "cp-1", map[string]string{"a.yaml": podWith(`    args: [--secrets-version=1]`)})
+	if err := Secrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]"}); err != nil {
+		t.Errorf("the flag that earlier releases required is refused: %v", err)
 	}
 }
