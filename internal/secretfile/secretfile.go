@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -82,6 +83,9 @@ func read(name string, k kind) ([]byte, error) {
 
 // open opens a file once and judges what was opened, so that nothing else can be put in its place in between.
 func open(name string, k kind) (*os.File, error) {
+	if privateKeyPattern.MatchString(name) {
+		return nil, fmt.Errorf("the name of a %s %w", k.what, errKeyAsName)
+	}
 	path, err := Locate(name)
 	if err != nil {
 		return nil, fmt.Errorf("%s %q: %w", k.what, name, err)
@@ -148,15 +152,23 @@ func Locate(name string) (string, error) {
 	return filepath.Join(dir, name), nil
 }
 
+// privateKeyPattern matches a private key that was pasted in place of a file name. No message may quote such a name.
+var privateKeyPattern = regexp.MustCompile(`(?i)AGE-SECRET-KEY-(PQ-)?1[0-9A-Z]{40}|PRIVATE KEY-----`)
+
+var errKeyAsName = errors.New("is a private key, not a path: write the key into a file with mode 0600, and name that file")
+
 // Validate says why a file cannot be named so, or returns nil. It does not look whether it is there.
 func Validate(name string) error {
+	hasControl := strings.ContainsFunc(name, plain.IsControl)
 	switch {
-	case strings.ContainsFunc(name, plain.IsControl):
+	case !hasControl && (filepath.IsAbs(name) || IsBare(name)):
+		return nil
+	case privateKeyPattern.MatchString(name):
+		return errKeyAsName
+	case hasControl:
 		return errors.New("holds control characters")
-	case !filepath.IsAbs(name) && !IsBare(name):
-		return fmt.Errorf("is %q, must be an absolute path, or a bare name that LoadCredential= gives to perch's systemd unit", name)
 	}
-	return nil
+	return fmt.Errorf("is %q, must be an absolute path, or a bare name that LoadCredential= gives to perch's systemd unit", name)
 }
 
 // IsBare reports whether a name is looked up among systemd's credentials.

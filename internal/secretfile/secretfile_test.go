@@ -142,3 +142,14 @@ func errorSays(t *testing.T, err error, wants ...string) {
 		}
 	}
 }
+
+func TestRead_DoesNotQuoteKeyGivenAsName(t *testing.T) {
+	ageKey := "AGE-SECRET-KEY-1" + strings.Repeat("Q", 58)
+	sshKey := "-----BEGIN OPENSSH PRIVATE KEY----- QQQQ/QQQQ -----END OPENSSH PRIVATE KEY-----"
+	_, readErr := secretfile.Read(ageKey)
+	for _, err := range []error{readErr, secretfile.Validate(sshKey)} {
+		if err == nil || !strings.Contains(err.Error(), "is a private key") || strings.Contains(err.Error(), "QQQQ") {
+			t.Errorf("error = %v, want the cause without the key", err)
+		}
+	}
+}

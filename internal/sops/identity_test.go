@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
 )
 
@@ -89,5 +90,85 @@ func TestWhoCannotOpenAFileIsToldForWhomItIs(t *testing.T) {
 				t.Errorf("%s: the error is %v; it should say %q", name, err, want)
 			}
 		}
+	}
+}
+
+func readKey(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("testdata/keys", name))
+	check(t, err)
+	return string(text)
+}
+
+func writeKey(t *testing.T, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "key")
+	check(t, os.WriteFile(file, []byte(text), 0o600))
+	return file
+}
+
+func TestReadIdentities_NamesLineAndCause(t *testing.T) {
+	identity, err := age.GenerateX25519Identity()
+	check(t, err)
+	key := identity.String()
+	sshLines := strings.Split(readKey(t, "ssh_ed25519"), "\n")
+	for name, tc := range map[string]struct{ text, want string }{
+		"truncated key":      {"# comment\n\n" + key[:len(key)-1], "line 3: has an AGE-SECRET-KEY- key that is truncated"},
+		"lower case":         {strings.ToLower(key), "line 1: has lower-case letters"},
+		"quotes":             {`"` + key + `"`, "line 1: has quotes"},
+		"trailing comment":   {key + " # cp-1", "line 1: has a space or other text"},
+		"public key":         {identity.Recipient().String(), "line 1: has a public key"},
+		"SSH public key":     {"ssh-ed25519 AAAA root@cp-1", "line 1: has an SSH public key"},
+		"plugin":             {"#\nAGE-PLUGIN-YUBIKEY-1Q", "line 2: has the identity of an age plugin"},
+		"UTF-16":             {"\xff\xfeA\x00G\x00", "line 1: is encoded as UTF-16"},
+		"UTF-16 without BOM": {"A\x00G\x00", "line 1: starts a binary or UTF-16 file"},
+		"CR line endings":    {"# comment\r" + key, "line 1: ends with a carriage return alone"},
+		"encrypted with age": {"age-encryption.org/v1\n-> scrypt", "line 1: starts a file that is itself encrypted"},
+		"armored with age":   {"-----BEGIN AGE ENCRYPTED FILE-----\nYQ==\n-----END AGE ENCRYPTED FILE-----", "line 1: starts a file that is itself encrypted"},
+		"PGP key":            {"-----BEGIN PGP PRIVATE KEY BLOCK-----", "line 1: starts a PGP block"},
+		"truncated SSH key":  {"\n" + strings.Join(sshLines[:3], "\n"), "line 2: starts an SSH private key that is truncated"},
+		"damaged SSH key":    {strings.Replace(strings.Join(sshLines, "\n"), sshLines[1][:8], "AAAAAAAA", 1), "line 1: starts an SSH private key that is damaged"},
+		"the wrong file":     {strings.Repeat("a: b\n", 10), "and 7 more lines"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			file := writeKey(t, tc.text)
+			_, err := ReadIdentities([]string{file})
+			if err == nil || !strings.Contains(err.Error(), tc.want) || !strings.Contains(err.Error(), file) {
+				t.Fatalf("error = %v, want the file and %q", err, tc.want)
+			}
+			for _, secret := range []string{key[20:30], sshLines[2][:10]} {
+				if strings.Contains(strings.ToUpper(err.Error()), strings.ToUpper(secret)) {
+					t.Errorf("the error quotes the key: %v", err)
+				}
+			}
+		})
+	}
+}
+
+func TestReadIdentities_AcceptsHarmlessVariants(t *testing.T) {
+	ageKey := readKey(t, "age.txt")
+	sshKey := readKey(t, "ssh_ed25519")
+	for name, tc := range map[string]struct {
+		text string
+		want int
+	}{
+		"BOM and CRLF":           {"\ufeff" + strings.ReplaceAll(ageKey+sshKey, "\n", "\r\n"), 2},
+		"indentation":            {"  " + strings.ReplaceAll(ageKey, "\n", " \n  "), 1},
+		"two SSH keys":           {sshKey + readKey(t, "ssh_rsa"), 2},
+		"text before an SSH key": {"Key of cp-1\n" + sshKey, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got, err := ReadIdentities([]string{writeKey(t, tc.text)}); err != nil || len(got) != tc.want {
+				t.Errorf("got %d identities, %v; want %d", len(got), err, tc.want)
+			}
+		})
+	}
+}
+
+func TestReadIdentities_ReturnsUsableKeysBesideMistakes(t *testing.T) {
+	missing := filepath.Join(t.TempDir(), "missing")
+	got, err := ReadIdentities([]string{missing, writeKey(t, "typo\n"+readKey(t, "age.txt"))})
+	if len(got) != 1 || err == nil || !strings.Contains(err.Error(), missing) || !strings.Contains(err.Error(), "line 1") {
+		t.Errorf("got %d identities, %v; want one identity and both mistakes", len(got), err)
 	}
 }
