@@ -2,169 +2,164 @@ package volumes
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"syscall"
 
-	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// difference is one thing in a folder that is not as it is meant to be.
+// difference is one path in a volume that has drifted.
 type difference struct {
-	what  string
-	whole bool // there is no folder at all
-	mend  func() error
+	name        string // relative to the volume
+	description string
+	isDirectory bool
+	file        *configmap.File // the desired file; nil for a directory or an added path
+	repair      func() error
 }
 
-// compare finds them, each after what it lies in: so they are mended in this order.
-func (d *Dir) compare(f configmap.Folder) ([]difference, error) {
-	if err := d.sweep(); err != nil {
-		return nil, err
-	}
-	root := d.Path(f.Digest())
-	switch info, err := os.Lstat(root); {
-	case errors.Is(err, fs.ErrNotExist):
-		return []difference{{"the folder is gone", true, func() error { return d.create(f) }}}, nil
-	case err != nil:
-		return nil, err
-	case !info.IsDir():
-		return []difference{{"it is no folder any more", true, func() error { return errors.Join(os.Remove(root), d.create(f)) }}}, nil
-	}
-	checksums, err := d.readChecksums(f)
+// compare returns the differences in an existing directory in the order of their repair: a directory comes before its content.
+func (v *volume) compare() ([]difference, error) {
+	sums, err := v.loadChecksums()
 	if err != nil {
 		return nil, err
 	}
-	c := comparison{dir: d, root: root, want: f, checksums: checksums}
-	c.folder(".")
-	for _, name := range f.Directories() {
-		c.folder(name)
+	c := comparison{volume: v, checksums: sums}
+	for _, name := range v.directories {
+		c.compareDirectory(name)
 	}
-	for _, file := range f.Files {
-		c.file(file)
+	for _, file := range v.folder.Files {
+		c.compareFile(file)
 	}
-	c.more()
+	c.findAddedPaths()
 	return c.differences, nil
 }
 
 type comparison struct {
-	dir         *Dir
-	root        string
-	want        configmap.Folder
-	checksums   checksums // of its encrypted files
-	missing     []string  // folders that are to be made anew
+	*volume
+	checksums   checksums
+	missing     []string // directories that have to be created
 	differences []difference
 }
 
-// add notes how a path is put right.
-func (c *comparison) add(name, what string, mend func(at string) error) {
-	at := filepath.Join(c.root, name)
-	c.differences = append(c.differences, difference{what: what, mend: func() error {
-		return errors.Join(mend(at), durable.SyncDir(filepath.Dir(at)))
-	}})
-}
-
-// look returns what is at a path, nil if there is nothing. What lies in a folder that is made anew does not count: a link may stand there.
-func (c *comparison) look(name string) fs.FileInfo {
+// lstat returns nil if a path does not exist. It does not look below a missing directory, since a symbolic link may be in its place.
+func (c *comparison) lstat(name string) fs.FileInfo {
 	if slices.Contains(c.missing, path.Dir(name)) {
 		return nil
 	}
-	info, err := os.Lstat(filepath.Join(c.root, name))
+	info, err := c.root.Lstat(c.path(name))
 	if err != nil {
 		return nil
 	}
 	return info
 }
 
-func (c *comparison) folder(name string) {
-	switch info := c.look(name); {
+func (c *comparison) compareDirectory(name string) {
+	d := difference{name: name, isDirectory: true}
+	switch info := c.lstat(name); {
 	case info == nil || !info.IsDir():
 		c.missing = append(c.missing, name)
-		c.add(name, fmt.Sprintf("the folder %q is gone", name), func(at string) error {
-			if err := os.RemoveAll(at); err != nil {
-				return err
-			}
-			return makeFolder(at)
-		})
-	case info.Mode().Perm() != folderMode:
-		c.add(name, fmt.Sprintf("the folder %q has the mode %#o", name, info.Mode().Perm()), func(at string) error { return os.Chmod(at, folderMode) })
-	}
-}
-
-func (c *comparison) file(file configmap.File) {
-	info := c.look(file.Path)
-	what := ""
-	switch {
-	case info == nil:
-		what = "is gone"
-	case !info.Mode().IsRegular():
-		what = "is no file any more"
-	case info.Mode() != fs.FileMode(file.Mode):
-		what = fmt.Sprintf("has the mode %#o", info.Mode().Perm())
-	case int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid():
-		what = "belongs to somebody else"
-	case !allows(filepath.Join(c.root, file.Path), file, c.want.Group):
-		what = "can be read by other groups"
-	case !c.same(file, info):
-		what = "has another content"
+		d.description = fmt.Sprintf("the folder %q is gone", name)
+		d.repair = func() error { return c.replaceDirectory(name) }
+	case info.Mode().Perm() != directoryMode:
+		d.description = fmt.Sprintf("the folder %q has the mode %#o", name, info.Mode().Perm())
+		d.repair = func() error { return c.resetDirectoryMode(c.path(name)) }
 	default:
 		return
 	}
-	c.add(file.Path, fmt.Sprintf("%q %s", file.Path, what), func(at string) error { return c.replace(at, file) })
+	c.differences = append(c.differences, d)
 }
 
-func (c *comparison) same(file configmap.File, info fs.FileInfo) bool {
-	if file.Encrypted == nil && info.Size() != int64(len(file.Data)) {
-		return false
+func (c *comparison) compareFile(file configmap.File) {
+	if drift := c.describeFileDrift(file); drift != "" {
+		c.differences = append(c.differences, difference{
+			name:        file.Path,
+			description: fmt.Sprintf("%q %s", file.Path, drift),
+			file:        &file,
+			repair:      func() error { return c.replaceFile(file) },
+		})
 	}
-	data, err := os.ReadFile(filepath.Join(c.root, file.Path))
+}
+
+// describeFileDrift returns an empty string for a file that is as desired.
+func (c *comparison) describeFileDrift(file configmap.File) string {
+	info := c.lstat(file.Path)
+	switch {
+	case info == nil:
+		return "is gone"
+	case !info.Mode().IsRegular():
+		return "is no file any more"
+	case info.Mode() != fs.FileMode(file.Mode):
+		return fmt.Sprintf("has the mode %#o", info.Mode().Perm())
+	case ownerOf(info) != os.Geteuid():
+		return "belongs to somebody else"
+	}
+	f, err := c.open(c.path(file.Path))
+	if err != nil {
+		return "cannot be read"
+	}
+	defer f.Close() //nolint:errcheck // It is open only for reading.
+	switch {
+	case !allows(f, file, c.folder.Group):
+		return "can be read by other groups"
+	case !c.hasContent(f, file):
+		return "has another content"
+	}
+	return ""
+}
+
+func (c *comparison) hasContent(actual io.Reader, file configmap.File) bool {
 	if file.Encrypted != nil {
-		return err == nil && c.checksums.fits(file, data)
+		return c.checksums.matches(file.Path, actual)
 	}
+	data, err := io.ReadAll(io.LimitReader(actual, int64(len(file.Data))+1))
 	return err == nil && bytes.Equal(data, file.Data)
 }
 
-// replace writes a file beside the folder and renames it into that: containers read the folder meanwhile, and some take each name in it.
-func (c *comparison) replace(at string, file configmap.File) error {
-	plain, err := c.dir.plain(configmap.Folder{Files: []configmap.File{file}})
-	if err != nil {
-		return err
-	}
-	beside := filepath.Join(c.dir.path, temporary+"file")
-	if err := os.RemoveAll(beside); err != nil {
-		return err
-	}
-	if info, err := os.Lstat(at); err == nil && info.IsDir() {
-		if err := os.RemoveAll(at); err != nil {
-			return err
-		}
-	}
-	if err := makeFile(beside, plain.Files[0], c.want.Group); err != nil {
-		return errors.Join(err, os.RemoveAll(beside))
-	}
-	return os.Rename(beside, at)
-}
-
-// more finds what somebody has added.
-func (c *comparison) more() {
-	want := c.want.Paths()
-	for _, dir := range append([]string{"."}, c.want.Directories()...) {
+func (c *comparison) findAddedPaths() {
+	desired := c.folder.Paths()
+	for _, dir := range c.directories {
 		if slices.Contains(c.missing, dir) {
 			continue
 		}
-		entries, err := os.ReadDir(filepath.Join(c.root, dir))
+		entries, err := fs.ReadDir(c.root.FS(), c.path(dir))
 		if err != nil {
-			continue // somebody removes it at this moment: the next look finds that
+			continue // The directory is being removed, which the next comparison finds.
 		}
 		for _, entry := range entries {
-			if name := path.Join(dir, entry.Name()); !want[name] {
-				c.add(name, fmt.Sprintf("%q was added", name), os.RemoveAll)
+			if name := path.Join(dir, entry.Name()); !desired[name] {
+				c.differences = append(c.differences, difference{
+					name:        name,
+					description: fmt.Sprintf("%q was added", name),
+					repair:      func() error { return c.root.RemoveAll(c.path(name)) },
+				})
 			}
 		}
 	}
+}
+
+// open opens a file for reading. It does not block if a named pipe has taken the file's place.
+func (v *volume) open(name string) (*os.File, error) {
+	return v.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+}
+
+// maxReadBytes limits the size of a file that readFile loads. It is the limit of a ConfigMap (k8s.io/api/core/v1, MaxSecretSize).
+const maxReadBytes = 1 << 20
+
+// readFile returns the content of a regular file. It reports false for anything else, and for a file that is too large.
+func (v *volume) readFile(name string) ([]byte, bool) {
+	if info, err := v.root.Lstat(name); err != nil || !info.Mode().IsRegular() {
+		return nil, false
+	}
+	f, err := v.open(name)
+	if err != nil {
+		return nil, false
+	}
+	defer f.Close() //nolint:errcheck // It is open only for reading.
+	data, err := io.ReadAll(io.LimitReader(f, maxReadBytes+1))
+	return data, err == nil && len(data) <= maxReadBytes
 }

@@ -61,9 +61,9 @@ func noList(err error) error {
 }
 
 // allows reports whether a file has the list that it is meant to have.
-func allows(path string, file configmap.File, group *int64) bool {
+func allows(f *os.File, file configmap.File, group *int64) bool {
 	list := make([]byte, 256)
-	n, err := unix.Lgetxattr(path, aclName, list)
+	n, err := unix.Fgetxattr(int(f.Fd()), aclName, list) //nolint:gosec // A file descriptor fits into an int.
 	if err != nil {
 		return group == nil && noList(err) == nil
 	}

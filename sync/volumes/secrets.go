@@ -1,113 +1,122 @@
 package volumes
 
 import (
-	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 
-	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/internal/sops"
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// What sops has encrypted is in plain text in these folders, and nowhere else on the node. Beside each such folder lie checksums of its
-// texts, so that it can be checked without the key. They are salted: nobody can tell from them which nodes have the same password.
+// IsEncrypted reports whether a volume has a file that sops has encrypted. The plain text of such a file exists in the volume's
+// directory, and nowhere else on the node.
+func IsEncrypted(f configmap.Folder) bool { return slices.ContainsFunc(f.Files, isEncrypted) }
 
-// CanOpen returns why the encrypted files of a folder cannot be written, with nothing of what they hold. A folder that is there was written before, and is
-// not opened again: this node may have lost its key since.
+func isEncrypted(file configmap.File) bool { return file.Encrypted != nil }
+
+func isSecret(file configmap.File) bool { return file.Secret || isEncrypted(file) }
+
+// CanOpen returns why Write would fail to decrypt a volume's files, or nil. Files that are intact on the disk are not decrypted again,
+// so a node that has lost its key can still use them.
 func (d *Dir) CanOpen(f configmap.Folder) error {
-	if d.Has(f.Digest()) {
+	if !IsEncrypted(f) {
 		return nil
 	}
-	_, err := d.plain(f)
-	return err
+	if !d.Has(f.Digest()) {
+		_, err := d.decrypt(f.Files)
+		return err
+	}
+	return d.read(f, func(v *volume) error {
+		differences, err := v.compare()
+		if err != nil {
+			return err
+		}
+		var drifted []configmap.File
+		for _, difference := range differences {
+			if difference.file != nil {
+				drifted = append(drifted, *difference.file)
+			}
+		}
+		_, err = d.decrypt(drifted)
+		return err
+	})
 }
 
-// plain returns a folder with its encrypted files in plain text. The keys are read anew.
-func (d *Dir) plain(f configmap.Folder) (configmap.Folder, error) {
-	if !isEncrypted(f) {
-		return f, nil
+// decrypt returns a copy of files in which the encrypted ones have their plain text. It reads the identity files each time. An
+// identity file that cannot be used matters only if the others do not decrypt a file.
+func (d *Dir) decrypt(files []configmap.File) ([]configmap.File, error) {
+	if !slices.ContainsFunc(files, isEncrypted) {
+		return files, nil
 	}
-	identities, err := sops.ReadIdentities(d.identities)
-	if err != nil {
-		return f, err
+	identities, identityErr := sops.ReadIdentities(d.identityFiles)
+	files, err := decryptWith(identities, files)
+	if err != nil && identityErr != nil {
+		return nil, fmt.Errorf("%w; %w", err, identityErr)
 	}
-	f.Files = slices.Clone(f.Files)
-	for i, file := range f.Files {
+	return files, err
+}
+
+func decryptWith(identities []sops.Identity, files []configmap.File) (_ []configmap.File, err error) {
+	files = slices.Clone(files)
+	for i, file := range files {
 		if file.Encrypted == nil {
 			continue
 		}
-		if f.Files[i].Data, err = sops.Decrypt(file.Encrypted.Name, file.Encrypted.Text, identities); err != nil {
-			return f, err
+		if files[i].Data, err = sops.Decrypt(file.Encrypted.Name, file.Encrypted.Text, identities); err != nil {
+			return nil, err
 		}
 	}
-	return f, nil
+	return files, nil
 }
 
-func isEncrypted(f configmap.Folder) bool {
-	return slices.ContainsFunc(f.Files, func(file configmap.File) bool { return file.Encrypted != nil })
-}
-
-// checksums are those of a folder's encrypted files.
-type checksums struct {
-	Salt  []byte            `json:"salt"`
-	Files map[string][]byte `json:"files"` // by path
-}
-
-func (c checksums) of(text []byte) []byte {
-	h := hmac.New(sha256.New, c.Salt)
-	h.Write(text)
-	return h.Sum(nil)
-}
-
-func (c checksums) fits(file configmap.File, text []byte) bool {
-	return hmac.Equal(c.Files[file.Path], c.of(text))
-}
-
-func (d *Dir) checksumsPath(digest string) string { return d.Path(digest) + ".sums" }
-
-// writeChecksums writes those of a folder that plain has returned.
-func (d *Dir) writeChecksums(digest string, f configmap.Folder) (checksums, error) {
-	c := checksums{Salt: make([]byte, sha256.Size), Files: map[string][]byte{}}
-	if !isEncrypted(f) {
-		return c, nil
-	}
-	if _, err := rand.Read(c.Salt); err != nil {
-		return c, err
-	}
-	for _, file := range f.Files {
-		if file.Encrypted != nil {
-			c.Files[file.Path] = c.of(file.Data)
+// decryptForWriting is decrypt, but refuses Secrets while the volumes directory belongs to another user.
+func (v *volume) decryptForWriting(files []configmap.File) ([]configmap.File, error) {
+	if slices.ContainsFunc(files, isSecret) {
+		if err := v.dir.checkOwner(); err != nil {
+			return nil, err
 		}
 	}
-	data, err := json.Marshal(c)
-	if err != nil {
-		return c, err
-	}
-	return c, durable.WriteFile(d.checksumsPath(digest), data)
+	return v.dir.decrypt(files)
 }
 
-// readChecksums returns those of a folder that is there. If they are gone, they are made anew, for which its files have to be opened.
-func (d *Dir) readChecksums(f configmap.Folder) (c checksums, err error) {
-	if !isEncrypted(f) {
-		return c, nil
+// KeyReport says whether the node could decrypt some volumes again.
+type KeyReport struct {
+	IdentityErrors []error          // one for each identity file that has a problem
+	VolumeErrors   map[string]error // why a volume cannot be decrypted, by digest
+}
+
+// keyChecks caches the results of the last CheckKeys, by a hash of the public keys and the encrypted files.
+type keyChecks map[[sha256.Size]byte]error
+
+// CheckKeys tests the node's identities against encrypted volumes, whether or not their files are on the disk. It is meant for every
+// poll: it reads the identity files, but decrypts only after they or the encrypted files have changed.
+func (d *Dir) CheckKeys(folders []configmap.Folder) KeyReport {
+	report := KeyReport{VolumeErrors: map[string]error{}}
+	var identities []sops.Identity
+	var recipients []byte
+	for _, name := range d.identityFiles {
+		found, err := sops.ReadIdentities([]string{name})
+		if err != nil {
+			report.IdentityErrors = append(report.IdentityErrors, err)
+		}
+		for _, identity := range found {
+			identities = append(identities, identity)
+			recipients = fmt.Appendln(recipients, identity.Recipient)
+		}
 	}
-	data, err := os.ReadFile(d.checksumsPath(f.Digest()))
-	if err == nil && json.Unmarshal(data, &c) == nil && len(c.Salt) == sha256.Size {
-		return c, nil
+	checks := keyChecks{}
+	for _, folder := range folders {
+		key := sha256.Sum256(slices.Concat(recipients, folder.Encode()))
+		err, isCached := d.keyChecks[key]
+		if !isCached {
+			_, err = decryptWith(identities, folder.Files)
+		}
+		checks[key] = err
+		if err != nil {
+			report.VolumeErrors[folder.Digest()] = err
+		}
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return c, err
-	}
-	plain, err := d.plain(f)
-	if err != nil {
-		return c, fmt.Errorf("nobody can tell whether %s is as it was, since its checksums are gone: %w", d.Path(f.Digest()), err)
-	}
-	return d.writeChecksums(f.Digest(), plain)
+	d.keyChecks = checks
+	return report
 }

@@ -1,0 +1,44 @@
+package durable
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// CreateIn writes a new file below root and returns once its content is on the disk. Its name is durable only after SyncDirIn. If
+// setPermissions is nil, only the owner can access the file.
+func CreateIn(root *os.Root, name string, data []byte, setPermissions func(*os.File) error) error {
+	if err := fault(filepath.Join(root.Name(), name)); err != nil {
+		return err
+	}
+	file, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
+	if err != nil {
+		return err
+	}
+	if _, err = file.Write(data); err == nil && setPermissions != nil {
+		err = setPermissions(file)
+	}
+	if err == nil {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close())
+}
+
+// SyncDirIn is SyncDir for a directory below root.
+func SyncDirIn(root *os.Root, name string) error {
+	path := filepath.Join(root.Name(), name)
+	if Fault != nil {
+		return Fault(path)
+	}
+	dir, err := root.Open(name)
+	if err != nil {
+		return err
+	}
+	defer dir.Close() //nolint:errcheck // It is open only for reading.
+	if err := dir.Sync(); err != nil {
+		return fmt.Errorf("sync directory %s: %w", path, err)
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package volumes
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/perch-gitops/perch/internal/durable"
+)
+
+// rootMode keeps other users out of the volumes directory. It is all that protects the files below, which have the modes that
+// their Pods request: 0644 by default, also for a Secret.
+const rootMode = 0o700
+
+// temporaryPrefix starts the name of a file or directory that is being written or removed.
+const temporaryPrefix = ".new-"
+
+// Protect restores the mode of the volumes directory, and reports whether other users had access. It also returns an error if the
+// directory belongs to another user, which the agent has no privilege to change. A missing directory needs no protection.
+func (d *Dir) Protect() (wasExposed bool, err error) {
+	wasExposed, err = d.restoreMode()
+	if err == nil {
+		err = d.checkOwner()
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return wasExposed, err
+}
+
+func (d *Dir) restoreMode() (wasExposed bool, err error) {
+	info, err := os.Stat(d.path)
+	if err != nil {
+		return false, err
+	}
+	if !info.IsDir() {
+		return false, fmt.Errorf("%s is not a directory; move it away", d.path)
+	}
+	mode := info.Mode().Perm()
+	if mode == rootMode {
+		return false, nil
+	}
+	// The group bits are also the mask of an access control list (acl(5)), so this revokes the entries of such a list, too.
+	if err := os.Chmod(d.path, rootMode); err != nil {
+		return false, fmt.Errorf("restrict the volumes directory, which has mode %04o, to mode %04o: %w", mode, rootMode, err)
+	}
+	return mode&^rootMode != 0, nil
+}
+
+func (d *Dir) checkOwner() error {
+	info, err := os.Stat(d.path)
+	if err != nil {
+		return err
+	}
+	if owner := ownerOf(info); owner != 0 && owner != os.Geteuid() {
+		return fmt.Errorf("%s belongs to user %d, who can read all files in it, so no Secret is written there; run `chown root %[1]s`", d.path, owner)
+	}
+	return nil
+}
+
+func ownerOf(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
+
+// openForWriting opens the volumes directory after it has created it or restored its mode. Every write starts here.
+func (d *Dir) openForWriting() (*os.Root, error) {
+	_, err := d.restoreMode()
+	if errors.Is(err, fs.ErrNotExist) {
+		err = d.createRoot()
+	}
+	if err != nil {
+		return nil, err
+	}
+	root, err := os.OpenRoot(d.path)
+	if err != nil {
+		return nil, err
+	}
+	if !d.swept {
+		if err := removeTemporaryFiles(root); err != nil {
+			return nil, errors.Join(err, root.Close())
+		}
+		d.swept = true
+	}
+	return root, nil
+}
+
+func (d *Dir) createRoot() error {
+	if err := os.MkdirAll(d.path, rootMode); err != nil {
+		return err
+	}
+	parent := filepath.Dir(d.path)
+	return errors.Join(durable.SyncDir(parent), durable.SyncDir(filepath.Dir(parent)))
+}
+
+// legacyTemporaryPattern matches the temporary names that earlier versions gave to a file of checksums.
+var legacyTemporaryPattern = regexp.MustCompile(`^\.[0-9a-f]{64}\.sums[0-9]+$`)
+
+// removeTemporaryFiles removes the files and directories that a killed process was writing or removing.
+func removeTemporaryFiles(root *os.Root) error {
+	entries, err := fs.ReadDir(root.FS(), ".")
+	for _, entry := range entries {
+		if name := entry.Name(); strings.HasPrefix(name, temporaryPrefix) || legacyTemporaryPattern.MatchString(name) {
+			err = errors.Join(err, root.RemoveAll(name))
+		}
+	}
+	return err
+}

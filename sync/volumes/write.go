@@ -1,0 +1,200 @@
+package volumes
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/render/configmap"
+)
+
+// directoryMode is the mode that the kubelet uses (pkg/volume/util/atomic_writer.go, newTimestampDir).
+const directoryMode = 0o755
+
+// volume is the desired content of one mounted directory, for the duration of one operation.
+type volume struct {
+	dir         *Dir
+	root        *os.Root // the volumes directory
+	digest      string
+	folder      configmap.Folder
+	directories []string // "." and all subdirectories, each after its parent
+}
+
+// newVolume checks that all paths stay inside the volume's own directory. The caller sets root.
+func (d *Dir) newVolume(f configmap.Folder) (*volume, error) {
+	v := &volume{dir: d, digest: f.Digest(), folder: f}
+	for _, file := range f.Files {
+		if !isInside(file.Path) {
+			return nil, fmt.Errorf("the file %q is outside its volume %s; fix its path in the repository", file.Path, d.Path(v.digest))
+		}
+	}
+	// Earlier versions stored mount points such as "../x" for a mountPath with "..". No container needs them, and the files of
+	// such a revision must still be written.
+	f.Folders = slices.DeleteFunc(slices.Clone(f.Folders), func(name string) bool { return !isInside(name) })
+	v.directories = append([]string{"."}, f.Directories()...)
+	return v, nil
+}
+
+func isInside(name string) bool { return name != "." && fs.ValidPath(name) }
+
+// path returns the name of one of the volume's files relative to root.
+func (v *volume) path(name string) string { return path.Join(v.digest, name) }
+
+// create writes a volume that has no directory.
+func (v *volume) create() error {
+	files, err := v.decryptForWriting(v.folder.Files)
+	if err != nil {
+		return err
+	}
+	staging := temporaryPrefix + v.digest
+	if err := v.root.RemoveAll(staging); err != nil {
+		return err
+	}
+	defer v.root.RemoveAll(staging) //nolint:errcheck // The next start removes it, too.
+	if err := v.fill(staging, files); err != nil {
+		return err
+	}
+	if err := v.writeChecksums(files); err != nil {
+		return err
+	}
+	if info, err := v.root.Lstat(v.digest); err == nil && !info.IsDir() {
+		if err := v.root.Remove(v.digest); err != nil {
+			return err
+		}
+	}
+	err = renameNoReplace(v.root, staging, v.digest)
+	if errors.Is(err, unix.EEXIST) {
+		// A container has started meanwhile, and holds the empty directory that the runtime has created for it.
+		return v.repair()
+	}
+	if err != nil {
+		return err
+	}
+	return durable.SyncDirIn(v.root, ".")
+}
+
+// renameNoReplace renames an entry of root itself, unless the new name exists.
+func renameNoReplace(root *os.Root, oldName, newName string) error {
+	dir, err := root.Open(".")
+	if err != nil {
+		return err
+	}
+	defer dir.Close()   //nolint:errcheck // It is open only for reading.
+	fd := int(dir.Fd()) //nolint:gosec // A file descriptor fits into an int.
+	err = unix.Renameat2(fd, oldName, fd, newName, unix.RENAME_NOREPLACE)
+	if errors.Is(err, unix.EINVAL) { // The file system does not support the flag.
+		return root.Rename(oldName, newName)
+	}
+	return err
+}
+
+// fill writes the volume's directories and files below a new directory.
+func (v *volume) fill(dir string, files []configmap.File) error {
+	for _, name := range v.directories {
+		if err := v.createDirectory(path.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	for _, file := range files {
+		if err := v.createFile(path.Join(dir, file.Path), file); err != nil {
+			return err
+		}
+	}
+	for _, name := range slices.Backward(v.directories) {
+		if err := durable.SyncDirIn(v.root, path.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *volume) createDirectory(name string) error {
+	if err := v.root.Mkdir(name, directoryMode); err != nil {
+		return err
+	}
+	return v.resetDirectoryMode(name) // The umask may have cleared bits.
+}
+
+// resetDirectoryMode sets the mode of a directory, which the caller has just created or inspected. It avoids Root.Chmod, which calls
+// fchmodat2(2): a systemd that does not know that system call denies it under the unit's SystemCallFilter.
+func (v *volume) resetDirectoryMode(name string) error {
+	parent, err := v.root.Open(path.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()   //nolint:errcheck // It is open only for reading.
+	fd := int(parent.Fd()) //nolint:gosec // A file descriptor fits into an int.
+	if err := unix.Fchmodat(fd, path.Base(name), directoryMode, 0); err != nil {
+		return &fs.PathError{Op: "chmod", Path: name, Err: err}
+	}
+	return nil
+}
+
+func (v *volume) createFile(name string, file configmap.File) error {
+	return durable.CreateIn(v.root, name, file.Data, func(f *os.File) error { return allow(f, file, v.folder.Group) })
+}
+
+// repair undoes all drift in an existing directory.
+func (v *volume) repair() error {
+	if err := v.restoreChecksums(); err != nil {
+		return err
+	}
+	differences, err := v.compare()
+	if err != nil {
+		return err
+	}
+	// A Secret that cannot be decrypted must not keep the other files from being repaired.
+	var errs []error
+	for _, difference := range differences {
+		err := difference.repair()
+		if err == nil {
+			err = durable.SyncDirIn(v.root, path.Dir(v.path(difference.name)))
+		}
+		if err != nil && difference.isDirectory { // Its files would be written through whatever is in its place.
+			return errors.Join(append(errs, err)...)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+func (v *volume) replaceDirectory(name string) error {
+	if err := v.root.RemoveAll(v.path(name)); err != nil {
+		return err
+	}
+	return v.createDirectory(v.path(name))
+}
+
+func (v *volume) replaceFile(file configmap.File) error {
+	files, err := v.decryptForWriting([]configmap.File{file})
+	if err != nil {
+		return err
+	}
+	return v.replace(v.path(file.Path), func(staging string) error { return v.createFile(staging, files[0]) })
+}
+
+// replace creates a file outside the volume and renames it into place: containers read the directory meanwhile, and some load every
+// file in it.
+func (v *volume) replace(name string, create func(staging string) error) error {
+	const staging = temporaryPrefix + "file"
+	if err := v.root.RemoveAll(staging); err != nil {
+		return err
+	}
+	err := create(staging)
+	if info, statErr := v.root.Lstat(name); err == nil && statErr == nil && info.IsDir() {
+		err = v.root.RemoveAll(name)
+	}
+	if err == nil {
+		err = v.root.Rename(staging, name)
+	}
+	if err != nil {
+		return errors.Join(err, v.root.RemoveAll(staging))
+	}
+	return nil
+}
