@@ -11,12 +11,25 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// drift tracks edits by hand in staticPodPath.
+// drift tracks edits by hand in staticPodPath and in mounted files.
 type drift struct {
-	seen    []string          // what differs from the confirmed revision now, a sentence each
+	seen      []string // manifests followed by volumes, for the status
+	manifests []string // how staticPodPath differs from the confirmed revision, a sentence each
+	volumes   []string // the drift in mounted files that is left in place, a sentence for each volume
+
 	foreign map[string]string // files that are not perch's, as last seen; nil before the first scan
 	again   time.Time         // when drift is healed again, should it come back
 	waits   *backoff.ExponentialBackOff
+}
+
+func (d *drift) setManifests(changes []string) {
+	d.manifests = changes
+	d.seen = slices.Concat(d.manifests, d.volumes)
+}
+
+func (d *drift) setVolumes(changes []string) {
+	d.volumes = changes
+	d.seen = slices.Concat(d.manifests, d.volumes)
 }
 
 // Another tool may keep changing a manifest, and each heal restarts the Pod. So the first heal comes at once, and further ones back off. After a quiet
@@ -30,13 +43,16 @@ const (
 // Heal logs new edits by hand in staticPodPath, and undoes them unless they are only to be reported. It does not need Git. `perch rollback` interrupts
 // it.
 func (a *Agent) Heal(ctx context.Context) (rollout.Outcome, error) {
-	return a.interruptible(ctx, request{}, a.heal)
+	return a.interruptible(ctx, request{}, func(ctx context.Context, q request) (rollout.Outcome, error) {
+		a.lookAfterVolumes(ctx)
+		a.repairVolumes(q) //nolint:errcheck // Only --put-back causes an error.
+		return a.heal(ctx, q)
+	})
 }
 
 func (a *Agent) heal(ctx context.Context, q request) (rollout.Outcome, error) {
-	a.lookAfterVolumes(ctx)
 	a.noticeDrift(ctx)
-	if len(a.drift.seen) == 0 || a.leavesDrift(q) {
+	if len(a.drift.manifests) == 0 || a.leavesDrift(q) {
 		return rollout.Unchanged, nil
 	}
 	outcome, err := a.Rollout.Heal(ctx, a.options(q))
@@ -51,11 +67,10 @@ func (a *Agent) noticeDrift(ctx context.Context) {
 	if err != nil {
 		return // the next change reports the error
 	}
-	found.Changes = append(found.Changes, a.volumes.left...)
 	a.logForeign(found.Foreign)
-	if !slices.Equal(found.Changes, a.drift.seen) {
+	if !slices.Equal(found.Changes, a.drift.manifests) {
 		for _, change := range found.Changes {
-			if slices.Contains(a.drift.seen, change) {
+			if slices.Contains(a.drift.manifests, change) {
 				continue // an upgrade changes one after the other
 			}
 			said := "somebody has changed a manifest by hand"
@@ -68,7 +83,7 @@ func (a *Agent) noticeDrift(ctx context.Context) {
 			a.Log.Info("the manifests are what they should be again")
 		}
 	}
-	a.drift.seen = found.Changes
+	a.drift.setManifests(found.Changes)
 }
 
 // leavesDrift reports whether edits by hand stay in place: during the back-off, or until there is a new revision.
@@ -78,13 +93,13 @@ func (a *Agent) leavesDrift(q request) bool {
 
 // healed records an attempt to undo edits, so that the next one waits longer.
 func (a *Agent) healed(ctx context.Context, outcome rollout.Outcome) {
-	if len(a.drift.seen) == 0 || outcome == rollout.Unchanged || outcome == rollout.Refused || outcome == rollout.Held || outcome == rollout.Failed {
+	if len(a.drift.manifests) == 0 || outcome == rollout.Unchanged || outcome == rollout.Refused || outcome == rollout.Held || outcome == rollout.Failed {
 		return
 	}
 	d := &a.drift
-	d.seen = nil
+	d.setManifests(nil)
 	if left, err := a.Rollout.Drift(ctx); err == nil {
-		d.seen = left.Versions
+		d.setManifests(left.Versions)
 	}
 	if d.waits == nil || time.Since(d.again) > quietHealing {
 		d.waits = &backoff.ExponentialBackOff{InitialInterval: firstHealWait, MaxInterval: longestHealWait, Multiplier: 2}

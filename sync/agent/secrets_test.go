@@ -3,6 +3,7 @@ package agent_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -118,6 +119,9 @@ func TestALostKeyChangesNothing(t *testing.T) {
 	s.push("etcd:1", text)
 	s.sync(rollout.Confirmed)
 	s.key("")
+	if log := s.sync(rollout.Unchanged); !strings.Contains(log, s.identity) {
+		t.Errorf("the log does not name the lost key:\n%s", log)
+	}
 	if log := s.sync(rollout.Unchanged); log != "" {
 		t.Errorf("the log says\n%s", log)
 	}
@@ -192,5 +196,100 @@ func TestANewRecipientRestartsNothingAndIsKept(t *testing.T) {
 	s.sync(rollout.Failed) // without Git
 	if s.policy() != s.sops("plain/encryption.yaml") || s.file("etcd.yaml") != manifest {
 		t.Errorf("etcd reads %q", s.policy())
+	}
+}
+
+// wantWarning checks that the status has a warning of a kind that contains all parts.
+func (s *sealed) wantWarning(kind history.WarningKind, parts ...string) {
+	s.t.Helper()
+	warnings := s.History.LastSync().Warnings
+	for _, warning := range warnings {
+		isLacking := func(part string) bool { return !strings.Contains(warning.Message, part) }
+		if warning.Kind == kind && !slices.ContainsFunc(parts, isLacking) {
+			return
+		}
+	}
+	s.t.Errorf("warnings = %q, want one of kind %s with %q", warnings, kind, parts)
+}
+
+func (s *sealed) wantWarningCount(want int) {
+	s.t.Helper()
+	if warnings := s.History.LastSync().Warnings; len(warnings) != want {
+		s.t.Errorf("warnings = %q, want %d", warnings, want)
+	}
+}
+
+// newRunningSealed returns a site that runs etcd with its Secret.
+func newRunningSealed(t *testing.T, key string) *sealed {
+	t.Helper()
+	s := newSealed(t)
+	s.key(key)
+	s.push("etcd:1", s.sops("encrypted/encryption.yaml"))
+	s.sync(rollout.Confirmed)
+	s.wantWarningCount(0)
+	return s
+}
+
+func TestSecrets_WarnsWhenUpdatekeysDropsTheNode(t *testing.T) {
+	s := newRunningSealed(t, "ssh_ed25519")
+	text := s.sops("encrypted/encryption.yaml")
+	second := strings.Index(text, "        - enc:") + 1
+	second += strings.Index(text[second:], "        - enc:")
+	s.push("etcd:1", text[:second]+text[strings.Index(text, "    encrypted_regex"):])
+
+	next, err := s.Prepare(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if preview, err := s.Rollout.Preview(t.Context(), next, rollout.Options{}); err != nil || len(preview.Warnings) != 1 {
+		t.Errorf("warnings of the preview = %q, %v; want one", preview.Warnings, err)
+	}
+	s.sync(rollout.Unchanged)
+	s.wantWarning(history.WarningSecrets, "kube-system/etcd", "pods/encryption.yaml", "sops updatekeys")
+
+	s.push("etcd:1", text)
+	s.sync(rollout.Unchanged)
+	s.wantWarningCount(0)
+}
+
+func TestSecrets_WarnsWhenFilesAndKeyAreLost(t *testing.T) {
+	s := newRunningSealed(t, "age.txt")
+	s.key("")
+	if err := os.RemoveAll(s.mounted()); err != nil {
+		t.Fatal(err)
+	}
+	s.sync(rollout.Unchanged)
+	s.wantWarning(history.WarningVolumes, "kube-system/etcd", "are missing", s.identity)
+
+	s.key("age.txt")
+	s.sync(rollout.Unchanged)
+	s.wantWarningCount(0)
+	if s.policy() != s.sops("plain/encryption.yaml") {
+		t.Errorf("etcd reads %q", s.policy())
+	}
+}
+
+func TestSecrets_MissingIdentityOnlyWarns(t *testing.T) {
+	s := newSealed(t)
+	deleted := filepath.Join(t.TempDir(), "old.txt")
+	s.Rollout.Volumes.Dir = volumes.New(s.root, deleted, s.identity)
+	s.key("age.txt")
+	s.push("etcd:1", s.sops("encrypted/encryption.yaml"))
+	s.sync(rollout.Confirmed)
+	s.wantWarning(history.WarningSecrets, deleted, "remove it from secrets.identities")
+	s.wantWarningCount(1)
+}
+
+// The container runtime creates an empty directory in place of a missing one. A Pod that restarted with it would have no Secret.
+func TestSecrets_PodIsNotRestartedWithoutItsFiles(t *testing.T) {
+	s := newRunningSealed(t, "age.txt")
+	s.ReportDrift = true
+	s.key("")
+	if err := os.Remove(filepath.Join(s.mounted(), "policy")); err != nil {
+		t.Fatal(err)
+	}
+	s.push("etcd:2", s.sops("encrypted/encryption.yaml"))
+	if why := s.refused(); !strings.Contains(why, s.identity) {
+		t.Errorf("reason = %q, want the name of the lost key", why)
 	}
 }

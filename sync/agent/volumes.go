@@ -2,28 +2,40 @@ package agent
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"slices"
 )
 
-// mounted is what the agent knows of the folders that Pods mount in place of ConfigMaps and Secrets.
+// mounted is the agent's state for the directories that Pods mount in place of ConfigMaps and Secrets.
 type mounted struct {
-	left      []string // what somebody has changed in them by hand, and what stays so, a sentence for each folder
-	lastError string   // the wording of the last error: it is logged once, however long it lasts
+	lastError string // the wording of the last error: it is logged once, however long it lasts
 }
 
-// lookAfterVolumes repairs the folders that Pods mount in place of ConfigMaps and Secrets, and removes unused ones. It runs first, even on a held or
-// degraded node: a container that starts without its folder runs without its files. Edits by hand stay while the node or a Pod is held, or with
-// ReportDrift.
+// lookAfterVolumes restores missing volumes and removes unused ones. It runs at the start of a sync, even on a held or degraded node.
 func (a *Agent) lookAfterVolumes(ctx context.Context) {
-	holds := a.History.Holds()
-	mended, left, err := a.Rollout.MendVolumes(a.ReportDrift || holds.Node != nil || len(holds.Pods) > 0)
-	for _, what := range mended {
-		a.Log.WithField("drift", what).Warn("somebody has changed files of a ConfigMap or Secret by hand; they are as they were again, and a program that has read them meanwhile has to start again")
+	a.Rollout.Volumes.ReportDrift = a.ReportDrift
+	a.Rollout.RestoreVolumes()
+	err := a.Rollout.PruneVolumes(ctx)
+	message := wording(text(err))
+	if err != nil && message != a.volumes.lastError {
+		a.Log.WithError(err).Error("failed to remove the files of unused ConfigMaps and Secrets")
 	}
-	err = errors.Join(err, a.Rollout.PruneVolumes(ctx)) // also if the disk is full: that makes room
-	said := wording(text(err))
-	if err != nil && said != a.volumes.lastError {
-		a.Log.WithError(err).Error("the files that Pods mount in place of ConfigMaps and Secrets cannot be looked after")
+	a.volumes.lastError = message
+}
+
+// repairVolumes undoes drift in mounted files, and records the drift that stays. It runs at the end of a sync, so that an operator
+// who edits a file and pushes the same fix does not see it undone first. It returns an error if a hold defeats --put-back.
+func (a *Agent) repairVolumes(q request) (held error) {
+	var kept []string
+	for _, drift := range a.Rollout.RepairVolumes(q.putBack) {
+		kept = append(kept, drift.String())
+		if !slices.Contains(a.drift.volumes, drift.String()) {
+			a.Log.WithField("drift", drift.String()).Warn("an edit of mounted files stays, because " + drift.KeptBecause)
+		}
+		if q.putBack && held == nil {
+			held = fmt.Errorf("%s; the edit stays, because %s", drift, drift.KeptBecause)
+		}
 	}
-	a.volumes = mounted{left, said}
+	a.drift.setVolumes(kept)
+	return held
 }

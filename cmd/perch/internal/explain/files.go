@@ -52,6 +52,11 @@ func text(data []byte) string {
 	return b.String()
 }
 
+// DiffFile returns a unified diff of two versions of a file that is safe to print on a terminal.
+func DiffFile(name string, before, after []byte) string {
+	return udiff.Unified("a/"+name, "b/"+name, text(before), text(after))
+}
+
 // fileChanges returns which files change between two manifests, and how. One that is missing mounts none.
 func fileChanges(old, next *render.Manifest) (names []string, diff string) {
 	before, after := files(old), files(next)
