@@ -176,6 +176,9 @@ func (a *Agent) steeredSync(ctx context.Context, q request) (rollout.Outcome, er
 		}
 		q = a.steering.take(q)
 		outcome, err := a.sync(ctx, q)
+		if held := a.repairVolumes(q); held != nil && outcome == rollout.Unchanged && err == nil {
+			outcome, err = rollout.Held, held
+		}
 		inVain, steered := a.abortedInVain(), a.steering.wasSteered()
 		if ctx.Err() != nil || !inVain && !steered {
 			return outcome, err

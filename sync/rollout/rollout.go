@@ -192,9 +192,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 	if err := r.read(t); err != nil {
 		return Degraded, err
 	}
-	if err := r.writeVolumes(t.from, t.to); err != nil { // of one that was begun before: both ends had them then
-		r.log(t.To).WithError(err).Error("Pods may have to wait for their files")
-	}
+	r.writeVolumesOfChange(t)
 	t.options = o
 	t.metered = r.Node.MeterAPIServer(ctx, t.Away != nil, t.from, t.to)
 	defer t.metered()
@@ -216,6 +214,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 			unhealthy = meanwhile(upgraded)
 		}
 		r.rollBack(t, unhealthy)
+		r.writeVolumesOfChange(t)
 	}
 	outcome, err := r.finishRollback(ctx, t)
 	if errors.Is(err, errEtcdPinned) {
