@@ -10,5 +10,7 @@ import (
 // there is none. Warnings is called after every poll and changes nothing, so each source of warnings has to be cheap.
 func (r *Rollout) Warnings(ctx context.Context, next history.Revision) []history.Warning {
 	warnings := r.peerWarnings(ctx)
+	warnings = append(warnings, r.volumeWarnings()...)
+	warnings = append(warnings, r.secretWarnings(next)...)
 	return warnings
 }
