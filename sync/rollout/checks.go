@@ -96,7 +96,8 @@ type Preview struct {
 	Against []*No // the objections that are known without requests or pulls
 	InPlace render.Manifests
 
-	Warnings []history.Warning
+	VolumeDrift []VolumeDrift
+	Warnings    []history.Warning
 
 	Outcome Outcome // what Apply would return without a change; empty: it would begin
 	Why     error   // as Apply says it
@@ -106,6 +107,7 @@ type Preview struct {
 func (r *Rollout) Preview(ctx context.Context, next history.Revision, o Options) (Preview, error) {
 	p := r.plan(next, o)
 	preview := Preview{Changes: r.withFiles(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
+	preview.VolumeDrift = r.previewVolumeDrift(o)
 	preview.Outcome, preview.Why = r.stillOpen(next)
 	for _, check := range r.checks() {
 		if check.acts {

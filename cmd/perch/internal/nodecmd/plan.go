@@ -120,6 +120,9 @@ func newPreview(node string, next history.Revision, planned rollout.Preview) Pre
 			p.Waits = no.Reason
 		}
 	}
+	for _, drift := range planned.VolumeDrift {
+		p.VolumeDrift = append(p.VolumeDrift, newVolumeDrift(drift))
+	}
 	p.Warnings = planned.Warnings
 	p.Upgrade = guard.BeforeUpgrade(planned.InPlace)
 	for _, change := range planned.Changes {

@@ -29,6 +29,8 @@ type Preview struct {
 	Error    string           `json:"error,omitempty"`         // why, as sync --wait says it
 	Upgrade  string           `json:"beforeUpgrade,omitempty"` // what to do before an upgrade that is not perch's, such as kubeadm's
 
+	VolumeDrift []VolumeDrift `json:"volumeDrift,omitempty"`
+
 	Downtimes []explain.Downtime `json:"downtimes,omitempty"`
 	Warnings  []history.Warning  `json:"warnings,omitempty"`
 }
@@ -38,7 +40,7 @@ func (p Preview) exitStatus() error {
 	if code := cli.ExitCode(p.Outcome); p.Outcome != "" && code != cli.ExitOK {
 		return &cli.ExitError{Code: code}
 	}
-	if len(p.Changes) > 0 {
+	if len(p.Changes) > 0 || len(p.VolumeDrift) > 0 {
 		return &cli.ExitError{Code: cli.ExitChanges}
 	}
 	return nil
@@ -66,6 +68,10 @@ func (p Preview) within(width int, out io.Writer) error {
 	}
 	say("Commit %s  %s", plain.Hash(p.Commit), p.Subject)
 	say("Revision %s for node %s", plain.Hash(p.Digest), p.Node)
+	for _, drift := range p.VolumeDrift {
+		say("\n%s", drift.summary)
+		w.Printf("%s", terminal.NewPaint(out).Diff(drift.Diff))
+	}
 	restarts, starts, stops, files := 0, 0, 0, map[string]bool{}
 	for _, change := range p.Changes {
 		switch {
@@ -82,6 +88,8 @@ func (p Preview) within(width int, out io.Writer) error {
 	}
 	if len(p.Changes) > 0 {
 		say("\n%d to change. Pods to restart: %d, to start: %d, to stop: %d.", len(files), restarts, starts, stops)
+	} else if len(p.VolumeDrift) > 0 {
+		say("\nNo manifest changes, and no Pod restarts.")
 	} else {
 		say("No changes.")
 	}
