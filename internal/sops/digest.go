@@ -1,7 +1,6 @@
 package sops
 
 import (
-	"bytes"
 	"encoding/binary"
 	"hash"
 	"strconv"
@@ -38,6 +37,3 @@ func (d digest) value(value any) error {
 	}
 	return nil
 }
-
-// Encrypted reports whether sops has written a file, as far as its text shows: whatever else is in plain text, its MAC is not.
-func Encrypted(text []byte) bool { return bytes.Contains(text, []byte("ENC[AES256_GCM,")) }

@@ -36,6 +36,20 @@ func readDotenv(text []byte) ([]*node, error) {
 	return []*node{root}, nil
 }
 
+// takeDotenvMetadata removes and returns the metadata that readDotenv has appended. A variable named sops is not metadata, and stays.
+func takeDotenvMetadata(root *node) any {
+	last := len(root.entries) - 1
+	if last < 0 {
+		return nil
+	}
+	metadata, isNode := root.entries[last].value.(*node)
+	if !isNode {
+		return nil
+	}
+	root.entries = root.entries[:last]
+	return metadata
+}
+
 func writeDotenv(out *output, documents []*node) error {
 	for _, e := range documents[0].entries {
 		if c, is := e.value.(comment); is {

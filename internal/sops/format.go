@@ -2,6 +2,7 @@ package sops
 
 import (
 	"bytes"
+	"errors"
 	"path"
 	"regexp"
 )
@@ -52,15 +53,33 @@ func read(name string, text []byte) (*file, error) {
 	if len(text) > largest || bytes.Count(text, []byte(","))+bytes.Count(text, []byte("\n")) > most {
 		return nil, errTooLarge
 	}
-	text = asWritten(text)
-	f := &file{format: formatOf(name, text)}
+	normalized := asWritten(text)
+	format := formatOf(name, normalized)
+	if IsUTF16(text) && format.name != formatYAML.name { // Only the YAML parser decodes UTF-16.
+		return nil, errors.New("is encoded in UTF-16, which sops cannot decrypt: save it as UTF-8")
+	}
+	f, err := parse(format, normalized)
+	if err != nil {
+		return nil, err
+	}
+	f.hasAmbiguousBOM = format.name == formatDotenv.name && bytes.HasPrefix(text, []byte(byteOrderMark))
+	return f, nil
+}
+
+const byteOrderMark = "\ufeff"
+
+// parse splits a text into its documents and the metadata of sops.
+func parse(format format, text []byte) (*file, error) {
+	f := &file{format: format}
 	var err error
 	if f.documents, err = f.format.read(text); err != nil {
 		return nil, err
 	}
 	var written any
 	for i, document := range f.documents {
-		if found := document.take("sops"); i == 0 {
+		if format.name == formatDotenv.name {
+			written = takeDotenvMetadata(document)
+		} else if found := document.take("sops"); i == 0 {
 			written = found // sops repeats it in each document
 		}
 	}
@@ -70,7 +89,7 @@ func read(name string, text []byte) (*file, error) {
 
 // asWritten undoes what an editor on Windows, or Git's autocrlf, does to a whole file. sops ends lines with \n alone, whatever the values are.
 func asWritten(text []byte) []byte {
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
 	if bytes.Count(text, []byte("\r\n")) == bytes.Count(text, []byte("\n")) {
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	}

@@ -8,21 +8,15 @@ package sops
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 )
 
 // Decrypt returns what `sops decrypt` prints of a file. The ending of its name says how it is written, as for sops. An error names the
 // file, and shows nothing of what is encrypted in it.
 func Decrypt(name string, text []byte, identities []Identity) ([]byte, error) {
-	f, err := read(name, text)
+	f, err := decryptFile(name, text, identities)
 	if err != nil {
-		return nil, wrap(name, err)
-	}
-	key, err := f.dataKey(identities)
-	if err != nil {
-		return nil, wrap(name, err)
-	}
-	if err := f.decrypt(key); err != nil {
 		return nil, wrap(name, err)
 	}
 	var out output
@@ -34,6 +28,28 @@ func Decrypt(name string, text []byte, identities []Identity) ([]byte, error) {
 	return out.text.Bytes(), nil
 }
 
+// decryptFile reads a file, decrypts its values and verifies its MAC.
+func decryptFile(name string, text []byte, identities []Identity) (*file, error) {
+	f, err := read(name, text)
+	if err != nil {
+		return nil, err
+	}
+	key, err := f.dataKey(identities)
+	if err != nil {
+		return nil, err
+	}
+	err = f.decrypt(key)
+	if err == nil || !f.hasAmbiguousBOM {
+		return f, err
+	}
+	// The mark may have been there when sops encrypted the file. Only authentication can tell.
+	withBOM, parseErr := parse(f.format, append([]byte(byteOrderMark), asWritten(text)...))
+	if parseErr != nil || withBOM.decrypt(key) != nil {
+		return nil, err
+	}
+	return withBOM, nil
+}
+
 // Digest says without a key whether a file holds something else than before: it changes with each edit and with `sops rotate`, and not
 // with `sops updatekeys`, which changes only who can open the file. It refuses what Decrypt refuses whatever the identity, but for texts
 // that were altered.
@@ -43,6 +59,9 @@ func Digest(name string, text []byte) (string, error) {
 		return "", wrap(name, err)
 	}
 	if err := f.findPlain(); err != nil {
+		if f.hasAmbiguousBOM && errors.Is(err, errPlain) {
+			err = fmt.Errorf("%w; the file starts with a byte order mark, which keeps the rule from matching the first key: remove the mark before you encrypt", err)
+		}
 		return "", wrap(name, err)
 	}
 	d := digest{sha256.New()}
@@ -62,4 +81,8 @@ type file struct {
 	format    format
 	documents []*node // one, but for YAML
 	metadata
+
+	// hasAmbiguousBOM is set for a dotenv file that was read without its byte order mark. sops takes the mark for a part of the first key
+	// (stores/dotenv/store.go), but an editor may also have added it after encryption.
+	hasAmbiguousBOM bool
 }

@@ -1,0 +1,8 @@
+apiVersion: v1
+kind: Secret
+metadata:
+    name: s
+type: Opaque
+immutable: true
+stringData:
+    token: hunter2
