@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,9 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
+// configKinds are the kinds of objects that an overlay may render besides Pods.
+var configKinds = []string{"ConfigMap", "Secret"}
+
 // configs are the ConfigMaps and Secrets that an overlay renders. One is read, and checked, once a Pod asks for it: there may be hundreds,
 // for other Pods.
 type configs struct {
@@ -25,6 +29,8 @@ type configs struct {
 	found  map[string]map[string]*resource.Resource // by kind, and by namespace/name
 	read   map[*resource.Resource]*configmap.Object
 	fleet  *nodeselect.Fleet // nil: it was not needed yet
+
+	podWarnings strictyaml.Problems // about the Pod that is being rendered
 }
 
 // configs returns those among some objects, and the others.
@@ -76,6 +82,7 @@ func (c *configs) get(kind, name string) *configmap.Object {
 		problems = c.readSecret(found, text, object)
 	} else {
 		object.ConfigMap, problems = podcheck.ConfigMap(text)
+		object.Unusable = c.findCiphertext(name, object.ConfigMap)
 	}
 	for _, p := range problems {
 		c.problem(kind, name, p)
@@ -84,10 +91,67 @@ func (c *configs) get(kind, name string) *configmap.Object {
 }
 
 func (c *configs) problem(kind, name string, p strictyaml.Problem) {
-	found := c.found[kind][name]
-	at := c.walker.locate(nil, found.GetName(), p.Field, c.walker.origin(found, nil))
+	at, p := c.locate(c.found[kind][name], p)
 	c.walker.problem(at.file, at.line, p.Field, "%s %s: %s", kind, name, p.Message)
 }
+
+// locate finds where a problem of a ConfigMap or Secret was written, and returns the problem in the terms of that place.
+func (c *configs) locate(object *resource.Resource, p strictyaml.Problem) (from, strictyaml.Problem) {
+	w := c.walker
+	origin := w.origin(object, nil)
+	if at, p, found := w.locateInGenerator(object.GetKind(), object.GetName(), origin, p); found {
+		return at, p
+	}
+	// Kubernetes validates a Secret after it has moved stringData into data.
+	if key, isData := strings.CutPrefix(p.Field, "data["); isData {
+		if _, inStringData := stringDataOf(object)[strings.TrimSuffix(key, "]")]; inStringData {
+			p.Field = "stringData[" + key
+		}
+	}
+	at := w.locate(nil, object.GetName(), p.Field, origin)
+	if at.file != origin {
+		return at, p
+	}
+	// A file may also hold a Pod or another object with a similar name.
+	longestName := 0
+	for _, doc := range w.documentsOf(origin, object.GetName()) {
+		kind, _ := doc.Scalar("kind")
+		name, _ := doc.Scalar("metadata.name")
+		if kind == object.GetKind() && len(name) > longestName {
+			longestName = len(name)
+			at.line = doc.Near(p.Field)
+		}
+	}
+	return at, p
+}
+
+func stringDataOf(object *resource.Resource) map[string]any {
+	value, _ := object.GetFieldValue("stringData") //nolint:errcheck // a missing field has no keys
+	values, _ := value.(map[string]any)
+	return values
+}
+
+// SkipOptional warns if the missing object exists in another namespace, which is rarely intended.
+func (c *configs) SkipOptional(field, kind, namespace, name string) {
+	if other := c.findInOtherNamespace(kind, namespace, name); other != "" {
+		c.podWarnings.Add(field, "runs without the optional %s %s/%s, because %s is in another namespace: set `namespace: %[2]s` in the kustomization", kind, namespace, name, other)
+	}
+}
+
+// findInOtherNamespace returns the namespace/name of an object that has a name, with or without a hash suffix, in another namespace.
+func (c *configs) findInOtherNamespace(kind, namespace, name string) string {
+	for _, other := range slices.Sorted(maps.Keys(c.found[kind])) {
+		otherNamespace, otherName, _ := strings.Cut(other, "/")
+		suffix, hasName := strings.CutPrefix(otherName, name)
+		if otherNamespace != namespace && hasName && (suffix == "" || hashSuffix.MatchString(suffix)) {
+			return other
+		}
+	}
+	return ""
+}
+
+// hashSuffix matches the suffix that kustomize adds to the name of a generated object (api/hasher/hasher.go, encode).
+var hashSuffix = regexp.MustCompile(`^-[2456789bcdfghkmt]{10}$`)
 
 // Others says which there are of a kind. kustomize names one by a hash of its content, and tells that to Pods of the same namespace only.
 func (c *configs) Others(kind, namespace, name string) string {
@@ -95,10 +159,8 @@ func (c *configs) Others(kind, namespace, name string) string {
 	if len(names) == 0 {
 		return ", nor any other: " + strings.ToLower(kind[:1]) + kind[1:] + "Generator makes one of files"
 	}
-	for _, other := range names {
-		if in, called, _ := strings.Cut(other, "/"); in != namespace && (called == name || strings.HasPrefix(called, name+"-")) {
-			return fmt.Sprintf("; there is %s: give both one namespace, by `namespace: %s` in the kustomization", other, namespace)
-		}
+	if other := c.findInOtherNamespace(kind, namespace, name); other != "" {
+		return fmt.Sprintf("; there is %s: give both one namespace, by `namespace: %s` in the kustomization", other, namespace)
 	}
 	const few = 10
 	if more := len(names) - few; more > 0 {

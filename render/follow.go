@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/kustomize/api/types"
@@ -78,7 +79,11 @@ func (w *walker) follow(dir string, at from, ref reference, chain []string) erro
 	}
 	if again := (visit{target, ref.role}); !w.checked[again] {
 		w.checked[again] = true
-		return w.put(ref.role.inMemory(target), w.check(target, content, ref.role))
+		check := w.check
+		if ref.role == objects || ref.role == patch || ref.role == inlineOrPatch {
+			check = w.checkManifests
+		}
+		return w.put(ref.role.inMemory(target), check(target, content, ref.role))
 	}
 	return nil
 }
@@ -187,6 +192,13 @@ func (w *walker) object(file string, doc strictyaml.Document) {
 	if !doc.IsMapping() {
 		w.problem(file, doc.Start(), "", "is no Kubernetes object: must be a mapping with apiVersion and kind")
 		return
+	}
+	if hasOnlySopsMetadata(doc) {
+		return
+	}
+	kind, _ := doc.Scalar("kind")
+	if name, _ := doc.Scalar("metadata.name"); name == "" && slices.Contains(configKinds, kind) {
+		w.problem(file, doc.Near("metadata.name"), "metadata.name", "is missing")
 	}
 	for _, want := range []string{"apiVersion", "kind"} {
 		if _, ok := doc.Scalar(want); ok {

@@ -38,7 +38,8 @@ type Manifest struct {
 	// Source is the YAML with references to ConfigMaps, as the overlay has it. Nil if there are none, and for one read from disk.
 	Source []byte
 
-	origin string // the file of the tree that the Pod came from
+	origin   string   // the file of the tree that the Pod came from
+	warnings Problems // of its overlay, if it is the overlay's first manifest
 
 	// doc is the generic document that Pod was decoded from, without our two
 	// annotations: what the digest is over and what Bytes writes.

@@ -85,9 +85,14 @@ func (r renderer) build(ctx context.Context, src *source, overlay string) (built
 		return built{walker: w}, err
 	} else if err != nil {
 		at := cmp.Or(w.tabbed(err), w.failed(err))
-		if by, why := w.unmatched(err); why != "" {
-			at, err = by, errors.New(why)
+		for _, explain := range []func(error) (from, string){w.unmatched, w.explainConfigError} {
+			if by, why := explain(err); why != "" {
+				at = by
+				err = errors.New(why)
+				break
+			}
 		}
+		w.problems = append(w.problems, w.deferred...)
 		w.problem(at.file, at.line, at.field, "%v", err)
 		return built{walker: w}, nil
 	}

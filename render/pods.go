@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"slices"
+	"strings"
 
 	kjson "sigs.k8s.io/json"
 	"sigs.k8s.io/kustomize/api/resmap"
@@ -32,6 +34,10 @@ func (w *walker) pods(objects resmap.ResMap, nodeName string) (Manifests, error)
 		w.problem("", 0, "", "renders %d objects, more than %d", objects.Size(), w.src.limits.pods)
 		return nil, nil
 	}
+	if len(w.deferred) > 0 && slices.ContainsFunc(objects.Resources(), hasSopsField) {
+		w.problems = append(w.problems, w.deferred...)
+		return nil, nil
+	}
 	configs, others := w.configs(objects.Resources())
 	configs.checkSecrets()
 	if len(others) == 0 && objects.Size() > 0 {
@@ -53,6 +59,9 @@ func (w *walker) pods(objects resmap.ResMap, nodeName string) (Manifests, error)
 		if ok {
 			ms = append(ms, m)
 		}
+	}
+	if len(ms) > 0 {
+		ms[0].warnings = w.warnings
 	}
 	return ms, nil
 }
@@ -94,6 +103,12 @@ func (w *walker) pod(doc map[string]any, origin, nodeName string, configs *confi
 	name := fmt.Sprint(metadata["name"])
 	if apiVersion != "v1" || kind != "Pod" {
 		at := w.locate(nil, name, "kind", origin)
+		for _, configKind := range configKinds {
+			if strings.EqualFold(kind, configKind) {
+				w.problem(at.file, at.line, "", "%s %q (%s): a %s must have apiVersion: v1 and kind: %[4]s", kind, name, apiVersion, configKind)
+				return Manifest{}, false
+			}
+		}
 		w.problem(at.file, at.line, "", "%s %q (%s): only Pods can be rendered, since the kubelet runs nothing else from files", kind, name, apiVersion)
 		return Manifest{}, false
 	}
@@ -101,6 +116,7 @@ func (w *walker) pod(doc map[string]any, origin, nodeName string, configs *confi
 	if ns, ok := metadata["namespace"]; ok {
 		pod = fmt.Sprint(ns) + "/" + name
 	}
+	configs.podWarnings = nil
 	m, found, err := configs.manifest(doc, nodeName)
 	if err != nil {
 		for _, p := range problemsIn(err) {
@@ -112,6 +128,10 @@ func (w *walker) pod(doc map[string]any, origin, nodeName string, configs *confi
 		}
 		return Manifest{}, false
 	}
+	for _, p := range configs.podWarnings {
+		at := w.locate(m.Source, name, p.Field, origin)
+		w.warnAt(at, "Pod %s: %s", pod, p.Message)
+	}
 	m.Overlay, m.origin = w.overlay, origin
 	return m, true
 }
@@ -119,6 +139,9 @@ func (w *walker) pod(doc map[string]any, origin, nodeName string, configs *confi
 // manifest checks a Pod, and makes its manifest, with ConfigMaps and Secrets in their places. The error is about the text that comes with it.
 func (c *configs) manifest(doc map[string]any, nodeName string) (m Manifest, text []byte, err error) {
 	text = marshal(doc)
+	if err := c.walker.checkNoPlaceholder(text); err != nil {
+		return m, text, err
+	}
 	var volumes []configmap.Folder
 	var source []byte
 	if bytes.Contains(text, []byte("configMap")) || bytes.Contains(text, []byte("secret")) {

@@ -19,15 +19,31 @@ import (
 // checkSecrets refuses plain text in all of them, whether a Pod mounts it or not: it is in Git.
 func (c *configs) checkSecrets() {
 	for _, name := range slices.Sorted(maps.Keys(c.found["Secret"])) {
-		values := c.get("Secret", name).BinaryData
-		for _, key := range slices.Sorted(maps.Keys(values)) {
-			if len(values[key]) == 0 || sops.Encrypted(values[key]) || c.allowPlain() {
-				continue
+		secret := c.get("Secret", name)
+		for _, key := range slices.Sorted(maps.Keys(secret.BinaryData)) {
+			if message := describePlaintext(secret, key); message != "" && !c.allowPlain() {
+				c.problem("Secret", name, strictyaml.Problem{Field: "data[" + key + "]", Message: message})
 			}
-			c.problem("Secret", name, strictyaml.Problem{Field: "data[" + key + "]", Message: fmt.Sprintf("%q is in plain text, and Git keeps it for everybody who can read the repository: write it into a file, run `sops encrypt --in-place` on that, name it in secretGenerator, "+
-				"and change the secret; or allow such Secrets by allowPlainSecrets: true in %s. One that only replacements read is left out by the annotation config.kubernetes.io/local-config: \"true\"", key, nodeselect.File)})
 		}
 	}
+}
+
+// describePlaintext returns the message for a key of a Secret whose value is readable in Git, and "" for any other key.
+func describePlaintext(secret *configmap.Object, key string) string {
+	const exposed = "is in plain text, and Git keeps it for everybody who can read the repository"
+	encrypted, isEncrypted := secret.Encrypted[key]
+	switch {
+	case len(secret.BinaryData[key]) == 0, encrypted.SecretKey != nil:
+		return ""
+	case !isEncrypted:
+		return fmt.Sprintf("%q %s: encrypt it with sops, under data or stringData of a Secret manifest or as a file of a secretGenerator, "+
+			"and change the secret; or allow such Secrets by allowPlainSecrets: true in %s. "+
+			"One that only replacements read is left out by the annotation config.kubernetes.io/local-config: \"true\"", key, exposed, nodeselect.File)
+	case sops.IsAllPlaintext(encrypted.Name, encrypted.Text):
+		return fmt.Sprintf("file %q %s: sops has encrypted none of its values, because of a rule such as encrypted_regex. "+
+			"Correct the rule in .sops.yaml, decrypt the file, change the secrets, and encrypt it again; if it holds no secret, use a ConfigMap", encrypted.Name, exposed)
+	}
+	return ""
 }
 
 // allowPlain reports whether the fleet file beside the overlays lets Secrets be in plain text. What is wrong with that file others say.
@@ -43,8 +59,8 @@ func (c *configs) allowPlain() bool {
 
 // readSecret reads a Secret, and says what is wrong with it. What sops has encrypted stays so here: only the node that mounts it has the key.
 func (c *configs) readSecret(found *resource.Resource, text []byte, into *configmap.Object) (ps strictyaml.Problems) {
-	if _, err := found.GetFieldValue("sops"); err == nil {
-		ps.Add("sops", "is encrypted as a whole, and kustomize changes what its checksum covers: write each value into a file, encrypt that, and name it in secretGenerator")
+	if hasSopsField(found) {
+		ps.Add("sops", "comes from an inline patch or from a List, where its MAC cannot be verified: put the encrypted Secret in a file of its own, and name that file")
 		return ps
 	}
 	read, ps := podcheck.Secret(text)
@@ -54,14 +70,37 @@ func (c *configs) readSecret(found *resource.Resource, text []byte, into *config
 	}
 	into.BinaryData, into.Encrypted = read.Data, map[string]configmap.Encrypted{}
 	for _, key := range slices.Sorted(maps.Keys(read.Data)) {
-		if text := read.Data[key]; sops.Encrypted(text) {
-			file := cmp.Or(c.walker.encrypted[string(text)], key)
-			digest, err := sops.Digest(file, text)
-			if err != nil {
-				ps.Add("data["+key+"]", "%v", err)
+		field := "data[" + key + "]"
+		value := read.Data[key]
+		encrypted, isPlaceholder := c.walker.placeholders[string(value)]
+		switch {
+		case isPlaceholder:
+			into.Encrypted[key] = encrypted
+		case c.walker.isCopiedPlaceholder(string(value)):
+			ps.Add(field, "%s", copiedPlaceholderMessage)
+			delete(into.BinaryData, key)
+		case sops.Encrypted(value):
+			file := cmp.Or(c.walker.encrypted[string(value)], key)
+			digest, err := sops.Digest(file, value)
+			ps.Note(field, err)
+			into.Encrypted[key] = configmap.Encrypted{Digest: digest, Name: file, Text: value}
+			if isSecretManifest(c.walker.src.documents(value)) {
+				at, _ := c.locate(found, strictyaml.Problem{Field: field})
+				c.walker.warnAt(at, "%q is a Secret manifest, so Pods get the whole manifest as the file %q, not a file for each of its keys: "+
+					"name it under resources instead, with only data and stringData encrypted", file, key)
 			}
-			into.Encrypted[key] = configmap.Encrypted{Digest: digest, Name: file, Text: text}
 		}
 	}
 	return ps
 }
+
+// isSecretManifest reports whether an encrypted file holds a Secret, even if its kind is encrypted.
+func isSecretManifest(docs []strictyaml.Document) bool {
+	return slices.ContainsFunc(docs, func(doc strictyaml.Document) bool {
+		kind, _ := doc.Scalar("kind")
+		hasValues := doc.Line("data") > 0 || doc.Line("stringData") > 0
+		return hasValues && (kind == "Secret" || isEncryptedValue(kind))
+	})
+}
+
+func hasSopsField(object *resource.Resource) bool { return object.Field("sops") != nil }

@@ -134,13 +134,50 @@ func TestSecretsThatCannotBeUsed(t *testing.T) {
 		"to pull images":            {with("a", "tls.key", "spec:", "spec:\n  imagePullSecrets: [{name: s}]"), "spec.imagePullSecrets[0]: a static Pod cannot use a Secret"},
 		"an environment as a whole": {with("a", "settings.env", "files: [a=", "envs: ["), "comes from an encrypted file below envs"},
 		"another name":              {with("a", "tls.key", "secretName: s", "secretName: other"), "the overlay renders no Secret kube-system/other; there are kube-system/s-"},
-		"a Secret that sops has encrypted as a whole": {treeOf("-- o/kustomization.yaml --\nresources: [p.yaml, s.yaml]\n" + secretPod +
-			"-- o/s.yaml --\napiVersion: v1\nkind: Secret\nmetadata: {name: s, namespace: kube-system}\nstringData: {a: 'ENC[AES256_GCM,data:YQ==,iv:YQ==,tag:YQ==,type:str]'}\nsops: {mac: 'ENC[AES256_GCM,x]'}\n"), "is encrypted as a whole"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := overlays(t, test.tree, "o"); err == nil || !strings.Contains(err.Error(), test.says) {
 				t.Errorf("got %v", err)
 			}
 		})
+	}
+}
+
+func TestSecret_FileWithoutEncryptedValuesIsPlaintext(t *testing.T) {
+	tree := encryptedTree(t, "a", "unmatched.env")
+	_, err := overlays(t, tree, "o")
+	if err == nil || !strings.Contains(err.Error(), `file "o/unmatched.env" is in plain text`) || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("got %v", err)
+	}
+	tree["perch.yaml"] = &fstest.MapFile{Data: []byte("{apiVersion: perch/v1alpha1, kind: Fleet, overlays: [{path: o, nodeSelector: {}}], allowPlainSecrets: true}")}
+	mustRender(t, tree)
+}
+
+func TestSecret_ManifestUnderFilesIsMountedWithAWarning(t *testing.T) {
+	for _, file := range []string{"secret.yaml", "secret-whole.yaml"} {
+		ms := mustRender(t, encryptedTree(t, "a", file))
+		if got, err := decryptVolume(t, ms); err != nil || got["a"] != sopsFixture(t, "plain/"+file) {
+			t.Errorf("%s: got %q, %v", file, got, err)
+		}
+		want := `o/kustomization.yaml line 3: secretGenerator[0].files[0]: "o/` + file + `" is a Secret manifest`
+		if got := Problems(ms.Warnings()).Error(); !strings.Contains(got, want) {
+			t.Errorf("got %s\nwant %s", got, want)
+		}
+	}
+}
+
+// The digests are those that the first release with Secrets computes. Other digests would restart Pods when perch is upgraded.
+func TestSecret_DigestsAreStable(t *testing.T) {
+	for file, want := range map[string]string{
+		"encryption.yaml": "e68e685f3425cbe93e697a0aec2579288a0fea11122f9f579667009905f9ab9c",
+		"secret.yaml":     "9c5a5e1f00dcfe429045dd8a4d59f5e214cf5f64362bf8656984141458f6452e",
+		"settings.env":    "38317f575b6d05bec471347c7e9cf0f2fe1fbd87c038b37d8520dec33616dabb",
+		"settings.ini":    "5ccaea5d602c83d706071f68c244e6fa5c9dc5793e00bcf4a51ea15a75eda3a4",
+		"settings.json":   "09a405303ed418a04b2ae2a2521ee17fa125aed12151c4b616bc6769d457702a",
+		"tls.key":         "4272ddfc1bda8528b7fdf1c63596cc0c7aad34dd2d406eecf0ed12cf426b4256",
+	} {
+		if got := mustRender(t, encryptedTree(t, "a", file))[0].Volumes[0].Digest(); got != want {
+			t.Errorf("%s: got %s, want %s", file, got, want)
+		}
 	}
 }

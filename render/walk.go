@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
+	"github.com/perch-gitops/perch/render/configmap"
 )
 
 // walker follows one overlay through its kustomizations before kustomize sees any of them, and
@@ -33,6 +34,11 @@ type walker struct {
 	resources []string
 	patches   []patchText
 	encrypted map[string]string // files that sops has encrypted, by their texts
+
+	generators   []*generator                   // in the order in which kustomize runs them
+	placeholders map[string]configmap.Encrypted // the values of encrypted Secret manifests, by their placeholders
+	deferred     Problems                       // of encrypted manifests; they count only if the overlay renders such an object
+	warnings     Problems
 }
 
 // visit is a file in one of its roles: the same one may be a Pod, and the data of a ConfigMap.
@@ -48,7 +54,8 @@ const mount = "/tree"
 type guards struct{ noRefusal, noInertPaths bool }
 
 func newWalker(src *source, overlay string, g guards) *walker {
-	return &walker{src: src, memory: filesys.MakeFsInMemory(), overlay: overlay, guards: g, seen: map[string]bool{}, checked: map[visit]bool{}, encrypted: map[string]string{}}
+	return &walker{src: src, memory: filesys.MakeFsInMemory(), overlay: overlay, guards: g, seen: map[string]bool{}, checked: map[visit]bool{}, encrypted: map[string]string{},
+		placeholders: map[string]configmap.Encrypted{}}
 }
 
 func (w *walker) problem(file string, line int, field, format string, args ...any) {
@@ -104,6 +111,9 @@ func (w *walker) folder(dir string, at from, chain []string, want string) error 
 		if err := w.follow(dir, at, ref, append(chain, dir)); err != nil {
 			return err
 		}
+	}
+	if !w.seen[file] {
+		w.readGenerators(file, doc, &k)
 	}
 	w.inlinePatches(file, doc, &k)
 	return w.save(file, &k, len(chain) == 0)

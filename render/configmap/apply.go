@@ -22,12 +22,15 @@ type Objects interface {
 	Get(kind, namespace, name string) *Object
 	// Others lists the objects of a kind, for the error about a missing one.
 	Others(kind, namespace, name string) string
+	// SkipOptional is called for a field of the Pod that refers to an optional object which is missing.
+	SkipOptional(field, kind, namespace, name string)
 }
 
 // Object is a ConfigMap, or a Secret as one that has nothing but BinaryData.
 type Object struct {
 	*corev1.ConfigMap
 	Encrypted map[string]Encrypted // of a Secret: by key, the values that sops has encrypted
+	Unusable  map[string]string    // by key, the reason why no Pod may use a value
 }
 
 // Apply puts ConfigMaps and Secrets into their places in a Pod, of which doc is the generic document, and returns the folders that it mounts then.
@@ -93,6 +96,8 @@ func (a *applying) get(field, kind, name string, optional *bool) *Object {
 	found := a.from.Get(kind, a.pod.Namespace, name)
 	if found == nil && !is(optional) {
 		a.problem(field, "the overlay renders no %s %s/%s%s", kind, a.pod.Namespace, name, a.from.Others(kind, a.pod.Namespace, name))
+	} else if found == nil {
+		a.from.SkipOptional(field, kind, a.pod.Namespace, name)
 	}
 	return found
 }
@@ -103,13 +108,27 @@ const mostBytes, enoughProblems = 8 << 20, 100
 // ended reports whether there is no use in going on. A few kilobytes can name one ConfigMap, or a missing one, any number of times.
 func (a *applying) ended() bool { return a.bytes > mostBytes || len(a.problems) > enoughProblems }
 
+// isUsable reports whether the Pod may use a key, and records a problem if it may not.
+func (a *applying) isUsable(field string, from *Object, key string) bool {
+	reason, isUnusable := from.Unusable[key]
+	if isUnusable {
+		a.problem(field, "%s", reason)
+	}
+	return !isUnusable
+}
+
 // fits counts what is taken of a ConfigMap, before it is copied.
 func (a *applying) fits(field string, from *Object, key string) bool {
 	const more = 64 // what an empty one costs
 	before := a.bytes
 	a.bytes += len(key) + len(from.Data[key]) + len(from.BinaryData[key]) + more
+	advice := ""
+	if encrypted := from.Encrypted[key]; encrypted.SecretKey != nil {
+		a.bytes += len(encrypted.Text)
+		advice = fmt.Sprintf(" and Secrets: each key counts with the whole size of %q, so split that file", encrypted.Name)
+	}
 	if before <= mostBytes && a.bytes > mostBytes {
-		a.problem(field, "with this the Pod uses more than %d MiB of ConfigMaps", mostBytes>>20)
+		a.problem(field, "with this the Pod uses more than %d MiB of ConfigMaps%s", mostBytes>>20, advice)
 	}
 	return a.bytes <= mostBytes
 }

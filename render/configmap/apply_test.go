@@ -22,6 +22,7 @@ func (o overlay) Get(kind, namespace, name string) *Object {
 	}
 	return nil
 }
+func (o overlay) SkipOptional(_, _, _, _ string)  {}
 func (o overlay) Others(kind, _, _ string) string { return "; there are other " + kind + "s" }
 
 var rendered = overlay{

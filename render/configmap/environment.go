@@ -30,6 +30,9 @@ func (a *applying) environment(c container) {
 			continue
 		}
 		for _, key := range slices.Sorted(maps.Keys(found.Data)) {
+			if !a.isUsable(field, found, key) {
+				break // The other keys of an encrypted file would repeat the problem.
+			}
 			if a.fits(field, found, key) {
 				env = append(env, variable(from.Prefix+key, found.Data[key]))
 			}
@@ -64,7 +67,7 @@ func (a *applying) value(field string, ref corev1.ConfigMapKeySelector) (string,
 	if !there && !is(ref.Optional) {
 		a.problem(field+".key", "there is no text %q in ConfigMap %s/%s, which has %s", ref.Key, a.pod.Namespace, ref.Name, list(keys(found)))
 	}
-	return value, there && a.fits(field, found, ref.Key)
+	return value, there && a.isUsable(field, found, ref.Key) && a.fits(field, found, ref.Key)
 }
 
 // variable writes a value out. The kubelet expands $(NAME) in a value that is written in the Pod, and not in one of a ConfigMap; it makes one

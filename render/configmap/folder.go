@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/perch-gitops/perch/internal/sops"
 )
 
 // Root is where the folders are on every node. It stands in the manifests, so another one would restart Pods.
@@ -43,6 +45,9 @@ type Encrypted struct {
 	Digest string `json:"digest"`         // of sops.Digest
 	Name   string `json:"name,omitempty"` // of the file in the repository, by which it is opened
 	Text   []byte `json:"text,omitempty"`
+
+	// SecretKey is set if Text holds Secret manifests, of which the Pod mounts this one value. Digest then covers it.
+	SecretKey *sops.SecretKey `json:"secretKey,omitempty"`
 }
 
 // Encode returns a folder as it is stored. The digest is over these bytes but for encrypted texts, so they can never change for what exists.
@@ -90,6 +95,9 @@ func (f Folder) Directories() []string {
 		}
 	}
 	for _, dir := range f.Folders {
+		if !isInside(dir) {
+			continue // Earlier releases stored such mount points.
+		}
 		add(dir)
 		all[dir] = true
 	}
@@ -97,6 +105,11 @@ func (f Folder) Directories() []string {
 		add(file.Path)
 	}
 	return slices.Sorted(maps.Keys(all))
+}
+
+// isInside reports whether a clean path names an entry below the directory that it is relative to.
+func isInside(name string) bool {
+	return name != "." && name != ".." && !strings.HasPrefix(name, "../") && !path.IsAbs(name)
 }
 
 // above gives the folders that a clean path lies in, the nearest first.

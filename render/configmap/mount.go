@@ -48,6 +48,16 @@ func (a *applying) mountpoints(volume string, of Folder) (folders []string) {
 	for _, m := range a.mounts[volume] {
 		for _, inside := range m.inside {
 			dir := path.Join(m.SubPath, inside)
+			switch {
+			case !isInside(inside):
+				a.problem(m.field+".mountPath", "another volume is mounted at %q, which leads out of volume %q: use absolute mount paths without \"..\"", m.MountPath+"/"+inside, volume)
+				continue
+			case !isInside(dir):
+				continue // mount refuses the subPath.
+			case tooLong(dir):
+				a.problem(m.field+".mountPath", "another volume is mounted inside this one at %.40q…, which is too long for a file system", inside)
+				continue
+			}
 			if _, is := slices.BinarySearch(there, dir); !is {
 				folders = append(folders, dir)
 			}

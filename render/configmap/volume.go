@@ -103,7 +103,11 @@ func (a *applying) files(files map[string]File, s source, defaultMode *int32) {
 			a.problem(field, "the path %.40q… is longer than a disk takes", name)
 			return
 		}
-		if !a.fits(field, found, key) {
+		if !isInside(path.Clean(name)) {
+			a.problem(field, "the path %q must name a file inside the volume", name)
+			return
+		}
+		if !a.isUsable(field, found, key) || !a.fits(field, found, key) {
 			return
 		}
 		data := found.BinaryData[key]

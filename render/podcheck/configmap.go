@@ -3,6 +3,7 @@ package podcheck
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -34,7 +35,7 @@ func Secret(text []byte) (*corev1.Secret, strictyaml.Problems) {
 func object(text []byte, found metav1.Object, internal any, validate func() field.ErrorList) (ps strictyaml.Problems) {
 	strict, err := kjson.UnmarshalStrict(text, found)
 	if err != nil {
-		return strictyaml.Problems{{Message: err.Error()}}
+		return explainDecodeError(text, found, err)
 	}
 	for _, err := range strict {
 		p := strictyaml.Problem{Message: err.Error()}
@@ -47,5 +48,32 @@ func object(text []byte, found metav1.Object, internal any, validate func() fiel
 	if err := legacyscheme.Scheme.Convert(found, internal, nil); err != nil {
 		return append(ps, strictyaml.Problem{Message: err.Error()})
 	}
-	return append(ps, invalid(validate())...)
+	for _, p := range invalid(validate()) {
+		if p.Field == "[]" { // ValidateConfigMap reports the total size at an empty path.
+			p.Field = "data"
+		}
+		ps = append(ps, p)
+	}
+	return ps
+}
+
+// explainDecodeError names each field that cannot be decoded, and decodes the others. The error of the decoder has Go types but no key.
+func explainDecodeError(text []byte, into any, err error) strictyaml.Problems {
+	problems := strictyaml.DecodeRest(strictyaml.FromJSON(text), into)
+	if len(problems) == 0 {
+		return strictyaml.Problems{{Message: err.Error()}}
+	}
+	_, isSecret := into.(*corev1.Secret)
+	for i := range problems {
+		p := &problems[i]
+		p.Line = 0 // The text is not the user's file.
+		isBase64Field := strings.HasPrefix(p.Field, "binaryData") || isSecret && strings.HasPrefix(p.Field, "data")
+		switch {
+		case strings.Contains(p.Message, "illegal base64"):
+			p.Message = "is not valid base64"
+		case isBase64Field && strings.HasPrefix(p.Message, "must be a list"): // The Go type is []byte.
+			p.Message = strings.Replace(p.Message, "a list", "a string in base64", 1)
+		}
+	}
+	return problems
 }
