@@ -63,7 +63,7 @@ func decryptWith(identities []sops.Identity, files []configmap.File) (_ []config
 		if file.Encrypted == nil {
 			continue
 		}
-		if files[i].Data, err = sops.Decrypt(file.Encrypted.Name, file.Encrypted.Text, identities); err != nil {
+		if files[i].Data, err = file.Encrypted.Decrypt(identities); err != nil {
 			return nil, err
 		}
 	}
