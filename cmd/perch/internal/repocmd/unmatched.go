@@ -33,6 +33,9 @@ func (u *unmatched) warn(fleet nodeselect.Fleet, sets map[string]render.Manifest
 	for _, overlay := range fleet.Overlays {
 		if set, is := sets[overlay.Path]; is {
 			u.folder(overlay.Path, set, nil, false)
+			for _, warning := range set.Warnings() {
+				into.add("", "", finding{File: warning.File, Line: warning.Line, Field: warning.Field, Message: warning.Message})
+			}
 		}
 	}
 	for _, entry := range u.entries {
