@@ -225,3 +225,44 @@ func TestNothingThatPerchWritesOrSaysHoldsASecret(t *testing.T) {
 		t.Errorf("it is found only in %q", mounted)
 	}
 }
+
+func TestSecretManifest_OnANode(t *testing.T) {
+	const secret = "fleet/pods/secret.yaml"
+	v := newVault(t)
+	v.write("fleet/pods/kustomization.yaml", "namespace: kube-system\nresources: [pod.yaml, secret.yaml]\nsecretGenerator: [{name: other, files: [password]}]\n")
+	v.write(secret, v.fixture("manifest.yaml"))
+	v.sh("cd fleet; git add -A; git commit -q -m first; git push -q origin HEAD:main")
+	v.agent = v.run("perch.yaml")
+	v.agent.says("perch runs", 1)
+	v.answers("state.sock")
+	v.asks("perch sync --wait")
+	manifest := v.read("manifests/a.yaml")
+	checkUnchanged := func(step string) {
+		t.Helper()
+		if token, blob := v.mounted("token"), v.mounted("blob"); token != "hunter2-token" || blob != "hunter2-blob" {
+			t.Fatalf("%s: the Pod reads %q and %q", step, token, blob)
+		}
+		if v.read("manifests/a.yaml") != manifest {
+			t.Fatalf("%s: the Pod has restarted", step)
+		}
+	}
+	checkUnchanged("first sync")
+
+	// The rendered Secret stays the same, since the kustomization sets the namespace.
+	v.write(secret, strings.Replace(v.fixture("manifest.yaml"), "namespace: default", "namespace: kube-system", 1))
+	says(t, v.commits("edit without sops"), `file "pods/secret.yaml" was changed after sops had encrypted it`)
+	checkUnchanged("tampering")
+
+	v.write(secret, v.fixture("manifest-shared.yaml"))
+	v.commits("add a recipient")
+	checkUnchanged("updatekeys")
+
+	v.key("other.txt")
+	v.sh("for file in volumes/*/token; do echo edited > $file; done")
+	v.asks("perch sync --wait")
+	checkUnchanged("drift repair with the new key")
+
+	if places, _ := v.leaks(); len(places) > 0 {
+		t.Errorf("a secret is in\n%s", strings.Join(places, "\n"))
+	}
+}

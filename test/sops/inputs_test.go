@@ -156,7 +156,64 @@ number = 42
 	{"tls.key", "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----\n", ""},
 	{"binary", "\x00\x01hunter2\xc3\xa9\r\n", ""},
 	{"nothing", "", ""},
+	{"bom.env", "\ufeffPASSWORD=hunter2\r\nsops=a variable\r\n", ""},
+	{"unmatched.env", "# a comment\nPASSWORD=hunter2\n", fluxRule},
+	{"secret.yaml", secretManifest, fluxRule},
+	{"secret.json", `{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "stringData": {"token": "hunter2"}}`, fluxRule},
+	{"secret-whole.yaml", secretManifest, ""},
+	{"secret-partly.yaml", secretManifest, "encrypted_regex: ^data$"},
+	{"secret-number.yaml", "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {pin: 1234}\n", fluxRule},
+	{"secret-not-base64.yaml", "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata: {token: hunter2!}\n", fluxRule},
+	{"secret-docker.yaml", `apiVersion: v1
+kind: Secret
+metadata: {name: s}
+type: kubernetes.io/dockerconfigjson
+stringData: {.dockerconfigjson: '{"auths": {}}'}
+`, fluxRule},
+	{"secret-typed.yaml", "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\ntype: Opaque\nimmutable: true\nstringData: {token: hunter2}\n",
+		"unencrypted_regex: ^(apiVersion|kind|metadata)$"},
+	{"secrets-and-pod.yaml", `apiVersion: v1
+kind: Secret
+metadata: {name: first}
+stringData: {token: first}
+---
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: p}
+spec:
+  containers: [{name: p, image: i, args: ["yes", "2026-12-23", "a\n b\n"], volumeMounts: [{name: s, mountPath: /s}]}]
+  volumes: [{name: s, secret: {secretName: s}}]
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: s}
+stringData: {token: hunter2}
+`, fluxRule},
+	{"configmap.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\ndata: {token: hunter2}\n", fluxRule},
 }
+
+// fluxRule is the rule with which users of Flux encrypt Secret manifests.
+const fluxRule = "encrypted_regex: ^(data|stringData)$"
+
+const secretManifest = `apiVersion: v1
+kind: Secret
+metadata:
+  name: s
+  namespace: default
+data:
+  # a comment
+  blob: |
+    AAH/
+    AA==
+  token: b3ZlcnJpZGRlbg==
+stringData:
+  token: hunter2
+  tls.key: |
+    one
+    two
+  empty: ""
+`
 
 // odd makes a file of texts that a format may write, or read, in a way of its own.
 func odd(name string) string {

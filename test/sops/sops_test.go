@@ -69,15 +69,21 @@ func (r *rig) write(path string, text []byte) {
 // sops runs it with no other key, configuration or home than the rig's.
 func (r *rig) sops(args ...string) []byte {
 	r.Helper()
-	command := exec.CommandContext(r.Context(), r.program, args...)
+	return r.run(r.program, args...)
+}
+
+// run runs a program in the rig's directory and environment, with sops in its PATH.
+func (r *rig) run(program string, args ...string) []byte {
+	r.Helper()
+	command := exec.CommandContext(r.Context(), program, args...)
 	command.Dir = r.dir
-	command.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + r.dir, "EDITOR=sed -i s/hunter2/hunter3/",
+	command.Env = []string{"PATH=" + filepath.Dir(r.program) + ":" + os.Getenv("PATH"), "HOME=" + r.dir, "EDITOR=sed -i s/hunter2/hunter3/",
 		"SOPS_AGE_KEY_FILE=" + filepath.Join(r.keys, "age.txt")}
 	var complaint bytes.Buffer
 	command.Stderr = &complaint
 	out, err := command.Output()
 	if err != nil {
-		r.Fatalf("sops %s: %v\n%s", strings.Join(args, " "), err, complaint.String())
+		r.Fatalf("%s %s: %v\n%s", filepath.Base(program), strings.Join(args, " "), err, complaint.String())
 	}
 	return out
 }
