@@ -79,7 +79,7 @@ func TestErrorsNameOverlayFileLineAndField(t *testing.T) {
 		},
 		"a Secret in plain text": {
 			one("", "-- o/kustomization.yaml --\nresources: [s.yaml]\n-- o/s.yaml --\napiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: hunter2}\n"),
-			`render overlay "o": o/s.yaml line 1: data[password]: Secret default/s: "password" is in plain text, and Git keeps it for everybody who can read the repository: write it into a file, run ` + "`sops encrypt --in-place`" + ` on that, name it in secretGenerator, and change the secret; or allow such Secrets by allowPlainSecrets: true in perch.yaml. One that only replacements read is left out by the annotation config.kubernetes.io/local-config: "true"`,
+			`render overlay "o": o/s.yaml line 4: stringData[password]: Secret default/s: "password" is in plain text, and Git keeps it for everybody who can read the repository: encrypt it with sops, under data or stringData of a Secret manifest or as a file of a secretGenerator, and change the secret; or allow such Secrets by allowPlainSecrets: true in perch.yaml. One that only replacements read is left out by the annotation config.kubernetes.io/local-config: "true"`,
 		},
 		"a Deployment": {
 			one("", "-- o/kustomization.yaml --\nresources: [d.yaml]\n-- o/d.yaml --\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d}\n"),
