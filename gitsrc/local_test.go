@@ -1,6 +1,7 @@
 package gitsrc_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -74,4 +75,30 @@ func TestABrokenRefIsPassedOver(t *testing.T) {
 	loose := r.Commit("a.yaml", "two\n")
 	r.Git("tag", "v1.1.0")
 	wantCommit(t, fetch(t, s), loose)
+}
+
+// go-git before 5.19.5 failed to read a large packed object whose delta copies sections of its base out of order.
+func TestSource_FetchesLocalRepositoryWithLargeDelta(t *testing.T) {
+	section := func(name string, lines int) string {
+		var text strings.Builder
+		for line := range lines {
+			fmt.Fprintf(&text, "%s line %d of the inventory\n", name, line+1)
+		}
+		return text.String()
+	}
+	first, second, rest := section("first", 100), section("second", 100), section("rest", 50_000)
+	r := gittest.New(t)
+	r.Commit("a.yaml", "one\n")
+	r.Commit("inventory.txt", first+second+section("retired", 5000)+rest)
+	want := r.Commit("inventory.txt", second+first+rest)
+	r.Git("gc", "-q")
+	base := strings.TrimSpace(r.GitIn("HEAD:inventory.txt\n", "cat-file", "--batch-check=%(deltabase)"))
+	if strings.Trim(base, "0") == "" {
+		t.Fatal("git has not stored the file as a delta")
+	}
+
+	s, _ := source(t, r.Dir, func(c *gitsrc.Config) { c.Limits.FileBytes = 10 << 20 })
+	c := fetch(t, s)
+	wantCommit(t, c, want)
+	wantFile(t, c, "inventory.txt", second+first+rest)
 }
