@@ -125,6 +125,12 @@ func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
 			if want := "| `kube-system/kube-apiserver` | restarts | on 3 nodes: cp-1, cp-2, cp-3 | `changed: spec.containers[kube-apiserver].image` |"; err != nil || !strings.Contains(string(table), want) {
 				t.Errorf("the table is\n%s\n%v\nand has no\n%s", table, err, want)
 			}
+			work.Edit("overlays/control-plane/kustomization.yaml", "newTag: v1.37.3", "newTag: v1.39.0")
+			work.CommitAll("Skip a minor version")
+			if err := p.run(t, work.Dir, bin); err == nil {
+				t.Error("a change that every node refuses passes")
+			}
+			work.Revert()
 			work.Edit("base/etcd.yaml", "hostNetwork: true", "hostNetwrok: true")
 			work.CommitAll("An edit")
 			if err := p.run(t, work.Dir, bin); err == nil {

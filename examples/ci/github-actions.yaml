@@ -12,14 +12,16 @@ jobs:
     steps:
     - uses: actions/checkout@v4
       with:
-        fetch-depth: 0 # perch diff reads the commit that the pull request is compared with
+        fetch-depth: 0 # perch reads the commit that the pull request is compared with
         persist-credentials: false
     - uses: actions/setup-go@v5
       with: {go-version: stable}
     - name: Install perch
       run: go install "github.com/perch-gitops/perch/cmd/perch@$PERCH_VERSION"
-    - name: What every node would run
-      run: perch validate . --nodes nodes.yaml
+    - name: What every node would run, and whether it would refuse the change
+      env:
+        BASE: origin/${{ github.base_ref }}
+      run: perch validate . --nodes nodes.yaml --since "$BASE"
     - name: Which Pods would restart
       env:
         BASE: origin/${{ github.base_ref }}

@@ -9,13 +9,15 @@ fleet:
   rules:
   - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   variables:
-    GIT_DEPTH: "0" # perch diff reads the commit that the merge request is compared with
+    GIT_DEPTH: "0" # perch reads the commit that the merge request is compared with
     GOTOOLCHAIN: auto # the go command fetches a newer one where perch needs it
   script:
   - go install "github.com/perch-gitops/perch/cmd/perch@$PERCH_VERSION"
   - git fetch -q origin "+refs/heads/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME:refs/remotes/origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME"
-  - perch validate . --nodes nodes.yaml
-  # HEAD is the branch by itself: what has happened on the target meanwhile is not its doing. 6 says that there are changes.
+  # HEAD is the branch by itself, so both commands compare it with the commit at which it left the target.
+  - base=$(git merge-base "origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME" HEAD)
+  - perch validate . --nodes nodes.yaml --since "$base"
+  # Exit code 6 means that there are changes.
   - perch diff "origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME" HEAD . --nodes nodes.yaml --merge-base -o markdown > perch.md || [ $? -eq 6 ]
   - cat perch.md
   artifacts:
