@@ -12,10 +12,10 @@ type Guard string
 // The guards, as an error names them.
 const (
 	EtcdVersion         Guard = "EtcdVersion"         // etcd goes to a version that does not read its data
-	VersionSkew         Guard = "VersionSkew"         // versions that do not fit together: Kubernetes' skew policy, etcd's minimum patch
+	VersionSkew         Guard = "VersionSkew"         // versions that do not fit together: Kubernetes' skew policy, etcd's minimum patch, an API server that rejects existing tokens or data
 	KubeletNotReady     Guard = "KubeletNotReady"     // the kubelet would not do what the change needs
 	ForeignFile         Guard = "ForeignFile"         // a file that is not perch's is in the way
-	LastControlPlanePod Guard = "LastControlPlanePod" // the node would stop being a control plane
+	LastControlPlanePod Guard = "LastControlPlanePod" // the node would stop being a control plane, or lose the etcd that its API server uses
 	EtcdQuorum          Guard = "EtcdQuorum"          // etcd would lose its quorum without this node's member
 )
 

@@ -14,6 +14,7 @@ type Settings struct {
 	Hidden string // why there may be flags that cannot be read here; empty if there are none
 
 	flags, env map[string]string
+	values     map[string][]string // every value of each flag, in order
 }
 
 // Get is a flag's value, the last one if it is repeated, or empty. For etcd ETCD_NAME stands for --name.
@@ -23,6 +24,9 @@ func (s Settings) Get(flag string) string {
 	}
 	return s.env["ETCD_"+strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))]
 }
+
+// Values returns every value of a flag that may be repeated, in the order of the command line.
+func (s Settings) Values(flag string) []string { return slices.Clone(s.values[flag]) }
 
 // List is the value of a flag that takes several.
 func (s Settings) List(flag string) []string {
@@ -48,7 +52,7 @@ func SettingsOf(c corev1.Container) Settings { return programOf(c).settings() }
 // newSettings reads flags in every form that these programs take: --flag=value, --flag value, and --flag alone for true. They take no other
 // arguments, so a word that follows a flag and is none is its value.
 func newSettings(words []string, env map[string]string) Settings {
-	s := Settings{flags: map[string]string{}, env: env}
+	s := Settings{flags: map[string]string{}, env: env, values: map[string][]string{}}
 	for i := 0; i < len(words); i++ {
 		flag, isFlag := strings.CutPrefix(words[i], "-")
 		if !isFlag {
@@ -65,7 +69,9 @@ func newSettings(words []string, env map[string]string) Settings {
 				value = words[i]
 			}
 		}
-		s.flags[strings.ReplaceAll(name, "_", "-")] = value // k8s.io/component-base/cli/flag, WordSepNormalizeFunc
+		name = strings.ReplaceAll(name, "_", "-") // k8s.io/component-base/cli/flag, WordSepNormalizeFunc
+		s.flags[name] = value
+		s.values[name] = append(s.values[name], value)
 	}
 	return s
 }

@@ -32,7 +32,7 @@ func TestGuardsGoByWhatAPodRuns(t *testing.T) {
 		"and without a label, by a shell": {running(t, "", api+"1.33.1", "sh, -c, exec kube-apiserver"), running(t, "", api+"1.36.1", "sh, -c, exec kube-apiserver"),
 			nodeselect.VersionSkew, "kube-system/a 1.33.1 -> 1.36.1"},
 		"the control plane goes": {running(t, "k8s-app: kube-apiserver", api+"1.33.1", "kube-apiserver"), nil,
-			nodeselect.LastControlPlanePod, "kube-system/a"},
+			nodeselect.LastControlPlanePod, "kube-system/a 1.33.1"},
 		"its labels change": {running(t, "component: kube-apiserver", api+"1.33.1", "kube-apiserver"), running(t, "component: control", api+"1.33.1", "kube-apiserver"),
 			nodeselect.LastControlPlanePod, ""},
 		"a backup of etcd goes up two minors": {running(t, "", etcd+"3.5.21-0", "etcdctl, snapshot, save, /backup"), running(t, "", etcd+"3.7.0-0", "etcdctl, snapshot, save, /backup"),

@@ -20,9 +20,10 @@ func lastControlPlanePod(c Change) []Objection {
 			continue
 		}
 		return []Objection{{
-			Guard:  nodeselect.LastControlPlanePod,
-			Of:     strings.Join(lost, ", "),
-			Reason: "this would leave no " + kind.name + " on a node that runs one; look at perch.yaml's selectors, this node's labels and the overlay's resources",
+			Guard:    nodeselect.LastControlPlanePod,
+			Of:       strings.Join(releasesOf(c.Before, kind.components), ", "),
+			FormerOf: strings.Join(lost, ", "),
+			Reason:   "this would leave no " + kind.name + " on a node that runs one; look at perch.yaml's selectors, this node's labels and the overlay's resources",
 		}}
 	}
 	return nil
@@ -33,6 +34,16 @@ func podsOf(set render.Manifests, components []string) []string {
 	var names []string
 	for _, p := range parts(set, components...) {
 		names = append(names, p.name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// releasesOf is podsOf with the release of each component, so that an override expires with the next upgrade.
+func releasesOf(set render.Manifests, components []string) []string {
+	var names []string
+	for _, p := range parts(set, components...) {
+		names = append(names, p.nameAndRelease())
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

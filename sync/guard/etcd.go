@@ -11,7 +11,7 @@ import (
 
 // etcdMoves has the rules for an etcd that changes its version.
 func etcdMoves(c Change) (objections []Objection) {
-	for _, m := range moves(transitions(parts(c.Before, etcd), parts(c.After, etcd)), etcd) {
+	for _, m := range moves(transitions(c.versionedParts(c.Before, etcd), c.versionedParts(c.After, etcd)), etcd) {
 		objections = slices.Concat(objections, etcdVersion(m), etcdPatch(c, m), etcdFlags(m))
 	}
 	return objections
@@ -36,7 +36,7 @@ func etcdVersion(m move) []Objection {
 	default:
 		return nil
 	}
-	return []Objection{{nodeselect.EtcdVersion, m.String(), reason}}
+	return []Objection{{Guard: nodeselect.EtcdVersion, Of: m.String(), Reason: reason}}
 }
 
 // minorOf gives a version without its patch, some minors away: "3.6".

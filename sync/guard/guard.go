@@ -8,6 +8,7 @@
 package guard
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -24,6 +25,19 @@ type Change struct {
 	Undoes  bool // it undoes what somebody has changed by hand, so the data are After's already
 
 	PutsBack bool // an operator has an upgrade undone that was made on the node: nobody could split that into commits
+
+	// RunningVersions has the versions that running components have reported, by image. They count for images that name no version.
+	RunningVersions map[string]string
+	// Baseline is Before without the manifests of an unfinished change that this one replaces. It is nil if there is no such change.
+	Baseline *render.Manifests
+}
+
+// established returns the Pods that the cluster has come to rely on. A fix may drop a flag or a Pod that only the failed change has added.
+func (c Change) established() render.Manifests {
+	if c.Baseline != nil {
+		return *c.Baseline
+	}
+	return c.Before
 }
 
 // Objection is one thing that speaks against a change.
@@ -31,13 +45,23 @@ type Objection struct {
 	Guard  nodeselect.Guard
 	Of     string // what it is about, the same on every node: what an override has to name
 	Reason string // why it is refused and what to do instead, for a person
+
+	FormerOf    string // the broader text that earlier releases printed for Of, which overrides may still name
+	IsTransient bool   // it is expected to clear by itself, so a refusal offers no override
 }
 
-// Objections returns what speaks against a change, in the same order each time. A Pod whose image's tag is no version
-// cannot be judged, and is not.
+// String returns the objection as a refusal lists it.
+func (o Objection) String() string { return fmt.Sprintf("%s: %s: %s", o.Guard, o.Of, o.Reason) }
+
+func (o Objection) isNamedBy(override nodeselect.Override) bool {
+	return override.Guard == o.Guard && (override.Of == o.Of || o.FormerOf != "" && override.Of == o.FormerOf)
+}
+
+// Objections returns what speaks against a change, in the same order each time. The version guards skip a Pod whose version is unknown;
+// see VersionWarnings.
 func Objections(c Change) []Objection {
 	worse, _ := c.podRules()
-	return slices.Concat(etcdMoves(c), versionSkew(c), worse, lastControlPlanePod(c))
+	return slices.Concat(etcdMoves(c), versionSkew(c), worse, lastControlPlanePod(c), etcdInUse(c), apiServerFlags(c))
 }
 
 // KubeletNotReady objects to any change while the kubelet would not carry it out.
@@ -52,9 +76,9 @@ func ForeignFile(file, reason string) Objection {
 	return Objection{Guard: nodeselect.ForeignFile, Of: strings.ToValidUTF8(file, "\uFFFD"), Reason: reason}
 }
 
-// Standing returns the objections that no override names.
+// Standing returns the objections that no override names. Overrides that are limited to a commit's content count only after ResolveOverrides.
 func Standing(objections []Objection, overrides []nodeselect.Override) []Objection {
 	return slices.DeleteFunc(slices.Clone(objections), func(o Objection) bool {
-		return slices.Contains(overrides, nodeselect.Override{Guard: o.Guard, Of: o.Of})
+		return slices.ContainsFunc(overrides, o.isNamedBy)
 	})
 }

@@ -133,7 +133,7 @@ func TestARefusalSaysEverythingAndWhatToAdd(t *testing.T) {
 	objections = append(objections, KubeletNotReady("it does not answer"), ForeignFile("etcd.yaml.bak", "it defines Pod kube-system/etcd as well"))
 	objections = append(objections, Objections(Change{Before: node(t, "etcd=e")})...)
 	const golden = "testdata/refusal.txt"
-	got := Refusal(objections).Error() + "\n"
+	got := (&Error{Objections: objections, ContentID: contentID}).Error() + "\n"
 	if *update {
 		if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
@@ -165,12 +165,13 @@ func TestWhatARefusalPrintsOverridesIt(t *testing.T) {
 	if !errors.As(err, &refused) || len(refused.Objections) != len(objections) {
 		t.Fatalf("got %v", err)
 	}
+	refused.ContentID = contentID
 	_, lines, _ := strings.Cut(err.Error(), "\noverrides:")
 	fleet, err := nodeselect.Parse([]byte("apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: []\noverrides:" + lines))
 	if err != nil {
 		t.Fatalf("%v in\n%s", err, lines)
 	}
-	if left := Standing(objections, fleet.Overrides); len(left) > 0 {
+	if left := Standing(objections, ResolveOverrides(fleet.Overrides, contentID)); len(left) > 0 {
 		t.Errorf("still standing: %q", left)
 	}
 }

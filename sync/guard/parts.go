@@ -2,10 +2,12 @@ package guard
 
 import (
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/plain"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -26,6 +28,21 @@ type part struct {
 	flags     []string         // their names
 	wave      int
 	after     bool // it is as the change wants it
+
+	image    string
+	settings controlplane.Settings
+	hostFile func(file string) string // returns where a file of the container is on the host, or an empty string
+}
+
+// nameAndRelease names a part with the version of its image, or else the beginning of the image's digest, if it has either.
+func (p part) nameAndRelease() string {
+	if p.version != nil {
+		return p.String()
+	}
+	if _, digest, isPinned := strings.Cut(p.image, "@sha256:"); isPinned {
+		return p.name + " sha256:" + plain.Hash(digest)
+	}
+	return p.name
 }
 
 // String names a part whose version is known: "kube-system/etcd 3.7.3".
@@ -36,9 +53,15 @@ func parts(set render.Manifests, components ...string) []part {
 	var found []part
 	for _, m := range set {
 		for _, c := range controlplane.Of(m.Pod) {
-			if slices.Contains(components, c.Name) {
-				found = append(found, part{name: m.String(), component: c.Name, version: c.Version(), flags: c.Flags(), wave: m.Wave()})
+			if !slices.Contains(components, c.Name) {
+				continue
 			}
+			hostFile := func(file string) string {
+				onHost, _ := controlplane.HostFile(m.Pod, c.Container, file) // The path is empty after an error.
+				return onHost
+			}
+			found = append(found, part{name: m.String(), component: c.Name, version: c.Version(), flags: c.Flags(), wave: m.Wave(),
+				image: c.Container.Image, settings: c.Settings, hostFile: hostFile})
 		}
 	}
 	return found

@@ -49,13 +49,13 @@ func apiServerMoves(steps []transition) []Objection {
 		if m.from.version.Major() == m.to.version.Major() {
 			reason += fmt.Sprintf("; first go to %s, in a commit of its own", minorOf(m.from.version, min(max(up, -1), 1)))
 		}
-		objections = append(objections, Objection{nodeselect.VersionSkew, m.String(), reason})
+		objections = append(objections, Objection{Guard: nodeselect.VersionSkew, Of: m.String(), Reason: reason})
 	}
 	return objections
 }
 
 func skewable(c Change, set render.Manifests) []part {
-	found := parts(set, apiServer, controllerManager, scheduler, cloudControllerManager)
+	found := c.versionedParts(set, apiServer, controllerManager, scheduler, cloudControllerManager)
 	if v, err := version.ParseMajorMinor(c.Kubelet); err == nil {
 		// Only its minor: the patch may differ from node to node, and does not matter.
 		found = append(found, part{name: kubelet, component: kubelet, version: v})

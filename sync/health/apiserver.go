@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
+
+	"k8s.io/apimachinery/pkg/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
@@ -48,6 +51,27 @@ func apiServerReady(ctx context.Context, url string) error {
 	default:
 		return fmt.Errorf("the API server is not ready: %s/readyz says %d %s", url, status, bytes.TrimSpace(body))
 	}
+}
+
+// APIServerVersion asks the API server of a Pod for its version, such as "v1.37.2". Config.APIServer is not asked, since it may be a load balancer.
+// Anonymous clients may read /version by default (the ClusterRole system:public-info-viewer).
+func (n *Node) APIServerVersion(ctx context.Context, manifest render.Manifest) (string, error) {
+	url, err := locate(render.Manifests{manifest})
+	if err != nil || url == "" {
+		return "", err
+	}
+	status, body, err := get(ctx, local, url+"/version", mostWords)
+	if err != nil {
+		return "", fmt.Errorf("ask the API server for its version: %w", err)
+	}
+	if status != http.StatusOK {
+		return "", fmt.Errorf("ask the API server for its version: %s/version returned status %d", url, status)
+	}
+	var info version.Info
+	if err := json.Unmarshal(body, &info); err != nil {
+		return "", fmt.Errorf("decode the response from %s/version: %w", url, err)
+	}
+	return info.GitVersion, nil
 }
 
 // locate says where the API server among the Pods listens on this machine; empty if there is none, or if that is hidden.

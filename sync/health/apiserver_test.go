@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -80,5 +82,33 @@ func TestAnAPIServerThatNobodyCanFindIsNotHeldAgainstARevision(t *testing.T) {
 	}
 	if len(told) != 1 || !strings.Contains(told[0], `container "x" of Pod kube-system/x: it takes flags from $(FLAGS)`) || !strings.Contains(told[0], "set health.apiServer") {
 		t.Errorf("told %q", told)
+	}
+}
+
+func TestNode_APIServerVersion(t *testing.T) {
+	for name, tt := range map[string]struct {
+		status     int
+		body, want string
+	}{
+		"it reports its version":        {http.StatusOK, `{"major": "1", "minor": "37", "gitVersion": "v1.37.2"}`, "v1.37.2"},
+		"it rejects anonymous requests": {http.StatusUnauthorized, `{"kind": "Status"}`, ""},
+		"the response is not JSON":      {http.StatusOK, "ok", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path != "/version" {
+					t.Errorf("request for %s", r.URL.Path)
+				}
+				w.WriteHeader(tt.status)
+				fmt.Fprint(w, tt.body) //nolint:errcheck // The client reports a failure.
+			}))
+			defer server.Close()
+			_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
+			set := apiServerWith(t, "command: [kube-apiserver, --secure-port="+port+"]")
+			got, err := (&Node{}).APIServerVersion(t.Context(), set[0])
+			if got != tt.want || (err == nil) != (tt.want != "") {
+				t.Errorf("got %q, %v; want %q", got, err, tt.want)
+			}
+		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
@@ -121,6 +122,9 @@ func (r *Rollout) Preview(ctx context.Context, next history.Revision, o Options)
 			if preview.Outcome == "" {
 				preview.Outcome, preview.Why = no.outcome(), no
 			}
+			if p.obstacle != nil && errors.Is(no, p.obstacle) { // The remaining checks need a complete plan.
+				return preview, nil
+			}
 		case errors.Is(err, errNothingToDo):
 			if preview.Outcome == "" { // any remaining differences are edits by hand, which stay
 				preview.Outcome = Unchanged
@@ -167,8 +171,13 @@ func (r *Rollout) Retry(digests []string) ([]history.Origin, error) {
 	return again, r.History.Save(state)
 }
 
-// folder fails if no plan could be made.
-func (r *Rollout) folder(_ context.Context, p *plan) error { return p.obstacle }
+// folder fails if no plan could be made. If a guard is the reason, the revision is refused.
+func (r *Rollout) folder(_ context.Context, p *plan) error {
+	if errors.As(p.obstacle, new(*guard.Error)) {
+		return refuses(ForGuard, p.obstacle)
+	}
+	return p.obstacle
+}
 
 // need ends the checks if there is nothing to change. A node that is held at another revision keeps that one, even if the manifests are the same: two
 // revisions may differ only in files that perch has found.

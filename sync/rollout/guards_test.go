@@ -66,7 +66,10 @@ func TestAForeignFileThatShadowsAPodCanBeOverriddenByName(t *testing.T) {
 	m.write("etcd.yaml.bak", pod("etcd", "etcd:0"))
 	next := revision("c1", "etcd=etcd:1")
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "etcd.yaml.old"}}
-	m.apply(next, rollout.Failed)
+	m.apply(next, rollout.Refused)
+	if preview, err := m.Preview(t.Context(), next, m.Options); err != nil || preview.Outcome != rollout.Refused || len(preview.Against) != 1 {
+		t.Errorf("preview %+v: %v", preview, err)
+	}
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "etcd.yaml.bak"}}
 	m.apply(next, rollout.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 etcd.yaml.bak=etcd:0" {
@@ -82,7 +85,7 @@ func TestWhatIsPutIntoTheFolderDuringAPullIsSeen(t *testing.T) {
 		m.write("etcd.yaml.bak", pod("etcd", "etcd:1"))
 		return nil
 	}
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Failed)
+	m.apply(revision("c2", "etcd=etcd:2"), rollout.Refused)
 	if got := m.files(); got != "etcd.yaml=etcd:1 etcd.yaml.bak=etcd:1" {
 		t.Error(got)
 	}
@@ -92,9 +95,11 @@ func TestAKubeletThatDoesNotAnswerCanBeOverridden(t *testing.T) {
 	m := newMachine(t)
 	m.answers = func(context.Context) error { return errors.New("the kubelet does not answer") }
 	next := revision("c1", "etcd=etcd:1")
-	err := m.apply(next, rollout.Failed)
-	if !strings.Contains(err.Error(), "guard: KubeletNotReady") {
-		t.Error(err)
+	next.ContentID = "3f2a9c1d0b7e"
+	err := m.apply(next, rollout.Refused)
+	has(t, err, "KubeletNotReady", "retried at each sync")
+	if strings.Contains(err.Error(), "override") || strings.Contains(err.Error(), "revert") {
+		t.Errorf("a refusal that clears by itself advises more than waiting: %v", err)
 	}
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.KubeletNotReady, Of: "kubelet"}}
 	m.apply(next, rollout.Confirmed)

@@ -35,6 +35,8 @@ type Node interface {
 	Evidence() string
 	// KubeletVersion is that of the kubelet that runs, like "v1.37.2"; empty: nobody can tell.
 	KubeletVersion(ctx context.Context) (string, error)
+	// APIServerVersion returns the version that the API server of a Pod reports, or an empty string if it is not asked.
+	APIServerVersion(ctx context.Context, inPlace render.Manifest) (string, error)
 	// FromURL returns those of some Pods that the kubelet has from its staticPodURL, too.
 	FromURL(ctx context.Context, set render.Manifests) (render.Manifests, error)
 	// Notice is called at each poll with the manifests in place.
@@ -63,6 +65,8 @@ func (Unchecked) FromURL(context.Context, render.Manifests) (render.Manifests, e
 	return nil, nil
 }
 
+func (Unchecked) APIServerVersion(context.Context, render.Manifest) (string, error) { return "", nil }
+
 func (Unchecked) Ending(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
 	return false, write()
 }
@@ -85,12 +89,18 @@ func (r *Rollout) kubelet(ctx context.Context, p *plan) error {
 		return err // no override lets a node run what is meant for another
 	case errors.Is(err, health.ErrInitialising) && (p.onlyAdds() || p.replaces != nil):
 		return nil // a bootstrap, where no old Pod has to stop; or a fix, where nothing is healthy that could be lost
-	case errors.Is(err, health.ErrInitialising):
-		err = fmt.Errorf("%w: it would start a changed Pod but end no old one; bring the API server back, or mend the kubelet's connection to it", err)
-	default:
-		err = fmt.Errorf("%w; without that nobody could tell whether the change is good", err)
 	}
-	return p.check(guard.KubeletNotReady(err.Error()))
+	objection := guard.KubeletNotReady(fmt.Sprintf("%v; without that nobody could tell whether the change is good", err))
+	objection.IsTransient = true
+	if errors.Is(err, health.ErrInitialising) {
+		// This may never clear by itself: the change may be the fix that brings the API server back.
+		objection = guard.KubeletNotReady(fmt.Sprintf("%v: it would start a changed Pod but end no old one; bring the API server back, or mend the kubelet's "+
+			"connection to it; override this only if the API server cannot come back without this change", err))
+	}
+	if err := p.check(objection); err != nil {
+		return refuses(ForGuard, err)
+	}
+	return nil
 }
 
 func (p *plan) onlyAdds() bool {
@@ -104,7 +114,11 @@ func (r *Rollout) guards(ctx context.Context, p *plan) error {
 		r.Log.WithError(err).Debug("the kubelet's version is not known, so its skew is not judged")
 	}
 	change := guard.Change{Before: union(p.inPlace, standInsOf(p.from.Manifests)), After: p.after(), Kubelet: version, Node: r.Kubelet,
-		Undoes: p.undoesEdits(), PutsBack: p.PutsBack}
+		Undoes: p.undoesEdits(), PutsBack: p.PutsBack, RunningVersions: r.runningVersions(ctx, p.inPlace)}
+	if p.replaces != nil {
+		untouched := without(p.inPlace, union(r.setsOf(*p.replaces)...))
+		change.Baseline = new(union(p.from.Manifests, untouched))
+	}
 	p.asBefore = guard.AsBefore(change)
 	if err := p.check(slices.Concat(guard.Objections(change), r.portsTaken(p), r.fromURL(ctx, p))...); err != nil {
 		return refuses(ForGuard, err)

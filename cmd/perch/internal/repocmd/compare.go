@@ -26,7 +26,7 @@ type Comparison struct {
 	NotCompared  []string         `json:"notCompared"` // nodes for which REV1 is broken
 	Refusals     []finding        `json:"refusals"`    // changes that the nodes would refuse
 	Errors       []finding        `json:"errors"`      // in REV2
-	Warnings     []finding        `json:"warnings"`    // errors in REV1
+	Warnings     []finding        `json:"warnings"`    // errors in REV1, and guards that cannot protect REV2
 
 	Downtimes []nodesDowntime `json:"downtimes,omitempty"`
 }

@@ -126,6 +126,7 @@ func diff(cmd *cobra.Command, rev1, rev2, dir string, flags diffFlags) (c Compar
 	c.Refusals = refusals(nodes, old, next, "")
 	c.From, c.To = before.comparedRevision, after.comparedRevision
 	c.Errors, c.Warnings = at(after.Revision, next.errors.list()), at(before.Revision, old.errors.list())
+	c.Warnings = append(c.Warnings, at(after.Revision, guardWarningsByNode(nodes, next))...)
 	return c, nil
 }
 

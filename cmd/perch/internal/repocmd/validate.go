@@ -159,7 +159,7 @@ func validateTree(ctx context.Context, tree fs.FS, before side, node string, kub
 	}
 	var warnings findings
 	(&unmatched{tree: tree}).warn(fleet, sets, &warnings)
-	v.Warnings = warnings.list()
+	v.Warnings = append(warnings.list(), guardWarningsByOverlay(fleet, sets)...)
 	var old map[string]render.Manifests
 	if before.tree != nil {
 		var broken []finding

@@ -59,7 +59,7 @@ func validateFleet(ctx context.Context, tree fs.FS, before side, path string, ku
 		}
 	}
 	(&unmatched{tree: tree}).warn(s.fleet, sets, &s.unused)
-	v = FleetValidation{Nodes: len(nodes), Errors: s.errors.list(), Warnings: s.unused.list()}
+	v = FleetValidation{Nodes: len(nodes), Errors: s.errors.list(), Warnings: append(s.unused.list(), guardWarningsByNode(nodes, s)...)}
 	if v.Groups, err = groupsIn(s.fleet, nodes); err != nil {
 		return v, err
 	}

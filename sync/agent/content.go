@@ -1,0 +1,29 @@
+package agent
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/nodeselect"
+)
+
+// contentID identifies everything in a commit that decides which Pods the nodes run: the overlays of the fleet file, and all other files. Unlike a
+// revision's digest it is the same on all nodes, and unlike the commit's hash it does not change when an override is added.
+//
+// Users copy the ID into their overrides, so the way it is computed must not change.
+func contentID(commit *gitsrc.Commit, fleet nodeselect.Fleet) (string, error) {
+	files, err := commit.DigestWithout(nodeselect.File)
+	if err != nil {
+		return "", err
+	}
+	overlays, err := json.Marshal(fleet.Overlays)
+	if err != nil {
+		return "", fmt.Errorf("encode the overlays of %s: %w", nodeselect.File, err)
+	}
+	sum := sha256.Sum256(append([]byte(files), overlays...))
+	return plain.Hash(hex.EncodeToString(sum[:])), nil
+}

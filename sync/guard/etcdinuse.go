@@ -1,0 +1,105 @@
+package guard
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/nodeselect"
+)
+
+// defaultEtcdClientURL is the default of --listen-client-urls (https://etcd.io/docs/v3.6/op-guide/configuration/).
+const defaultEtcdClientURL = "http://localhost:2379"
+
+// etcdInUse objects to removing an etcd that an API server of this node still uses. Removals come last in a change, and the API server may stay ready
+// for long enough to pass the health check.
+func etcdInUse(c Change) []Objection {
+	var objections []Objection
+	remaining := parts(c.After, etcd)
+	for _, member := range parts(c.established(), etcd) {
+		if has(remaining, member) {
+			continue
+		}
+		for _, server := range parts(c.After, apiServer) {
+			if !dependsOn(server, member, remaining) {
+				continue
+			}
+			objections = append(objections, Objection{
+				Guard: nodeselect.LastControlPlanePod,
+				Of:    member.nameAndRelease() + " used by " + server.name,
+				Reason: fmt.Sprintf("this would remove etcd while the API server on this node still uses it; keep Pod %s in the overlay's resources, "+
+					"or point --etcd-servers at another etcd", member.name),
+			})
+		}
+	}
+	return objections
+}
+
+// dependsOn reports whether an API server uses an endpoint that only this member of etcd serves. If the endpoints cannot be read, it assumes so unless
+// another etcd remains on the node.
+func dependsOn(server, member part, remaining []part) bool {
+	endpoints := etcdEndpoints(server.settings)
+	isUnreadable := server.settings.Hidden != "" || slices.ContainsFunc(endpoints, func(endpoint string) bool {
+		return !controlplane.IsKnown(strings.ReplaceAll(endpoint, controlplane.NodeIP, ""))
+	})
+	if isUnreadable && len(remaining) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(endpoints, func(endpoint string) bool {
+		isStillServed := slices.ContainsFunc(remaining, func(other part) bool { return servesEndpoint(other, endpoint) })
+		return servesEndpoint(member, endpoint) && !isStillServed
+	})
+}
+
+// etcdEndpoints returns the URLs of --etcd-servers, and those of --etcd-servers-overrides, whose entries have the form "group/resource#URL;URL". Both
+// flags may be repeated (k8s.io/apiserver/pkg/server/options/etcd.go).
+func etcdEndpoints(server controlplane.Settings) []string {
+	endpoints := splitValues(server.Values("etcd-servers"))
+	for _, override := range splitValues(server.Values("etcd-servers-overrides")) {
+		_, urls, _ := strings.Cut(override, "#")
+		endpoints = append(endpoints, strings.Split(urls, ";")...)
+	}
+	return endpoints
+}
+
+// servesEndpoint reports whether a client on this node reaches the member at an endpoint.
+func servesEndpoint(member part, endpoint string) bool {
+	host, port := hostAndPort(endpoint)
+	urls := slices.Concat(member.settings.List("listen-client-urls"), member.settings.List("advertise-client-urls"))
+	isUnreadable := member.settings.Hidden != "" || member.settings.Get("config-file") != ""
+	if isUnreadable && isLocalHost(host) {
+		return true
+	}
+	if len(urls) == 0 {
+		urls = []string{defaultEtcdClientURL}
+	}
+	return slices.ContainsFunc(urls, func(own string) bool {
+		ownHost, ownPort := hostAndPort(own)
+		// A host that is only known on the node may be any of the endpoints.
+		isSameHost := isLocalHost(host) || strings.EqualFold(host, ownHost) || !controlplane.IsKnown(ownHost)
+		return port == ownPort && isSameHost
+	})
+}
+
+// hostAndPort splits an endpoint, which may lack a scheme or contain variables that url.Parse rejects. For a Unix socket the port is its path.
+func hostAndPort(endpoint string) (host, port string) {
+	if parsed, err := url.Parse(endpoint); err == nil && strings.HasPrefix(parsed.Scheme, "unix") {
+		return "localhost", parsed.Host + parsed.Path
+	}
+	if _, address, hasScheme := strings.Cut(endpoint, "://"); hasScheme {
+		endpoint = address
+	}
+	host, port, err := net.SplitHostPort(strings.TrimSuffix(endpoint, "/"))
+	if err != nil {
+		return endpoint, ""
+	}
+	return host, port
+}
+
+func isLocalHost(host string) bool {
+	ip := net.ParseIP(host)
+	return strings.EqualFold(host, "localhost") || host == controlplane.NodeIP || ip.IsLoopback() || ip.IsUnspecified()
+}

@@ -1,0 +1,33 @@
+package rollout
+
+import (
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/history"
+)
+
+// newRefusal returns the error for objections that are not overridden, with the advice that fits the cause of the change. It is nil without objections.
+func (p *plan) newRefusal(objections []guard.Objection) error {
+	if len(objections) == 0 {
+		return nil
+	}
+	refusal := &guard.Error{Objections: objections, ContentID: p.next.ContentID, Given: p.next.Overrides}
+	switch {
+	case p.restores || p.heals():
+		refusal.Cause = guard.ByDriftRepair
+	case p.next.Kept:
+		refusal.Cause = guard.ByRollback
+	}
+	return refusal
+}
+
+// guardWarnings reports the guards that cannot protect this node: because of a broad override, or an image without a version. It sends no requests.
+func guardWarnings(next history.Revision) []history.Warning {
+	var warnings []history.Warning
+	for _, message := range guard.OverrideWarnings(next.Overrides, next.Manifests) {
+		warnings = append(warnings, history.Warning{Kind: history.WarningOverride, Message: message})
+	}
+	for _, message := range guard.VersionWarnings(next.Manifests) {
+		warnings = append(warnings, history.Warning{Kind: history.WarningVersion, Message: message})
+	}
+	return warnings
+}

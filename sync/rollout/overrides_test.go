@@ -1,0 +1,99 @@
+package rollout_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/rollout"
+)
+
+func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, etcd := withEtcd(t)
+		etcd.objection = &guard.Objection{Guard: nodeselect.EtcdQuorum, Of: "2 members", Reason: "both are a quorum"}
+		next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
+		next.ContentID = "3f2a9c1d0b7e"
+		next.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "2 members for content 3f2a9c1d0b7e"}}
+
+		// The agent stops after it has recorded the change, and before it writes the manifest.
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		mayChange := m.Etcd.MayChange
+		m.Etcd.MayChange = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+			if m.History.State().InProgress != nil {
+				cancel()
+			}
+			return mayChange(ctx, old, next)
+		}
+		if outcome, err := m.Apply(ctx, next); outcome != rollout.Interrupted || image(m.read("etcd.yaml")) != "etcd:3.6.1" {
+			t.Fatalf("%s, %v; in place: %s", outcome, err, m.files())
+		}
+		m.stop()
+		m.start()
+		m.Etcd = etcd.hooks()
+		if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed {
+			t.Fatalf("%s, %v", outcome, err)
+		}
+
+		m.write("etcd.yaml", pod("etcd", "edited:1"))
+		if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed {
+			t.Errorf("the override does not cover a drift repair of its own revision: %s, %v", outcome, err)
+		}
+
+		later := revision("c3", "etcd=etcd:3.6.3", "kube-scheduler=s:1")
+		later.ContentID = "0b7e3f2a9c1d"
+		later.Overrides = next.Overrides
+		has(t, m.apply(later, rollout.Held), `of: "2 members for content 0b7e3f2a9c1d"`)
+	})
+}
+
+// apiServerRevision returns a revision with one API server that has a flag.
+func apiServerRevision(t *testing.T, commit, flag string) history.Revision {
+	t.Helper()
+	manifest, err := render.Parse("kube-apiserver.yaml", []byte(pod("kube-apiserver", api37)+"    command: [kube-apiserver, "+flag+"]\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	set := render.Manifests{manifest}
+	return history.Revision{Origin: history.Origin{Commit: commit, Digest: set.Digest()}, Manifests: set}
+}
+
+func TestRollout_GuardsEncryption(t *testing.T) {
+	const encrypted = "--encryption-provider-config=/etc/encryption.yaml"
+	t.Run("a drift repair keeps encryption that was enabled by hand", func(t *testing.T) {
+		m := newMachine(t)
+		m.apply(apiServerRevision(t, "c1", "--v=1"), rollout.Confirmed)
+		m.write("kube-apiserver.yaml", string(apiServerRevision(t, "", encrypted).Manifests[0].Data))
+		outcome, err := m.Heal(t.Context())
+		if outcome != rollout.Refused || strings.Contains(err.Error(), "revert") {
+			t.Fatalf("%s, %v", outcome, err)
+		}
+		has(t, err, "manual edits stay in place", "perch init --into")
+	})
+	t.Run("an automatic rollback is not refused", func(t *testing.T) {
+		m := newMachine(t)
+		good, bad := apiServerRevision(t, "c1", "--v=1"), apiServerRevision(t, "c2", encrypted)
+		m.apply(good, rollout.Confirmed)
+		m.judge = func(_ context.Context, want health.Want) error {
+			if want.Running[0].Digest == bad.Manifests[0].Digest {
+				return &health.UnhealthyError{Reason: "the file is missing"}
+			}
+			return nil
+		}
+		m.apply(bad, rollout.RolledBack)
+	})
+	t.Run("a fix may drop a flag that only the failed change had", func(t *testing.T) {
+		m := newMachine(t)
+		m.judge = unhealthyWith(api37)
+		m.apply(apiServerRevision(t, "c1", encrypted), rollout.Degraded)
+		m.judge = unhealthyWith("")
+		m.apply(apiServerRevision(t, "c2", "--v=1"), rollout.Confirmed)
+	})
+}
