@@ -339,7 +339,11 @@ func (a *Agent) prepare(ctx context.Context, commit *gitsrc.Commit) (history.Rev
 	windows, windowErr := a.file.windows(a.Node, commit.Urgent)
 	place, placeErr := a.file.fleet.Place(a.Node)
 	err = errors.Join(err, windowErr, placeErr)
-	revision := history.Revision{Manifests: manifests, Overrides: a.file.fleet.Overrides, Windows: windows, Place: place, Origin: history.Origin{Digest: manifests.Digest(),
+	var content string
+	if err == nil {
+		content, err = contentID(commit, a.file.fleet)
+	}
+	revision := history.Revision{Manifests: manifests, Overrides: a.file.fleet.Overrides, ContentID: content, Windows: windows, Place: place, Origin: history.Origin{Digest: manifests.Digest(),
 		Commit: commit.Hash, Subject: commit.Subject, Author: commit.Author, Time: commit.Time}}
 	if err != nil {
 		fix := "; push a fix"

@@ -20,6 +20,7 @@ type Revision struct {
 	Origin
 	Manifests render.Manifests
 	Overrides []nodeselect.Override // what its fleet file allows besides; not kept on disk
+	ContentID string                // identifies its commit's files on all nodes, for overrides; not kept on disk
 	Windows   window.Windows        // when it may be begun on this node; not kept on disk
 	Place     nodeselect.Place      // after which other nodes; not kept on disk
 	Kept      bool                  // it was read back from this disk: that it names a file does not mean that Git does

@@ -124,7 +124,8 @@ func TestAnEtcdOfTwoMembersIsChangedIfTheFleetFileSaysSo(t *testing.T) {
 	m, etcd := withEtcd(t)
 	etcd.objection = &guard.Objection{Guard: nodeselect.EtcdQuorum, Of: "2 members", Reason: "both are a quorum"}
 	next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
-	has(t, m.apply(next, rollout.Held), "guard: EtcdQuorum", `of: "2 members"`)
+	next.ContentID = "3f2a9c1d0b7e"
+	has(t, m.apply(next, rollout.Held), "guard: EtcdQuorum", `of: "2 members for content 3f2a9c1d0b7e"`)
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "2 members"}}
 	m.apply(next, rollout.Confirmed) //nolint:errcheck // the outcome tells
 }

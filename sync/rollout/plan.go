@@ -49,6 +49,7 @@ func (p *plan) arriving() render.Manifests {
 
 // plan looks at the node and changes nothing on it.
 func (r *Rollout) plan(next history.Revision, o Options) *plan {
+	next.Overrides = guard.ResolveOverrides(next.Overrides, next.ContentID) // The transaction stores these, so they outlast a restart.
 	p := &plan{Options: o, next: next, replaces: r.inProgress()}
 	p.obstacle = r.survey(p)
 	return p
@@ -150,7 +151,7 @@ func (p *plan) check(objections ...guard.Objection) error {
 			p.overridden = append(p.overridden, objection)
 		}
 	}
-	return guard.Refusal(standing)
+	return p.newRefusal(standing)
 }
 
 // heals reports whether the changes only undo what somebody did by hand.
