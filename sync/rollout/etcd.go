@@ -29,6 +29,8 @@ type Etcd struct {
 	Snapshot func(ctx context.Context, old render.Manifest) error
 	// Stagger returns the wait until the member's time slice, in which no other member is taken down.
 	Stagger func(ctx context.Context, old render.Manifest) time.Duration
+	// RunningVersion returns the version that the member reports. Nil: it is not asked.
+	RunningVersion func(ctx context.Context, member render.Manifest) (string, error)
 	// Founds reports whether a new member would found a second cluster, although this node belongs to one. Nil: not checked.
 	Founds func(ctx context.Context, next render.Manifest) bool
 	// Baseline describes the member before it gets another image. Nil: nothing is recorded.

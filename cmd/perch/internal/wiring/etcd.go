@@ -51,6 +51,10 @@ func UseEtcd(r *rollout.Rollout, members *etcd.Etcd, deadline time.Duration, log
 			}
 			return members.MayChange(ctx, old.Pod, pod)
 		},
+		RunningVersion: func(ctx context.Context, member render.Manifest) (string, error) {
+			alive()
+			return members.RunningVersion(ctx, member.Pod)
+		},
 		Baseline: func(ctx context.Context, old render.Manifest) history.EtcdBaseline {
 			alive()
 			return members.Baseline(ctx, old.Pod)
