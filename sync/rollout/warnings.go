@@ -12,5 +12,6 @@ func (r *Rollout) Warnings(ctx context.Context, next history.Revision) []history
 	warnings := r.peerWarnings(ctx)
 	warnings = append(warnings, r.volumeWarnings()...)
 	warnings = append(warnings, r.secretWarnings(next)...)
+	warnings = append(warnings, guardWarnings(next)...)
 	return warnings
 }
