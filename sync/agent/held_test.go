@@ -187,11 +187,11 @@ func TestANodeWhoseRollbackCannotBeginStillListensToGit(t *testing.T) {
 	s.node.answers = func(context.Context, render.Manifests) error { return errors.New("the kubelet does not answer") }
 	s.hold(at(first))
 	s.push("etcd:3")
-	s.sync(rollout.Failed)
+	s.sync(rollout.Refused)
 	if last := s.History.LastSync(); last.Wanted.Subject != "etcd:3" || !strings.Contains(last.Error, "the kubelet does not answer") {
 		t.Errorf("%+v", last)
 	}
-	if log := s.sync(rollout.Failed); log != "" {
+	if log := s.sync(rollout.Refused); log != "" {
 		t.Errorf("a quiet node logs %s", log)
 	}
 }

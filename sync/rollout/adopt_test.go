@@ -26,7 +26,7 @@ func TestARevertAfterAnAdoptionThatFailedRemovesNothing(t *testing.T) {
 				m.apply(next, rollout.RolledBack)
 			} else {
 				m.answers = func(context.Context) error { return errors.New("the kubelet does not answer") }
-				m.apply(next, rollout.Failed)
+				m.apply(next, rollout.Refused)
 				m.answers = func(context.Context) error { return nil }
 			}
 			m.apply(revision("c2", "haproxy=haproxy:1"), rollout.Unchanged)

@@ -189,7 +189,7 @@ func TestAForeignFileThatDefinesAPodOfOursStopsTheSync(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			m.write(file, pod("etcd", "etcd:0"))
-			err := m.apply(revision("c1", "etcd=etcd:1"), rollout.Failed)
+			err := m.apply(revision("c1", "etcd=etcd:1"), rollout.Refused)
 			if !strings.Contains(err.Error(), filepath.Join(m.dir, file)) || m.files() != file+"=etcd:0" {
 				t.Errorf("%v; the folder has %s", err, m.files())
 			}
@@ -201,9 +201,9 @@ func TestNothingIsBegunWhileHealthCannotBeChecked(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
 	m.answers = func(context.Context) error { return errors.New("the kubelet does not answer") }
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Failed)
+	m.apply(revision("c2", "etcd=etcd:2"), rollout.Refused)
 	m.answers = func(context.Context) error { return fmt.Errorf("ask: %w", health.ErrInitialising) }
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Failed) // the kubelet would not stop the old Pod
+	m.apply(revision("c2", "etcd=etcd:2"), rollout.Refused) // the kubelet would not stop the old Pod
 	m.apply(revision("c3", "etcd=etcd:1", "kube-apiserver=api:1"), rollout.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Error(got)
