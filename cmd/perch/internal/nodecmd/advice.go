@@ -87,6 +87,8 @@ func (v view) advice() string {
 	switch {
 	case degraded && v.Held != nil:
 		return "perch leaves the node to you while it is held: mend it, then `" + v.release() + "`"
+	case v.isRollbackPending():
+		return "the node has not reached revision " + plain.Hash(v.Held.Revision) + ": `perch rollback` retries and prints the reason; `perch release` cancels the rollback"
 	case v.Held != nil && v.Held.Revision != "" && v.Wanted != nil && v.Wanted.Digest != v.Held.Revision:
 		return "`" + v.release() + "`, after which the node goes to what Git names: push a fix or a revert first"
 	case v.Held != nil:
@@ -130,6 +132,14 @@ func (v view) advice() string {
 		return "`crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e` say more"
 	}
 	return ""
+}
+
+// isRollbackPending reports whether an operator has requested a rollback that is neither done nor in progress.
+func (v view) isRollbackPending() bool {
+	if v.Held == nil || v.Held.Revision == "" || v.Held.File != "" || v.InProgress != nil {
+		return false
+	}
+	return v.Confirmed != nil && v.Confirmed.Digest != v.Held.Revision
 }
 
 func (v view) release() string {

@@ -32,7 +32,7 @@ A change that is in progress is called off first, and its revision is not blocke
 the revision, it returns to the one that it came from, as after a bad push, and stays held; if something else came in
 between, like a full disk, it is tried again, less and less often. Other nodes still go on to the commit that this one leaves: stop them with
 fleet pause or hold, or push a revert. Guards speak up as for a push:
---override lets pass what one refuses.
+a refusal prints the command with --override that forces the rollback. The node stays held after a refusal; release cancels the rollback.
 
 Exit codes: 0 the node runs that revision and is healthy; 1 failed; 4 refused; 3 it did not get healthy, and was rolled back; 5 degraded.`,
 		Example: `  # What did the last push do to us?
@@ -111,8 +111,12 @@ func rollbackHere(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 
 // printRollback exits with 0 if the node runs the requested revision, whatever else the sync found.
 func printRollback(o *cli.Options, cmd *cobra.Command, a Answer) error {
-	err := o.Print(cmd.OutOrStdout(), a, a.text)
 	r := a.Result
+	if r != nil && a.Target != nil && r.Outcome == string(rollout.Refused) && r.Digest != a.Target.Digest {
+		a.Message = fmt.Sprintf("the rollback to revision %s of commit %s is refused; the node stays held, and retries it until `perch release`",
+			a.Target.Short(), a.Target.ShortCommit())
+	}
+	err := o.Print(cmd.OutOrStdout(), a, a.text)
 	if err != nil || r == nil {
 		return cli.Failed(err)
 	}

@@ -180,7 +180,7 @@ func TestWhoHoldsANodeOnceMoreLosesNoReason(t *testing.T) {
 		t.Errorf("the Pod: %+v, %v", hold, err)
 	}
 	done, err = n.Rollback(revisions[1].Digest, "", nil)
-	if hold := done.Holds.Node; err != nil || hold.Reason != "rolled back" || hold.By != "ben" || len(hold.Overrides) != 0 {
+	if hold := done.Holds.Node; err != nil || hold.Reason != "rollback requested" || hold.By != "ben" || len(hold.Overrides) != 0 {
 		t.Errorf("to another revision: %+v, %v", hold, err)
 	}
 }

@@ -179,7 +179,7 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Done
 		if hold.Revision, hold.Overrides = target.Digest, overrides; len(overrides) == 0 {
 			hold.Overrides = before.Overrides
 		}
-		hold.Reason, hold.Since = cmp.Or(hold.Reason, "rolled back"), now() // what was tried before this order is tried once more
+		hold.Reason, hold.Since = cmp.Or(hold.Reason, "rollback requested"), now() // what was tried before this order is tried once more
 		h.Node = &hold
 	}, fmt.Sprintf("the node goes to revision %s of commit %s, and is held there until `perch release`", target.Short(), target.ShortCommit()))
 	done.Target = &target

@@ -141,7 +141,7 @@ func TestARollbackGoesToTheRevisionBeforeOrToOneThatIsNamed(t *testing.T) {
 	n, revisions := site(t)
 	for to, want := range map[string]string{"": revisions[0].Digest, revisions[1].Digest[:10]: revisions[1].Digest, "c1": revisions[0].Digest} {
 		done, err := n.Rollback(to, "", nil)
-		if err != nil || done.Target == nil || done.Target.Digest != want || done.Holds.Node.Revision != want || done.Holds.Node.Reason != "rolled back" {
+		if err != nil || done.Target == nil || done.Target.Digest != want || done.Holds.Node.Revision != want || done.Holds.Node.Reason != "rollback requested" {
 			t.Errorf("%q: %+v, %v", to, done, err)
 		}
 		if again, err := n.Rollback("", "", nil); err != nil || again.Target.Digest != want { // it must not lead forward again
