@@ -160,7 +160,7 @@ func rollbackWithoutAnAgent(s *steered) string {
 	s.returns(older)
 	s.start()
 	s.up()
-	s.waits("hold", newest.note, "rolled back")
+	s.waits("hold", newest.note, "rollback requested")
 	s.must(0, "is held there", "rollback", newest.commit[:12])
 	s.returns(newest)
 	s.must(0, "Unchanged", "sync", "--wait")

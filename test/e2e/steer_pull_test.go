@@ -29,7 +29,7 @@ func steeredWhilePulling(s *steered) {
 		same, next, before := s.same("store"), s.pulling(), s.before
 		s.must(0, "is held there", "rollback")
 		s.returns(before)
-		s.waits("hold", next.note, "rolled back")
+		s.waits("hold", next.note, "rollback requested")
 		s.must(0, "released", "release", "--wait")
 		s.lands(next.note, next.commit)
 		same()

@@ -87,7 +87,7 @@ func (s *Sheet) lines(text string) []string {
 // Quoted commands, and entries to be copied into a fleet file: neither works if it is wrapped.
 var (
 	quoted = regexp.MustCompile("`[^`]+`")
-	Copied = regexp.MustCompile(`^(overrides:|- guard: |  of: )`)
+	Copied = regexp.MustCompile(`^(overrides:|- guard: |  of: |perch rollback --override )`)
 )
 
 // Wrap breaks a line at blanks into parts of this width, if its words allow that. A command counts as one word.
