@@ -2,6 +2,7 @@
 package configcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,10 +11,10 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/cmd/perch/internal/wiring"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/packaging"
 	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
 func NewConfig(o *cli.Options) *cobra.Command {
@@ -74,7 +75,7 @@ that a node that was not set up is quiet, and one with a broken configuration is
 			}
 			check := checked(o.Config, loaded, err)
 			if check.Valid && !offline {
-				check.Warnings = wiring.PeerWarnings(cmd.Context(), loaded)
+				check.Warnings = peerWarnings(cmd.Context(), loaded)
 			}
 			err = o.Print(cmd.OutOrStdout(), check, check.text)
 			if err == nil && !check.Valid {
@@ -86,6 +87,16 @@ that a node that was not set up is quiet, and one with a broken configuration is
 	cmd.Flags().BoolVar(&offline, "offline", false, "leave out this machine: its kubelet, its files and its systemd")
 	cmd.Flags().BoolVar(&ifSet, "if-set", false, "only say, by exit code 0 or 1, whether source.url is set")
 	return cmd
+}
+
+// peerWarnings returns the warnings about this node's coordination with other control-plane nodes.
+func peerWarnings(ctx context.Context, c config.AgentConfiguration) []history.Warning {
+	tracker := c.ViewPeers()
+	scan, err := manifestdir.New(c.Kubelet.StaticPodPath).Scan()
+	if tracker == nil || err != nil {
+		return nil
+	}
+	return tracker.Warnings(ctx, scan.Pods())
 }
 
 func checked(file string, c config.AgentConfiguration, err error) Check {

@@ -78,7 +78,7 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 	}
 	store.HoldFile = c.HoldFile
 	log := o.Logger(io.Discard)
-	r := &rollout.Rollout{Dir: manifestdir.New(c.Kubelet.StaticPodPath), History: store, Log: log, Node: rollout.Unchecked{}, Kubelet: c.KubeletNode(), Peers: wiring.ViewPeers(c),
+	r := &rollout.Rollout{Dir: manifestdir.New(c.Kubelet.StaticPodPath), History: store, Log: log, Node: rollout.Unchecked{}, Kubelet: c.KubeletNode(), Peers: c.ViewPeers(),
 		Volumes: rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)}}
 	if c.Health.Mode != config.HealthNone {
 		node, err := health.New(wiring.HealthConfig(c))

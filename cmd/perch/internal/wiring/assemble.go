@@ -61,7 +61,7 @@ func Assemble(c config.AgentConfiguration, log logrus.FieldLogger, out io.Writer
 		return Node{}, cli.Failed(err)
 	}
 	store.HoldFile = c.HoldFile
-	r := &rollout.Rollout{Dir: manifestdir.New(c.Kubelet.StaticPodPath), History: store, Log: log, Kubelet: c.KubeletNode(), Peers: newPeerTracker(c, false, hooks),
+	r := &rollout.Rollout{Dir: manifestdir.New(c.Kubelet.StaticPodPath), History: store, Log: log, Kubelet: c.KubeletNode(), Peers: c.NewPeerTracker(func() { hooks.alive(0) }),
 		Volumes: rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)}}
 	progress = newProgress(store, log, out)
 	report, closeNode, err := wireNode(c, r, progress, hooks)

@@ -19,18 +19,9 @@ import (
 
 // wireEtcd makes a rollout ask etcd before it changes a member, and wait for that member afterwards.
 func wireEtcd(c config.AgentConfiguration, r *rollout.Rollout, log logrus.FieldLogger, progress *progress, hooks Hooks) {
-	if members := newEtcd(c, log); members != nil {
+	if members := c.NewEtcd(log); members != nil {
 		UseEtcd(r, members, c.Health.Deadline.Duration, log, progress.say, hooks)
 	}
-}
-
-// newEtcd returns nil if the configuration forbids asking etcd. The log may be nil.
-func newEtcd(c config.AgentConfiguration, log logrus.FieldLogger) *etcd.Etcd {
-	if c.Health.Mode == config.HealthNone || c.Etcd.Mode == config.HealthNone {
-		return nil
-	}
-	return etcd.New(etcd.Config{Dir: c.Etcd.Snapshots, Keep: c.Etcd.Keep, Endpoint: c.Etcd.Endpoint, CertificateAuthority: c.Etcd.CertificateAuthority,
-		ClientCertificate: c.Etcd.ClientCertificate, ClientKey: c.Etcd.ClientKey, Log: log})
 }
 
 // UseEtcd makes a rollout ask these members of etcd what may change and when, and whether a member is back.
