@@ -18,7 +18,15 @@ func (a *Agent) updateWarnings(ctx context.Context) bool {
 		next = a.prepared.revision
 	}
 	warnings := a.Rollout.Warnings(ctx, next)
-	for _, warning := range warnings {
+	for i, warning := range warnings {
+		// An error within a message may name another temporary file each time. The first message stays, so that it is reported only once.
+		isSame := func(known history.Warning) bool {
+			return known.Kind == warning.Kind && wording(known.Message) == wording(warning.Message)
+		}
+		if j := slices.IndexFunc(a.last.Warnings, isSame); j >= 0 && !slices.ContainsFunc(warnings[:i], isSame) {
+			warning = a.last.Warnings[j]
+			warnings[i] = warning
+		}
 		if !slices.Contains(a.loggedWarnings, warning) {
 			a.Log.WithField("kind", warning.Kind).Warn(warning.Message)
 		}
