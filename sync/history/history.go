@@ -62,7 +62,8 @@ type State struct {
 	InProgress *Transaction `json:"inFlight,omitempty"`
 	Evidence   string       `json:"evidence,omitempty"` // what the last good health check rests on
 	Attempt    int          `json:"attempt"`            // the highest perch/attempt handed out; every write gets a new one
-	Records    []Record     `json:"records,omitempty"`  // what became of the changes of this node, the oldest first
+	Records    []Record     `json:"records,omitempty"`  // the history, the oldest first; for display only
+	Facts      Facts        `json:"facts,omitzero"`     // what decisions need to know about past changes
 }
 
 // Rejection is a revision that was rolled back on this node.

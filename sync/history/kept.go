@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -43,8 +44,10 @@ func Find(dir, prefix string) (Origin, error) {
 		return Origin{}, err
 	}
 	known := slices.Clone(kept) // each names the commit that brought it first
-	for _, record := range state.Records {
-		known = append(known, record.Origin)
+	for _, revision := range state.Facts.Revisions {
+		for _, commit := range revision.Commits {
+			known = append(known, Origin{Digest: revision.Digest, Commit: commit})
+		}
 	}
 	if state.Confirmed != nil {
 		known = append(known, *state.Confirmed)
@@ -77,17 +80,11 @@ func Find(dir, prefix string) (Origin, error) {
 	}
 }
 
-// ranLast returns the revision that the node ran last of some, or the first if the records have none of them.
-func (s State) ranLast(of []Origin) Origin {
-	for _, record := range slices.Backward(s.Records) {
-		for _, digest := range []string{record.Digest, record.From} {
-			i := slices.IndexFunc(of, func(o Origin) bool { return o.Digest == digest })
-			if i >= 0 && (digest == record.From || record.ran()) {
-				return of[i]
-			}
-		}
-	}
-	return of[0]
+// ranLast returns the candidate that the node ran last, or the first one if none is known to have run.
+func (s State) ranLast(candidates []Origin) Origin {
+	return slices.MaxFunc(candidates, func(a, b Origin) int {
+		return cmp.Compare(s.Facts.Revision(a.Digest).Ran, s.Facts.Revision(b.Digest).Ran)
+	})
 }
 
 // Before returns the digest that the node ran before what it runs or changes to now; empty if that is not known.
@@ -105,22 +102,7 @@ func (s State) Before() string {
 	if s.Confirmed == nil {
 		return ""
 	}
-	for i, record := range slices.Backward(s.Records) {
-		if record.ran() && record.Digest == s.Confirmed.Digest && record.From != record.Digest && !s.returned(i) {
-			return record.From
-		}
-	}
-	return ""
-}
-
-// returned reports whether a change only brought back the confirmed revision, as the revert of a failed commit does.
-func (s State) returned(record int) bool {
-	for _, before := range slices.Backward(s.Records[:record]) {
-		if before.ran() {
-			return before.Digest == s.Records[record].Digest
-		}
-	}
-	return false
+	return s.Facts.Revision(s.Confirmed.Digest).Previous
 }
 
 // ReturnsTo reports whether the change that is under way came from a revision.

@@ -65,7 +65,7 @@ func (s *Store) saveOwn(own map[string]Own) error {
 }
 
 // readOwn reads the file. If it lacks the confirmed revision, because an older perch has confirmed that or the file is damaged, the entry is derived
-// from the history, and isNew is true.
+// from the facts, and isNew is true.
 func (s *Store) readOwn() (isNew bool, err error) {
 	data, err := os.ReadFile(filepath.Join(s.dir, ownFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -86,17 +86,19 @@ func (s *Store) readOwn() (isNew bool, err error) {
 	return true, nil
 }
 
-// deriveOwn derives from the history which files of a revision are perch's own: those named by a revision of Git that has run here. The revision itself
+// deriveOwn derives from the facts which files of a revision are perch's own: those named by a revision of Git that has run here. The revision itself
 // does not count if its commit is also known with another digest, since it then includes adopted files. In doubt a file is not perch's own, so it is
 // never removed by mistake.
 func (s *Store) deriveOwn(confirmed Origin) Own {
 	ran := []string{}
 	mixed := false
-	for _, record := range s.state.Records {
-		if record.ran() {
-			ran = append(ran, record.Digest)
+	for _, revision := range s.state.Facts.Revisions {
+		if revision.Reached {
+			ran = append(ran, revision.Digest)
 		}
-		mixed = mixed || record.Commit == confirmed.Commit && record.Digest != confirmed.Digest
+		if revision.Digest != confirmed.Digest && slices.Contains(revision.Commits, confirmed.Commit) {
+			mixed = true
+		}
 	}
 	kept, _ := Kept(s.dir)
 	for _, origin := range kept {
@@ -122,56 +124,4 @@ func (s *Store) deriveOwn(confirmed Origin) Own {
 		}
 	}
 	return own
-}
-
-// FoundBeside returns the files that were not perch's when the node ran a revision, or tried it, and that Git has named since. A rollback to that
-// revision keeps their Pods.
-func (s *Store) FoundBeside(digest string) (found []string, err error) {
-	load := func(digest string) Revision { // empty if it is gone or damaged: nobody will ever know more of it
-		revision, failed := s.Load(digest)
-		if errors.As(failed, new(*fs.PathError)) && !errors.Is(failed, fs.ErrNotExist) {
-			err = fmt.Errorf("find out which Pods a rollback keeps: %w; it is not begun, and the next sync tries again; if the disk still cannot read that, remove %s", failed, s.revisionPath(digest))
-		}
-		return revision
-	}
-	since, confirmed := s.state.lastUse(digest)
-	var named []string
-	if before := load(confirmed); before.Commit != "" {
-		for _, manifest := range before.Manifests {
-			named = append(named, manifest.File)
-		}
-	}
-	for _, record := range s.state.Records[since:] {
-		if !record.ran() {
-			continue
-		}
-		from := load(record.From) // without it nothing was written, or nobody can tell
-		for _, manifest := range load(record.Digest).Manifests {
-			if !slices.Contains(named, manifest.File) && (from.Digest == "" || from.Manifests.Of(manifest.File) != nil) {
-				found = append(found, manifest.File)
-			}
-			named = append(named, manifest.File)
-		}
-	}
-	return found, err
-}
-
-// lastUse returns the index of the first record after the node last ran a revision. If it never did, that is the first one after it last tried it, and
-// confirmed is the digest that it ran then.
-func (s State) lastUse(digest string) (since int, confirmed string) {
-	runs, hasRun := "", false
-	for i, record := range s.Records {
-		if record.ran() {
-			runs = record.Digest
-		}
-		switch {
-		case record.Digest == digest && record.ran():
-			since, confirmed, hasRun = i+1, "", true
-		case record.From == digest:
-			since, confirmed, hasRun = i, "", true
-		case record.Digest == digest && !hasRun:
-			since, confirmed = i+1, runs
-		}
-	}
-	return since, confirmed
 }

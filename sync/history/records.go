@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// keepRecords bounds what state.json carries along.
-const keepRecords = 50
+// maxRecords is the length of the history.
+const maxRecords = 50
 
 // Record is what became of one change. It is saved with the state that the change led to, so none is lost and none is made up.
 type Record struct {
@@ -23,6 +23,13 @@ type Record struct {
 
 // ran reports whether the node was confirmed to run the revision.
 func (r Record) ran() bool { return r.Outcome == Confirmed || r.Outcome == Adopted }
+
+// isSameChange compares only the fields that every release of perch stores.
+func (r Record) isSameChange(other Record) bool {
+	sameRevisions := r.Digest == other.Digest && r.From == other.From
+	sameTimes := r.Started.Equal(other.Started) && r.Ended.Equal(other.Ended)
+	return sameRevisions && sameTimes && r.Outcome == other.Outcome
+}
 
 // Trigger is what began a change, if it was not simply the newest commit.
 type Trigger struct {
@@ -77,8 +84,13 @@ func InSeconds(d time.Duration) Seconds { return Seconds(d.Round(100 * time.Mill
 // Duration is the time as Go has it.
 func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
 
-// Add appends a record, and forgets the oldest beyond the newest 50.
+// Add updates the facts for a change that has ended, and appends its record to the history.
 func (s *State) Add(record Record) {
-	s.Records = append(s.Records, record)
-	s.Records = s.Records[max(0, len(s.Records)-keepRecords):]
+	s.Facts.applyChange(record)
+	s.Facts.trimRevisions(s.Confirmed)
+	s.Records = newestRecords(append(s.Records, record), maxRecords)
+}
+
+func newestRecords(records []Record, limit int) []Record {
+	return records[max(0, len(records)-limit):]
 }

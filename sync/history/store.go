@@ -29,12 +29,19 @@ type Store struct {
 	HoldFile string // that it exists holds the node; empty: there is none
 	// Parse reads a manifest. It is render.Parse; the simulator replaces it with a cache.
 	Parse func(file string, data []byte) (render.Manifest, error)
+	// MaxRecords shortens the history if it is positive. The simulator uses it to prove that no decision depends on the history.
+	MaxRecords int
 
 	dir   string
 	lock  *flock.Flock
 	state State
 	own   map[string]Own // by digest; of the confirmed revision it is always known
 	last  *LastSync      // as this store has saved it; nil if it has saved none
+
+	backedUp Tick // the clock of the facts that this store last backed up
+
+	// These are true if the facts, or the Own of the confirmed revision, were missing on disk and had to be derived.
+	factsDerived, ownDerived bool
 }
 
 // Open takes the node's lock and reads its state. It fails with ErrLocked while another process holds the lock, and
@@ -53,14 +60,18 @@ func Open(dir string) (*Store, error) {
 	case !locked:
 		return nil, fmt.Errorf("lock state folder %s: %w", dir, ErrLocked)
 	}
-	store, isNew, err := view(dir)
+	store, err := View(dir)
 	if err != nil {
 		return nil, errors.Join(err, lock.Unlock())
 	}
 	sweep(dir)
-	if isNew {
+	if store.ownDerived {
 		store.saveOwn(store.own) //nolint:errcheck // the disk may be full; the next start derives the same
 	}
+	if store.factsDerived {
+		store.write(store.state) //nolint:errcheck // likewise
+	}
+	store.backUpFacts()
 	store.lock = lock
 	return store, nil
 }
@@ -103,10 +114,14 @@ func (s *Store) Save(state State) error {
 
 func (s *Store) write(state State) error {
 	state.APIVersion, state.Kind = apiVersion, stateKind
+	if s.MaxRecords > 0 {
+		state.Records = newestRecords(state.Records, s.MaxRecords)
+	}
 	if err := durable.WriteJSON(filepath.Join(s.dir, stateFile), state); err != nil {
 		return fmt.Errorf("save state: %w", err)
 	}
 	s.state = state
+	s.backUpFacts()
 	return nil
 }
 
@@ -120,6 +135,20 @@ func readJSON(path string, into any) error {
 
 // Read returns the state of a node without taking its lock. A node without a state file has the empty state.
 func Read(dir string) (State, error) {
+	state, err := readStateFile(dir)
+	if err == nil && state.lacksFacts() {
+		state.Facts = migrateFacts(dir, state)
+	}
+	return state, err
+}
+
+// lacksFacts reports whether an older perch has written the state.
+func (s State) lacksFacts() bool {
+	hasPast := len(s.Records) > 0 || s.Confirmed != nil || s.InProgress != nil
+	return hasPast && s.Facts.Clock == 0
+}
+
+func readStateFile(dir string) (State, error) {
 	path := filepath.Join(dir, stateFile)
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -145,14 +174,16 @@ func damaged(path string, err error) error {
 
 // View opens a read-only store without taking the lock, while an agent may be at work.
 func View(dir string) (*Store, error) {
-	store, _, err := view(dir)
-	return store, err
-}
-
-func view(dir string) (store *Store, ownIsNew bool, err error) {
-	store = &Store{dir: dir, Parse: render.Parse}
-	if store.state, err = Read(dir); err == nil {
-		ownIsNew, err = store.readOwn()
+	state, err := readStateFile(dir)
+	if err != nil {
+		return nil, err
 	}
-	return store, ownIsNew, err
+	store := &Store{dir: dir, Parse: render.Parse, state: state, factsDerived: state.lacksFacts()}
+	if store.factsDerived {
+		store.state.Facts = migrateFacts(dir, state)
+	}
+	if store.ownDerived, err = store.readOwn(); err != nil {
+		return nil, err
+	}
+	return store, nil
 }

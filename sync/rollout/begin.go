@@ -43,6 +43,7 @@ func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 	if p.replaces != nil {
 		r.replace(&state, *p.replaces, t)
 	}
+	state.Facts.MarkFound(r.foundFiles(p))
 	state.InProgress = new(t.Clone())
 	if err := r.History.Save(state); err != nil {
 		return nil, err
@@ -57,15 +58,17 @@ func (r *Rollout) trigger(p *plan) history.Trigger {
 	if hold := r.History.Holds().Node; hold != nil && hold.Revision == p.next.Digest {
 		return history.Trigger{Kind: history.ByRollback, By: hold.By, For: hold.Reason}
 	}
-	for _, record := range slices.Backward(r.History.State().Records) {
-		if record.Digest == p.next.Digest {
-			if record.Outcome == string(RolledBack) {
-				return history.Trigger{Kind: history.ByRetry}
-			}
-			break
-		}
+	if r.History.State().Facts.Revision(p.next.Digest).LastChange.Outcome == string(RolledBack) {
+		return history.Trigger{Kind: history.ByRetry}
 	}
 	return history.Trigger{}
+}
+
+// foundFiles returns the adopted files that perch does not own. A file of its own is adopted too, if it was upgraded by hand or a
+// rollback keeps it.
+func (r *Rollout) foundFiles(p *plan) []string {
+	owned := r.History.Own().Files
+	return slices.DeleteFunc(slices.Clone(p.adopted), func(file string) bool { return slices.Contains(owned, file) })
 }
 
 // replace makes a change take the place of an unfinished one.
@@ -113,6 +116,15 @@ func (r *Rollout) note(p *plan) error {
 	}
 	if err := errors.Join(r.History.Stage(next), r.writeVolumes(next.Manifests)); err != nil { // the volumes are missing if only the manifests were restored
 		return err
+	}
+	found := r.foundFiles(p)
+	state.Facts.MarkFound(found)
+	if len(found) > 0 && confirmed != nil && confirmed.Digest == next.Digest {
+		// For an unchanged digest the files are perch's own as soon as Confirm has made its first write. After a crash at that point
+		// they would not be found again.
+		if err := r.History.Save(state); err != nil {
+			return err
+		}
 	}
 	if confirmed == nil || confirmed.Digest != next.Digest { // the new revision names Pods that were already in place
 		record := history.Record{Origin: next.Origin, Started: now(), Ended: now(), Outcome: history.Adopted, Trigger: r.trigger(p)}

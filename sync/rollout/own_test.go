@@ -183,29 +183,21 @@ func TestARollbackByDigestDoesNotEndAPodThatRanBesideThatRevision(t *testing.T) 
 	}
 }
 
-// What a rollback keeps is read from the revisions since. A disk that fails once must not decide that a Pod stays for good, or ends.
-func TestARollbackIsNotBegunOnAGuessOfWhatWasFound(t *testing.T) {
+// What a rollback keeps is stored, so a revision in between that cannot be read changes nothing.
+func TestRollback_NeedsNoRevisionInBetween(t *testing.T) {
 	m := newMachine(t)
-	first, second := revision("c1", "etcd=etcd:1"), revision("c2", "etcd=etcd:2")
+	m.write("vip.yaml", pod("vip", "vip:1"))
+	first, second := revision("c1", "etcd=etcd:1"), revision("c2", "etcd=etcd:2", "vip=vip:1", "dns=dns:2")
 	m.apply(first, rollout.Confirmed)
 	m.apply(second, rollout.Confirmed)
-	m.apply(revision("c3", "etcd=etcd:3", "web=web:3"), rollout.Confirmed)
-	kept, err := m.History.Load(first.Digest)
-	folder := filepath.Join(m.state, "revisions", second.Digest)
-	meta := filepath.Join(folder, "meta.json")
-	if err := errors.Join(err, os.Rename(meta, meta+".good"), os.Mkdir(meta, 0o700)); err != nil { // which even root cannot read
+	m.apply(revision("c3", "etcd=etcd:3", "vip=vip:1", "dns=dns:2", "web=web:3"), rollout.Confirmed)
+	meta := filepath.Join(m.state, "revisions", second.Digest, "meta.json")
+	if err := errors.Join(os.Remove(meta), os.Mkdir(meta, 0o700)); err != nil { // which even root cannot read
 		t.Fatal(err)
 	}
-	outcome, err := m.Apply(t.Context(), kept)
-	if got := m.files(); outcome != rollout.Failed || !strings.Contains(fmt.Sprint(err), "remove "+folder) || got != "etcd.yaml=etcd:3 web.yaml=web:3" {
-		t.Fatalf("%s: %v; the folder holds %s", outcome, err, got)
-	}
-	if err := errors.Join(os.Remove(meta), os.Rename(meta+".good", meta)); err != nil {
-		t.Fatal(err)
-	}
-	m.apply(kept, rollout.Confirmed)
-	if got := m.files(); got != "etcd.yaml=etcd:1" {
-		t.Errorf("the folder holds %s", got)
+	m.rollsBackTo(first.Digest, rollout.Confirmed)
+	if got := m.files(); got != "etcd.yaml=etcd:1 vip.yaml=vip:1" {
+		t.Errorf("the directory holds %s", got)
 	}
 }
 

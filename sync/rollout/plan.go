@@ -75,11 +75,12 @@ func (r *Rollout) survey(p *plan) error {
 		p.from.Digest = p.from.Manifests.Digest()
 	}
 	if lacks := without(p.from.Manifests, union(p.next.Manifests, standInsOf(p.from.Manifests))); p.next.Kept && len(lacks) > 0 {
-		beside, err := r.History.FoundBeside(p.next.Digest) // Git has named these since, but the rollback keeps them
-		if err != nil {
-			return err
+		facts := r.History.State().Facts
+		for _, manifest := range scan.Of(besides(lacks, p.adopted)) {
+			if facts.WasFoundSince(p.next.Digest, manifest.File) { // Git has taken it over since, but the rollback keeps it
+				p.adopted = append(p.adopted, manifest.File)
+			}
 		}
-		p.adopted = append(p.adopted, files(scan.Of(besides(only(lacks, beside), p.adopted)))...)
 	}
 	if err := scan.InTheWay(p.next.Manifests, known); err != nil {
 		return err

@@ -1,0 +1,96 @@
+package history_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/history"
+)
+
+func TestFacts_OutliveTheHistory(t *testing.T) {
+	dir := t.TempDir()
+	store := open(t, dir)
+	previous, current := revision(t, "etcd:1"), revision(t, "etcd:2")
+	previous.Commit, current.Commit = "aaaa", "bbbb"
+	stage(t, store, previous)
+	stage(t, store, current)
+	longAgo := time.Now().Add(-time.Hour)
+	if err := os.Chtimes(filepath.Join(dir, "revisions", previous.Digest), longAgo, longAgo); err != nil {
+		t.Fatal(err)
+	}
+	reverted := previous.Origin
+	reverted.Commit = "cccc"
+
+	state := store.State()
+	state.Confirmed = &current.Origin
+	state.Add(history.Record{Origin: reverted, Outcome: history.Confirmed})
+	state.Add(history.Record{Origin: current.Origin, From: previous.Digest, Outcome: history.Confirmed})
+	for i := range 200 {
+		failed := revision(t, fmt.Sprintf("etcd:bad-%d", i))
+		if i < 12 {
+			stage(t, store, failed)
+		}
+		state.Add(history.Record{Origin: failed.Origin, From: current.Digest, Outcome: "RolledBack"})
+	}
+	if err := store.Save(state); err != nil {
+		t.Fatal(err)
+	}
+	if err := store.Prune(); err != nil {
+		t.Fatal(err)
+	}
+
+	t.Run("the default target of a rollback is known and kept", func(t *testing.T) {
+		if got := store.State().Before(); got != previous.Digest {
+			t.Errorf("it is %.12q, want %.12q", got, previous.Digest)
+		}
+		if _, err := store.Load(previous.Digest); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Run("a later commit of a revision finds it", func(t *testing.T) {
+		if got, err := history.Find(dir, reverted.Commit); err != nil || got.Digest != previous.Digest {
+			t.Errorf("got %.12q, %v; want %.12q", got.Digest, err, previous.Digest)
+		}
+	})
+}
+
+func TestFacts_AreBounded(t *testing.T) {
+	var state history.State
+	state.Add(history.Record{Origin: history.Origin{Digest: "oldest"}, Outcome: history.Confirmed})
+	for i := range 1000 {
+		name := fmt.Sprint(i)
+		state.Facts.MarkFound([]string{name + ".yaml"})
+		state.Add(history.Record{Origin: history.Origin{Digest: name}, Outcome: history.Confirmed})
+		state.Add(history.Record{Origin: history.Origin{Digest: "frequent", Commit: name}, Outcome: history.Confirmed})
+	}
+	facts := state.Facts
+	if revisions, files, commits := len(facts.Revisions), len(facts.Found), len(facts.Revision("frequent").Commits); revisions != 64 || files != 256 || commits != 50 {
+		t.Errorf("%d revisions, %d files and %d commits of one revision; want 64, 256 and 50", revisions, files, commits)
+	}
+	if !facts.WasFoundSince("oldest", "0.yaml") {
+		t.Error("a rollback would remove a found file that has been forgotten")
+	}
+	if facts.WasFoundSince("998", "0.yaml") || !facts.WasFoundSince("998", "999.yaml") {
+		t.Error("forgetting has changed the answers for a recent revision")
+	}
+}
+
+func TestFacts_AreNotSharedWithTheStore(t *testing.T) {
+	store := open(t, t.TempDir())
+	state := store.State()
+	state.Facts.MarkFound([]string{"a.yaml"})
+	state.Add(history.Record{Origin: history.Origin{Digest: "d1", Commit: "c1"}, Outcome: history.Confirmed})
+	if err := store.Save(state); err != nil {
+		t.Fatal(err)
+	}
+	want := fmt.Sprint(store.State().Facts)
+	unsaved := store.State()
+	unsaved.Facts.MarkFound([]string{"a.yaml", "b.yaml"})
+	unsaved.Add(history.Record{Origin: history.Origin{Digest: "d1", Commit: "c2"}, Outcome: history.Healed})
+	if got := fmt.Sprint(store.State().Facts); got != want {
+		t.Errorf("an unsaved state has changed the store's facts to\n%s\nfrom\n%s", got, want)
+	}
+}

@@ -1,0 +1,183 @@
+package rollout_test
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/rollout"
+)
+
+// historyLength is the number of records that a node keeps.
+const historyLength = 50
+
+// repairDrift edits the Pod web by hand and has perch repair it, several times.
+func (m *machine) repairDrift(times int) {
+	m.t.Helper()
+	for range times {
+		m.write("web.yaml", pod("web", "web:by-hand"))
+		if outcome, err := m.Heal(m.t.Context()); outcome != rollout.Confirmed {
+			m.t.Fatalf("drift repair: %s, %v", outcome, err)
+		}
+	}
+}
+
+// runAsOlderPerch makes changes and leaves the state as a perch without facts would: it drops them from state.json and does not touch
+// their backup. Then it restarts the agent.
+func (m *machine) runAsOlderPerch(changes func()) {
+	m.t.Helper()
+	statePath, backupPath := filepath.Join(m.state, "state.json"), filepath.Join(m.state, "facts.json")
+	backup, backupErr := os.ReadFile(backupPath)
+	changes()
+	m.stop()
+
+	var state map[string]any
+	data, err := os.ReadFile(statePath)
+	if err := errors.Join(err, json.Unmarshal(data, &state)); err != nil {
+		m.t.Fatal(err)
+	}
+	delete(state, "facts")
+	err = errors.Join(durable.WriteJSON(statePath, state), os.Remove(backupPath))
+	if backupErr == nil {
+		err = errors.Join(err, os.WriteFile(backupPath, backup, 0o600))
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.start()
+}
+
+func TestRollback_KeepsFoundPods(t *testing.T) {
+	first := revision("c1", "web=web:1")
+	second := revision("c2", "web=web:1", "vip=vip:1")
+	third := revision("c3", "web=web:3", "vip=vip:1", "dns=dns:3")
+	// Git takes over vip, which was in place, and then adds dns.
+	start := func(m *machine) {
+		m.write("vip.yaml", pod("vip", "vip:1"))
+		m.apply(first, rollout.Confirmed)
+	}
+	takeOver := func(m *machine) {
+		m.apply(second, rollout.Unchanged)
+		m.apply(third, rollout.Confirmed)
+	}
+	const exact = "vip.yaml=vip:1 web.yaml=web:1"
+	const keepsAll = "dns.yaml=dns:3 " + exact
+
+	for name, c := range map[string]struct {
+		past     func(*machine)
+		previous string
+		want     string
+	}{
+		"after drift repairs have filled the history": {func(m *machine) {
+			start(m)
+			takeOver(m)
+			m.repairDrift(historyLength)
+		}, second.Digest, exact},
+		"after an upgrade and then drift repairs": {func(m *machine) {
+			m.runAsOlderPerch(func() { start(m); takeOver(m) })
+			m.repairDrift(historyLength)
+		}, second.Digest, exact},
+		"after drift repairs, a downgrade and an upgrade": {func(m *machine) {
+			start(m)
+			takeOver(m)
+			m.repairDrift(historyLength)
+			m.runAsOlderPerch(func() { m.repairDrift(1) })
+		}, second.Digest, exact},
+		"if an older perch took the Pod over in between": {func(m *machine) {
+			start(m)
+			m.runAsOlderPerch(func() { takeOver(m) })
+		}, second.Digest, exact},
+		"all Pods stay if the history was full before the upgrade": {func(m *machine) {
+			m.runAsOlderPerch(func() { start(m); takeOver(m); m.repairDrift(historyLength) })
+		}, "", keepsAll},
+		"all Pods stay if an older perch filled the history in between": {func(m *machine) {
+			start(m)
+			m.runAsOlderPerch(func() { takeOver(m); m.repairDrift(historyLength) })
+		}, "", keepsAll},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			c.past(m)
+			if got := m.History.State().Before(); got != c.previous {
+				t.Errorf("the default target is %.12q, want %.12q", got, c.previous)
+			}
+			m.rollsBackTo(first.Digest, rollout.Confirmed)
+			if got := m.files(); got != c.want {
+				t.Errorf("the directory holds %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// A revision that never ran has only its failed try to count from. An operator's failed rollback to it must not move that point.
+func TestRollback_KeepsFoundPodsOnTheSecondTry(t *testing.T) {
+	m := newMachine(t)
+	m.write("vip.yaml", pod("vip", "vip:1"))
+	m.apply(revision("c1", "web=web:1"), rollout.Confirmed)
+	tried := revision("c2", "web=web:2")
+	m.judge = unhealthyWith("web:2")
+	m.apply(tried, rollout.RolledBack)
+	m.apply(revision("c3", "web=web:3", "vip=vip:1"), rollout.Confirmed)
+	m.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: tried.Digest} })
+	m.rollsBackTo(tried.Digest, rollout.RolledBack)
+	m.judge = unhealthyWith("none")
+	m.rollsBackTo(tried.Digest, rollout.Confirmed)
+	if got := m.files(); got != "vip.yaml=vip:1 web.yaml=web:2" {
+		t.Errorf("the directory holds %s", got)
+	}
+}
+
+// Git takes over a Pod without changing the confirmed digest, and the agent dies after it has recorded the file as its own.
+func TestRollback_KeepsFoundPodsAfterACrashDuringTheTakeover(t *testing.T) {
+	m, found := withFoundAPIServer(t)
+	m.apply(found, rollout.Unchanged)
+	tried := revision("c3", "etcd=etcd:3")
+	m.judge = unhealthyWith("etcd:3")
+	m.apply(tried, rollout.RolledBack)
+	m.judge = unhealthyWith("none")
+
+	takeover := revision("c4", "etcd=etcd:1", "kube-apiserver=api:1")
+	t.Cleanup(func() { durable.Fault = nil })
+	ownWritten := false
+	durable.Fault = func(path string) error {
+		ownWritten = ownWritten || filepath.Base(path) == "own.json"
+		if ownWritten && filepath.Base(path) == "state.json" {
+			return errors.New("power cut")
+		}
+		return nil
+	}
+	if _, err := m.Apply(t.Context(), takeover); err == nil {
+		t.Fatal("the takeover was not interrupted")
+	}
+	durable.Fault = nil
+	m.stop()
+	m.start()
+	m.apply(takeover, rollout.Unchanged)
+
+	m.rollsBackTo(tried.Digest, rollout.Confirmed)
+	if got := m.files(); got != "etcd.yaml=etcd:3 kube-apiserver.yaml=api:1" {
+		t.Errorf("the directory holds %s", got)
+	}
+}
+
+func TestTrigger_NamesARetryAfterTheHistoryIsFull(t *testing.T) {
+	m := newMachine(t)
+	m.apply(revision("c1", "web=web:1"), rollout.Confirmed)
+	next := revision("c2", "web=web:2")
+	m.judge = unhealthyWith("web:2")
+	m.apply(next, rollout.RolledBack)
+	m.repairDrift(historyLength)
+	m.judge = unhealthyWith("none")
+	if _, err := m.Retry([]string{next.Digest}); err != nil {
+		t.Fatal(err)
+	}
+	m.apply(next, rollout.Confirmed)
+	records := m.History.State().Records
+	if got := records[len(records)-1].Kind; got != history.ByRetry {
+		t.Errorf("the trigger is %q, want %q", got, history.ByRetry)
+	}
+}
