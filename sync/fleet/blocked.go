@@ -1,8 +1,6 @@
 package fleet
 
 import (
-	"slices"
-
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/status"
@@ -27,23 +25,26 @@ func blockedBy(now status.Node) *rule.Block {
 	if target != nil {
 		return target
 	}
-	replaced := false
-	for _, record := range slices.Backward(now.Records) {
-		if record.Outcome == history.Confirmed {
-			replaced = true
-		} else if r := now.Rejection(record.Digest); r != nil {
-			block := blocked(record.Commit, *r)
-			block.Replaced = replaced || undone(record, now.Confirmed, now.Wanted)
-			return block
+	var block *rule.Block
+	var newest history.Tick
+	for _, revision := range now.Facts.Revisions {
+		change := revision.LastChange
+		if change.Tick <= newest || change.Outcome == history.Confirmed {
+			continue
+		}
+		if r := now.Rejection(revision.Digest); r != nil {
+			newest = change.Tick
+			block = blocked(change.Commit, *r)
+			block.Replaced = now.Facts.LastConfirmed.Tick > change.Tick || undone(change, now.Confirmed, now.Wanted)
 		}
 	}
-	return nil
+	return block
 }
 
 // undone reports whether the node runs its target, and that is newer than a rolled back commit. A revert changes nothing on this node, so it leaves no
 // record. The times are compared because the target on record may be from before a crash.
-func undone(record history.Record, runs, wanted *history.Origin) bool {
-	return runs != nil && wanted != nil && runs.Commit == wanted.Commit && runs.Time.After(record.Time)
+func undone(change history.Change, runs, wanted *history.Origin) bool {
+	return runs != nil && wanted != nil && runs.Commit == wanted.Commit && runs.Time.After(change.CommitTime)
 }
 
 // blockedOf returns the block for a change that is being rolled back or leaves the node degraded. It is nil if an operator or etcd's quorum has caused

@@ -27,6 +27,15 @@ func recordOf(outcome, commit, digest string) history.Record {
 	return history.Record{Origin: originOf(commit, digest), Outcome: outcome}
 }
 
+// factsOf returns the facts of a node that has made these changes.
+func factsOf(records ...history.Record) history.Facts {
+	var state history.State
+	for _, record := range records {
+		state.Add(record)
+	}
+	return state.Facts
+}
+
 func TestWhichCommitANodeSaysThatItHasBlocked(t *testing.T) {
 	taken := recordOf("RolledBack", "c2", "d2")
 	for name, c := range map[string]struct {
@@ -51,7 +60,7 @@ func TestWhichCommitANodeSaysThatItHasBlocked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := ""
-			state := history.State{Rejected: c.rejected, Records: c.records}
+			state := history.State{Rejected: c.rejected, Facts: factsOf(c.records...)}
 			if v := condemnedIn(state, c.wanted); v != nil {
 				got = v.Commit + " " + v.Digest
 				if v.Replaced {
@@ -72,13 +81,13 @@ func TestWhichCommitANodeSaysThatItHasBlocked(t *testing.T) {
 func TestACommitThatFailedWithoutBlameIsKeptFromOthersToo(t *testing.T) {
 	off := rejectionOf("c2", "d2")
 	off.Until = noon.Add(10 * time.Minute)
-	backsOff := history.State{Deferred: history.Rejections{off}, Records: []history.Record{recordOf("RolledBack", "c2", "d2")}}
+	backsOff := history.State{Deferred: history.Rejections{off}, Facts: factsOf(recordOf("RolledBack", "c2", "d2"))}
 	for name, wanted := range map[string]*history.Origin{"it is wanted": new(originOf("c2", "d2")), "a newer one is": new(originOf("c3", "d3")), "nothing is known": nil} {
 		if v := condemnedIn(backsOff, wanted); v == nil || v.Commit != "c2" || !v.Until.Equal(off.Until) || v.Replaced {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}
-	backsOff.Records = append(backsOff.Records, recordOf("Confirmed", "c3", "d3"))
+	backsOff.Add(recordOf("Confirmed", "c3", "d3"))
 	if v := condemnedIn(backsOff, new(originOf("c3", "d3"))); v == nil || v.Commit != "c2" || !v.Replaced {
 		t.Errorf("after a newer change: %+v", v)
 	}
@@ -113,7 +122,7 @@ func TestACommitIsReplacedByOneThatUndoesIt(t *testing.T) {
 	}
 	bad := recordOf("RolledBack", "c2", "d2")
 	bad.Time = noon
-	state := history.State{Rejected: []history.Rejection{rejectionOf("c2", "d2")}, Records: []history.Record{bad}}
+	state := history.State{Rejected: []history.Rejection{rejectionOf("c2", "d2")}, Facts: factsOf(bad)}
 	for name, c := range map[string]struct {
 		runs, wants history.Origin
 		replaced    bool
@@ -126,5 +135,16 @@ func TestACommitIsReplacedByOneThatUndoesIt(t *testing.T) {
 		if v := condemnedIn(state, &c.wants); v == nil || v.Commit != "c2" || v.Replaced != c.replaced {
 			t.Errorf("%s: %+v", name, v)
 		}
+	}
+}
+
+func TestBlockedBy_OutlivesTheHistory(t *testing.T) {
+	state := history.State{Rejected: []history.Rejection{rejectionOf("c2", "d2")}}
+	state.Add(recordOf("RolledBack", "c2", "d2"))
+	for range 100 {
+		state.Add(recordOf(history.Healed, "c1", "d1"))
+	}
+	if block := condemnedIn(state, new(originOf("c3", "d3"))); block == nil || block.Commit != "c2" || block.Replaced {
+		t.Errorf("after 100 drift repairs the block is %+v, want commit c2", block)
 	}
 }

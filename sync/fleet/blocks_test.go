@@ -215,6 +215,7 @@ func TestARetryHoldsWhenTheRollbackThatItWasAboutHasEnded(t *testing.T) {
 	ended := func(began time.Time) {
 		now := in(cp, c1).failed().node(true)
 		now.Records[0].Started = began.Add(-time.Minute)
+		now.Facts = factsOf(now.Records...)
 		a.Cluster.Settle(t.Context(), now)
 	}
 	ended(began)

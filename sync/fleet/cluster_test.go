@@ -280,6 +280,7 @@ func (s self) node(well bool) status.Node {
 		if v.Replaced {
 			now.Records = append(now.Records, history.Record{Origin: *now.Confirmed, Outcome: history.Confirmed})
 		}
+		now.Facts = factsOf(now.Records...)
 	}
 	return now
 }

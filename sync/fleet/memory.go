@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/durable"
@@ -59,11 +58,10 @@ func (t *Cluster) remember(holds bool) error {
 
 // runsSince returns since when this node runs a commit, counted from the first call for it. If the node has left the commit and changed to it again,
 // the count begins anew.
-func (t *Cluster) runsSince(commit string, records []history.Record, now time.Time) time.Time {
-	again := func(r history.Record) bool { // a time in the future is from a clock that was ahead
-		return r.Commit == commit && r.Outcome == history.Confirmed && r.Ended.After(t.memory.Since) && !r.Ended.After(now)
-	}
-	if t.memory.Runs == commit && !slices.ContainsFunc(records, again) {
+func (t *Cluster) runsSince(commit string, lastConfirmed history.Change, now time.Time) time.Time {
+	// A time in the future is from a clock that was ahead.
+	confirmedAgain := lastConfirmed.Commit == commit && lastConfirmed.Ended.After(t.memory.Since) && !lastConfirmed.Ended.After(now)
+	if t.memory.Runs == commit && !confirmedAgain {
 		return t.memory.Since
 	}
 	t.memory.Runs, t.memory.Since = commit, now.UTC().Truncate(time.Second)

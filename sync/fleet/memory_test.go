@@ -22,10 +22,10 @@ func TestASoakBeginsAnewOnceTheNodeHasChangedToItsCommitAgain(t *testing.T) {
 		"a clock that has been ahead": {history.Confirmed, now.Add(time.Hour), first},
 	} {
 		node := &Cluster{memory: readMemory(t.TempDir())}
-		node.runsSince("c1", nil, first)
-		records := []history.Record{{Origin: history.Origin{Commit: "c1"}, Outcome: c.outcome, Ended: c.ended}}
+		node.runsSince("c1", history.Change{}, first)
+		facts := factsOf(history.Record{Origin: history.Origin{Commit: "c1"}, Outcome: c.outcome, Ended: c.ended})
 		for _, at := range []time.Time{now, now.Add(time.Minute)} {
-			if got := node.runsSince("c1", records, at); !got.Equal(c.want) {
+			if got := node.runsSince("c1", facts.LastConfirmed, at); !got.Equal(c.want) {
 				t.Errorf("%s: at %s it runs since %s, want %s", name, at, got, c.want)
 			}
 		}

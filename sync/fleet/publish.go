@@ -33,7 +33,7 @@ func (t *Cluster) toPublish(now status.Node, block *rule.Block) published {
 		annotations[AnnotationWanted] = wanted
 	}
 	if running != "" {
-		annotations[AnnotationSoaking] = t.runsSince(running, now.Records, time.Now()).Format(time.RFC3339)
+		annotations[AnnotationSoaking] = t.runsSince(running, now.Facts.LastConfirmed, time.Now()).Format(time.RFC3339)
 	}
 	before := t.rolledBack(running, block, time.Now())
 	if block != nil && !block.Replaced {

@@ -21,6 +21,7 @@ func TestWhatANodeSaysOfItself(t *testing.T) {
 	state := history.State{Confirmed: new(originOf("c1", "d1")), Rejected: []history.Rejection{rejectionOf("c2", "d2")}, Records: []history.Record{
 		{Origin: originOf("c1", "d1"), Outcome: "Confirmed", Started: noon, Ended: noon.Add(time.Minute), Away: &history.Away{Total: 3.5}},
 		{Origin: originOf("c2", "d2"), Outcome: "RolledBack", Reason: "etcd does not start"}}}
+	state.Facts = factsOf(state.Records...)
 	wants := func(commit, digest string) *history.LastSync {
 		return &history.LastSync{Time: noon, Wanted: new(originOf(commit, digest))}
 	}

@@ -24,15 +24,13 @@ func (t *Cluster) blockedBy(now status.Node) *rule.Block {
 	if block == nil || now.InProgress != nil && blockedOf(*now.InProgress) != nil {
 		return block
 	}
-	for _, record := range slices.Backward(now.Records) {
-		if record.Digest != block.Digest {
-			continue
-		}
-		i := slices.IndexFunc(t.memory.RolledBack, func(r rule.RolledBack) bool { return r.Commit == block.Commit })
-		if i >= 0 && !t.memory.RolledBack[i].Time.Before(record.Started) && t.memory.RolledBack[i].Time.Before(block.Time) {
-			block.Time = t.memory.RolledBack[i].Time
-		}
-		break
+	change := now.Facts.Revision(block.Digest).LastChange
+	i := slices.IndexFunc(t.memory.RolledBack, func(r rule.RolledBack) bool { return r.Commit == block.Commit })
+	if change.Tick == 0 || i < 0 {
+		return block
+	}
+	if published := t.memory.RolledBack[i].Time; !published.Before(change.Started) && published.Before(block.Time) {
+		block.Time = published
 	}
 	return block
 }

@@ -39,6 +39,7 @@ type Node struct {
 	Certificates []certificates.Certificate `json:"certificates,omitempty"` // that this node needs; the one to renew first comes first
 
 	Records []history.Record  `json:"-"` // what became of the changes, the oldest first: perch history prints them
+	Facts   history.Facts     `json:"-"` // what decisions need to know about past changes
 	Place   *nodeselect.Place `json:"-"` // in the rollout of its fleet file; nil: not known
 }
 
@@ -66,6 +67,7 @@ type Rejection struct {
 func Of(state history.State, holds history.Holds, last *history.LastSync) Node {
 	n := Node{State: state.Phase(), Confirmed: state.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: state.InProgress,
 		Rejected: rejections(state.Rejected), Deferred: rejections(state.Deferred), LastSync: last, Evidence: state.Evidence, Records: state.Records}
+	n.Facts = state.Facts
 	if last != nil {
 		n.Newest, n.Wanted, n.Waits = last.Newest, last.Wanted, last.Waits
 		if last.Time.IsZero() { // the first one is under way

@@ -54,7 +54,7 @@ type node struct {
 	// What is on its disk; the agent's goroutine writes it, and others read.
 	running  atomic.Pointer[string]
 	changing atomic.Bool
-	changes  []history.Record
+	past     history.State
 	refused  atomic.Pointer[string]
 }
 
@@ -98,7 +98,7 @@ func (n *node) run(ctx context.Context, cluster *fleet.Cluster) {
 
 // sync returns when to ask again, if before the next poll of Git.
 func (n *node) sync(ctx context.Context, cluster *fleet.Cluster, wanted string) time.Duration {
-	now := status.Node{Place: &n.place, Wanted: revision(wanted), Records: n.changes}
+	now := status.Node{Place: &n.place, Wanted: revision(wanted), Records: n.past.Records, Facts: n.past.Facts}
 	if running := n.running.Load(); running != nil {
 		now.Confirmed = revision(*running)
 	} else { // who runs nothing yet asks nobody
@@ -153,9 +153,9 @@ func (n *node) change(ctx context.Context, cluster *fleet.Cluster, now *status.N
 	}
 	n.running.Store(&now.Wanted.Commit)
 	ended := time.Now().UTC().Truncate(time.Second) // as an agent records it; a later one would count as another change, after which the node soaks anew
-	n.changes = append(n.changes, history.Record{Origin: *now.Wanted, Outcome: history.Confirmed, Started: began.UTC(), Ended: ended})
+	n.past.Add(history.Record{Origin: *now.Wanted, Outcome: history.Confirmed, Started: began.UTC(), Ended: ended})
 	n.changing.Store(false)
-	now.Confirmed, now.Records = now.Wanted, n.changes
+	now.Confirmed, now.Records, now.Facts = now.Wanted, n.past.Records, n.past.Facts
 	commit := now.Wanted.Commit
 	cluster.Report(status.Standing{Outcome: history.Confirmed, Confirmed: *now.Wanted, Since: time.Now()},
 		fleet.Event{ID: n.name + commit, Reason: history.Confirmed, Message: "commit " + commit[:12] + " runs", Time: time.Now()})
