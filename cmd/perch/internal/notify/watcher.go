@@ -129,14 +129,14 @@ func (w *Watcher) confirmed() {
 	w.memory.Since = w.since()
 }
 
-// since returns when the node last came to run a revision; zero if that is not on record.
+// since returns when the node last came to run a revision. The remembered time stands in once that record has left the history.
 func (w *Watcher) since() time.Time {
 	for _, r := range slices.Backward(w.now.Records) {
 		if r.Outcome == history.Confirmed || r.Outcome == history.Adopted {
 			return r.Ended
 		}
 	}
-	return time.Time{}
+	return w.memory.Since
 }
 
 // missed returns the events for revisions that were confirmed after the one reported last, and have none yet, the oldest first: an agent may die
@@ -164,7 +164,8 @@ func (w *Watcher) missed(reported string, since time.Time) (missed []Event) {
 func (w *Watcher) roundTrip(runs string, since time.Time) (missed []Event) {
 	at := slices.IndexFunc(w.now.Records, func(r history.Record) bool { return r.Digest == runs && r.Ended.Equal(since) })
 	later := w.now.Records[at+1:]
-	if at < 0 || !slices.ContainsFunc(later, func(r history.Record) bool { return r.Outcome == history.Confirmed && r.Digest != runs }) {
+	isKnown := at >= 0 || w.historyStartsAfter(since)
+	if !isKnown || !slices.ContainsFunc(later, func(r history.Record) bool { return r.Outcome == history.Confirmed && r.Digest != runs }) {
 		return nil
 	}
 	for _, r := range later {
@@ -173,6 +174,11 @@ func (w *Watcher) roundTrip(runs string, since time.Time) (missed []Event) {
 		}
 	}
 	return missed
+}
+
+// historyStartsAfter reports whether every record in the history is newer than a known time.
+func (w *Watcher) historyStartsAfter(since time.Time) bool {
+	return !since.IsZero() && len(w.now.Records) > 0 && w.now.Records[0].Ended.After(since)
 }
 
 func (w *Watcher) eventOf(confirmed history.Record) Event {

@@ -69,6 +69,11 @@ func (s Seen) went(from, to, outcome string) Seen {
 	return s
 }
 
+func (s Seen) withoutOldestRecord() Seen {
+	s.Records = s.Records[1:]
+	return s
+}
+
 // unhealthy is a degraded node, after a change or without one.
 func (s Seen) unhealthy(change string) Seen {
 	s = s.synced(func(l *history.LastSync) { l.Outcome, l.Error = "Degraded", "all is unhealthy" })
@@ -120,6 +125,9 @@ var stories = []struct {
 	{"or returns to the one that was reported", []step{{seen: healthy("a").went("z", "a", "Confirmed")},
 		{healthy("a").went("z", "a", "Confirmed").went("a", "b", "Confirmed").went("b", "a", "Confirmed"), "Confirmed Confirmed", "Confirmed d-a"},
 		{healthy("a").went("z", "a", "Confirmed").went("a", "b", "Confirmed").went("b", "a", "Confirmed"), "", ""}}},
+	{"also if drift repairs have displaced the reported change from the history", []step{{seen: healthy("a").went("z", "a", "Confirmed")},
+		{healthy("a").went("z", "a", "Confirmed").went("a", "a", "Healed").withoutOldestRecord(), "", "Confirmed d-a"},
+		{healthy("a").went("z", "a", "Confirmed").went("a", "a", "Healed").went("a", "b", "Confirmed").went("b", "a", "Confirmed").withoutOldestRecord(), "Confirmed Confirmed", "Confirmed d-a"}}},
 	{"a revert that replaces a change is no other revision", []step{{seen: healthy("a").went("z", "a", "Confirmed")},
 		{healthy("a").went("z", "a", "Confirmed").went("a", "b", "Replaced").went("a", "a", "Confirmed"), "", "Confirmed d-a"}}},
 	{"another commit that changes nothing here", []step{{seen: healthy("a")},
