@@ -81,7 +81,6 @@ func (n *simNode) mends() {
 	n.register()
 	n.stopKubelet(false)
 	n.holdByFile(false)
-	n.tidy()
 	if n.kubelet.BrokenUntil().After(time.Now()) {
 		n.kubelet.Break("", 0)
 	}
@@ -94,6 +93,7 @@ func (n *simNode) mends() {
 	if err := history.ChangeHolds(n.state(), func(h *history.Holds) { *h = history.Holds{} }); err != nil {
 		n.world.t.Error(err)
 	}
+	n.tidy()  // this wakes the agent, which must not race with the steps above
 	n.start() // last: else it is by chance what an agent that starts finds of the above
 }
 
