@@ -211,6 +211,7 @@ func (n *simNode) live() {
 	}
 	defer store.Close() //nolint:errcheck // the lock goes with the file
 	store.HoldFile, store.Parse = n.holdFile(), simulated.Parse
+	store.MaxRecords = w.begin.maxRecords
 	source, err := w.git.Source(n.isAlone)
 	if err != nil {
 		w.t.Error(err)

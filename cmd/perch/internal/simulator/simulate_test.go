@@ -157,8 +157,13 @@ func (l *lab) place() (disks string, commits *simulated.Store) {
 
 // play plays a sequence and returns which promise it has broken, if any, and what happened.
 func (l *lab) play(t *testing.T, seed uint64, events []event, aloud bool) (story, broken string) {
+	return l.playFrom(t, startOf(seed), events, aloud)
+}
+
+// playFrom is play with a given start.
+func (l *lab) playFrom(t *testing.T, begin start, events []event, aloud bool) (story, broken string) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, l, startOf(seed), aloud)
+		w := newWorld(t, l, begin, aloud)
 		defer w.end()
 		for _, e := range events {
 			time.Sleep(e.after)
