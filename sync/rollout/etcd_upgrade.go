@@ -67,6 +67,11 @@ func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
 		// Without evidence, a migration is assumed if the tags show an upgrade. That does not overturn an earlier decision to restore the old image.
 		isAssumed := migration.State == etcd.MaybeMigrated && etcdOf(upgraded).Version() != nil && !hasOldImage
 		if migration.State == etcd.Migrated || isAssumed {
+			if hasOldImage {
+				// The manifest in place must stay known as perch's own. Otherwise it would count as a manual downgrade, which a rollback keeps.
+				t.Left = append(t.Left, t.From.Digest)
+				t.left = union(t.left, t.from)
+			}
 			r.keepEtcdProgram(t, old, upgraded, migration.Reason)
 			return true
 		}
