@@ -79,7 +79,7 @@ func (v view) healthColour() func(string) string {
 }
 
 // keepOrUndo is the advice for manual changes that are left in place.
-const keepOrUndo = "to keep that: `perch init --into CLONE`, commit and push; to undo it: `perch sync --put-back`"
+const keepOrUndo = "to keep that: `perch init --into CLONE` (copy mounted files by hand), commit and push; to undo it: `perch sync --put-back`"
 
 // advice says what an operator should do next; empty if waiting is enough.
 func (v view) advice() string {
