@@ -26,24 +26,25 @@ func (a *Access) knownHosts(addr string) (*hostKeys, error) {
 	if err != nil {
 		return nil, err
 	}
-	db, err := knownhosts.NewDB(files...)
+	usable, hasDSAKeys, err := usableKnownHostsFiles(files)
+	if err != nil {
+		return nil, fmt.Errorf("read the known host keys: %w", err)
+	}
+	db, err := knownhosts.NewDB(usable...)
 	if err != nil {
 		return nil, fmt.Errorf("read the known host keys: %w", err)
 	}
 	keys := db.HostKeys(addr)
 	h := &hostKeys{db.HostKeyCallback(), algorithmsOf(keys), files}
 	switch {
+	case len(usable) == 0 && hasDSAKeys:
+		return nil, fmt.Errorf("the only keys in %s are of a type that is not safe any more; add the ed25519 key of %s", h, addr)
 	case len(keys) == 0:
 		// It will be refused, but its key can be shown.
 		h.algorithms = []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521, ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
-	case len(h.algorithms) == 0:
-		return nil, fmt.Errorf("the only keys of %s in %s are of a type that is not safe any more; add its ed25519 key", addr, h)
 	}
 	return h, nil
 }
-
-// dsa is what the oldest keys are of. x/crypto/ssh has no name for it that is not deprecated.
-const dsa = "ssh-dss"
 
 // algorithmsOf names what the server may prove itself with. Without it, a server that has several keys might show one of a type
 // that is not in the files. A certificate's algorithm is that of the host's own key, whatever its authority's is. RSA with SHA-1
@@ -56,7 +57,7 @@ func algorithmsOf(keys []knownhosts.PublicKey) (names []string) {
 	for _, key := range keys {
 		algorithms := []string{key.Type()}
 		switch {
-		case key.Cert, key.Type() == dsa:
+		case key.Cert:
 			continue
 		case key.Type() == ssh.KeyAlgoRSA:
 			algorithms = []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}

@@ -68,7 +68,11 @@ func TestAServerIsKnownByItsHostKeys(t *testing.T) {
 		"an authority that is revoked":                   {[]string{"ecdsa-cert"}, every(marked("@cert-authority", "*", "ca"), marked("@revoked", "*", "ca")), []string{"revoked"}},
 		"an authority, and a host's key that is revoked": {[]string{"ecdsa-cert"}, every(marked("@cert-authority", "*", "ca"), marked("@revoked", "*", "host_ecdsa")), []string{"revoked"}},
 		"a key, though it has a certificate":             {[]string{"ecdsa-cert"}, key("ecdsa"), nil},
-		"a line that is damaged":                         {all, every(none, func(*testing.T, *sshd) string { return "example.com ssh-ed25519 AAAA!\n" }), []string{":2:", "read the known host keys"}},
+		"a damaged revocation beside a good key":         {all, every(key("ed25519"), func(*testing.T, *sshd) string { return "@revoked * ssh-ed25519 AAAA!\n" }), []string{":2:", "read the known host keys"}},
+		"a DSA key beside a good one": {all, every(func(*testing.T, *sshd) string {
+			return "example.com ssh-dss AAAAB3NzaC1kc3M= an old key of this host\n"
+		}, key("ed25519")), nil},
+		"a line that is damaged": {all, every(none, func(*testing.T, *sshd) string { return "example.com ssh-ed25519 AAAA!\n" }), []string{":2:", "read the known host keys"}},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {

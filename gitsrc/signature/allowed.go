@@ -83,6 +83,9 @@ func parseKey(text string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a public key", plain.Text(fields[0], 80))
 	}
+	if fields[0] == dsaKeyType && isDSAKey(wire) {
+		return wire, nil
+	}
 	key, err := ssh.ParsePublicKey(wire)
 	if err != nil {
 		return nil, fmt.Errorf("the public key %q cannot be read: %w", plain.Text(fields[0], 80), err)

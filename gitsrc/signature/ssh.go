@@ -22,6 +22,9 @@ func (t trusted) ssh(object signed, principals []string, now time.Time) (Signer,
 	if err != nil {
 		return Signer{}, refuse(Broken, "the SSH signature is malformed: %v; sign anew", err)
 	}
+	if isSignedWithDSA(body) {
+		return Signer{}, refuse(Unsupported, "the SSH signature is made with a DSA key, which is too weak; sign with an ed25519 key")
+	}
 	sig, err := sshsig.ParseSignature(body)
 	if errors.Is(err, sshsig.ErrUnsupportedHashAlgorithm) || errors.Is(err, sshsig.ErrUnsupportedSignatureVersion) {
 		return Signer{}, refuse(Unsupported, "the SSH signature is of a kind that is not supported: %v; sign with git", err)
