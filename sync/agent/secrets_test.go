@@ -224,7 +224,7 @@ func newRunningSealed(t *testing.T, key string) *sealed {
 	t.Helper()
 	s := newSealed(t)
 	s.key(key)
-	s.push("etcd:1", s.sops("encrypted/encryption.yaml"))
+	s.push("etcd:3.6.1", s.sops("encrypted/encryption.yaml"))
 	s.sync(rollout.Confirmed)
 	s.wantWarningCount(0)
 	return s
@@ -235,7 +235,7 @@ func TestSecrets_WarnsWhenUpdatekeysDropsTheNode(t *testing.T) {
 	text := s.sops("encrypted/encryption.yaml")
 	second := strings.Index(text, "        - enc:") + 1
 	second += strings.Index(text[second:], "        - enc:")
-	s.push("etcd:1", text[:second]+text[strings.Index(text, "    encrypted_regex"):])
+	s.push("etcd:3.6.1", text[:second]+text[strings.Index(text, "    encrypted_regex"):])
 
 	next, err := s.Prepare(t.Context())
 	if err != nil {
@@ -247,7 +247,7 @@ func TestSecrets_WarnsWhenUpdatekeysDropsTheNode(t *testing.T) {
 	s.sync(rollout.Unchanged)
 	s.wantWarning(history.WarningSecrets, "kube-system/etcd", "pods/encryption.yaml", "sops updatekeys")
 
-	s.push("etcd:1", text)
+	s.push("etcd:3.6.1", text)
 	s.sync(rollout.Unchanged)
 	s.wantWarningCount(0)
 }
@@ -274,7 +274,7 @@ func TestSecrets_MissingIdentityOnlyWarns(t *testing.T) {
 	deleted := filepath.Join(t.TempDir(), "old.txt")
 	s.Rollout.Volumes.Dir = volumes.New(s.root, deleted, s.identity)
 	s.key("age.txt")
-	s.push("etcd:1", s.sops("encrypted/encryption.yaml"))
+	s.push("etcd:3.6.1", s.sops("encrypted/encryption.yaml"))
 	s.sync(rollout.Confirmed)
 	s.wantWarning(history.WarningSecrets, deleted, "remove it from secrets.identities")
 	s.wantWarningCount(1)
@@ -288,7 +288,7 @@ func TestSecrets_PodIsNotRestartedWithoutItsFiles(t *testing.T) {
 	if err := os.Remove(filepath.Join(s.mounted(), "policy")); err != nil {
 		t.Fatal(err)
 	}
-	s.push("etcd:2", s.sops("encrypted/encryption.yaml"))
+	s.push("etcd:3.6.2", s.sops("encrypted/encryption.yaml"))
 	if why := s.refused(); !strings.Contains(why, s.identity) {
 		t.Errorf("reason = %q, want the name of the lost key", why)
 	}

@@ -37,9 +37,10 @@ func TestRollback_OfAnEtcdMinorUpgrade(t *testing.T) {
 		commit := r.pushed("etcd 3.7 with a flag that does not exist")
 		r.until(6*time.Minute, "the commit is rolled back", func() bool { return r.rejected(commit) })
 		r.wantEtcdManifest(node.Etcd36, oldFlag)
+		r.edit(etcdFile, "--no-such-flag=1", oldFlag)
 	})
 	r.sub("WrongProbeKeepsTheNewImage", func(r *rig) {
-		r.edit(etcdFile, "--no-such-flag=1", "--max-snapshots=6")
+		r.edit(etcdFile, oldFlag, "--max-snapshots=6")
 		r.edit(etcdFile, goodProbe, wrongProbe)
 		r.start()
 		commit := r.pushed("etcd 3.7 with a mistyped probe")
