@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"net/http"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -29,7 +30,31 @@ func (n *simNode) newPeerTracker(members *etcd.Etcd, stateDir string) *peers.Tra
 		servers.Kubelets = append(servers.Kubelets, node.kubelet)
 	}
 	return peers.New(peers.Config{Etcd: members, APIServer: "https://127.0.0.1:6443", HasSlots: n.world.hasSlots(),
-		File: filepath.Join(stateDir, "peers.json"), Transport: servers})
+		File: filepath.Join(stateDir, "peers.json"), Transport: probeRecorder{servers, n}})
+}
+
+// probeRecorder notes when a node has last probed an API server of another node that was not ready.
+type probeRecorder struct {
+	servers simulated.APIServers
+	node    *simNode
+}
+
+func (r probeRecorder) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := r.servers.RoundTrip(request)
+	if isPeer := request.URL.Hostname() != "127.0.0.1"; isPeer && (err != nil || response.StatusCode != http.StatusOK) {
+		r.node.sawUnreadyPeer.Store(time.Now().UnixNano())
+	}
+	return response, err
+}
+
+// mustWaitForPeers reports whether a commit would interrupt the node's API server, and another one has not been ready since the push. Even a fix has to
+// wait then, and the rollback that it was to replace continues.
+func (n *simNode) mustWaitForPeers(next content, pushed time.Time) bool {
+	interrupts := slices.ContainsFunc([]string{"etcd", "kube-apiserver"}, func(pod string) bool {
+		runs, _ := n.kubelet.Runs(pod + ".yaml")
+		return next[pod] != "" && next[pod] != versionOf(runs)
+	})
+	return interrupts && n.sawUnreadyPeer.Load() >= pushed.UnixNano()
 }
 
 // hasSlots reports whether the nodes have a kubeconfig with which they take rollout slots.

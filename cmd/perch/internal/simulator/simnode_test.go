@@ -30,6 +30,8 @@ type simNode struct {
 	lessened atomic.Int64 // when somebody last removed or spoiled a file by hand, in Unix seconds
 	patient  atomic.Bool  // for other nodes, and asks them seldom
 
+	sawUnreadyPeer atomic.Int64 // when a probe of another node's API server last failed, in Unix nanoseconds
+
 	mutex     sync.Mutex
 	process   *process      // that runs now, or nil
 	reloads   bool          // the agent ends since it has a new configuration

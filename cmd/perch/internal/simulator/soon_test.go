@@ -38,6 +38,9 @@ func (w *world) hastens() {
 			if triedElsewhere || n.hasTried(failing.State, next) || n.getsTheSame(failing.Change.To.Commit, next) || n.getsTheSame(failing.Change.From.Commit, next) {
 				continue
 			}
+			if n.mustWaitForPeers(next, pushed) {
+				continue
+			}
 			returns := func(pod string) bool { // to what the fix says
 				runs, _ := n.kubelet.Runs(pod + ".yaml")
 				want := next.on(n.name)[pod]
