@@ -88,7 +88,7 @@ release-check: needs-ci ## what a release has to pass besides .ci/run, all of it
 	$(MAKE) watcher
 	$(MAKE) soak
 	$(MAKE) scale
-	$(GO) test -count=1 -timeout 60m -run TestAnyEditOfBase ./cmd/perch/internal/scaffold -fleets 1000
+	$(GO) test -count=1 -timeout 60m -run TestAnyEditOfBase ./cmd/perch/internal/repo/scaffold -fleets 1000
 	$(GO) test -count=1 -run TheIndexIsTheOneThatGitMakes ./gitsrc/pack -times 5
 	$(MAKE) simulate RUNS=100000
 	$(MAKE) fuzz FUZZTIME=2m

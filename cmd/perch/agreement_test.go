@@ -20,9 +20,9 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/fleetview"
-	"github.com/perch-gitops/perch/cmd/perch/internal/metrics"
-	"github.com/perch-gitops/perch/cmd/perch/internal/wiring"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
+	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
 	"github.com/perch-gitops/perch/internal/gittest"
 	"github.com/perch-gitops/perch/internal/simulated"
 	"github.com/perch-gitops/perch/render"
@@ -41,7 +41,7 @@ type site struct {
 	config  string // the agent's configuration file
 	checked bool   // health is checked
 
-	node   wiring.Node
+	node   assembly.Node
 	counts *metrics.Metrics
 	stop   func()
 }
@@ -93,11 +93,11 @@ func (s *site) start(source, drift string) {
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	if s.node, err = wiring.Assemble(c, log, io.Discard, wiring.Hooks{}); err != nil {
+	if s.node, err = assembly.Assemble(c, log, io.Discard, assembly.Hooks{}); err != nil {
 		s.t.Fatal(err)
 	}
 	a, r := s.node.Agent, s.node.Agent.Rollout
-	r.Node = wiring.WithHealth{Node: r.Node, Judge: func(_ context.Context, want health.Want) error {
+	r.Node = assembly.WithHealth{Node: r.Node, Judge: func(_ context.Context, want health.Want) error {
 		if strings.Contains(want.Running[0].Pod.Spec.Containers[0].Image, "3.6.666") {
 			return &health.UnhealthyError{Reason: "it crashes"}
 		}
@@ -115,7 +115,7 @@ func (s *site) start(source, drift string) {
 	}
 	s.counts = metrics.New("v1")
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := wiring.Listen(ctx, c, s.node, s.counts, make(chan struct{}, 1), log)
+	ended := assembly.Listen(ctx, c, s.node, s.counts, make(chan struct{}, 1), log)
 	s.stop = func() {
 		cancel()
 		ended()

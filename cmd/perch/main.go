@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/configcmd"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/nodecmd"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/repocmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/cmd/perch/internal/configcmd"
-	"github.com/perch-gitops/perch/cmd/perch/internal/fleetcmd"
-	"github.com/perch-gitops/perch/cmd/perch/internal/nodecmd"
-	"github.com/perch-gitops/perch/cmd/perch/internal/repocmd"
 	"github.com/perch-gitops/perch/render"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/api"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 )
 
 func TestATerminalShowsThatTheAgentIsBusy(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/metrics"
-	"github.com/perch-gitops/perch/cmd/perch/internal/webhook"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/webhook"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 

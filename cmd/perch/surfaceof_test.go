@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/metrics"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 
-	notices "github.com/perch-gitops/perch/cmd/perch/internal/notify"
+	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 

@@ -14,7 +14,7 @@ func TestAdoptingKubeadmAsItIsWritten(t *testing.T) {
 	repository, start := section(t, "docs/adopt-kubeadm.md", "Make the repository", 2), section(t, "docs/adopt-kubeadm.md", "Start the agents", 1)
 	shorten := section(t, "docs/adopt-kubeadm.md", "Shorten restarts", 1)
 	work := t.TempDir()
-	nodes, err := filepath.Abs("../../cmd/perch/internal/scaffold/testdata/kubeadm/1.37")
+	nodes, err := filepath.Abs("../../cmd/perch/internal/repo/scaffold/testdata/kubeadm/1.37")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func TestScripts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kubeadm, err := filepath.Abs("../../cmd/perch/internal/scaffold/testdata/kubeadm")
+	kubeadm, err := filepath.Abs("../../cmd/perch/internal/repo/scaffold/testdata/kubeadm")
 	if err != nil {
 		t.Fatal(err)
 	}

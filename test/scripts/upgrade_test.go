@@ -13,7 +13,7 @@ import (
 func TestTheWayOfAnUpgradeInARepositorysOwnREADME(t *testing.T) {
 	t.Parallel()
 	work := t.TempDir()
-	kubeadms, err := filepath.Abs("../../cmd/perch/internal/scaffold/testdata/kubeadm")
+	kubeadms, err := filepath.Abs("../../cmd/perch/internal/repo/scaffold/testdata/kubeadm")
 	if err != nil {
 		t.Fatal(err)
 	}

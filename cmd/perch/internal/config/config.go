@@ -13,10 +13,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/api"
-	"github.com/perch-gitops/perch/cmd/perch/internal/monitor"
-	"github.com/perch-gitops/perch/cmd/perch/internal/notify"
-	"github.com/perch-gitops/perch/cmd/perch/internal/webhook"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/monitor"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/webhook"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render/configmap"

@@ -14,9 +14,9 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/monitor"
-	"github.com/perch-gitops/perch/cmd/perch/internal/notify"
-	"github.com/perch-gitops/perch/cmd/perch/internal/webhook"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/monitor"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/webhook"
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/gitsrc/access"
 	"github.com/perch-gitops/perch/internal/strictyaml"

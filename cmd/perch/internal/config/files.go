@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/notify"
-	"github.com/perch-gitops/perch/cmd/perch/internal/webhook"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/webhook"
 	"github.com/perch-gitops/perch/gitsrc/access"
 	"github.com/perch-gitops/perch/gitsrc/signature"
 	"github.com/perch-gitops/perch/internal/secretfile"

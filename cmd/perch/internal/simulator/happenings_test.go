@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/fleetcmd"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
 	"github.com/perch-gitops/perch/internal/simulated"
 	"github.com/perch-gitops/perch/sync/fleet"
 )

@@ -14,9 +14,9 @@ import (
 	"github.com/robfig/cron/v3"
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/wiring"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 
-	notices "github.com/perch-gitops/perch/cmd/perch/internal/notify"
+	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/internal/simulated"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -225,9 +225,9 @@ func (n *simNode) live() {
 	}
 	r := &rollout.Rollout{Dir: folder, History: store, Log: log, Node: machineOf{Kubelet: n.kubelet}, Mirrors: simulated.Mirrors{Of: n.kubelet},
 		Volumes: rollout.Volumes{Dir: volumes.New(files), InUse: n.kubelet.Volumes}}
-	a := &agent.Agent{Node: nodeselect.Node{Name: n.name}, Source: source, Rollout: r, History: store, Log: log, RollbackPoll: wiring.RollbackPoll, Watch: n.watch, Render: source.Render}
+	a := &agent.Agent{Node: nodeselect.Node{Name: n.name}, Source: source, Rollout: r, History: store, Log: log, RollbackPoll: assembly.RollbackPoll, Watch: n.watch, Render: source.Render}
 	members := etcd.New(etcd.Config{Dir: filepath.Join(state, "etcd"), Log: log, Dial: simulated.Refuse, Connect: w.etcd.Connect(n.index)})
-	wiring.UseEtcd(r, members, 2*time.Minute, log, func(string) {}, wiring.Hooks{})
+	assembly.UseEtcd(r, members, 2*time.Minute, log, func(string) {}, assembly.Hooks{})
 	r.Peers = n.newPeerTracker(members, state)
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
@@ -261,7 +261,7 @@ func (p *process) tells(ctx context.Context, state string, log logrus.FieldLogge
 	} else if !n.world.begin.noKubeconfig {
 		cluster = fleet.New(speaks, "")
 	}
-	told, toldAll := wiring.NotifyWith(ctx, p.agent.Status(), notifier, cluster)
+	told, toldAll := assembly.NotifyWith(ctx, p.agent.Status(), notifier, cluster)
 	p.agent.Publish = func(now status.Node, synced bool) {
 		if synced {
 			told(now)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	notices "github.com/perch-gitops/perch/cmd/perch/internal/notify"
+	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/sync/history"
 )
 

@@ -1,0 +1,23 @@
+package configcmd
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/golden"
+	"github.com/perch-gitops/perch/internal/strictyaml"
+)
+
+func TestWhatConfigCheckPrints(t *testing.T) {
+	c := Check{File: "/etc/perch/perch.yaml", Valid: true, Node: "cp-1", Follows: "https://git.example.com/fleet.git", Problems: strictyaml.Problems{}}
+	golden.Answer(t, "config-check", c, c.text)
+	c.Node = ""
+	golden.Answer(t, "config-check-offline", c, c.text)
+	bad := Check{File: c.File, Problems: strictyaml.Problems{{Line: 7, Field: "source.urll", Message: "unknown field"}}}
+	var out bytes.Buffer // the text is the error's own
+	if err := (&cli.Options{Output: "json"}).Print(&out, bad, nil); err != nil {
+		t.Fatal(err)
+	}
+	golden.File(t, "config-check-bad.json.golden", out.Bytes())
+}

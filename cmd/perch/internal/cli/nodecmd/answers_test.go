@@ -1,0 +1,196 @@
+package nodecmd
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/golden"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
+	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+func TestWhatHistoryPrints(t *testing.T) {
+	record := func(o history.Origin, hours int, outcome string, change func(*history.Record)) history.Record {
+		r := history.Record{Origin: o, From: golden.OldRevision.Digest, Started: golden.Ago(time.Duration(hours) * time.Hour), Ended: golden.Ago(time.Duration(hours)*time.Hour - 95*time.Second), Outcome: outcome}
+		change(&r)
+		return r
+	}
+	as := func(change func(*history.Record)) func(*history.Record) { return change }
+	long := golden.Revision("c", "Give the API server an audit policy that names each of the groups of resources which the auditors have asked for since last year")
+	h := history.Past{Node: "cp-1", Revisions: []history.PastChange{
+		{Record: record(golden.OldRevision, 1, "Confirmed", as(func(r *history.Record) {
+			r.From, r.Away = golden.NewRevision.Digest, &history.Away{Total: 21.4, Longest: 19.2}
+			r.Trigger = history.Trigger{Kind: history.ByRollback, By: "ada", For: "API server slow since the push", Resumed: 1}
+		})), Running: true, Kept: true},
+		{Record: record(golden.NewRevision, 3, "RolledBack", as(func(r *history.Record) {
+			r.Reason, r.Blamed, r.Away = golden.EtcdUnhealthy, true, &history.Away{Total: 130, Longest: 95.5, Partly: true}
+		})), Running: false, Kept: true},
+		{Record: record(long, 50, "Replaced", as(func(r *history.Record) { r.Reason = "kube-system/etcd: not healthy within 5m0s" })), Running: false, Kept: false},
+		{Record: record(golden.OldRevision, 80, history.Healed, as(func(r *history.Record) {})), Running: false, Kept: true},
+		{Record: record(history.Origin{Digest: long.Digest, Subject: "found on this node"}, 90, history.Adopted, as(func(r *history.Record) { r.Ended = r.Started })), Running: false, Kept: false},
+	}, Kept: []history.PastChange{{Record: history.Record{Origin: golden.Revision("e", "never run")}, Running: false, Kept: true}}}
+	golden.Answer(t, "history", h, historyText(h))
+	for _, width := range []int{80, 160} {
+		var screen bytes.Buffer
+		if err := historyWithin(h, width, &screen); err != nil {
+			t.Fatal(err)
+		}
+		golden.File(t, fmt.Sprintf("history-%d.txt.golden", width), screen.Bytes())
+	}
+	none := history.Past{Node: "cp-1", Revisions: []history.PastChange{}, Kept: []history.PastChange{}}
+	golden.Answer(t, "history-none", none, historyText(none))
+}
+
+func TestWhatIsAnsweredToAnOperator(t *testing.T) {
+	held := history.Holds{Node: &history.Hold{Reason: "disk swap", Since: golden.Ago(0)}}
+	target := golden.OldRevision
+	for name, a := range map[string]Answer{
+		"hold":          {api.Response{Done: steer.Done{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, true},
+		"hold-no-agent": {api.Response{Done: steer.Done{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, false},
+		"rollback": {api.Response{Done: steer.Done{Message: "the node goes to revision aaaaaaaaaaaa", Holds: history.Holds{Node: &history.Hold{Revision: target.Digest, Since: golden.Ago(0)}},
+			Target: &target}, Result: &api.Result{Outcome: "Confirmed", Commit: target.Commit, Digest: target.Digest}}, true},
+		"rollback-not-well": {api.Response{Done: steer.Done{Message: "the node goes to revision aaaaaaaaaaaa", Target: &target},
+			Result: &api.Result{Outcome: "RolledBack", Commit: golden.NewRevision.Commit, Digest: golden.NewRevision.Digest, Error: golden.EtcdUnhealthy}}, true},
+		"retry": {api.Response{Done: steer.Done{Message: "revision bbbbbbbbbbbb may be tried again", Retried: []string{golden.NewRevision.Digest}},
+			Result: &api.Result{Outcome: "Confirmed", Commit: golden.NewRevision.Commit, Digest: golden.NewRevision.Digest}}, true},
+	} {
+		t.Run(name, func(t *testing.T) { golden.Answer(t, "answer-"+name, a, a.text) })
+	}
+}
+
+func TestWhatASyncPrints(t *testing.T) {
+	for name, r := range map[string]SyncResult{
+		"confirmed":   {Outcome: "Confirmed", Commit: golden.NewRevision.Commit, Digest: golden.NewRevision.Digest, Health: status.Healthy},
+		"not-checked": {Outcome: "Confirmed", Commit: golden.NewRevision.Commit, Digest: golden.NewRevision.Digest, Health: status.NotChecked},
+		"first":       {Outcome: "Failed", Error: "fetch https://git.example.com/fleet.git main: connection refused"},
+		"held":        {Outcome: "Held", Commit: golden.OldRevision.Commit, Digest: golden.OldRevision.Digest, Error: "revision bbbbbbbbbbbb waits: this node is held"},
+	} {
+		golden.Answer(t, "sync-"+name, r, r.text)
+	}
+	golden.Answer(t, "sync-accepted", SyncAccepted{true}, SyncAccepted{true}.text)
+}
+
+// planned is a plan of two changes. A test changes the part that it is about.
+func planned(change func(*Preview)) Preview {
+	p := Preview{Node: "cp-1", Commit: golden.NewRevision.Commit, Subject: golden.NewRevision.Subject, Digest: golden.NewRevision.Digest, Changes: []explain.Change{
+		{Pod: "kube-system/etcd", File: "etcd.yaml", Action: manifestdir.Replace, Restart: true, Why: "changed: spec.containers[etcd].image", Diff: "--- a/etcd.yaml\n+++ b/etcd.yaml\n@@ -5 +5 @@\n-    image: etcd:3.6.6\n+    image: etcd:3.6.7\n"},
+		{Pod: "kube-system/app", File: "app.yaml", Action: manifestdir.Remove, Why: "no longer in the repository for this node", Diff: "--- a/app.yaml\n+++ b/app.yaml\n@@ -1 +0,0 @@\n-kind: Pod\n"},
+	}}
+	change(&p)
+	return p
+}
+
+// notBegun is a plan that a sync would not begin, as newPreview makes it.
+func notBegun(outcome rollout.Outcome, why string, reason func(*Preview) *string) Preview {
+	return planned(func(p *Preview) {
+		p.Outcome, p.Error = outcome, why
+		if reason != nil {
+			*reason(p) = why
+		}
+	})
+}
+
+var (
+	waiting  = func(p *Preview) *string { return &p.Waits }
+	refusing = func(p *Preview) *string { return &p.Refused }
+	held     = "revision bbbbbbbbbbbb waits: this node is held since 2026-03-01T00:00:00Z: disk of cp-1 is being replaced; `perch release` lets it go on"
+)
+
+var plans = map[string]Preview{
+	"changes": planned(func(p *Preview) {
+		p.Downtimes = []explain.Downtime{{Pod: "kube-system/etcd", Server: "etcd", Seconds: 41}, {Pod: "kube-system/kube-apiserver", Server: "kube-apiserver", Seconds: 30,
+			ShortenedBy: "--shutdown-watch-termination-grace-period=2s", ShortenedTo: 2}}
+	}),
+	"nothing": planned(func(p *Preview) {
+		p.Outcome, p.Changes, p.Upgrade = rollout.Unchanged, []explain.Change{}, "kube-system/etcd 3.6.8 is too old to go to 3.7"
+	}),
+	"starts": planned(func(p *Preview) {
+		p.Changes = []explain.Change{
+			{Pod: "kube-system/kube-controller-manager", File: "kube-controller-manager.yaml", Action: manifestdir.Replace, Wave: 20, Restart: true, Diff: "--- a/kube-controller-manager.yaml\n",
+				Why: "changed: spec.containers[kube-controller-manager].command, spec.containers[kube-controller-manager].resources.requests.cpu, spec.volumes"},
+			{Pod: "kube-system/proxy", File: "proxy.yaml", Action: manifestdir.Remove, Why: "makes way for a Pod that takes over its port or its folder, and comes back", Diff: "--- a/proxy.yaml\n"},
+			{Pod: "kube-system/balancer", File: "balancer.yaml", Action: manifestdir.Add, Wave: 30, Why: "new on this node", Diff: "--- a/balancer.yaml\n"},
+			{Pod: "kube-system/proxy", File: "proxy.yaml", Action: manifestdir.Add, Wave: 30, Why: "comes back after it has made way", Diff: "--- a/proxy.yaml\n"},
+		}
+	}),
+	"held":   notBegun(rollout.Held, held, waiting),
+	"window": notBegun(rollout.Held, "revision bbbbbbbbbbbb of commit b0b0b0b0b0b0 waits for a maintenance window, which opens at 2026-03-07 02:00 CET", waiting),
+	"blocked": notBegun(rollout.Refused, "revision bbbbbbbbbbbb is blocked on this node since 2026-03-01 02:40:00Z, and is tried again only when its content changes, or after `perch retry`. What was wrong: "+golden.EtcdUnhealthy,
+		func(p *Preview) *string { return &p.Rejected }),
+	"refused": notBegun(rollout.Refused, guard.Refusal([]guard.Objection{{Guard: nodeselect.EtcdVersion, Of: "kube-system/etcd 3.7.3 -> 3.6.16",
+		Reason: "an older etcd does not start on data that a newer one has written; first enable the downgrade on the cluster (etcdctl downgrade enable 3.6), then override this"}}).Error(), refusing),
+	"held-and-refused": planned(func(p *Preview) {
+		p.Outcome, p.Error, p.Waits, p.Refused = rollout.Held, held, held, "this change is refused, nothing was changed: …"
+	}),
+	"degraded": notBegun(rollout.Degraded, "revision bbbbbbbbbbbb was tried and the node is still unhealthy; push a fix. What is wrong: "+golden.EtcdUnhealthy, nil),
+	"by-hand":  planned(func(p *Preview) { p.Outcome = rollout.Unchanged }),
+}
+
+func TestWhatPlanPrints(t *testing.T) {
+	for name, p := range plans {
+		t.Run(name, func(t *testing.T) { golden.Answer(t, "plan-"+name, p, terminal.Fitted(p.within)) })
+	}
+	golden.Screens(t, "plan", plans, Preview.within)
+}
+
+// If a sync would begin nothing, the exit code is that of the sync. Otherwise it says whether there are changes.
+func TestThePlansExitCode(t *testing.T) {
+	for name, want := range map[string]int{"changes": cli.ExitChanges, "nothing": cli.ExitOK, "starts": cli.ExitChanges, "held": cli.ExitRefused, "window": cli.ExitRefused, "blocked": cli.ExitRefused,
+		"refused": cli.ExitRefused, "held-and-refused": cli.ExitRefused, "degraded": cli.ExitDegraded, "by-hand": cli.ExitChanges} {
+		got := cli.ExitOK
+		var coded *cli.ExitError
+		if errors.As(plans[name].exitStatus(), &coded) {
+			got = coded.Code
+		}
+		if got != want {
+			t.Errorf("%s: %d, want %d", name, got, want)
+		}
+	}
+}
+
+// The agent has asked the fleet, etcd and registries about a revision; plan has not.
+func TestAPlanIncludesWhatTheAgentWaitsFor(t *testing.T) {
+	told := func(change func(*status.Node)) status.Node {
+		return standing(func(s *status.Node) {
+			s.LastSync = polled("Held", golden.NewRevision, "waits for a rollout slot")
+			s.LastSync.Waits = &history.Waits{For: rollout.ForSlot, Reason: s.LastSync.Error}
+			change(s)
+		})
+	}
+	elsewhere := func(s *status.Node) {
+		s.LastSync = polled("Refused", golden.NewRevision, "was rolled back on node cp-2")
+		s.LastSync.Refused = &history.Refusal{Reason: history.ReasonElsewhere, Commit: golden.NewRevision.Commit}
+	}
+	for _, c := range []struct {
+		name    string
+		plan    Preview
+		now     status.Node
+		outcome rollout.Outcome
+		why     string
+	}{
+		{"its fleet lets it wait", plans["changes"], told(func(*status.Node) {}), rollout.Held, "waits for a rollout slot"},
+		{"another node has rolled it back", plans["changes"], told(elsewhere), rollout.Refused, "was rolled back on node cp-2"},
+		{"the hold comes first", plans["held"], told(elsewhere), rollout.Held, held},
+		{"the window that it waited for is open by now", plans["changes"], told(func(s *status.Node) { s.LastSync.Waits.For = rollout.ForWindow }), "", ""},
+		{"the agent has not seen this commit yet", plans["changes"], told(func(s *status.Node) { s.LastSync = polled("Held", golden.OldRevision, "waits for a rollout slot") }), "", ""},
+		{"a change is in progress", plans["changes"], told(func(s *status.Node) { s.InProgress = transaction(func(*history.Transaction) {}) }), "", ""},
+	} {
+		p := c.plan
+		p.addAgentState(c.now)
+		if p.Outcome != c.outcome || p.Error != c.why {
+			t.Errorf("%s: %q %q, want %q %q", c.name, p.Outcome, p.Error, c.outcome, c.why)
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package nodecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/status"
+	"github.com/perch-gitops/perch/sync/volumes"
+)
+
+func NewPlan(o *cli.Options) *cobra.Command {
+	return cli.WithOutput(o, &cobra.Command{
+		Use:   "plan",
+		Short: "Show what the next sync would change on this node, which Pods would restart, and why",
+		Long: `plan fetches, renders and checks the newest commit, and compares it with the manifests in place. It changes nothing
+and works beside a running agent. It says what would keep the agent from beginning, like a hold, a maintenance window or a
+guard; what other nodes and etcd say it has from an agent that runs.
+
+It exits with 0 if there is nothing to change, and with 6 if the next sync would begin a change. Where that would begin nothing,
+plan exits as sync --wait does: with 4 if it would be refused or has to wait, with 5 if the node is degraded.`,
+		Example: `  perch plan
+
+  # Only the names of the Pods that would restart
+  perch plan -o json | jq -r '.changes[] | select(.restarts) | .pod'`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := o.Load()
+			if err != nil {
+				return err
+			}
+			p, err := makePreview(cmd.Context(), c, o, cmd.ErrOrStderr())
+			if err != nil {
+				return cli.Exit(cli.ExitCode(agent.OutcomeOf(err)), err)
+			}
+			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), p, terminal.Fitted(p.within))), p.exitStatus())
+		},
+	})
+}
+
+// makePreview clones into a folder of its own, since only the agent may use its cache.
+func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Options, says io.Writer) (p Preview, err error) {
+	temporary, err := os.MkdirTemp("", "perch-plan-")
+	if err != nil {
+		return p, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(temporary)) }()
+	m := terminal.NewMeter(says, "fetched %d of %d objects of the repository", 0)
+	defer m.Clear()
+	repository := c.Repository(filepath.Join(temporary, "git"))
+	repository.Progress = m.Set
+	source, err := gitsrc.New(repository)
+	if err != nil {
+		return p, err
+	}
+	defer source.Close()
+	store, err := history.View(c.State.Dir)
+	if err != nil {
+		return p, err
+	}
+	store.HoldFile = c.HoldFile
+	log := o.Logger(io.Discard)
+	r := &rollout.Rollout{Dir: manifestdir.New(c.Kubelet.StaticPodPath), History: store, Log: log, Node: rollout.Unchecked{}, Kubelet: c.KubeletNode(), Peers: c.ViewPeers(),
+		Volumes: rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)}}
+	if c.Health.Mode != config.HealthNone {
+		node, err := health.New(assembly.HealthConfig(c))
+		if err != nil {
+			return p, err
+		}
+		defer node.Close() //nolint:errcheck // it was only asked
+		r.Node, r.NormalPods = assembly.Machine{Node: node}, node.NormalPods
+	}
+	a := &agent.Agent{Node: c.Node, Source: source, Rollout: r, History: store, Log: log}
+	next, err := a.Prepare(ctx)
+	if err != nil {
+		return p, err
+	}
+	planned, err := r.Preview(ctx, next, rollout.Options{LeaveDrift: c.Drift == config.DriftReport})
+	if err != nil {
+		return p, err
+	}
+	p = newPreview(c.Node.Name, next, planned)
+	var now status.Node
+	if err := api.Dial(c.Socket).Get(ctx, "status", &now); err == nil {
+		p.addAgentState(now)
+	}
+	return p, nil
+}
+
+func newPreview(node string, next history.Revision, planned rollout.Preview) Preview {
+	p := Preview{Node: node, Commit: next.Commit, Subject: next.Subject, Digest: next.Digest, Outcome: planned.Outcome, Changes: []explain.Change{}}
+	if planned.Why != nil {
+		p.Error = planned.Why.Error()
+	}
+	for _, no := range planned.Against {
+		switch {
+		case no.For == rollout.ForBlocked:
+			p.Rejected = no.Reason
+		case no.Refuses != nil:
+			p.Refused = no.Reason
+		case p.Waits == "": // the agent reports only the first reason, too
+			p.Waits = no.Reason
+		}
+	}
+	for _, drift := range planned.VolumeDrift {
+		p.VolumeDrift = append(p.VolumeDrift, newVolumeDrift(drift))
+	}
+	p.Warnings = planned.Warnings
+	p.Upgrade = guard.BeforeUpgrade(planned.InPlace)
+	for _, change := range planned.Changes {
+		e := explain.Of(change)
+		if change.New == nil && next.Manifests.Of(change.File) != nil {
+			e.Why = explain.StandIn
+		}
+		p.Changes = append(p.Changes, e)
+	}
+	p.Downtimes = explain.Downtimes(planned.Changes)
+	return p
+}
+
+// addAgentState adds what a running agent has learnt about this revision from its fleet, from etcd or from a registry. The command asks
+// none of them itself.
+func (p *Preview) addAgentState(now status.Node) {
+	last := now.LastSync
+	if p.Outcome != "" || now.InProgress != nil || last == nil || last.Commit != p.Commit || now.Wanted == nil || now.Wanted.Digest != p.Digest {
+		return
+	}
+	switch {
+	case now.Waits != nil && rollout.DependsOnOtherNodes(*now.Waits):
+		p.Outcome, p.Error, p.Waits = rollout.Held, last.Error, now.Waits.Reason
+	case last.Refused != nil && (last.Refused.Reason == history.ReasonElsewhere || last.Refused.Reason == history.ReasonImage):
+		p.Outcome, p.Error, p.Refused = rollout.Refused, last.Error, last.Error
+	}
+}

@@ -1,0 +1,31 @@
+package nodecmd
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/golden"
+	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
+	"github.com/perch-gitops/perch/sync/history"
+)
+
+// Another perch may be at work without a socket: one that starts, or reads its configuration again, or `perch once`.
+func TestARetryBesideAnotherPerchIsNoted(t *testing.T) {
+	n := steer.Node{Dir: t.TempDir()}
+	store, err := history.Open(n.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close() //nolint:errcheck // the test is over
+	state := store.State()
+	state.Reject(history.Rejection{Origin: golden.NewRevision, Reason: "it crashes"})
+	if err := store.Save(state); err != nil {
+		t.Fatal(err)
+	}
+	if done, err := retryHere(n, ""); err != nil || len(done.Retried) != 1 {
+		t.Errorf("%+v, %v", done, err)
+	}
+	if got := store.Retries(); !slices.Equal(got, []string{golden.NewRevision.Digest}) {
+		t.Errorf("noted is %v", got)
+	}
+}

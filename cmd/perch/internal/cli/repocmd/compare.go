@@ -1,0 +1,138 @@
+package repocmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+)
+
+// Comparison is what diff prints.
+type Comparison struct {
+	From         comparedRevision `json:"from"`
+	To           comparedRevision `json:"to"`
+	Nodes        int              `json:"nodes"`
+	ChangedNodes int              `json:"changedNodes"`
+	Restarts     int              `json:"restarts"` // Pods, on all nodes
+	Starts       int              `json:"starts"`
+	Stops        int              `json:"stops"`
+	Changes      []comparedChange `json:"changes"`
+	NotCompared  []string         `json:"notCompared"` // nodes for which REV1 is broken
+	Refusals     []finding        `json:"refusals"`    // changes that the nodes would refuse
+	Errors       []finding        `json:"errors"`      // in REV2
+	Warnings     []finding        `json:"warnings"`    // errors in REV1, and guards that cannot protect REV2
+
+	Downtimes []nodesDowntime `json:"downtimes,omitempty"`
+}
+
+type comparedRevision struct {
+	Revision string `json:"revision"`
+	Commit   string `json:"commit,omitempty"`
+	Subject  string `json:"subject"`
+}
+
+// comparedChange is a change of one Pod, for all nodes on which it is the same.
+type comparedChange struct {
+	explain.Change
+	Nodes []string `json:"nodes"`
+}
+
+// changesOf returns the changes from one set to another. Their order is for the node to plan.
+func changesOf(before, after render.Manifests) (changes []manifestdir.Change) {
+	for i, m := range after {
+		switch old := before.Of(m.File); {
+		case old == nil:
+			changes = append(changes, manifestdir.Change{Action: manifestdir.Add, File: m.File, New: &after[i]})
+		case old.Digest != m.Digest:
+			changes = append(changes, manifestdir.Change{Action: manifestdir.Replace, File: m.File, Old: old, New: &after[i]})
+		}
+	}
+	for i, m := range before {
+		if after.Of(m.File) == nil {
+			changes = append(changes, manifestdir.Change{Action: manifestdir.Remove, File: m.File, Old: &before[i]})
+		}
+	}
+	return changes
+}
+
+// add counts a change of one node. Known has the index of each earlier change.
+func (c *Comparison) add(node string, change manifestdir.Change, known map[string]int) {
+	switch change.Action {
+	case manifestdir.Add:
+		c.Starts++
+	case manifestdir.Replace:
+		c.Restarts++
+	case manifestdir.Remove:
+		c.Stops++
+	}
+	key := change.File
+	for _, m := range []*render.Manifest{change.Old, change.New} {
+		key += "\n"
+		if m != nil {
+			key += m.Digest
+		}
+	}
+	i, ok := known[key]
+	if !ok {
+		i = len(c.Changes)
+		known[key] = i
+		c.Changes = append(c.Changes, comparedChange{Change: explain.Of(change)})
+	}
+	c.Changes[i].Nodes = append(c.Changes[i].Nodes, node)
+}
+
+// sort orders the changes as a node does: by waves, removals last.
+func (c *Comparison) sort() {
+	last := map[manifestdir.Action]int{manifestdir.Remove: 1}
+	slices.SortStableFunc(c.Changes, func(a, b comparedChange) int {
+		return cmp.Or(cmp.Compare(last[a.Action], last[b.Action]), cmp.Compare(a.Wave, b.Wave), cmp.Compare(a.File, b.File))
+	})
+}
+
+func (c Comparison) text(out io.Writer) error {
+	w := &terminal.Writer{Out: out}
+	w.Printf("From %s\nTo   %s\n", c.From, c.To)
+	for _, change := range c.Changes {
+		w.Printf("\n%s: Pod %s %s %s; %s\n%s", change.File, change.Pod, change.Effect(), onNodes(change.Nodes, c.Nodes), change.Why, terminal.NewPaint(out).Diff(change.Diff))
+	}
+	w.Printf("\n")
+	printFindings(w, "", c.Refusals, c.Nodes)
+	printFindings(w, "", c.Errors, c.Nodes)
+	printFindings(w, "warning: ", c.Warnings, c.Nodes)
+	printFindings(w, "", downtimeFindings(c.Downtimes), c.Nodes)
+	w.Printf("%s\n", c.summary())
+	return w.Err
+}
+
+func (r comparedRevision) String() string {
+	if r.Commit == "" {
+		return r.Revision + "  " + r.Subject
+	}
+	return r.Revision + "  " + plain.Hash(r.Commit) + "  " + r.Subject
+}
+
+// summary is one line.
+func (c Comparison) summary() string {
+	text := "No changes."
+	if len(c.Changes) > 0 {
+		text = fmt.Sprintf("%d of %s change. Pods to restart: %d, to start: %d, to stop: %d.", c.ChangedNodes, terminal.Plural(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
+	} else if len(c.NotCompared)+len(c.Errors) > 0 {
+		text = "No changes on the nodes that could be compared."
+	}
+	if n := len(c.NotCompared); n > 0 {
+		text += fmt.Sprintf(" %s (%s) cannot be compared, since %s is broken for them.", terminal.Plural(n, "node"), firstFew(c.NotCompared), c.From.Revision)
+	}
+	if n := len(c.Refusals); n > 0 {
+		text += fmt.Sprintf(" %s would be refused.", terminal.Plural(n, "change"))
+	}
+	if n := len(c.Errors); n > 0 {
+		text += fmt.Sprintf(" %s is invalid: %s.", c.To.Revision, terminal.Plural(n, "error"))
+	}
+	return text
+}

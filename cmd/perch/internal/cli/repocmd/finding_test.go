@@ -1,0 +1,68 @@
+package repocmd
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/render"
+)
+
+func TestTheSameFindingOfManyNodesIsOne(t *testing.T) {
+	var fs findings
+	for i := range 37 {
+		node := fmt.Sprintf("cp-%d", i+1)
+		fs.addError(node, render.Problems{
+			{Overlay: "a", File: "base/p.yaml", Line: 3, Pod: "n/p", Field: "spec", Message: "is meant for another node than " + node},
+			{Overlay: "b", File: "base/p.yaml", Line: 3, Pod: "n/p", Field: "spec", Message: "is meant for another node than " + node},
+		})
+	}
+	fs.addError("cp-1", render.Problems{{Overlay: "a", File: "base/p.yaml", Line: 4, Pod: "n/p", Field: "spec", Message: "is meant for another node than cp-1"}})
+	fs.addError("cp-2", errors.New("rendering took too long"))
+	list := fs.list()
+	if len(list) != 3 || len(list[0].Nodes) != 37 || !reflect.DeepEqual(list[0].Overlays, []string{"a", "b"}) || !reflect.DeepEqual(list[1].Nodes, []string{"cp-1"}) {
+		t.Fatalf("%+v", list)
+	}
+	for i, want := range []string{"by 2 overlays: a, b, on 37 nodes: cp-1, cp-2, cp-3, cp-4, …", "by overlay a, on node cp-1", "on node cp-2"} {
+		if where := list[i].where(40); where != want {
+			t.Errorf("%q, want %q", where, want)
+		}
+	}
+	if where := list[0].where(37); where != "by 2 overlays: a, b, on all 37 nodes" {
+		t.Error(where)
+	}
+}
+
+func TestMarkupOfTheRepositoryIsEscaped(t *testing.T) {
+	c := Comparison{Nodes: 2, ChangedNodes: 1, Restarts: 1, From: comparedRevision{"main", strings.Repeat("0", 40), "<img src=x> @team [a](b) `c` *d* | e"},
+		Changes: []comparedChange{{explain.Change{Pod: "n/p", File: "n_p.yaml", Why: "changed: a|b`c`\n| x", Diff: "+ ```\n+ </details>\n"}, []string{"cp-1"}}},
+		Errors:  []finding{{Message: "`\n\n# heading", Nodes: []string{"cp-1"}}}}
+	var out bytes.Buffer
+	if err := c.markdown(&out); err != nil {
+		t.Fatal(err)
+	}
+	for _, bad := range []string{"<img", "@team", " [a](b)", "`c`", "*d*", "\n# heading", "\n| x", "\n```diff"} {
+		if strings.Contains(strings.ReplaceAll(strings.ReplaceAll(out.String(), `\*`, ""), "\\`", ""), bad) {
+			t.Errorf("%q stands in\n%s", bad, out.String())
+		}
+	}
+	if !strings.Contains(out.String(), "\n````diff\n+ ```\n+ </details>\n````\n") {
+		t.Errorf("the fence is closed by the diff:\n%s", out.String())
+	}
+	c.Changes[0].Diff = strings.Repeat("x", maxMarkdown+1)
+	out.Reset()
+	if err := c.markdown(&out); err != nil || out.Len() > 2000 || !strings.Contains(out.String(), "left out") {
+		t.Errorf("%d bytes, %v", out.Len(), err)
+	}
+	c.Changes = slices.Repeat([]comparedChange{{explain.Change{Pod: "kube-system/etcd", File: "kube-system_etcd.yaml", Why: "changed: spec.containers[etcd].image", Diff: strings.Repeat("x", 500)}, []string{"cp-1"}}}, 1000)
+	c.Errors, c.Warnings = slices.Repeat(c.Errors, 2000), slices.Repeat(c.Errors, 2000)
+	out.Reset()
+	if err := c.markdown(&out); err != nil || out.Len() > 65_536 {
+		t.Errorf("GitHub does not take %d bytes, %v", out.Len(), err)
+	}
+}

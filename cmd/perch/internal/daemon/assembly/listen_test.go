@@ -1,0 +1,77 @@
+package assembly
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
+)
+
+// After a boot the agent may start before its address is there, or the file of the secret.
+func TestAWebhookThatCannotBeOpenedYetIsOpenedLater(t *testing.T) {
+	defer func(before time.Duration) { webhookRetry = before }(webhookRetry)
+	webhookRetry = 10 * time.Millisecond
+	repository, push := fleetWithPod(t)
+	push("a:1")
+	dir := t.TempDir()
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	secret := filepath.Join(dir, "secret")
+	o := cli.Options{Config: filepath.Join(dir, "perch.yaml")}
+	text := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q}\nhealth: {mode: none}\nstate: {dir: %q}\n"+
+		"webhook: {listen: %q, provider: plain, secretFile: %q}\n", repository, t.TempDir(), filepath.Join(dir, "state"), taken.Addr(), secret)
+	if err := os.WriteFile(o.Config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := o.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	n, err := Assemble(c, log, io.Discard, Hooks{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close() //nolint:errcheck // the test is over
+	ctx, cancel := context.WithCancel(t.Context())
+	polls := make(chan struct{}, 1)
+	ended := Listen(ctx, c, n, metrics.New("v1"), polls, log)
+	defer func() { cancel(); ended() }()
+
+	if err := os.WriteFile(secret, []byte("s"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	taken.Close() //nolint:errcheck // nothing was accepted
+	for end := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+taken.Addr().String(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Header.Set("Authorization", "Bearer s")
+		if answer, err := http.DefaultClient.Do(request); err == nil {
+			answer.Body.Close() //nolint:errcheck // nothing is in it
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatal("nobody answers")
+		}
+	}
+	select {
+	case <-polls:
+	case <-time.After(10 * time.Second):
+		t.Error("it makes nobody poll")
+	}
+}

@@ -1,0 +1,88 @@
+package assembly
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+
+	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// fleetWithPod returns a repository, and a function that commits a Pod with another image to it.
+func fleetWithPod(t *testing.T) (string, func(image string)) {
+	t.Helper()
+	r := gittest.New(t)
+	r.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: ., nodeSelector: {}}]\n")
+	r.Write("kustomization.yaml", "resources: [pod.yaml]\n")
+	return r.Dir, func(image string) {
+		r.Write("pod.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: a, namespace: kube-system}\nspec: {containers: [{name: a, image: \""+image+"\"}]}\n")
+		r.CommitAll(image)
+	}
+}
+
+// A fix replaces a revision that is being rolled back. The last event must not be the bad one.
+func TestTheFixOfAFailingRevisionIsReportedLast(t *testing.T) {
+	repository, push := fleetWithPod(t)
+	dir := t.TempDir()
+	text := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q}\nhealth: {mode: none}\nstate: {dir: %q}\n",
+		repository, dir, filepath.Join(dir, "state"))
+	o := cli.Options{Config: filepath.Join(t.TempDir(), "perch.yaml")}
+	if err := os.WriteFile(o.Config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := o.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	n, err := Assemble(c, log, io.Discard, Hooks{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close() //nolint:errcheck // the test is over
+	a := n.Agent
+	a.RollbackPoll = 50 * time.Millisecond
+	a.Rollout.Node = WithHealth{a.Rollout.Node, func(ctx context.Context, want health.Want) error {
+		switch want.Running[0].Pod.Spec.Containers[0].Image {
+		case "a:bad":
+			return &health.UnhealthyError{Reason: "it crashes"}
+		case "a:1":
+			if a.Rollout.Failing() != nil { // the rollback waits until it is replaced
+				push("a:fixed")
+				<-ctx.Done()
+				return context.Cause(ctx)
+			}
+		}
+		return nil
+	}}
+	watcher := notices.NewWatcher(nil, a.Status())
+	var told []string
+	a.Publish = func(now status.Node, synced bool) {
+		if !synced {
+			return
+		}
+		for _, e := range watcher.Next(now) {
+			told = append(told, string(e.Kind)+" "+e.Revision.Subject)
+		}
+	}
+	for _, image := range []string{"a:1", "a:bad"} {
+		push(image)
+		a.Sync(t.Context()) //nolint:errcheck // what is told says how it went
+	}
+	if got := strings.Join(told, ", "); got != "Confirmed a:1, RolledBack a:bad, Confirmed a:fixed" || watcher.Standing().Outcome != "Confirmed" {
+		t.Errorf("told is %q; the node stands at %s", got, watcher.Standing().Outcome)
+	}
+}

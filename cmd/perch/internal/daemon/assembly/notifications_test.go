@@ -1,0 +1,144 @@
+package assembly
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// An agent dies just after a rollback, perhaps in its first run. The next one reports it, once.
+func TestEventsBeforeACrashAreDelivered(t *testing.T) {
+	t.Run("the first agent dies", func(t *testing.T) { dies(t) })
+	t.Run("a later one dies", func(t *testing.T) { dies(t, history.LastSync{Outcome: "Unchanged"}) })
+}
+
+// dies makes an agent sync, roll back a revision and die. The next one has to report that.
+func dies(t *testing.T, syncs ...history.LastSync) {
+	bodies := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		data, _ := io.ReadAll(r.Body)
+		bodies <- string(data)
+	}))
+	defer server.Close()
+	dir := t.TempDir()
+	c := config.AgentConfiguration{Node: nodeselect.Node{Name: "n"}, State: config.State{Dir: dir}, Notifications: []notices.Config{{URL: server.URL}}}
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	run := func(dies func(*history.Store), syncs ...history.LastSync) {
+		store, err := history.Open(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer store.Close() //nolint:errcheck // of a test
+		ctx, cancel := context.WithCancel(context.Background())
+		told, ended := startNotifying(ctx, c, status.Of(store.State(), history.Holds{}, nil), nil, func(string) {}, log)
+		for _, last := range syncs {
+			last.Time = time.Now()
+			told(status.Of(store.State(), history.Holds{}, &last))
+		}
+		dies(store)
+		cancel()
+		ended()
+	}
+	run(func(s *history.Store) {
+		state := history.State{Confirmed: &history.Origin{Digest: "a", Commit: "c-a"}}
+		state.Reject(history.Rejection{Origin: history.Origin{Digest: "b", Commit: "c-b", Subject: "bad"}, Reason: "it crashes", RejectedAt: time.Now()})
+		if err := s.Save(state); err != nil {
+			t.Fatal(err)
+		}
+	}, syncs...)
+	for range 2 {
+		refused := &history.Refusal{Reason: history.ReasonRolledBack, Commit: "c-b"}
+		run(func(*history.Store) {}, history.LastSync{Outcome: "Refused", Error: "blocked", Refused: refused}, history.LastSync{Outcome: "Unchanged"})
+	}
+	close(bodies)
+	var got []string
+	for body := range bodies {
+		got = append(got, body)
+	}
+	if len(got) != 1 || !strings.Contains(got[0], `"event":"RolledBack"`) || !strings.Contains(got[0], "it crashes") {
+		t.Errorf("%d notifications: %v", len(got), got)
+	}
+}
+
+func TestWithoutReceiversNothingIsWritten(t *testing.T) {
+	dir := t.TempDir()
+	told, ended := startNotifying(context.Background(), config.AgentConfiguration{State: config.State{Dir: dir}}, status.Node{}, nil, nil, logrus.New())
+	told(status.Node{LastSync: &history.LastSync{Outcome: "Degraded", Error: "x"}})
+	ended() // and waits for nobody
+	if _, err := os.Stat(dir + "/notifications.json"); err == nil {
+		t.Error("a file was written")
+	}
+}
+
+// Who removes the last receiver is told what did not reach it, once, as for any other. Nothing of it is sent to a receiver that comes months later.
+func TestWhatWaitsForTheLastReceiverIsDroppedWithIt(t *testing.T) {
+	dir, dropped := t.TempDir(), 0
+	var log testutil.Buffer
+	logger := logrus.New()
+	logger.SetOutput(&log)
+	start := func(receivers ...notices.Config) (func(status.Node), func()) {
+		c := config.AgentConfiguration{Node: nodeselect.Node{Name: "n"}, State: config.State{Dir: dir}, Notifications: receivers}
+		return startNotifying(t.Context(), c, status.Node{}, nil, func(result string) {
+			if result == notices.Dropped {
+				dropped++
+			}
+		}, logger)
+	}
+	server := httptest.NewServer(nil)
+	server.Close()
+	told, ended := start(notices.Config{URL: server.URL})
+	told(status.Node{LastSync: &history.LastSync{Outcome: "Degraded", Error: "x", Time: time.Now()}})
+	ended()
+	for range 2 {
+		_, ended = start()
+		ended()
+	}
+	if said := strings.Count(log.String(), "is not configured any more"); said != 1 || dropped != 1 {
+		t.Errorf("it is said %d times, and %d are counted:\n%s", said, dropped, log.String())
+	}
+	if data, err := os.ReadFile(dir + "/notifications.json"); err != nil || strings.Contains(string(data), "waiting") {
+		t.Errorf("on the disk is %s (%v)", data, err)
+	}
+}
+
+// An agent that is told to stop brings what it is writing to its end first.
+func TestWhatAStoppingAgentComesToIsTold(t *testing.T) {
+	bodies := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		data, _ := io.ReadAll(r.Body)
+		bodies <- string(data)
+	}))
+	defer server.Close()
+	c := config.AgentConfiguration{Node: nodeselect.Node{Name: "n"}, State: config.State{Dir: t.TempDir()}, Notifications: []notices.Config{{URL: server.URL, Events: notices.Kinds}}}
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	ctx, cancel := context.WithCancel(t.Context())
+	told, ended := startNotifying(ctx, c, status.Node{}, nil, func(string) {}, log)
+	cancel()
+	time.Sleep(100 * time.Millisecond) // in which those would end that go by the context
+	told(status.Node{Confirmed: &history.Origin{Digest: "a", Commit: "c-a"}, LastSync: &history.LastSync{Outcome: "Confirmed", Time: time.Now()}})
+	ended()
+	select {
+	case body := <-bodies:
+		if !strings.Contains(body, "c-a") {
+			t.Errorf("got %s", body)
+		}
+	default:
+		t.Error("nobody was told")
+	}
+}

@@ -1,0 +1,34 @@
+package assembly
+
+import (
+	"context"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
+	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// ReadStatus combines the state on the disk with what runs.
+func ReadStatus(ctx context.Context, c config.AgentConfiguration, report status.Reporter) (status.Node, error) {
+	now, err := status.Read(c.State.Dir, c.HoldFile)
+	now.Name = c.Node.Name
+	if err == nil {
+		now.Certificates = certificatesOf(c, now.Look(ctx, c.Kubelet.StaticPodPath, report))
+	}
+	return now, err
+}
+
+func SteerNode(c config.AgentConfiguration) steer.Node {
+	return steer.Node{Dir: c.State.Dir, HoldFile: c.HoldFile, By: steer.Operator()}
+}
+
+// ResultOf returns the result of the last sync, and what the node runs after it.
+func ResultOf(now status.Node) api.Result {
+	last := now.LastSync
+	result := api.Result{Outcome: last.Outcome, Error: last.Error, Newest: now.Newest, Health: now.Health, Fallback: last.Fallback}
+	if now.Confirmed != nil {
+		result.Commit, result.Digest = now.Confirmed.Commit, now.Confirmed.Digest
+	}
+	return result
+}
