@@ -12,7 +12,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file has the names that a shell completes. Errors and timeouts lead to no suggestions.
@@ -47,7 +47,7 @@ func complete(o *cli.Options, root *cobra.Command) {
 // keptRevisions returns the digests that the node can roll back to, with their subjects.
 func keptRevisions(o *cli.Options, _ *cobra.Command) (digests []string) {
 	c, _ := config.Load(o.Config) //nolint:errcheck // what can be told of it is enough
-	kept, _ := history.Kept(c.State.Dir)
+	kept, _ := state.Kept(c.State.Dir)
 	for _, k := range kept {
 		digests = append(digests, cobra.CompletionWithDesc(k.Short(), k.Subject))
 	}
@@ -57,8 +57,8 @@ func keptRevisions(o *cli.Options, _ *cobra.Command) (digests []string) {
 // blockedRevisions returns the digests that the node does not retry by itself.
 func blockedRevisions(o *cli.Options, _ *cobra.Command) (digests []string) {
 	c, _ := config.Load(o.Config) //nolint:errcheck // likewise
-	state, _ := history.Read(c.State.Dir)
-	for _, r := range slices.Concat(state.Rejected, []history.Rejection(state.Deferred)) {
+	stored, _ := state.Read(c.State.Dir)
+	for _, r := range slices.Concat(stored.Rejected, []state.Rejection(stored.Deferred)) {
 		digests = append(digests, cobra.CompletionWithDesc(r.Short(), r.Subject))
 	}
 	return digests
@@ -66,7 +66,7 @@ func blockedRevisions(o *cli.Options, _ *cobra.Command) (digests []string) {
 
 func runningPods(o *cli.Options, _ *cobra.Command) (names []string) {
 	c, _ := config.Load(o.Config) //nolint:errcheck // likewise
-	store, err := history.View(c.State.Dir)
+	store, err := state.View(c.State.Dir)
 	if err != nil || store.State().Confirmed == nil {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
+	"github.com/perch-gitops/perch/sync/control"
 )
 
 // The agent answers each route that the help of a release has named.
@@ -19,7 +19,7 @@ func TestEveryReleasedRouteIsAnswered(t *testing.T) {
 	well, nothing := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), func() {}
 	dir := t.TempDir()
 	path := filepath.Join(dir, "s")
-	server, err := api.Listen(api.Options{Path: path, RequestSync: nothing, Syncs: &api.Syncs{}, Metrics: well, Ready: well, Log: logrus.New(), Node: steer.Node{Dir: dir},
+	server, err := api.Listen(api.Options{Path: path, RequestSync: nothing, Syncs: &api.Syncs{}, Metrics: well, Ready: well, Log: logrus.New(), Node: control.Node{Dir: dir},
 		RecheckHolds: nothing, SkipSlot: nothing, RetryImages: nothing, UndoDrift: nothing,
 		Status: func(context.Context) (any, error) { return nil, nil }, History: func() (any, error) { return nil, nil }})
 	if err != nil {

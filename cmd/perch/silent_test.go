@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // An operator can stop the next change without waiting for the agent, even if that hangs.
@@ -34,7 +34,7 @@ func TestANodeIsHeldThoughItsAgentHangs(t *testing.T) {
 	if code := Main([]string{"hold", "--config", config, "--reason", "disk"}, &out, &said); code != cli.ExitOK {
 		t.Fatalf("code %d: %s", code, said.String())
 	}
-	if hold := history.ReadHolds(filepath.Join(dir, "state"), "").Node; hold == nil || hold.Reason != "disk" {
+	if hold := state.ReadHolds(filepath.Join(dir, "state"), "").Node; hold == nil || hold.Reason != "disk" {
 		t.Errorf("held: %+v", hold)
 	}
 	if !strings.Contains(out.String(), "does not answer") || strings.Contains(out.String(), "No agent") {

@@ -20,7 +20,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -38,7 +38,7 @@ var record = flag.Bool("record", false, "write test/surface anew, as this progra
 var (
 	// printed is what commands print as JSON, and what the agent's socket and receivers of notifications are sent.
 	printed = map[string]any{
-		"perch status": status.Node{}, "perch history": history.Past{}, "perch plan": nodecmd.Preview{}, "perch once": nodecmd.SyncResult{}, "perch sync": nodecmd.SyncAccepted{},
+		"perch status": status.Node{}, "perch history": state.Past{}, "perch plan": nodecmd.Preview{}, "perch once": nodecmd.SyncResult{}, "perch sync": nodecmd.SyncAccepted{},
 		"perch sync --wait": nodecmd.SyncResult{}, "perch hold, release, retry and rollback": nodecmd.Answer{},
 		"perch init": repocmd.Initialised{}, "perch render": repocmd.Rendered{}, "perch validate": repocmd.Validation{}, "perch validate --nodes": repocmd.FleetValidation{}, "perch diff": repocmd.Comparison{},
 		"perch fleet status": fleetcmd.Status{}, "perch fleet pause, resume and unlock, and retry --fleet": fleetcmd.Result{},
@@ -48,7 +48,7 @@ var (
 	// taken is what perch reads: files that people write, orders, what an older perch has stored, and what one has written into the cluster.
 	taken = map[string]any{
 		"agent configuration": config.AgentConfiguration{}, "fleet file": nodeselect.Fleet{}, "inventory": inventory.File{}, "POST": api.Request{},
-		"state.json": history.State{}, "holds.json": history.Holds{}, "last-sync.json": history.LastSync{}, "progress.json": history.Progress{},
+		"state.json": state.State{}, "holds.json": state.Holds{}, "last-sync.json": state.LastSync{}, "progress.json": state.Progress{},
 		"perch/paused": rule.Mark{}, "perch/unlocked": rule.Mark{}, "perch/retry": rule.Retry{}, "perch/condemned": rule.Block{}, "perch/condemned of a slot": rule.BlockedBy{},
 		"perch/place": fleet.Place{}, "perch/history": []fleet.Change{},
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/gittest"
 	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // A poll during a rollback prepares a commit, and does not accept it. Were it applied so, a server could rewind the node to the commit before.
@@ -52,7 +52,7 @@ func TestAPreparedCommitIsAcceptedBeforeItIsApplied(t *testing.T) {
 // following returns an agent of a node without a kubelet.
 func following(t *testing.T, url string) *Agent {
 	t.Helper()
-	store, err := history.Open(t.TempDir())
+	store, err := state.Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -41,7 +41,7 @@ type Agent struct {
 	Node    nodeselect.Node
 	Source  Source
 	Rollout *rollout.Rollout
-	History *history.Store
+	History *state.Store
 	Log     logrus.FieldLogger
 
 	// RollbackPoll is how often Git is polled while a change is being rolled back: a newer commit may replace it. 0: not at all.
@@ -84,17 +84,17 @@ type Agent struct {
 	drift      drift
 	volumes    mounted
 	aborted    abortedRollback
-	last       history.LastSync
+	last       state.LastSync
 	unrecorded bool // the failure to record the last sync has been logged
 
-	loggedWarnings []history.Warning
+	loggedWarnings []state.Warning
 
 	rollingBack, applyingHeld, resuming, healing, following reporter
 }
 
 // prepared caches the result of rendering the last commit. A poll that finds the same commit then costs one request to Git.
 type prepared struct {
-	revision history.Revision
+	revision state.Revision
 	err      error
 	accepted bool      // and that is on the disk; a poll during a rollback only prepares
 	until    time.Time // zero: for as long as the commit is the newest
@@ -115,7 +115,7 @@ func (a *Agent) Sync(ctx context.Context) (rollout.Outcome, error) { return a.sy
 // syncBy is Sync. Given the commit that was prepared last and is waiting, it does not poll.
 func (a *Agent) syncBy(ctx context.Context, commit string) (rollout.Outcome, error) {
 	verified, before := a.verified(), a.History.LastSync()
-	a.last, a.poll = history.LastSync{Newest: before.Newest, Wanted: before.Wanted, Warnings: before.Warnings}, poll{}
+	a.last, a.poll = state.LastSync{Newest: before.Newest, Wanted: before.Wanted, Warnings: before.Warnings}, poll{}
 	outcome, err := a.steeredSync(ctx, request{commit: commit})
 	stopped := ctx.Err() != nil && outcome == rollout.Failed
 	if stopped {
@@ -154,7 +154,7 @@ func (a *Agent) recordNewest() {
 // record saves the last sync for `perch status`. A failure is logged once.
 func (a *Agent) record() {
 	a.last.StandIns = a.History.LastSync().StandIns // they are also updated between syncs
-	err := errors.Join(a.History.SaveLastSync(a.last), a.History.SaveProgress(history.Progress{}))
+	err := errors.Join(a.History.SaveLastSync(a.last), a.History.SaveProgress(state.Progress{}))
 	if err != nil && !a.unrecorded {
 		a.Log.WithError(err).Warn("status will not show the latest syncs")
 	}
@@ -308,15 +308,15 @@ func (a *Agent) alive(within time.Duration) {
 
 // Prepare fetches the newest commit, and selects, renders and checks this node's manifests. It changes only the cache of the repository. After an error
 // the revision still names the commit, if there was one, and OutcomeOf gives the outcome of the sync.
-func (a *Agent) Prepare(ctx context.Context) (history.Revision, error) {
+func (a *Agent) Prepare(ctx context.Context) (state.Revision, error) {
 	next, _, err := a.fetchAndPrepare(ctx, alone)
 	return next, err
 }
 
-func (a *Agent) fetchAndPrepare(ctx context.Context, beside waiting) (next history.Revision, polled poll, err error) {
+func (a *Agent) fetchAndPrepare(ctx context.Context, beside waiting) (next state.Revision, polled poll, err error) {
 	for range 2 {
 		if polled, err = a.fetch(ctx, beside); err != nil {
-			next = history.Revision{}
+			next = state.Revision{}
 		} else {
 			next, err = a.prepare(ctx, polled.fetched)
 		}
@@ -327,7 +327,7 @@ func (a *Agent) fetchAndPrepare(ctx context.Context, beside waiting) (next histo
 	return next, polled, err
 }
 
-func (a *Agent) prepare(ctx context.Context, commit *gitsrc.Commit) (history.Revision, error) {
+func (a *Agent) prepare(ctx context.Context, commit *gitsrc.Commit) (state.Revision, error) {
 	if a.prepared.holds(commit.Hash) {
 		return a.prepared.revision, a.prepared.err
 	}
@@ -343,7 +343,7 @@ func (a *Agent) prepare(ctx context.Context, commit *gitsrc.Commit) (history.Rev
 	if err == nil {
 		content, err = contentID(commit, a.file.fleet)
 	}
-	revision := history.Revision{Manifests: manifests, Overrides: a.file.fleet.Overrides, ContentID: content, Windows: windows, Place: place, Origin: history.Origin{Digest: manifests.Digest(),
+	revision := state.Revision{Manifests: manifests, Overrides: a.file.fleet.Overrides, ContentID: content, Windows: windows, Place: place, Origin: state.Origin{Digest: manifests.Digest(),
 		Commit: commit.Hash, Subject: commit.Subject, Author: commit.Author, Time: commit.Time}}
 	if err != nil {
 		fix := "; push a fix"
@@ -362,7 +362,7 @@ func (a *Agent) prepare(ctx context.Context, commit *gitsrc.Commit) (history.Rev
 }
 
 // remember caches the result of rendering a commit, unless rendering was cancelled or the cache is damaged.
-func (a *Agent) remember(ctx context.Context, revision history.Revision, err error) {
+func (a *Agent) remember(ctx context.Context, revision state.Revision, err error) {
 	if ctx.Err() != nil || errors.Is(err, gitsrc.ErrDamagedCache) {
 		return
 	}

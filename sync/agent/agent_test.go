@@ -18,9 +18,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -77,7 +77,7 @@ func newSite(t *testing.T) *site {
 	if err := os.Mkdir(manifests, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	store, err := history.Open(filepath.Join(dir, "state"))
+	store, err := state.Open(filepath.Join(dir, "state"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,8 +119,8 @@ func (s *site) push(image string) {
 func (s *site) pushTypo() { s.t.Helper(); s.push("etcd:2\", imagePolicy: \"") }
 
 // published is always the last sync as it was published.
-func (s *site) published() *history.LastSync {
-	last := &history.LastSync{}
+func (s *site) published() *state.LastSync {
+	last := &state.LastSync{}
 	s.Publish = func(now status.Node, _ bool) { *last = *now.LastSync }
 	return last
 }
@@ -242,8 +242,8 @@ func TestWithoutGitTheNodeStaysAsItIsAndAChangeIsFinished(t *testing.T) {
 	}
 	s.judge = unhealthyWith("none")
 	s.sync(rollout.Failed)
-	if state := s.History.State(); state.Confirmed.Subject != "etcd:2" || state.InProgress != nil {
-		t.Errorf("state %+v", state)
+	if stored := s.History.State(); stored.Confirmed.Subject != "etcd:2" || stored.InProgress != nil {
+		t.Errorf("state %+v", stored)
 	}
 	last, err := s.Sync(t.Context())
 	if last != rollout.Failed || err == nil || errors.Is(err, context.Canceled) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 const contentFleet = "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: pods, nodeSelector: {}}]\n"
@@ -36,7 +36,7 @@ func TestAgent_PrintedOverrideAllowsOneChange(t *testing.T) {
 	s.put("perch.yaml", contentFleet+"overrides: [{guard: KubeletNotReady, of: kubelet}]\n")
 	s.push("etcd:3.6.3")
 	s.sync(rollout.Confirmed)
-	if len(last.Warnings) != 1 || last.Warnings[0].Kind != history.WarningOverride {
+	if len(last.Warnings) != 1 || last.Warnings[0].Kind != state.WarningOverride {
 		t.Errorf("warnings for the override of earlier releases: %v", last.Warnings)
 	}
 }

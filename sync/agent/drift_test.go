@@ -11,8 +11,8 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // running is an agent at work, and what ends it.
@@ -98,10 +98,10 @@ func TestAFileThatIsDeletedIsPutBack(t *testing.T) {
 	}
 }
 
-func (s *site) lastSync() history.LastSync {
-	last, err := history.ReadLastSync(filepath.Join(filepath.Dir(s.dir), "state"))
+func (s *site) lastSync() state.LastSync {
+	last, err := state.ReadLastSync(filepath.Join(filepath.Dir(s.dir), "state"))
 	if err != nil || last == nil {
-		return history.LastSync{}
+		return state.LastSync{}
 	}
 	return *last
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -84,7 +84,7 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
 	last := func() status.Node { return o.told[len(o.told)-1] }
-	wants := func(want *history.Origin, commit string) bool { return want != nil && want.Commit == commit }
+	wants := func(want *state.Origin, commit string) bool { return want != nil && want.Commit == commit }
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
 	first := s.History.State().Confirmed.Commit
@@ -195,7 +195,7 @@ func TestWhatAnOperatorOfTheFleetWantsIsTriedWithoutAPoll(t *testing.T) {
 	o, looks := s.others(), 0
 	o.again = func() time.Duration {
 		if looks++; looks == 3 { // after the first sync
-			if err := history.AskRetry(s.state(), []string{s.History.State().Rejected[0].Digest}); err != nil {
+			if err := state.AskRetry(s.state(), []string{s.History.State().Rejected[0].Digest}); err != nil {
 				t.Error(err)
 			}
 		}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func unhealthy(health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
@@ -47,8 +47,8 @@ func TestANodeThatIsHeldAtARevisionIsSeenToGetHealthyWithIt(t *testing.T) {
 	s.sync(rollout.Degraded)
 	s.judge = func(health.Want) error { return nil }
 	s.sync(rollout.RolledBack)
-	if state := s.History.State(); state.Phase() != "Confirmed" || state.Confirmed.Digest != first {
-		t.Errorf("the node is %s", state.Phase())
+	if stored := s.History.State(); stored.Phase() != "Confirmed" || stored.Confirmed.Digest != first {
+		t.Errorf("the node is %s", stored.Phase())
 	}
 }
 
@@ -57,7 +57,7 @@ func TestAManifestIsPutBackWhileARevisionWaits(t *testing.T) {
 	for name, wait := range map[string]func(*site){
 		"for a window": func(s *site) { s.fleet("") },
 		"for a held Pod": func(s *site) {
-			s.hold(func(h *history.Holds) { h.Pods = map[string]history.Hold{"kube-system/other": {}} })
+			s.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/other": {}} })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -115,7 +115,7 @@ func TestAWayBackIsNotLeftWhileAPodIsHeld(t *testing.T) {
 		case "etcd:bad":
 			return &health.UnhealthyError{Reason: "it crashes"}
 		case "etcd:1":
-			s.hold(func(h *history.Holds) { h.Pods = map[string]history.Hold{"kube-system/etcd": {}} })
+			s.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/etcd": {}} })
 			s.push("etcd:fixed")
 			select {
 			case <-ctx.Done():
@@ -146,21 +146,21 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 		return nil
 	}
 	order := func(since time.Time) {
-		s.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: first, Since: since} })
+		s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: first, Since: since} })
 	}
 	order(time.Now().Add(-time.Second))
 	s.sync(rollout.RolledBack)
-	state := s.History.State()
-	if len(state.Deferred) != 1 {
-		t.Fatalf("%+v", state.Deferred)
+	stored := s.History.State()
+	if len(stored.Deferred) != 1 {
+		t.Fatalf("%+v", stored.Deferred)
 	}
-	if state.Deferred[0].Unhealthy {
+	if stored.Deferred[0].Unhealthy {
 		t.Error("it is said to have been unhealthy")
 	}
 	due := func(unhealthy bool) {
-		state := s.History.State()
-		state.Deferred[0].Until, state.Deferred[0].Unhealthy = time.Now().Add(-2*time.Second), unhealthy
-		if err := s.History.Save(state); err != nil {
+		stored := s.History.State()
+		stored.Deferred[0].Until, stored.Deferred[0].Unhealthy = time.Now().Add(-2*time.Second), unhealthy
+		if err := s.History.Save(stored); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -21,7 +21,7 @@ func (a *Agent) Status() status.Node {
 }
 
 // publish publishes the node's status. It includes the sync that has just ended, even one that was cancelled and is not recorded.
-func (a *Agent) publish(synced *history.LastSync) {
+func (a *Agent) publish(synced *state.LastSync) {
 	if a.Publish == nil {
 		return
 	}
@@ -51,7 +51,7 @@ func (a *Agent) polled() string {
 }
 
 // refusal returns why this sync's commit is refused. It is nil if the commit runs or waits, or if there was none.
-func (a *Agent) refusal(outcome rollout.Outcome, err error) *history.Refusal {
+func (a *Agent) refusal(outcome rollout.Outcome, err error) *state.Refusal {
 	if err == nil {
 		return nil
 	}
@@ -60,9 +60,9 @@ func (a *Agent) refusal(outcome rollout.Outcome, err error) *history.Refusal {
 	switch {
 	case refusal != nil:
 	case newest != nil && newest.Commit == a.last.Commit && newest.Unusable != "":
-		refusal = &history.Refusal{Reason: history.ReasonContent}
+		refusal = &state.Refusal{Reason: state.ReasonContent}
 	case outcome == rollout.Refused:
-		refusal = &history.Refusal{Reason: history.ReasonRolledBack}
+		refusal = &state.Refusal{Reason: state.ReasonRolledBack}
 	default:
 		return nil
 	}
@@ -73,32 +73,32 @@ func (a *Agent) refusal(outcome rollout.Outcome, err error) *history.Refusal {
 }
 
 // refusalOf returns the reason that an error gives for a refusal, or nil.
-func refusalOf(err error) *history.Refusal {
+func refusalOf(err error) *state.Refusal {
 	var ofGit *gitsrc.Refusal
 	var objections *guard.Error
 	var no *rollout.No
 	reason := ""
 	switch first := ofFirst(err); {
 	case errors.As(err, &ofGit):
-		return &history.Refusal{Reason: ofGit.Reason, Commit: ofGit.Commit}
+		return &state.Refusal{Reason: ofGit.Reason, Commit: ofGit.Commit}
 	case errors.As(err, new(*gitsrc.LimitError)):
-		reason = history.ReasonLimit
+		reason = state.ReasonLimit
 	case errors.Is(first, gitsrc.ErrCorrupt):
-		reason = history.ReasonCorrupt
+		reason = state.ReasonCorrupt
 	case errors.Is(first, gitsrc.ErrNoRef):
-		reason = history.ReasonNoRef
+		reason = state.ReasonNoRef
 	case errors.As(err, new(*rule.Refused)):
-		reason = history.ReasonElsewhere
+		reason = state.ReasonElsewhere
 	case errors.As(err, &objections):
-		reason = history.ReasonGuard + string(objections.Objections[0].Guard)
+		reason = state.ReasonGuard + string(objections.Objections[0].Guard)
 	case errors.As(err, new(*images.UnavailableError)), errors.As(err, &no) && no.For == rollout.ForImages:
-		reason = history.ReasonImage
+		reason = state.ReasonImage
 	case no != nil && no.For == rollout.ForSecrets:
-		reason = history.ReasonSecret
+		reason = state.ReasonSecret
 	case no != nil && no.For == rollout.ForStandIn && no.Refuses != nil:
-		reason = history.ReasonContent
+		reason = state.ReasonContent
 	default:
 		return nil
 	}
-	return &history.Refusal{Reason: reason}
+	return &state.Refusal{Reason: reason}
 }

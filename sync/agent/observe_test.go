@@ -9,8 +9,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -76,7 +76,7 @@ func TestAManifestThatIsPutRightHidesNothingAboutGit(t *testing.T) {
 	s.remove()
 	s.soon("it is put right", func() bool {
 		records := published.get().Records
-		return len(records) > 0 && records[len(records)-1].Outcome == history.Healed
+		return len(records) > 0 && records[len(records)-1].Outcome == state.Healed
 	})
 	if last := published.get().LastSync; last.Outcome != "Failed" || last.Refused == nil || last.Error == "" {
 		t.Errorf("published is %+v", last)
@@ -87,7 +87,7 @@ func TestAnEditThatStaysForAHoldHidesNothingAboutGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
-	s.hold(func(h *history.Holds) { h.Node = &history.Hold{} })
+	s.hold(func(h *state.Holds) { h.Node = &state.Hold{} })
 	s.pushTypo()
 	published := s.latest()
 	s.running(t, "0 3 1 1 *")

@@ -11,8 +11,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // An operator does not wait for the result on what only puts the node right, nor on a fix that has replaced a bad commit.
@@ -73,14 +73,14 @@ func TestARollbackIsDoneWhateverClockPutItsRevisionOff(t *testing.T) {
 	s.sync(rollout.RolledBack)
 	s.push("etcd:1")
 	s.sync(rollout.Unchanged)
-	state := s.History.State()
-	state.Deferred[0].RejectedAt = time.Now().Add(time.Hour)
-	state.Deferred[0].Until = time.Now().Add(2 * time.Hour)
-	if err := s.History.Save(state); err != nil {
+	stored := s.History.State()
+	stored.Deferred[0].RejectedAt = time.Now().Add(time.Hour)
+	stored.Deferred[0].Until = time.Now().Add(2 * time.Hour)
+	if err := s.History.Save(stored); err != nil {
 		t.Fatal(err)
 	}
-	s.hold(func(h *history.Holds) {
-		h.Node = &history.Hold{Revision: second, Since: time.Now().UTC().Truncate(time.Second)}
+	s.hold(func(h *state.Holds) {
+		h.Node = &state.Hold{Revision: second, Since: time.Now().UTC().Truncate(time.Second)}
 	})
 	s.sync(rollout.Confirmed)
 	if s.image() != "etcd:2" {
@@ -105,8 +105,8 @@ func TestARollbackFurtherBackLeavesABadRevisionBlocked(t *testing.T) {
 	}
 	s.push("etcd:bad")
 	s.sync(rollout.Confirmed)
-	if state := s.History.State(); s.image() != "etcd:1" || len(state.Rejected) != 1 {
-		t.Errorf("it runs %s, and blocked are %+v", s.image(), state.Rejected)
+	if stored := s.History.State(); s.image() != "etcd:1" || len(stored.Rejected) != 1 {
+		t.Errorf("it runs %s, and blocked are %+v", s.image(), stored.Rejected)
 	}
 }
 
@@ -141,9 +141,9 @@ func TestARollbackFurtherBackDoesNotWaitForTheOneInProgress(t *testing.T) {
 	}
 	s.push("etcd:bad")
 	s.sync(rollout.Confirmed)
-	state := s.History.State()
-	if s.image() != "etcd:1" || len(state.Deferred) != 0 || len(state.Rejected) != 1 || !state.Rejected[0].Until.IsZero() {
-		t.Errorf("it runs %s, blocks %+v and backs off from %+v", s.image(), state.Rejected, state.Deferred)
+	stored := s.History.State()
+	if s.image() != "etcd:1" || len(stored.Deferred) != 0 || len(stored.Rejected) != 1 || !stored.Rejected[0].Until.IsZero() {
+		t.Errorf("it runs %s, blocks %+v and backs off from %+v", s.image(), stored.Rejected, stored.Deferred)
 	}
 }
 
@@ -163,7 +163,7 @@ func TestARollbackToWhatTheNodeBacksOffFromReplacesAChange(t *testing.T) {
 			s.push("etcd:fixed")
 		case image(want) == "etcd:fixed":
 			second := s.History.State().Deferred[0].Digest
-			s.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: second, Since: time.Now().Add(time.Second)} })
+			s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: second, Since: time.Now().Add(time.Second)} })
 			s.Steer()
 		default:
 			return nil
@@ -260,8 +260,8 @@ func TestWhatARollbackHasWaitedForIsForgottenOnceItIsReleased(t *testing.T) {
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(rollout.Confirmed)
-	s.hold(func(h *history.Holds) {
-		h.Node, h.Pods = &history.Hold{Revision: first}, map[string]history.Hold{"kube-system/etcd": {}}
+	s.hold(func(h *state.Holds) {
+		h.Node, h.Pods = &state.Hold{Revision: first}, map[string]state.Hold{"kube-system/etcd": {}}
 	})
 	s.push("etcd:3")
 	s.Source = asked{s.Source, func() { s.hold(release) }}

@@ -4,21 +4,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // A schedule of once a day must not make a node miss its window: the loop looks again when it opens.
 func TestWhatWaitsForATimeIsOverdueThen(t *testing.T) {
 	for name, c := range map[string]struct {
-		waits *history.Waits
+		waits *state.Waits
 		want  bool
 	}{
 		"nothing waits":         {nil, false},
-		"it waits for somebody": {&history.Waits{For: "hold"}, false},
-		"its time is to come":   {&history.Waits{Until: time.Now().Add(time.Minute)}, false},
-		"its time has come":     {&history.Waits{Until: time.Now().Add(-time.Second)}, true},
+		"it waits for somebody": {&state.Waits{For: "hold"}, false},
+		"its time is to come":   {&state.Waits{Until: time.Now().Add(time.Minute)}, false},
+		"its time has come":     {&state.Waits{Until: time.Now().Add(-time.Second)}, true},
 	} {
-		a := &Agent{last: history.LastSync{Waits: c.waits}}
+		a := &Agent{last: state.LastSync{Waits: c.waits}}
 		if got := a.overdue(); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
@@ -27,12 +27,12 @@ func TestWhatWaitsForATimeIsOverdueThen(t *testing.T) {
 
 // Nor must it make a node back off for a day: all others wait for what comes of the next try.
 func TestABackOffIsOverOnceItsTimeHasCome(t *testing.T) {
-	store, err := history.Open(t.TempDir())
+	store, err := state.Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close() //nolint:errcheck // nothing of it is used any more
-	wanted := history.Origin{Digest: "d"}
+	wanted := state.Origin{Digest: "d"}
 	synced := time.Now().Add(-time.Hour)
 	for name, c := range map[string]struct {
 		digest string
@@ -44,10 +44,10 @@ func TestABackOffIsOverOnceItsTimeHasCome(t *testing.T) {
 		"it was looked at since":       {"d", synced.Add(-time.Minute), false},
 		"Git names another one by now": {"other", time.Now().Add(-time.Minute), false},
 	} {
-		if err := store.Save(history.State{Deferred: history.Rejections{{Origin: history.Origin{Digest: c.digest}, RejectedAt: synced, Until: c.until}}}); err != nil {
+		if err := store.Save(state.State{Deferred: state.Rejections{{Origin: state.Origin{Digest: c.digest}, RejectedAt: synced, Until: c.until}}}); err != nil {
 			t.Fatal(err)
 		}
-		a := &Agent{History: store, last: history.LastSync{Time: synced, Wanted: &wanted}}
+		a := &Agent{History: store, last: state.LastSync{Time: synced, Wanted: &wanted}}
 		if got := a.overdue(); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
@@ -56,12 +56,12 @@ func TestABackOffIsOverOnceItsTimeHasCome(t *testing.T) {
 
 // A node whose clock was years ahead when it last saw a commit notices all the same that no more come.
 func TestAClockThatWasAheadDoesNotKeepTheAlarmQuiet(t *testing.T) {
-	store, err := history.Open(t.TempDir())
+	store, err := state.Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close() //nolint:errcheck // nothing of it is used any more
-	a := &Agent{History: store, last: history.LastSync{Verified: time.Now().AddDate(4, 0, 0)}}
+	a := &Agent{History: store, last: state.LastSync{Verified: time.Now().AddDate(4, 0, 0)}}
 	if at := a.verified(); time.Until(at) > 0 {
 		t.Errorf("a commit was last seen in the future, at %s", at)
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
@@ -34,20 +34,20 @@ func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
 		{"a guard", "guard:EtcdVersion", "c", rollout.Refused, fmt.Errorf("x: %w", objection), "c", ""},
 		{"a guard, while something was put right", "guard:EtcdVersion", "c", rollout.Confirmed, errors.Join(objection, nil), "c", ""},
 		{"an image", "image", "c", rollout.Refused, fmt.Errorf("x: %w", &images.UnavailableError{Image: "i"}), "c", ""},
-		{"an image that nobody can tell of", "image", "c", rollout.Refused, &rollout.No{Waits: history.Waits{For: rollout.ForImages}, Refuses: errors.New("the container runtime does not answer")}, "c", ""},
-		{"a stand-in", "content", "c", rollout.Refused, &rollout.No{Waits: history.Waits{For: rollout.ForStandIn}, Refuses: errors.New("health.mode is none")}, "c", ""},
-		{"a stand-in waits", "", "", rollout.Held, &rollout.No{Waits: history.Waits{For: rollout.ForStandIn}}, "c", ""},
+		{"an image that nobody can tell of", "image", "c", rollout.Refused, &rollout.No{Waits: state.Waits{For: rollout.ForImages}, Refuses: errors.New("the container runtime does not answer")}, "c", ""},
+		{"a stand-in", "content", "c", rollout.Refused, &rollout.No{Waits: state.Waits{For: rollout.ForStandIn}, Refuses: errors.New("health.mode is none")}, "c", ""},
+		{"a stand-in waits", "", "", rollout.Held, &rollout.No{Waits: state.Waits{For: rollout.ForStandIn}}, "c", ""},
 		{"another node has rolled it back", "elsewhere", "c", rollout.Refused, errors.Join(&rule.Refused{Reason: "was rolled back on node cp-2"}, nil), "c", ""},
 		{"it was rolled back", "taken-back", "c", rollout.Refused, errors.New("was blocked"), "c", ""},
 		{"it is being rolled back", "", "", rollout.RolledBack, errors.New("was rolled back"), "c", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a := &Agent{last: history.LastSync{Commit: c.named, Newest: &history.Newest{Commit: "c", Unusable: c.unusable}}}
+			a := &Agent{last: state.LastSync{Commit: c.named, Newest: &state.Newest{Commit: "c", Unusable: c.unusable}}}
 			got := a.refusal(c.outcome, c.err)
 			if got == nil && c.reason == "" {
 				return
 			}
-			if want := (history.Refusal{Reason: c.reason, Commit: c.commit}); got == nil || *got != want {
+			if want := (state.Refusal{Reason: c.reason, Commit: c.commit}); got == nil || *got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		})

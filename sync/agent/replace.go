@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/pause"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -56,7 +56,7 @@ func (a *Agent) pollForFix(ctx context.Context, cancel context.CancelCauseFunc, 
 }
 
 // replacement is the revision to run instead of a failing change: the operator's, unless the rollback leads there anyway, else the newest commit.
-func (a *Agent) replacement(ctx context.Context, failing *rollout.Failing) (history.Revision, error) {
+func (a *Agent) replacement(ctx context.Context, failing *rollout.Failing) (state.Revision, error) {
 	if digest := a.heldAt(); digest != "" && !failing.State.ReturnsTo(digest) {
 		return a.History.Load(digest)
 	}
@@ -65,7 +65,7 @@ func (a *Agent) replacement(ctx context.Context, failing *rollout.Failing) (hist
 
 // isOpposed reports whether another node has blocked a commit, or backs off from it. The latter is enough here, since the rollback will probably
 // succeed. Other nodes have no say about a revision that an operator has chosen.
-func (a *Agent) isOpposed(ctx context.Context, next history.Revision) bool {
+func (a *Agent) isOpposed(ctx context.Context, next state.Revision) bool {
 	return a.Fleet != nil && !next.Kept && a.Fleet.Against(ctx, status.Node{Wanted: &next.Origin, Place: &next.Place}) != nil
 }
 
@@ -81,7 +81,7 @@ var errOther = errors.New("another commit is named by Git now")
 
 // current polls once more before a revision is begun that has waited for a slot or for images. Somebody may have pushed a fix meanwhile, or removed the
 // commit. If Git does not answer, the revision is begun.
-func (a *Agent) current(ctx context.Context, next history.Revision) error {
+func (a *Agent) current(ctx context.Context, next state.Revision) error {
 	if next.Kept || a.fetched != nil && time.Since(a.fetchedAt) < recently {
 		return nil
 	}
@@ -110,7 +110,7 @@ type abortedRollback struct {
 
 // mayTry reports whether to abort a rollback for a revision. That is done once for each revision, since some checks fail only when it is applied. A
 // missing image is requested once a minute.
-func (l *abortedRollback) mayTry(failing *rollout.Failing, next history.Revision) bool {
+func (l *abortedRollback) mayTry(failing *rollout.Failing, next state.Revision) bool {
 	change := failing.Change.To.Digest + failing.Change.Started.String()
 	if l.change != change || l.digest != next.Digest {
 		*l = abortedRollback{change: change, digest: next.Digest}
@@ -123,6 +123,6 @@ func (l *abortedRollback) mayTry(failing *rollout.Failing, next history.Revision
 }
 
 // hasImages pulls the newer commit's images while the rollback goes on: a pull must not keep an unhealthy node waiting.
-func (a *Agent) hasImages(ctx context.Context, failing *rollout.Failing, next history.Revision) bool {
+func (a *Agent) hasImages(ctx context.Context, failing *rollout.Failing, next state.Revision) bool {
 	return a.Rollout.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(next.Manifests), failing.Knows)) == nil
 }

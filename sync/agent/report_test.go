@@ -10,8 +10,8 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Whom a node waits for, and since when, is another text at each look.
@@ -22,7 +22,7 @@ func TestANodeThatWaitsForOthersSaysSoSeldom(t *testing.T) {
 		log.SetOutput(&out)
 		var r reporter
 		waits := func(reason, what string) {
-			r.report(t.Context(), log, rollout.Held, &rollout.No{Waits: history.Waits{For: what, Reason: reason}})
+			r.report(t.Context(), log, rollout.Held, &rollout.No{Waits: state.Waits{For: what, Reason: reason}})
 			time.Sleep(20 * time.Second)
 		}
 		said := func(want ...string) {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // startsLate has a new agent run that polls Git for the first time after an hour, or nearly.
@@ -33,11 +33,11 @@ func TestWhatADeadAgentWasDoingIsNotShownForLong(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
-	if err := s.History.SaveProgress(history.Progress{Step: "pulling image etcd:2", Since: time.Now()}); err != nil {
+	if err := s.History.SaveProgress(state.Progress{Step: "pulling image etcd:2", Since: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
 	s.startsLate()
-	s.soon("nothing is being done", func() bool { return history.ReadProgress(s.state()) == nil })
+	s.soon("nothing is being done", func() bool { return state.ReadProgress(s.state()) == nil })
 }
 
 // The agent was down when an operator rolled the node back.
@@ -69,7 +69,7 @@ func TestARollbackThatFailsIsNotTriedAtEachSyncSinceAClockWasAhead(t *testing.T)
 		}
 		return nil
 	}
-	s.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: first, Since: time.Now().Add(time.Hour)} })
+	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: first, Since: time.Now().Add(time.Hour)} })
 	for range 5 {
 		s.Sync(t.Context()) //nolint:errcheck // how often it is tried is the question
 	}
@@ -92,11 +92,11 @@ func TestARetryIsAlsoAboutTheRevisionThatANodeIsHeldAt(t *testing.T) {
 		}
 		return nil
 	}
-	s.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: first, Since: time.Now().Add(-time.Second)} })
+	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: first, Since: time.Now().Add(-time.Second)} })
 	s.sync(rollout.RolledBack)
-	state := s.History.State()
-	state.Deferred[0].Unhealthy = true // as where Pods were unhealthy before
-	if err := s.History.Save(state); err != nil {
+	stored := s.History.State()
+	stored.Deferred[0].Unhealthy = true // as where Pods were unhealthy before
+	if err := s.History.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	s.judge = func(health.Want) error { return nil }

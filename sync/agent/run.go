@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Run syncs at its start, on the schedule, and on request, until the context ends. In between it undoes edits by hand in staticPodPath. Errors are
@@ -14,12 +14,12 @@ import (
 func (a *Agent) Run(ctx context.Context, pace Pace, asked <-chan struct{}) {
 	folder := a.watchFolder(ctx)
 	defer folder.stop()
-	a.History.SaveProgress(history.Progress{}) //nolint:errcheck // of an agent that was killed; the end of the next sync says so
+	a.History.SaveProgress(state.Progress{}) //nolint:errcheck // of an agent that was killed; the end of the next sync says so
 	a.publish(nil)
 	// A heal before the first poll updates the recorded sync.
 	a.last = a.History.LastSync()
-	state, ordered := a.History.State(), a.heldAt()
-	if state.InProgress == nil && state.Confirmed != nil && (ordered == "" || ordered == state.Confirmed.Digest) { // else a change is unfinished, or an operator is waiting
+	stored, ordered := a.History.State(), a.heldAt()
+	if stored.InProgress == nil && stored.Confirmed != nil && (ordered == "" || ordered == stored.Confirmed.Digest) { // else a change is unfinished, or an operator is waiting
 		a.healNow(ctx)
 		a.settle(ctx) // the previous process may have left a slot that others wait for
 		a.wait(ctx, time.Now().Add(pace.jitter()), asked, folder.changed)
@@ -91,7 +91,7 @@ func (a *Agent) healNow(ctx context.Context) {
 		return
 	}
 	a.last.Drift = a.drift.seen
-	var synced *history.LastSync
+	var synced *state.LastSync
 	if outcome != rollout.Unchanged && outcome != rollout.Interrupted {
 		a.reportDegraded(outcome, err)
 		if outcome != rollout.Confirmed && outcome != rollout.Held || a.last.Polled != "failed" && a.last.Refused == nil && a.last.Waits == nil {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -66,7 +66,7 @@ func (s *sealed) refused() string {
 		s.t.Error("the Pod was changed all the same")
 	}
 	last := s.History.LastSync()
-	if last.Refused == nil || last.Refused.Reason != history.ReasonSecret {
+	if last.Refused == nil || last.Refused.Reason != state.ReasonSecret {
 		s.t.Errorf("it is refused for %+v", last.Refused)
 	}
 	return last.Error
@@ -200,7 +200,7 @@ func TestANewRecipientRestartsNothingAndIsKept(t *testing.T) {
 }
 
 // wantWarning checks that the status has a warning of a kind that contains all parts.
-func (s *sealed) wantWarning(kind history.WarningKind, parts ...string) {
+func (s *sealed) wantWarning(kind state.WarningKind, parts ...string) {
 	s.t.Helper()
 	warnings := s.History.LastSync().Warnings
 	for _, warning := range warnings {
@@ -245,7 +245,7 @@ func TestSecrets_WarnsWhenUpdatekeysDropsTheNode(t *testing.T) {
 		t.Errorf("warnings of the preview = %q, %v; want one", preview.Warnings, err)
 	}
 	s.sync(rollout.Unchanged)
-	s.wantWarning(history.WarningSecrets, "kube-system/etcd", "pods/encryption.yaml", "sops updatekeys")
+	s.wantWarning(state.WarningSecrets, "kube-system/etcd", "pods/encryption.yaml", "sops updatekeys")
 
 	s.push("etcd:3.6.1", text)
 	s.sync(rollout.Unchanged)
@@ -259,7 +259,7 @@ func TestSecrets_WarnsWhenFilesAndKeyAreLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.sync(rollout.Unchanged)
-	s.wantWarning(history.WarningVolumes, "kube-system/etcd", "are missing", s.identity)
+	s.wantWarning(state.WarningVolumes, "kube-system/etcd", "are missing", s.identity)
 
 	s.key("age.txt")
 	s.sync(rollout.Unchanged)
@@ -276,7 +276,7 @@ func TestSecrets_MissingIdentityOnlyWarns(t *testing.T) {
 	s.key("age.txt")
 	s.push("etcd:3.6.1", s.sops("encrypted/encryption.yaml"))
 	s.sync(rollout.Confirmed)
-	s.wantWarning(history.WarningSecrets, deleted, "remove it from secrets.identities")
+	s.wantWarning(state.WarningSecrets, deleted, "remove it from secrets.identities")
 	s.wantWarningCount(1)
 }
 

@@ -8,24 +8,24 @@ import (
 
 	"github.com/perch-gitops/perch/internal/pause"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // acquire asks for a rollout slot for a revision. That is not recorded as the target yet, so it is put into the status here.
-func (a *Agent) acquire(ctx context.Context, next history.Revision, etcd bool) error {
+func (a *Agent) acquire(ctx context.Context, next state.Revision, etcd bool) error {
 	now := a.Status()
-	now.Wanted, now.Place, now.Waits = &next.Origin, &next.Place, &history.Waits{For: rollout.ForSlot}
+	now.Wanted, now.Place, now.Waits = &next.Origin, &next.Place, &state.Waits{For: rollout.ForSlot}
 	err := a.Fleet.Acquire(ctx, now, etcd)
 	if wait, is := errors.AsType[*rule.NotNow](err); is {
-		return &rollout.No{Waits: history.Waits{For: rollout.ForSlot, Reason: wait.Reason, Again: time.Now().Add(wait.After)}}
+		return &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: wait.Reason, Again: time.Now().Add(wait.After)}}
 	}
 	return err
 }
 
 // against returns an error if another node has blocked a revision that is to repair this one. A node that only backs off from it does not count: this
 // node is down already.
-func (a *Agent) against(ctx context.Context, next history.Revision) error {
+func (a *Agent) against(ctx context.Context, next state.Revision) error {
 	now := a.Status()
 	now.Wanted, now.Place = &next.Origin, &next.Place
 	err := a.Fleet.Against(ctx, now)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func TestAServerThatStopsAnsweringDoesNotEndTheAlarm(t *testing.T) {
@@ -39,8 +39,8 @@ func TestHealingAtTheStartKeepsWhenACommitWasVerified(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
-	state := filepath.Join(filepath.Dir(s.dir), "state")
-	before, err := history.ReadLastSync(state)
+	stored := filepath.Join(filepath.Dir(s.dir), "state")
+	before, err := state.ReadLastSync(stored)
 	if err != nil || before.Verified.IsZero() {
 		t.Fatal(before, err)
 	}
@@ -66,7 +66,7 @@ func TestHealingAtTheStartKeepsWhenACommitWasVerified(t *testing.T) {
 	time.Sleep(500 * time.Millisecond)
 	cancel()
 	<-ended
-	after, err := history.ReadLastSync(state)
+	after, err := state.ReadLastSync(stored)
 	if err != nil || !after.Verified.Equal(before.Verified) || after.Commit != before.Commit {
 		t.Errorf("recorded before: %+v\nand after it was healed: %+v, %v", before, after, err)
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Alarms say after what time silence is suspicious: an attacker who holds back commits can keep a node at a vulnerable one. 0: never.
@@ -87,8 +87,8 @@ func ofFirst(err error) error {
 }
 
 // noteNewest records the newest commit for the status. A failed poll leaves the record as it is.
-func (a *Agent) noteNewest(named history.Origin, err error) {
-	newest := history.Newest{Commit: named.Commit, Subject: named.Subject, Unusable: text(err)}
+func (a *Agent) noteNewest(named state.Origin, err error) {
+	newest := state.Newest{Commit: named.Commit, Subject: named.Subject, Unusable: text(err)}
 	if refusal, is := errors.AsType[*gitsrc.Refusal](ofFirst(err)); is {
 		newest.Commit = refusal.Commit
 	}

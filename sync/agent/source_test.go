@@ -16,8 +16,8 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -114,8 +114,8 @@ func TestSilenceRaisesTheAlarmOnce(t *testing.T) {
 	if log := s.sync(rollout.Failed); log != "" {
 		t.Errorf("it is said again: %s", log)
 	}
-	state := filepath.Join(filepath.Dir(s.dir), "state")
-	if last, err := history.ReadLastSync(state); err != nil || last.Alarm == "" || last.Verified.IsZero() {
+	stored := filepath.Join(filepath.Dir(s.dir), "state")
+	if last, err := state.ReadLastSync(stored); err != nil || last.Alarm == "" || last.Verified.IsZero() {
 		t.Errorf("recorded is %+v, %v", last, err)
 	}
 	s.Alarms = agent.Alarms{Unverified: time.Hour, Age: time.Hour}
@@ -221,7 +221,7 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "source.url gives no commit") || !strings.Contains(log, "but on a mirror alone") {
 		t.Errorf("log: %s", log)
 	}
-	last, err := history.ReadLastSync(filepath.Join(filepath.Dir(s.dir), "state"))
+	last, err := state.ReadLastSync(filepath.Join(filepath.Dir(s.dir), "state"))
 	if err != nil || !last.Verified.Equal(verified) || !strings.Contains(last.Fallback, s.bare) || last.Error != "" {
 		t.Errorf("recorded is %+v, %v; the first place last named a good commit at %s", last, err, verified)
 	}

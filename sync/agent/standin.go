@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // standInInterval is how often stand-ins are checked.
@@ -25,7 +25,7 @@ func (a *Agent) standIn(ctx context.Context) {
 		return
 	}
 	for _, s := range now {
-		known := func(before history.StandIn) bool {
+		known := func(before state.StandIn) bool {
 			return before.Pod == s.Pod && wording(before.Problem) == wording(s.Problem)
 		}
 		if s.Problem != "" && !slices.ContainsFunc(last.StandIns, known) {

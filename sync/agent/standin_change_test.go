@@ -17,10 +17,10 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // balancedNode is a node that reaches its API server through a load balancer, for which it has a stand-in. Its app is ready only while a balancer runs.
@@ -89,7 +89,7 @@ func (n interruptedNode) Wait(ctx context.Context, _ health.Want) error {
 	return context.Cause(ctx)
 }
 
-func revisionWithStandIn(t *testing.T, commit, appImage string) history.Revision {
+func revisionWithStandIn(t *testing.T, commit, appImage string) state.Revision {
 	var set render.Manifests
 	for name, pod := range map[string]string{
 		"app":      "metadata: {name: app, namespace: kube-system}\nspec: {containers: [{name: c, image: '" + appImage + "'}]}",
@@ -102,7 +102,7 @@ func revisionWithStandIn(t *testing.T, commit, appImage string) history.Revision
 		set = append(set, manifest)
 	}
 	set.Sort()
-	return history.Revision{Manifests: set, Origin: history.Origin{Digest: set.Digest(), Commit: strings.Repeat(commit, 40)}}
+	return state.Revision{Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat(commit, 40)}}
 }
 
 // The power fails during a change, and the node boots without its API server.
@@ -124,7 +124,7 @@ func TestStandIn_StartsAndStopsDuringAChange(t *testing.T) {
 				if test.normalPodAfter > 0 {
 					node.normalPodAt = time.Now().Add(test.normalPodAfter)
 				}
-				store, err := history.Open(t.TempDir())
+				store, err := state.Open(t.TempDir())
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -153,9 +153,9 @@ func TestStandIn_StartsAndStopsDuringAChange(t *testing.T) {
 				stop()
 				synctest.Wait()
 
-				state := store.State()
-				if state.InProgress != nil || state.Confirmed.Commit != strings.Repeat(test.wantCommit, 40) {
-					t.Errorf("confirmed %+v with change %+v, want commit %s and no change", state.Confirmed, state.InProgress, test.wantCommit)
+				stored := store.State()
+				if stored.InProgress != nil || stored.Confirmed.Commit != strings.Repeat(test.wantCommit, 40) {
+					t.Errorf("confirmed %+v with change %+v, want commit %s and no change", stored.Confirmed, stored.InProgress, test.wantCommit)
 				}
 				if node.has("balancer.yaml") == node.hasNormalPod() {
 					t.Errorf("the stand-in runs: %t; the normal Pod runs: %t", node.has("balancer.yaml"), node.hasNormalPod())

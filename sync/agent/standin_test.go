@@ -16,10 +16,10 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // silentGit is a server that never answers.
@@ -43,8 +43,8 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				dir, state := t.TempDir(), t.TempDir()
-				store, err := history.Open(state)
+				dir, stored := t.TempDir(), t.TempDir()
+				store, err := state.Open(stored)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -61,7 +61,7 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 					t.Fatal(err)
 				}
 				set := render.Manifests{manifest}
-				if outcome, err := r.Apply(t.Context(), history.Revision{Manifests: set, Origin: history.Origin{Digest: set.Digest(), Commit: strings.Repeat("c", 40)}}, rollout.Options{}); outcome != rollout.Confirmed {
+				if outcome, err := r.Apply(t.Context(), state.Revision{Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat("c", 40)}}, rollout.Options{}); outcome != rollout.Confirmed {
 					t.Fatal(outcome, err)
 				}
 				a := &agent.Agent{Source: silentGit{}, Rollout: r, History: store, Log: log, Watch: func(ctx context.Context, _ chan<- struct{}) { <-ctx.Done() }}
@@ -78,8 +78,8 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 				if err != nil || len(files) != 1 || looks > 0 != c.looks {
 					t.Errorf("in place %v, %v, after %d looks", files, err, looks)
 				}
-				last, err := history.ReadLastSync(state)
-				if err != nil || slices.ContainsFunc(last.StandIns, func(s history.StandIn) bool { return s.Runs }) != c.looks {
+				last, err := state.ReadLastSync(stored)
+				if err != nil || slices.ContainsFunc(last.StandIns, func(s state.StandIn) bool { return s.Runs }) != c.looks {
 					t.Errorf("%+v, %v", last, err)
 				}
 			})

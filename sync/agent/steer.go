@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
-// An operator steers a node with holds (history.Holds) and retries. Holds are read anew at each decision, and count from the moment they are on the
+// An operator steers a node with holds (state.Holds) and retries. Holds are read anew at each decision, and count from the moment they are on the
 // disk. A hold neither waits for a change in progress nor stops it. `perch rollback` interrupts a change that goes forward.
 
 var errSteered = errors.New("an operator wants another revision")
@@ -62,7 +62,7 @@ func (a *Agent) Steer() {
 	}
 }
 
-// Retry makes the next sync request missing images again. Which revisions to retry is on the disk; see history.AskRetry. A revision that is rolled back
+// Retry makes the next sync request missing images again. Which revisions to retry is on the disk; see state.AskRetry. A revision that is rolled back
 // after the request is not among them. Any goroutine may call it.
 func (a *Agent) Retry() { a.steering.want(func(q *request) { q.retry = true }) }
 
@@ -117,18 +117,18 @@ func (s *steering) setCancel(cancel context.CancelCauseFunc) {
 // since a rollback first could take a whole deadline and restart Pods once more. If it cannot be begun, the change is rolled back, and the reason is
 // reported afterwards. For a change that is being rolled back, see pollForFix. obey reports whether it has begun the revision.
 func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollout.Outcome, err error) {
-	state := a.History.State()
-	if err := a.tryAgain(q.retry); err != nil && state.InProgress == nil { // else the change comes to its end first: it may be what has filled the disk
+	stored := a.History.State()
+	if err := a.tryAgain(q.retry); err != nil && stored.InProgress == nil { // else the change comes to its end first: it may be what has filled the disk
 		return true, rollout.Failed, err
 	}
-	if state.InProgress == nil {
+	if stored.InProgress == nil {
 		return false, rollout.Unchanged, nil
 	}
 	hold := a.History.Holds().Node
-	if hold == nil || hold.Revision == "" || state.InProgress.To.Digest == hold.Revision {
+	if hold == nil || hold.Revision == "" || stored.InProgress.To.Digest == hold.Revision {
 		return false, rollout.Unchanged, nil
 	}
-	if !state.InProgress.RolledBack() && !state.ReturnsTo(hold.Revision) && hold.File == "" {
+	if !stored.InProgress.RolledBack() && !stored.ReturnsTo(hold.Revision) && hold.File == "" {
 		outcome, err := a.interruptible(ctx, q, a.applyHeld)
 		if a.steering.wasSteered() { // the operator has changed the target again, and the sync restarts
 			return true, outcome, err
@@ -141,7 +141,7 @@ func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollou
 			return true, outcome, err
 		}
 	}
-	_, err = a.Rollout.RollBack(fmt.Sprintf("an operator wants revision %s", history.Origin{Digest: hold.Revision}.Short()))
+	_, err = a.Rollout.RollBack(fmt.Sprintf("an operator wants revision %s", state.Origin{Digest: hold.Revision}.Short()))
 	a.rollingBack.report(ctx, a.Log, rollout.Failed, err)
 	return false, rollout.Unchanged, nil // a change that cannot be rolled back comes to its end
 }
@@ -201,7 +201,7 @@ func (a *Agent) applyHeld(ctx context.Context, q request) (rollout.Outcome, erro
 	}
 	revision.Overrides, a.last.Commit = hold.Overrides, revision.Commit
 	o := a.options(q)
-	o.Current = func(context.Context, history.Revision) error { // its images may have taken an hour
+	o.Current = func(context.Context, state.Revision) error { // its images may have taken an hour
 		if a.heldAt() != hold.Revision {
 			return errOther
 		}
@@ -217,20 +217,20 @@ func (a *Agent) applyHeld(ctx context.Context, q request) (rollout.Outcome, erro
 // triedSince reports whether the held revision has proved unhealthy since the operator chose it. It is then not tried again: each try would be an
 // outage. After other failures, such as a full disk, it is retried with back-off. Failures before the order do not count: the operator has chosen it all
 // the same.
-func (a *Agent) triedSince(hold history.Hold) (bool, error) {
-	state := a.History.State()
-	i := slices.IndexFunc(state.Deferred, func(r history.Rejection) bool { return r.Digest == hold.Revision })
-	if state.InProgress != nil && state.InProgress.To.Digest == hold.Revision { // the change to it is in progress
+func (a *Agent) triedSince(hold state.Hold) (bool, error) {
+	stored := a.History.State()
+	i := slices.IndexFunc(stored.Deferred, func(r state.Rejection) bool { return r.Digest == hold.Revision })
+	if stored.InProgress != nil && stored.InProgress.To.Digest == hold.Revision { // the change to it is in progress
 		return false, nil
 	}
 	if i < 0 {
 		a.pardon = pardon{order: hold.Since}
 		return false, nil
 	}
-	at := state.Deferred[i].RejectedAt
+	at := stored.Deferred[i].RejectedAt
 	seen := a.pardon.order.Equal(hold.Since) && !a.pardon.rejected.Equal(at) // this process has seen it fail, whatever the clocks say
 	if seen || !at.Before(hold.Since) && !at.After(now()) {                  // a time in the future is from a clock that was ahead
-		return state.Deferred[i].Unhealthy, nil
+		return stored.Deferred[i].Unhealthy, nil
 	}
 	a.pardon = pardon{hold.Since, at}
 	_, err := a.Rollout.Retry([]string{hold.Revision})
@@ -241,7 +241,7 @@ func (a *Agent) triedSince(hold history.Hold) (bool, error) {
 type pardon struct{ order, rejected time.Time }
 
 // waits returns what a revision waits for, if the error says so, else nil.
-func waits(err error) *history.Waits {
+func waits(err error) *state.Waits {
 	if no, is := errors.AsType[*rollout.No](err); is && no.Refuses == nil {
 		return &no.Waits
 	}
@@ -254,14 +254,14 @@ func (a *Agent) overdue() bool {
 	if w != nil && !w.Until.IsZero() && at.After(w.Until) {
 		return true
 	}
-	return wanted != nil && slices.ContainsFunc(a.History.State().Deferred, func(r history.Rejection) bool {
+	return wanted != nil && slices.ContainsFunc(a.History.State().Deferred, func(r state.Rejection) bool {
 		return r.Digest == wanted.Digest && a.last.Time.Before(r.Until) && !at.Before(r.Until)
 	})
 }
 
 // Obey finishes what was interrupted and brings the node to the revision that an operator holds it at, without a poll.
 func (a *Agent) Obey(ctx context.Context) (rollout.Outcome, error) {
-	defer a.History.SaveProgress(history.Progress{}) //nolint:errcheck // status would show a step that is over
+	defer a.History.SaveProgress(state.Progress{}) //nolint:errcheck // status would show a step that is over
 	q := a.steering.take(request{})
 	if begun, outcome, err := a.obey(ctx, q); begun {
 		return outcome, err

@@ -12,13 +12,13 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
-func (s *site) hold(change func(*history.Holds)) {
+func (s *site) hold(change func(*state.Holds)) {
 	s.t.Helper()
-	if err := history.ChangeHolds(s.state(), change); err != nil {
+	if err := state.ChangeHolds(s.state(), change); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -28,17 +28,17 @@ func (s *site) state() string { return strings.TrimSuffix(s.dir, "manifests") + 
 // retry is what an operator's retry comes to.
 func (s *site) retry(digests ...string) {
 	s.t.Helper()
-	if err := history.AskRetry(s.state(), digests); err != nil {
+	if err := state.AskRetry(s.state(), digests); err != nil {
 		s.t.Fatal(err)
 	}
 	s.Retry()
 }
 
-func at(digest string) func(*history.Holds) {
-	return func(h *history.Holds) { h.Node = &history.Hold{Reason: "rolled back", Revision: digest} }
+func at(digest string) func(*state.Holds) {
+	return func(h *state.Holds) { h.Node = &state.Hold{Reason: "rolled back", Revision: digest} }
 }
 
-func release(h *history.Holds) { *h = history.Holds{} }
+func release(h *state.Holds) { *h = state.Holds{} }
 
 func TestARollbackHoldsUntilItIsReleased(t *testing.T) {
 	s := newSite(t)
@@ -100,11 +100,11 @@ func TestARollbackEndsTheWaitForAChangeThatGoesForward(t *testing.T) {
 	if began != 2 {
 		t.Errorf("who asked then has been told of %d beginnings", began)
 	}
-	state := s.History.State()
-	if state.Confirmed.Digest != first || state.InProgress != nil || len(state.Rejected)+len(state.Deferred) != 0 {
-		t.Errorf("the state is %+v", state)
+	stored := s.History.State()
+	if stored.Confirmed.Digest != first || stored.InProgress != nil || len(stored.Rejected)+len(stored.Deferred) != 0 {
+		t.Errorf("the state is %+v", stored)
 	}
-	if r := state.Records[len(state.Records)-1]; r.Outcome != "RolledBack" || !strings.Contains(r.Reason, "operator") {
+	if r := stored.Records[len(stored.Records)-1]; r.Outcome != "RolledBack" || !strings.Contains(r.Reason, "operator") {
 		t.Errorf("history tells %+v", r)
 	}
 }
@@ -208,7 +208,7 @@ func TestADegradedNodeThatIsHeldSaysThatItIsLeftAlone(t *testing.T) {
 	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
 	s.push("etcd:2")
 	s.sync(rollout.Degraded)
-	s.hold(func(h *history.Holds) { h.Node = &history.Hold{Reason: "at work"} })
+	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "at work"} })
 	s.sync(rollout.Degraded)
 	if said := s.History.LastSync().Error; !strings.Contains(said, "at work: perch leaves it alone") || strings.Contains(said, "push a fix") {
 		t.Error(said)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // twoPodSite is a site whose Pods etcd and proxy each mount a ConfigMap with the file "policy".
@@ -77,16 +77,16 @@ func (s twoPodSite) wantDrift(pods ...string) {
 }
 
 func (s twoPodSite) holdNode() {
-	s.hold(func(h *history.Holds) { h.Node = &history.Hold{Reason: "repair"} })
+	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "repair"} })
 }
 
 func (s twoPodSite) holdEtcd() {
-	s.hold(func(h *history.Holds) { h.Pods = map[string]history.Hold{"kube-system/etcd": {Reason: "repair"}} })
+	s.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/etcd": {Reason: "repair"}} })
 }
 
 func (s twoPodSite) reportDrift() { s.ReportDrift = true }
 
-func (s twoPodSite) release() { s.hold(func(h *history.Holds) { *h = history.Holds{} }) }
+func (s twoPodSite) release() { s.hold(func(h *state.Holds) { *h = state.Holds{} }) }
 
 // failImage makes the node unhealthy while it is to run an image.
 func (s twoPodSite) failImage(image string) {
@@ -154,7 +154,7 @@ func TestVolumeDrift_PodHoldProtectsSharedVolume(t *testing.T) {
 	s := newTwoPodSite(t)
 	s.pushPod("proxy", "a:1", "etcd-1")
 	s.sync(rollout.Confirmed)
-	s.hold(func(h *history.Holds) { h.Pods = map[string]history.Hold{"kube-system/proxy": {}} })
+	s.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/proxy": {}} })
 	s.edit("proxy")
 	s.pushPod("etcd", "a:2", "etcd-1")
 	s.sync(rollout.Confirmed)
@@ -189,7 +189,7 @@ func TestVolumeDrift_OperatorRollbackRestoresFiles(t *testing.T) {
 	s.pushPod("etcd", "a:1", "etcd-2") // The edited directory is no longer mounted.
 	s.sync(rollout.Confirmed)
 	s.edit("proxy")
-	s.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: first} })
+	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: first} })
 	s.sync(rollout.Confirmed)
 	s.wantFile("etcd", "etcd-1")
 	s.wantFile("proxy", "proxy-1")

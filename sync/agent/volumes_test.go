@@ -12,8 +12,8 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -165,7 +165,7 @@ func TestFilesComeBackWithTheirCommitWhereTheStateIsLost(t *testing.T) {
 	if err := os.RemoveAll(s.root); err != nil {
 		t.Fatal(err)
 	}
-	store, err := history.Open(filepath.Join(t.TempDir(), "state"))
+	store, err := state.Open(filepath.Join(t.TempDir(), "state"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func TestFilesThatAreGoneComeBackAlsoWhereANodeIsLeftAlone(t *testing.T) {
 	s.judge = unhealthy
 	s.push("two")
 	s.sync(rollout.Degraded)
-	s.hold(func(h *history.Holds) { h.Node = &history.Hold{Reason: "by hand"} })
+	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "by hand"} })
 	if err := os.RemoveAll(s.root); err != nil {
 		t.Fatal(err)
 	}

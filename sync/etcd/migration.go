@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // MigrationState says whether a cluster has moved to a newer minor version. That happens within seconds once all members run the newer version, whatever
@@ -31,9 +31,9 @@ type Migration struct {
 }
 
 // Baseline describes the member of a Pod before it gets another image. It leaves out what cannot be learned.
-func (e *Etcd) Baseline(ctx context.Context, pod *corev1.Pod) history.EtcdBaseline {
+func (e *Etcd) Baseline(ctx context.Context, pod *corev1.Pod) state.EtcdBaseline {
 	member, _ := controlplane.Find(pod, controlplane.Etcd)
-	baseline := history.EtcdBaseline{Image: member.Container.Image, Version: e.localStatus(ctx, pod).GetVersion()}
+	baseline := state.EtcdBaseline{Image: member.Container.Image, Version: e.localStatus(ctx, pod).GetVersion()}
 	if baseline.Version != "" {
 		baseline.Others = e.otherMembers(ctx, pod)
 	} else if data, err := readClusterVersion(pod); err == nil {
@@ -44,7 +44,7 @@ func (e *Etcd) Baseline(ctx context.Context, pod *corev1.Pod) history.EtcdBaseli
 
 // CheckMigration reports whether the cluster has moved beyond the minor version that Pod old runs, after Pod next may have run in its place. Others are
 // the other members if they are known. CheckMigration asks all members, and reads the data if the member on this node does not respond.
-func (e *Etcd) CheckMigration(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []history.EtcdMember) Migration {
+func (e *Etcd) CheckMigration(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []state.EtcdMember) Migration {
 	local := e.localStatus(ctx, next, old)
 	if local != nil && len(others) == 0 {
 		others = e.otherMembers(ctx, next)
@@ -112,7 +112,7 @@ func (e *Etcd) localStatus(ctx context.Context, pods ...*corev1.Pod) *etcdserver
 }
 
 // statusOfOthers returns the status of each member, or nil for one that does not respond.
-func (e *Etcd) statusOfOthers(ctx context.Context, others []history.EtcdMember, pods ...*corev1.Pod) []*etcdserverpb.StatusResponse {
+func (e *Etcd) statusOfOthers(ctx context.Context, others []state.EtcdMember, pods ...*corev1.Pod) []*etcdserverpb.StatusResponse {
 	statuses := make([]*etcdserverpb.StatusResponse, len(others))
 	var requests sync.WaitGroup
 	for i, other := range others {
@@ -143,14 +143,14 @@ func (e *Etcd) firstStatus(ctx context.Context, pods []*corev1.Pod, request func
 }
 
 // otherMembers returns nil if the member of a Pod does not respond.
-func (e *Etcd) otherMembers(ctx context.Context, pod *corev1.Pod) []history.EtcdMember {
+func (e *Etcd) otherMembers(ctx context.Context, pod *corev1.Pod) []state.EtcdMember {
 	membership, err := e.Membership(ctx, pod)
 	if err != nil {
 		return nil
 	}
-	var others []history.EtcdMember
+	var others []state.EtcdMember
 	for _, m := range membership.Others() {
-		others = append(others, history.EtcdMember{ID: m.ID, Name: m.Name, ClientURLs: m.ClientURLs})
+		others = append(others, state.EtcdMember{ID: m.ID, Name: m.Name, ClientURLs: m.ClientURLs})
 	}
 	return others
 }

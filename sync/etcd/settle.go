@@ -13,19 +13,19 @@ import (
 	"github.com/perch-gitops/perch/internal/pause"
 )
 
-// state is the state of this node's member.
-type state int
+// memberState is the state of this node's member.
+type memberState int
 
 const (
-	unclear state = iota
-	led           // it answers, and knows a leader
-	unled         // it answers, and knows none
-	mute          // it answers nobody, and says of itself that it knows no leader
-	down          // nothing listens where it would
+	unclear memberState = iota
+	led                 // it answers, and knows a leader
+	unled               // it answers, and knows none
+	mute                // it answers nobody, and says of itself that it knows no leader
+	down                // nothing listens where it would
 )
 
 // settle returns the state of this node's member. Any state but led has to last for Config.Timeout.
-func (e *Etcd) settle(ctx context.Context, a access) (state, error) {
+func (e *Etcd) settle(ctx context.Context, a access) (memberState, error) {
 	end := time.Now().Add(3 * e.config.Timeout)
 	was, since := unclear, time.Now()
 	for {
@@ -51,7 +51,7 @@ func (e *Etcd) settle(ctx context.Context, a access) (state, error) {
 }
 
 // look asks once. Anything uncertain is an error: a member that does not answer may only be busy, and still part of the quorum.
-func (e *Etcd) look(ctx context.Context, a access) (state, error) {
+func (e *Etcd) look(ctx context.Context, a access) (memberState, error) {
 	bounded, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
 	answer, err := a.keys.statusOf(bounded, a.endpoint)

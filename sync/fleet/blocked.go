@@ -2,7 +2,7 @@ package fleet
 
 import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -26,10 +26,10 @@ func blockedBy(now status.Node) *rule.Block {
 		return target
 	}
 	var block *rule.Block
-	var newest history.Tick
+	var newest state.Tick
 	for _, revision := range now.Facts.Revisions {
 		change := revision.LastChange
-		if change.Tick <= newest || change.Outcome == history.Confirmed {
+		if change.Tick <= newest || change.Outcome == state.Confirmed {
 			continue
 		}
 		if r := now.Rejection(revision.Digest); r != nil {
@@ -43,13 +43,13 @@ func blockedBy(now status.Node) *rule.Block {
 
 // undone reports whether the node runs its target, and that is newer than a rolled back commit. A revert changes nothing on this node, so it leaves no
 // record. The times are compared because the target on record may be from before a crash.
-func undone(change history.Change, runs, wanted *history.Origin) bool {
+func undone(change state.Change, runs, wanted *state.Origin) bool {
 	return runs != nil && wanted != nil && runs.Commit == wanted.Commit && runs.Time.After(change.CommitTime)
 }
 
 // blockedOf returns the block for a change that is being rolled back or leaves the node degraded. It is nil if an operator or etcd's quorum has caused
 // the rollback.
-func blockedOf(change history.Transaction) *rule.Block {
+func blockedOf(change state.Transaction) *rule.Block {
 	block := &rule.Block{Commit: change.To.Commit, Digest: change.To.Digest, Reason: change.Problem(), Time: change.Started}
 	if change.Back != nil {
 		block.Time = change.Back.Time

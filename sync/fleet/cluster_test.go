@@ -23,7 +23,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -255,30 +255,30 @@ type self struct {
 
 // node is the same as an agent knows it.
 func (s self) node(well bool) status.Node {
-	origin := func(commit string) *history.Origin {
+	origin := func(commit string) *state.Origin {
 		if commit == "" {
 			return nil
 		}
-		return &history.Origin{Commit: commit, Digest: "d-" + commit}
+		return &state.Origin{Commit: commit, Digest: "d-" + commit}
 	}
 	now := status.Node{Place: s.Place, Wanted: origin(s.Wanted), Confirmed: origin(s.Running)}
 	if s.Waits == rule.ForFix {
-		now.LastSync = &history.LastSync{Outcome: "Refused"}
+		now.LastSync = &state.LastSync{Outcome: "Refused"}
 	} else if s.Waits != "" {
-		now.Waits = &history.Waits{For: s.Waits}
+		now.Waits = &state.Waits{For: s.Waits}
 	}
 	if !well {
-		now.InProgress = &history.Transaction{}
+		now.InProgress = &state.Transaction{}
 	}
 	switch v := s.Blocked; {
 	case v == nil:
 	case !well:
-		now.InProgress = &history.Transaction{To: *origin(v.Commit), Back: &history.Rollback{Reason: v.Reason, Degraded: v.Reason, Time: v.Time}}
+		now.InProgress = &state.Transaction{To: *origin(v.Commit), Back: &state.Rollback{Reason: v.Reason, Degraded: v.Reason, Time: v.Time}}
 	default:
 		now.Rejected = []status.Rejection{{Digest: "d-" + v.Commit, Commit: v.Commit, Reason: v.Reason, Time: v.Time, Until: v.Until}}
-		now.Records = []history.Record{{Origin: *origin(v.Commit), Outcome: "RolledBack", Started: v.Time}}
+		now.Records = []state.Record{{Origin: *origin(v.Commit), Outcome: "RolledBack", Started: v.Time}}
 		if v.Replaced {
-			now.Records = append(now.Records, history.Record{Origin: *now.Confirmed, Outcome: history.Confirmed})
+			now.Records = append(now.Records, state.Record{Origin: *now.Confirmed, Outcome: state.Confirmed})
 		}
 		now.Facts = factsOf(now.Records...)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // memory is what a Cluster keeps on the node's disk.
@@ -58,7 +58,7 @@ func (t *Cluster) remember(holds bool) error {
 
 // runsSince returns since when this node runs a commit, counted from the first call for it. If the node has left the commit and changed to it again,
 // the count begins anew.
-func (t *Cluster) runsSince(commit string, lastConfirmed history.Change, now time.Time) time.Time {
+func (t *Cluster) runsSince(commit string, lastConfirmed state.Change, now time.Time) time.Time {
 	// A time in the future is from a clock that was ahead.
 	confirmedAgain := lastConfirmed.Commit == commit && lastConfirmed.Ended.After(t.memory.Since) && !lastConfirmed.Ended.After(now)
 	if t.memory.Runs == commit && !confirmedAgain {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // An operator rolls a canary back, and forward again. Nobody may have asked what it ran meanwhile.
@@ -16,14 +16,14 @@ func TestASoakBeginsAnewOnceTheNodeHasChangedToItsCommitAgain(t *testing.T) {
 		ended   time.Time
 		want    time.Time
 	}{
-		"the change that brought it":  {history.Confirmed, first, first},
-		"another change to it":        {history.Confirmed, now.Add(-time.Second), now},
-		"an edit that was undone":     {history.Healed, now.Add(-time.Second), first},
-		"a clock that has been ahead": {history.Confirmed, now.Add(time.Hour), first},
+		"the change that brought it":  {state.Confirmed, first, first},
+		"another change to it":        {state.Confirmed, now.Add(-time.Second), now},
+		"an edit that was undone":     {state.Healed, now.Add(-time.Second), first},
+		"a clock that has been ahead": {state.Confirmed, now.Add(time.Hour), first},
 	} {
 		node := &Cluster{memory: readMemory(t.TempDir())}
-		node.runsSince("c1", history.Change{}, first)
-		facts := factsOf(history.Record{Origin: history.Origin{Commit: "c1"}, Outcome: c.outcome, Ended: c.ended})
+		node.runsSince("c1", state.Change{}, first)
+		facts := factsOf(state.Record{Origin: state.Origin{Commit: "c1"}, Outcome: c.outcome, Ended: c.ended})
 		for _, at := range []time.Time{now, now.Add(time.Minute)} {
 			if got := node.runsSince("c1", facts.LastConfirmed, at); !got.Equal(c.want) {
 				t.Errorf("%s: at %s it runs since %s, want %s", name, at, got, c.want)

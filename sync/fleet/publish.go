@@ -13,7 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/plain"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -69,7 +69,7 @@ func forPeople(s status.Standing) map[string]string {
 		AnnotationSince: s.Since.UTC().Format(time.RFC3339), AnnotationMessage: plain.Message(s.Message, mostMessage)}
 }
 
-func commitOf(revision *history.Origin) string {
+func commitOf(revision *state.Origin) string {
 	if revision == nil {
 		return ""
 	}
@@ -94,7 +94,7 @@ func brief(block rule.Block) rule.Block {
 }
 
 // newest are the changes that a Node shows.
-func newest(records []history.Record) []Change {
+func newest(records []state.Record) []Change {
 	const few, mostReason = 5, 200
 	changes := []Change{}
 	for _, r := range records[max(0, len(records)-few):] {

@@ -12,38 +12,38 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 func TestWhatANodeSaysOfItself(t *testing.T) {
 	place := &nodeselect.Place{Index: 2, Group: nodeselect.Group{Name: "cp"}}
-	state := history.State{Confirmed: new(originOf("c1", "d1")), Rejected: []history.Rejection{rejectionOf("c2", "d2")}, Records: []history.Record{
-		{Origin: originOf("c1", "d1"), Outcome: "Confirmed", Started: noon, Ended: noon.Add(time.Minute), Away: &history.Away{Total: 3.5}},
+	stored := state.State{Confirmed: new(originOf("c1", "d1")), Rejected: []state.Rejection{rejectionOf("c2", "d2")}, Records: []state.Record{
+		{Origin: originOf("c1", "d1"), Outcome: "Confirmed", Started: noon, Ended: noon.Add(time.Minute), Away: &state.Away{Total: 3.5}},
 		{Origin: originOf("c2", "d2"), Outcome: "RolledBack", Reason: "etcd does not start"}}}
-	state.Facts = factsOf(state.Records...)
-	wants := func(commit, digest string) *history.LastSync {
-		return &history.LastSync{Time: noon, Wanted: new(originOf(commit, digest))}
+	stored.Facts = factsOf(stored.Records...)
+	wants := func(commit, digest string) *state.LastSync {
+		return &state.LastSync{Time: noon, Wanted: new(originOf(commit, digest))}
 	}
 	waits, refused := wants("c1", "d1"), wants("c2", "d2")
-	waits.Waits, refused.Outcome = &history.Waits{For: "etcd"}, "Refused"
+	waits.Waits, refused.Outcome = &state.Waits{For: "etcd"}, "Refused"
 	for name, c := range map[string]struct {
-		state history.State
-		last  *history.LastSync
+		state state.State
+		last  *state.LastSync
 		place *nodeselect.Place
 		want  string // group, commit, blocked, wanted and waits
 	}{
-		"nothing is known":            {history.State{}, nil, nil, "- - - - -"},
-		"it runs what it wants":       {history.State{Confirmed: new(originOf("c1", "d1"))}, wants("c1", "d1"), place, "cp c1 - c1 -"},
-		"it waits":                    {history.State{}, waits, nil, "- - - c1 etcd"},
-		"it waits for a fix":          {history.State{}, refused, nil, "- - - c2 fix"},
-		"it tries the fix":            {history.State{InProgress: &history.Transaction{}}, refused, nil, "- - - c2 -"},
-		"it has rolled a commit back": {state, refused, nil, "- c1 c2 c2 fix"},
+		"nothing is known":            {state.State{}, nil, nil, "- - - - -"},
+		"it runs what it wants":       {state.State{Confirmed: new(originOf("c1", "d1"))}, wants("c1", "d1"), place, "cp c1 - c1 -"},
+		"it waits":                    {state.State{}, waits, nil, "- - - c1 etcd"},
+		"it waits for a fix":          {state.State{}, refused, nil, "- - - c2 fix"},
+		"it tries the fix":            {state.State{InProgress: &state.Transaction{}}, refused, nil, "- - - c2 -"},
+		"it has rolled a commit back": {stored, refused, nil, "- c1 c2 c2 fix"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := logrus.New()
 			log.SetOutput(io.Discard)
-			now := status.Of(c.state, history.Holds{}, c.last)
+			now := status.Of(c.state, state.Holds{}, c.last)
 			now.Place = c.place
 			says := New(Config{Log: log}, t.TempDir()).toPublish(now, blockedBy(now))
 			labels, annotations := says["labels"], says["annotations"]

@@ -9,7 +9,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -112,7 +112,7 @@ func (t *Cluster) settle(ctx context.Context, now status.Node, next published, b
 	}
 	t.asked = time.Now()
 	if control.Lifted(t.config.Node, *block) {
-		if err := history.AskRetry(t.dir, []string{block.Digest}); err != nil {
+		if err := state.AskRetry(t.dir, []string{block.Digest}); err != nil {
 			t.config.Log.WithError(err).Error("a revision cannot be tried again, as an operator of the fleet wants")
 		}
 	}

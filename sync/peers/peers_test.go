@@ -16,8 +16,8 @@ import (
 	"github.com/perch-gitops/perch/internal/simulated"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/peers"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 const (
@@ -102,10 +102,10 @@ func (c *cluster) wantUnready(names ...string) peers.Verdict {
 	return verdict
 }
 
-func (c *cluster) wantWarnings(kinds ...history.WarningKind) {
+func (c *cluster) wantWarnings(kinds ...state.WarningKind) {
 	c.t.Helper()
 	warnings := c.tracker.Warnings(c.t.Context(), c.inPlace)
-	if !slices.EqualFunc(warnings, kinds, func(w history.Warning, kind history.WarningKind) bool { return w.Kind == kind }) {
+	if !slices.EqualFunc(warnings, kinds, func(w state.Warning, kind state.WarningKind) bool { return w.Kind == kind }) {
 		c.t.Errorf("Warnings() = %+v, want the kinds %q", warnings, kinds)
 	}
 }
@@ -193,7 +193,7 @@ func TestTracker_StopsWaitingForAPeerThatIsGone(t *testing.T) {
 		c.wantWarnings()
 		c.wantUnready("n3")
 		c.observeFor(2 * time.Minute)
-		c.wantWarnings(history.WarningPeers)
+		c.wantWarnings(state.WarningPeers)
 		if unprotected := c.wantUnready().Unprotected; !strings.Contains(unprotected, "n3") {
 			t.Errorf("Unprotected = %q, want it to name n3", unprotected)
 		}
@@ -220,7 +220,7 @@ func TestTracker_StopsWaitingForAPeerThatIsGone(t *testing.T) {
 }
 
 func TestTracker_WarnsAboutMissingCoordination(t *testing.T) {
-	runCluster(t, "one of several nodes", 3, func(t *testing.T, c *cluster) { c.wantWarnings(history.WarningCoordination) })
+	runCluster(t, "one of several nodes", 3, func(t *testing.T, c *cluster) { c.wantWarnings(state.WarningCoordination) })
 	runCluster(t, "but not the only node", 1, func(t *testing.T, c *cluster) { c.wantWarnings() })
 	runCluster(t, "but not a node without an API server", 3, func(t *testing.T, c *cluster) {
 		c.inPlace = c.inPlace[:1]
@@ -228,7 +228,7 @@ func TestTracker_WarnsAboutMissingCoordination(t *testing.T) {
 	})
 	runCluster(t, "a node with an external etcd, which proceeds", 3, func(t *testing.T, c *cluster) {
 		c.inPlace = c.inPlace[1:]
-		c.wantWarnings(history.WarningCoordination)
+		c.wantWarnings(state.WarningCoordination)
 		if verdict := c.wantUnready(); verdict.Wait != 0 || verdict.Unprotected == "" {
 			t.Errorf("verdict = %+v, want it to be unprotected", verdict)
 		}
@@ -238,12 +238,12 @@ func TestTracker_WarnsAboutMissingCoordination(t *testing.T) {
 		c.restart()
 		c.wantWarnings()
 		c.inPlace[0] = manifest(t, "etcd", "--initial-cluster=a=https://192.0.2.1:2380,b=https://192.0.2.2:2380")
-		c.wantWarnings(history.WarningCoordination)
+		c.wantWarnings(state.WarningCoordination)
 	})
 	runCluster(t, "a read-only tracker writes nothing", 3, func(t *testing.T, c *cluster) {
 		c.config.ReadOnly = true
 		c.restart()
-		c.wantWarnings(history.WarningCoordination)
+		c.wantWarnings(state.WarningCoordination)
 		if _, err := os.Stat(c.config.File); err == nil {
 			t.Errorf("%s exists", c.config.File)
 		}

@@ -8,24 +8,24 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 const coordinationAdvice = "set kubernetes.kubeconfig in the agent's configuration to use rollout slots, or set kubernetes.coordination: none to change without waiting for other nodes"
 
 // Warnings reports a control-plane node that changes without rollout slots, and peers that are gone. It calls Observe first.
-func (t *Tracker) Warnings(ctx context.Context, inPlace render.Manifests) []history.Warning {
+func (t *Tracker) Warnings(ctx context.Context, inPlace render.Manifests) []state.Warning {
 	if findPod(inPlace, controlplane.APIServer) == nil {
 		return nil
 	}
 	t.Observe(ctx, inPlace)
-	var warnings []history.Warning
+	var warnings []state.Warning
 	if problem := t.describeMissingCoordination(inPlace); problem != "" {
-		warnings = append(warnings, history.Warning{Kind: history.WarningCoordination, Message: problem + "; " + coordinationAdvice})
+		warnings = append(warnings, state.Warning{Kind: state.WarningCoordination, Message: problem + "; " + coordinationAdvice})
 	}
 	for _, p := range t.record.Peers {
 		if p.isGone() {
-			warnings = append(warnings, history.Warning{Kind: history.WarningPeers,
+			warnings = append(warnings, state.Warning{Kind: state.WarningPeers,
 				Message: describeGone(p.Name) + ", so this node restarts its own API server without waiting for it; repair that node, or remove its etcd member"})
 		}
 	}

@@ -13,13 +13,13 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // begin records the change before anything is written. From here on the next start finishes it after a crash. An unfinished change is replaced: both
 // start at the confirmed revision.
 func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
-	for _, revision := range []history.Revision{p.from, p.next} {
+	for _, revision := range []state.Revision{p.from, p.next} {
 		if err := r.History.Stage(revision); err != nil {
 			return nil, err
 		}
@@ -27,7 +27,7 @@ func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 	if err := r.writeVolumes(p.arriving()); err != nil { // finish looks after the others
 		return nil, fmt.Errorf("%w; nothing was changed on this node", err)
 	}
-	var before history.Unhealthy
+	var before state.Unhealthy
 	if !p.heals() { // a heal is urgent, and has nothing to compare
 		before = r.baseline(ctx, p)
 	}
@@ -37,15 +37,15 @@ func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 	if err := pass(ctx, p, r.operators()); err != nil { // again: a pull may have taken an hour, and a hold counts from its moment on
 		return nil, err
 	}
-	state := r.History.State()
-	t := &transaction{Transaction: history.Transaction{From: p.from.Origin, To: p.next.Origin, Started: now(), Attempt: max(state.Attempt, p.attempt),
+	stored := r.History.State()
+	t := &transaction{Transaction: state.Transaction{From: p.from.Origin, To: p.next.Origin, Started: now(), Attempt: max(stored.Attempt, p.attempt),
 		Adopted: p.adopted, Before: before, Overrides: p.next.Overrides, Kept: p.next.Kept, Trigger: r.trigger(p)}}
 	if p.replaces != nil {
-		r.replace(&state, *p.replaces, t)
+		r.replace(&stored, *p.replaces, t)
 	}
-	state.Facts.MarkFound(r.foundFiles(p))
-	state.InProgress = new(t.Clone())
-	if err := r.History.Save(state); err != nil {
+	stored.Facts.MarkFound(r.foundFiles(p))
+	stored.InProgress = new(t.Clone())
+	if err := r.History.Save(stored); err != nil {
 		return nil, err
 	}
 	r.open = new(t.Clone())
@@ -54,14 +54,14 @@ func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 }
 
 // trigger returns what has caused a change, for the history.
-func (r *Rollout) trigger(p *plan) history.Trigger {
+func (r *Rollout) trigger(p *plan) state.Trigger {
 	if hold := r.History.Holds().Node; hold != nil && hold.Revision == p.next.Digest {
-		return history.Trigger{Kind: history.ByRollback, By: hold.By, For: hold.Reason}
+		return state.Trigger{Kind: state.ByRollback, By: hold.By, For: hold.Reason}
 	}
 	if r.History.State().Facts.Revision(p.next.Digest).LastChange.Outcome == string(RolledBack) {
-		return history.Trigger{Kind: history.ByRetry}
+		return state.Trigger{Kind: state.ByRetry}
 	}
-	return history.Trigger{}
+	return state.Trigger{}
 }
 
 // foundFiles returns the adopted files that perch does not own. A file of its own is adopted too, if it was upgraded by hand or a
@@ -72,21 +72,21 @@ func (r *Rollout) foundFiles(p *plan) []string {
 }
 
 // replace makes a change take the place of an unfinished one.
-func (r *Rollout) replace(state *history.State, replaced history.Transaction, t *transaction) {
+func (r *Rollout) replace(stored *state.State, replaced state.Transaction, t *transaction) {
 	t.inMotion = replaced.Problem() == ""
 	if len(replaced.Before) > 0 || replaced.RolledBack() { // keep the baseline from before the replaced change
 		t.Before = replaced.Before
 	}
 	t.Keeps = replaced.Keeps
 	t.Etcd = replaced.Etcd
-	if replaced.RolledBack() && !replaced.Back.Asked && replaced.To.Digest != t.To.Digest && !state.Deferred.Has(replaced.To.Digest) {
-		state.Defer(history.Rejection{Origin: replaced.To, Reason: replaced.Back.Reason, RejectedAt: now()})
+	if replaced.RolledBack() && !replaced.Back.Asked && replaced.To.Digest != t.To.Digest && !stored.Deferred.Has(replaced.To.Digest) {
+		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Back.Reason, RejectedAt: now()})
 	}
 	t.Left, t.Blames = r.readable(append(replaced.Left, replaced.To.Digest)), replaced.Blames
-	if was := (&transaction{Transaction: replaced}); t.Kept && replaced.RolledBack() && r.read(was) == nil && was.isToBlame(state.Confirmed) {
+	if was := (&transaction{Transaction: replaced}); t.Kept && replaced.RolledBack() && r.read(was) == nil && was.isToBlame(stored.Confirmed) {
 		t.Blames = append(t.Blames, replaced.To.Digest)
 	}
-	state.Add((&transaction{Transaction: replaced}).record(history.Replaced))
+	stored.Add((&transaction{Transaction: replaced}).record(state.Replaced))
 }
 
 func (r *Rollout) logBeginning(p *plan) {
@@ -105,10 +105,10 @@ func (r *Rollout) logBeginning(p *plan) {
 
 // note confirms a revision that needs no change: a commit that does not touch this node, or manifests that were found in place and match Git.
 func (r *Rollout) note(p *plan) error {
-	next, state, own := p.next, r.History.State(), ownOf(p.next, p.adopted)
-	confirmed := state.Confirmed
+	next, stored, own := p.next, r.History.State(), ownOf(p.next, p.adopted)
+	confirmed := stored.Confirmed
 	same := confirmed != nil && confirmed.Digest == next.Digest && confirmed.Commit == next.Commit
-	if same && (next.Kept || reflect.DeepEqual(own, r.History.Own()) && !state.Deferred.Has(next.Digest)) {
+	if same && (next.Kept || reflect.DeepEqual(own, r.History.Own()) && !stored.Deferred.Has(next.Digest)) {
 		return nil
 	}
 	if next.Kept && len(p.adopted) == 0 && !r.isAsked(p) { // a heal, and somebody has undone the edit meanwhile
@@ -118,24 +118,24 @@ func (r *Rollout) note(p *plan) error {
 		return err
 	}
 	found := r.foundFiles(p)
-	state.Facts.MarkFound(found)
+	stored.Facts.MarkFound(found)
 	if len(found) > 0 && confirmed != nil && confirmed.Digest == next.Digest {
 		// For an unchanged digest the files are perch's own as soon as Confirm has made its first write. After a crash at that point
 		// they would not be found again.
-		if err := r.History.Save(state); err != nil {
+		if err := r.History.Save(stored); err != nil {
 			return err
 		}
 	}
 	if confirmed == nil || confirmed.Digest != next.Digest { // the new revision names Pods that were already in place
-		record := history.Record{Origin: next.Origin, Started: now(), Ended: now(), Outcome: history.Adopted, Trigger: r.trigger(p)}
+		record := state.Record{Origin: next.Origin, Started: now(), Ended: now(), Outcome: state.Adopted, Trigger: r.trigger(p)}
 		if confirmed != nil && len(p.adopted) == 0 { // else a rollback to the previous revision would end the adopted Pods
 			record.From = confirmed.Digest
 		}
-		state.Add(record)
+		stored.Add(record)
 	}
-	state.Confirmed = &next.Origin
-	state.Forgive(next.Digest) // its back-off is over, and other nodes wait until it has run here
-	if err := r.History.Confirm(state, own); err != nil {
+	stored.Confirmed = &next.Origin
+	stored.Forgive(next.Digest) // its back-off is over, and other nodes wait until it has run here
+	if err := r.History.Confirm(stored, own); err != nil {
 		return err
 	}
 	if !same {
@@ -146,16 +146,16 @@ func (r *Rollout) note(p *plan) error {
 
 // ownOf returns the files that become perch's own when a revision is confirmed: all that Git names. For a revision from the node's disk, files that
 // perch has only found are left out.
-func ownOf(revision history.Revision, adopted []string) history.Own {
+func ownOf(revision state.Revision, adopted []string) state.Own {
 	set := revision.Manifests
 	if revision.Kept {
 		set = besides(set, adopted)
 	}
-	return history.Own{Files: files(set), Overrides: append([]nodeselect.Override(nil), revision.Overrides...)} // no overrides are nil, as they are read back
+	return state.Own{Files: files(set), Overrides: append([]nodeselect.Override(nil), revision.Overrides...)} // no overrides are nil, as they are read back
 }
 
 // baseline returns the Pods that are unhealthy before the change. Health checks are compared with it.
-func (r *Rollout) baseline(ctx context.Context, p *plan) history.Unhealthy {
+func (r *Rollout) baseline(ctx context.Context, p *plan) state.Unhealthy {
 	inPlace := only(p.inPlace, files(p.from.Manifests)) // those that the node returns to, as they are now
 	if len(inPlace) == 0 {
 		return nil

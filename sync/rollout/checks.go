@@ -8,14 +8,14 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // No is why a revision is not begun: the answer of the check that keeps it.
 type No struct {
-	history.Waits       // which check objects, why, and until when
-	Refuses       error // why the revision is refused; nil: it only waits, for a time or for an operator
+	state.Waits       // which check objects, why, and until when
+	Refuses     error // why the revision is refused; nil: it only waits, for a time or for an operator
 }
 
 func (n *No) Error() string { return n.Reason }
@@ -43,10 +43,10 @@ const (
 	ForImages  = "images"
 )
 
-func waits(who, why string) error { return &No{Waits: history.Waits{For: who, Reason: why}} }
+func waits(who, why string) error { return &No{Waits: state.Waits{For: who, Reason: why}} }
 
 func refuses(who string, why error) error {
-	return &No{Waits: history.Waits{For: who, Reason: why.Error()}, Refuses: why}
+	return &No{Waits: state.Waits{For: who, Reason: why.Error()}, Refuses: why}
 }
 
 // These errors end the checks without an objection.
@@ -98,14 +98,14 @@ type Preview struct {
 	InPlace render.Manifests
 
 	VolumeDrift []VolumeDrift
-	Warnings    []history.Warning
+	Warnings    []state.Warning
 
 	Outcome Outcome // what Apply would return without a change; empty: it would begin
 	Why     error   // as Apply says it
 }
 
 // Preview returns what Apply would do, without changing or recording anything.
-func (r *Rollout) Preview(ctx context.Context, next history.Revision, o Options) (Preview, error) {
+func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (Preview, error) {
 	p := r.plan(next, o)
 	preview := Preview{Changes: r.withFiles(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
 	preview.VolumeDrift = r.previewVolumeDrift(o)
@@ -142,12 +142,12 @@ func (r *Rollout) rejections(_ context.Context, p *plan) error { return r.blocke
 
 // blocked returns why a revision is not tried, or nil.
 func (r *Rollout) blocked(digest string) error {
-	state := r.History.State()
-	if rejection := state.Rejection(digest); rejection != nil {
+	stored := r.History.State()
+	if rejection := stored.Rejection(digest); rejection != nil {
 		return refuses(ForBlocked, fmt.Errorf("revision %s is blocked on this node since %s, and is tried again only when its content changes, or after `perch retry`. What was wrong: %s",
 			rejection.Short(), rejection.RejectedAt.Format(timeFormat), rejection.Reason))
 	}
-	if deferral := state.Deferral(digest, now()); deferral != nil {
+	if deferral := stored.Deferral(digest, now()); deferral != nil {
 		return refuses(ForBlocked, fmt.Errorf("revision %s backs off until %s, since it was rolled back on this node and is not known to be to blame; `perch retry` tries it at once. What was wrong: %s",
 			deferral.Short(), deferral.Until.Format(timeFormat), deferral.Reason))
 	}
@@ -158,17 +158,17 @@ const timeFormat = "2006-01-02 15:04:05Z"
 
 // Retry unblocks revisions that were rolled back, and forgets missing images and refusals of other nodes. It returns the revisions that were blocked or
 // backing off.
-func (r *Rollout) Retry(digests []string) ([]history.Origin, error) {
+func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	r.unpulled, r.refusal = missingImages{}, refusal{}
-	state := r.History.State()
-	var again []history.Origin
+	stored := r.History.State()
+	var again []state.Origin
 	for _, digest := range digests {
-		again = append(again, state.Retry(digest, now())...)
+		again = append(again, stored.Retry(digest, now())...)
 	}
 	if len(again) == 0 {
 		return nil, nil
 	}
-	return again, r.History.Save(state)
+	return again, r.History.Save(stored)
 }
 
 // folder fails if no plan could be made. If a guard is the reason, the revision is refused.
@@ -195,7 +195,7 @@ func (r *Rollout) need(ctx context.Context, p *plan) error {
 }
 
 // isWhereHeld reports whether the node runs what an operator holds it at, and that is another revision.
-func (r *Rollout) isWhereHeld(next history.Revision) bool {
+func (r *Rollout) isWhereHeld(next state.Revision) bool {
 	hold, confirmed := r.History.Holds().Node, r.History.State().Confirmed
 	return hold != nil && confirmed != nil && hold.Revision == confirmed.Digest && confirmed.Digest != next.Digest
 }

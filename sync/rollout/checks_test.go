@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Who asks beforehand hears all that speaks against a revision; who applies it, what comes first.
@@ -15,13 +15,13 @@ func TestAPreviewSaysAllThatKeepsARevisionFromBeingBegun(t *testing.T) {
 	runs := revision("c1", "etcd="+etcd37)
 	m.apply(runs, rollout.Confirmed)
 	next := opensIn(t, 5, revision("c2", "etcd="+etcd36))
-	state := m.History.State()
-	state.Reject(history.Rejection{Origin: next.Origin, Reason: "it crashes", RejectedAt: time.Now()})
-	if err := m.History.Save(state); err != nil {
+	stored := m.History.State()
+	stored.Reject(state.Rejection{Origin: next.Origin, Reason: "it crashes", RejectedAt: time.Now()})
+	if err := m.History.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	m.hold(holdNode)
-	against := func(next history.Revision) (who []string) {
+	against := func(next state.Revision) (who []string) {
 		t.Helper()
 		p, err := m.Preview(t.Context(), next, rollout.Options{})
 		if err != nil {

@@ -7,23 +7,23 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file has the ways in which a change ends. Each is one durable write of the state.
 
 // confirm makes the revision the one to return to.
 func (r *Rollout) confirm(t *transaction) (Outcome, error) {
-	state, own := r.History.State(), r.History.Own()
-	if heals := t.Kept && t.From.Digest == t.To.Digest && len(t.Adopted) == 0; !heals || state.Confirmed == nil { // a heal may cover only a part of the confirmed revision
-		state.Confirmed = &t.To
-		own = ownOf(history.Revision{Manifests: t.to, Overrides: t.Overrides, Kept: t.Kept}, t.Adopted)
+	stored, own := r.History.State(), r.History.Own()
+	if heals := t.Kept && t.From.Digest == t.To.Digest && len(t.Adopted) == 0; !heals || stored.Confirmed == nil { // a heal may cover only a part of the confirmed revision
+		stored.Confirmed = &t.To
+		own = ownOf(state.Revision{Manifests: t.to, Overrides: t.Overrides, Kept: t.Kept}, t.Adopted)
 	}
-	state.InProgress, state.Evidence = nil, r.Node.Evidence()
-	state.Forgive(t.To.Digest)
-	blockRevisions(&state, t.Blames)
-	state.Add(t.record(string(Confirmed)))
-	if err := r.end(state, own); err != nil {
+	stored.InProgress, stored.Evidence = nil, r.Node.Evidence()
+	stored.Forgive(t.To.Digest)
+	blockRevisions(&stored, t.Blames)
+	stored.Add(t.record(string(Confirmed)))
+	if err := r.end(stored, own); err != nil {
 		return Interrupted, fmt.Errorf("the revision runs, but that could not be recorded; the next sync tries again: %w", err)
 	}
 	r.log(t.To).Info("confirmed: the node runs this revision")
@@ -37,29 +37,29 @@ func (r *Rollout) close(t *transaction) (Outcome, error) {
 	if err := r.stageEnds(t); err != nil {
 		return Interrupted, fmt.Errorf("the node is back where it came from, but that could not be recorded; the next sync tries again: %w", err)
 	}
-	state := r.History.State()
-	blocks := t.isToBlame(state.Confirmed)
-	state.InProgress, state.Evidence = nil, r.Node.Evidence()
+	stored := r.History.State()
+	blocks := t.isToBlame(stored.Confirmed)
+	stored.InProgress, stored.Evidence = nil, r.Node.Evidence()
 	switch {
-	case state.Confirmed == nil || state.Confirmed.Commit == "":
-		state.Confirmed = &t.From // what was found is proved to be healthy by now
+	case stored.Confirmed == nil || stored.Confirmed.Commit == "":
+		stored.Confirmed = &t.From // what was found is proved to be healthy by now
 	case t.Keeps != nil:
-		state.Confirmed = t.Keeps
+		stored.Confirmed = t.Keeps
 	}
-	rejection := history.Rejection{Origin: t.To, Reason: t.Back.Reason, RejectedAt: now(), Unhealthy: t.Back.Blame}
+	rejection := state.Rejection{Origin: t.To, Reason: t.Back.Reason, RejectedAt: now(), Unhealthy: t.Back.Blame}
 	switch {
 	case blocks:
-		state.Reject(rejection)
+		stored.Reject(rejection)
 	case t.Back.Asked:
-		state.Forgive(t.To.Digest) // the node may have been degraded during the rollback
+		stored.Forgive(t.To.Digest) // the node may have been degraded during the rollback
 	default:
-		state.Defer(rejection)
+		stored.Defer(rejection)
 	}
-	blockRevisions(&state, t.Blames)
+	blockRevisions(&stored, t.Blames)
 	record := t.record(string(RolledBack))
 	record.Blamed = blocks
-	state.Add(record)
-	if err := r.end(state, r.History.Own()); err != nil {
+	stored.Add(record)
+	if err := r.end(stored, r.History.Own()); err != nil {
 		return Interrupted, fmt.Errorf("the node is back at its confirmed revision, but that could not be recorded; the next sync tries again: %w", err)
 	}
 	r.log(t.From).WithField("blocked", blocks).Info("rolled back: the node runs its confirmed revision again")
@@ -68,7 +68,7 @@ func (r *Rollout) close(t *transaction) (Outcome, error) {
 }
 
 // isToBlame reports whether a rolled back revision is to be blocked if the node gets healthy without it.
-func (t *transaction) isToBlame(confirmed *history.Origin) bool {
+func (t *transaction) isToBlame(confirmed *state.Origin) bool {
 	from := without(t.from, standInsOf(t.from)) // a stand-in that rests proves nothing
 	compared := len(from) > 0 && (confirmed == nil || confirmed.Digest != t.To.Digest)
 	unhealthyBefore := slices.ContainsFunc(t.to, func(m render.Manifest) bool { return t.Before[m.File] != "" && !has(t.from, m) })
@@ -78,12 +78,12 @@ func (t *transaction) isToBlame(confirmed *history.Origin) bool {
 
 // blockRevisions blocks revisions whose rollback an operator has interrupted. They were only backing off, and now the node has proved healthy without
 // them.
-func blockRevisions(state *history.State, digests []string) {
+func blockRevisions(stored *state.State, digests []string) {
 	for _, digest := range digests {
-		if i := slices.IndexFunc(state.Deferred, func(r history.Rejection) bool { return r.Digest == digest }); i >= 0 {
-			rejection := state.Deferred[i]
+		if i := slices.IndexFunc(stored.Deferred, func(r state.Rejection) bool { return r.Digest == digest }); i >= 0 {
+			rejection := stored.Deferred[i]
 			rejection.Until, rejection.Tries = time.Time{}, 0
-			state.Reject(rejection)
+			stored.Reject(rejection)
 		}
 	}
 }
@@ -95,12 +95,12 @@ func (r *Rollout) degraded(t *transaction, unhealthy error) (Outcome, error) {
 	t.Away = t.away()
 	t.Back.Degraded = unhealthy.Error()
 	r.open = new(t.Clone())
-	state := r.History.State()
-	state.InProgress = new(t.Clone())
-	if first || !state.Deferred.Has(t.To.Digest) {
-		state.Defer(history.Rejection{Origin: t.To, Reason: t.Back.Reason, RejectedAt: now(), Unhealthy: t.Back.Blame})
+	stored := r.History.State()
+	stored.InProgress = new(t.Clone())
+	if first || !stored.Deferred.Has(t.To.Digest) {
+		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Back.Reason, RejectedAt: now(), Unhealthy: t.Back.Blame})
 	}
-	err := r.History.Save(state)
+	err := r.History.Save(stored)
 	return Degraded, errors.Join(
 		fmt.Errorf("degraded: the confirmed revision %s is back in place, but the node is unhealthy with it too; look at the node, or push a fix; "+
 			"revision %s, tried before, is not blocked for it, and is tried again later. What is wrong: %w\nWhy it was rolled back: %s",
@@ -117,10 +117,10 @@ func (r *Rollout) stuck(t *transaction, unhealthy error) (Outcome, error) {
 
 // leave gives up a heal, because somebody upgrades the node or etcd cannot spare its member. The next poll finds the remaining edits.
 func (r *Rollout) leave(t *transaction, why error) (Outcome, error) {
-	state := r.History.State()
-	state.InProgress = nil
-	state.Add(t.record(history.Replaced))
-	return Held, errors.Join(why, r.end(state, r.History.Own()))
+	stored := r.History.State()
+	stored.InProgress = nil
+	stored.Add(t.record(state.Replaced))
+	return Held, errors.Join(why, r.end(stored, r.History.Own()))
 }
 
 // interrupted leaves the change for the next start. Being asked to stop is no fault, so this start does not count.
@@ -133,14 +133,14 @@ func (r *Rollout) interrupted(t *transaction) (Outcome, error) {
 // save records the change in progress. This process keeps it in memory even if the write fails.
 func (r *Rollout) save(t *transaction) error {
 	r.open = new(t.Clone())
-	state := r.History.State()
-	state.InProgress = new(t.Clone())
-	return r.History.Save(state)
+	stored := r.History.State()
+	stored.InProgress = new(t.Clone())
+	return r.History.Save(stored)
 }
 
 // end saves a state without a change in progress. The change stays open until the write succeeds.
-func (r *Rollout) end(state history.State, own history.Own) error {
-	if err := r.History.Confirm(state, own); err != nil {
+func (r *Rollout) end(stored state.State, own state.Own) error {
+	if err := r.History.Confirm(stored, own); err != nil {
 		return err
 	}
 	r.open = nil
@@ -148,20 +148,20 @@ func (r *Rollout) end(state history.State, own history.Own) error {
 }
 
 // record says what became of a change, for people.
-func (t *transaction) record(outcome string) history.Record {
-	record := history.Record{Origin: t.To, From: t.From.Digest, Started: t.Started, Ended: now(), Outcome: outcome, Away: t.away(), Trigger: t.Trigger}
+func (t *transaction) record(outcome string) state.Record {
+	record := state.Record{Origin: t.To, From: t.From.Digest, Started: t.Started, Ended: now(), Outcome: outcome, Away: t.away(), Trigger: t.Trigger}
 	record.Resumed = t.Starts
 	if t.Back != nil {
 		record.Reason = t.Back.Reason
 	}
 	if outcome == string(Confirmed) && t.From.Digest == t.To.Digest {
-		record.Outcome = history.Healed
+		record.Outcome = state.Healed
 	}
 	return record
 }
 
 // away stops the meter, and returns the API server's downtime during the change, across restarts; nil if it is not known.
-func (t *transaction) away() *history.Away {
+func (t *transaction) away() *state.Away {
 	if t.metered == nil {
 		return t.Away
 	}
@@ -169,7 +169,7 @@ func (t *transaction) away() *history.Away {
 	if !measured.Known {
 		return t.Away
 	}
-	now := &history.Away{Total: history.InSeconds(measured.Total), Longest: history.InSeconds(measured.Longest)}
+	now := &state.Away{Total: state.InSeconds(measured.Total), Longest: state.InSeconds(measured.Longest)}
 	if before := t.Away; before != nil {
 		now.Total, now.Longest, now.Partly = now.Total+before.Total, max(now.Longest, before.Longest), before.Partly
 	}

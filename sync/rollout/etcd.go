@@ -14,8 +14,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Etcd has the checks and snapshots that come before a member of etcd is changed.
@@ -34,9 +34,9 @@ type Etcd struct {
 	// Founds reports whether a new member would found a second cluster, although this node belongs to one. Nil: not checked.
 	Founds func(ctx context.Context, next render.Manifest) bool
 	// Baseline describes the member before it gets another image. Nil: nothing is recorded.
-	Baseline func(ctx context.Context, old render.Manifest) history.EtcdBaseline
+	Baseline func(ctx context.Context, old render.Manifest) state.EtcdBaseline
 	// CheckMigration reports whether the cluster has moved beyond the old version; see etcd.Etcd.CheckMigration. Nil: only the data are read.
-	CheckMigration func(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []history.EtcdMember) etcd.Migration
+	CheckMigration func(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []state.EtcdMember) etcd.Migration
 }
 
 // founds refuses an etcd that would found a second cluster. Its API server would serve an empty cluster to clients of the load balancer.

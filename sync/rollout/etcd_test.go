@@ -12,8 +12,8 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // member is an etcd that notes what it is asked.
@@ -72,7 +72,7 @@ func withEtcd(t *testing.T) (*machine, *member) {
 
 func TestEtcdIsAskedBeforeAndAfterTheSlotIsAcquiredAndThenKept(t *testing.T) {
 	m, etcd := withEtcd(t)
-	m.Acquire = func(context.Context, history.Revision, bool) error {
+	m.Acquire = func(context.Context, state.Revision, bool) error {
 		etcd.asked = append(etcd.asked, "slot")
 		return nil
 	}
@@ -110,7 +110,7 @@ func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
 // A node that waited for a slot may find another etcd than before.
 func TestEtcdIsAskedAgainOnceTheSlotIsThere(t *testing.T) {
 	m, etcd := withEtcd(t)
-	m.Acquire = func(context.Context, history.Revision, bool) error {
+	m.Acquire = func(context.Context, state.Revision, bool) error {
 		etcd.objection = &guard.Objection{Reason: "member cp-2 has died meanwhile"}
 		return nil
 	}
@@ -133,7 +133,7 @@ func TestAnEtcdOfTwoMembersIsChangedIfTheFleetFileSaysSo(t *testing.T) {
 func TestTheWayBackAsksNobody(t *testing.T) {
 	m, etcd := withEtcd(t)
 	m.judge = unhealthyWith("etcd:3.6.2")
-	m.Acquire = func(context.Context, history.Revision, bool) error { return nil }
+	m.Acquire = func(context.Context, state.Revision, bool) error { return nil }
 	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), rollout.RolledBack) //nolint:errcheck // the outcome tells
 	may := "may etcd:3.6.1 become etcd:3.6.2"
 	etcd.said(t, may, "snapshot of etcd:3.6.1", may, may)
@@ -262,7 +262,7 @@ func TestAnOverrideCoversNoObjectionThatCameLater(t *testing.T) {
 func TestEtcdIsAskedLastAtAMembersOwnTime(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(*machine)
-		next    history.Revision
+		next    state.Revision
 		waits   bool
 	}{
 		"no other node is asked":         {func(*machine) {}, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), true},
@@ -305,7 +305,7 @@ func TestASlotIsAboutEtcdAlsoWhereAMemberIsAdded(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
 	var ofEtcd []bool
-	m.Acquire = func(_ context.Context, _ history.Revision, etcd bool) error {
+	m.Acquire = func(_ context.Context, _ state.Revision, etcd bool) error {
 		ofEtcd = append(ofEtcd, etcd)
 		return nil
 	}
@@ -317,7 +317,7 @@ func TestASlotIsAboutEtcdAlsoWhereAMemberIsAdded(t *testing.T) {
 	}
 }
 
-func gives(context.Context, history.Revision, bool) error { return nil }
+func gives(context.Context, state.Revision, bool) error { return nil }
 
 // A node that is installed anew would serve an empty cluster beside its old one.
 func TestAnEtcdDoesNotFoundAClusterOfItsOwnOnANodeOfAnotherOne(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file keeps a rollback from starting an old etcd on data that a newer minor version has migrated. Whether that has happened depends on the versions
@@ -84,7 +84,7 @@ func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
 
 // checkMigration gathers the evidence on whether the old etcd can still read the data.
 func (r *Rollout) checkMigration(ctx context.Context, t *transaction, old, upgraded render.Manifest) (migration etcd.Migration) {
-	var baseline history.EtcdBaseline
+	var baseline state.EtcdBaseline
 	if t.Etcd != nil && t.Etcd.Image == etcdOf(old).Container.Image {
 		baseline = *t.Etcd
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // etcdNode is a node whose etcd has a data directory. Its etcd behaves like the only member of a cluster: 3.7 migrates the data unless it exits on a bad
@@ -82,7 +82,7 @@ func (n *etcdNode) runEtcd(context.Context, health.Want) error {
 	return nil
 }
 
-func (n *etcdNode) revision(commit, image, flag, probe string) history.Revision {
+func (n *etcdNode) revision(commit, image, flag, probe string) state.Revision {
 	n.t.Helper()
 	manifest, err := render.Parse("etcd.yaml", fmt.Appendf(nil, `apiVersion: v1
 kind: Pod
@@ -100,7 +100,7 @@ spec:
 		n.t.Fatal(err)
 	}
 	set := render.Manifests{manifest}
-	return history.Revision{Manifests: set, Origin: history.Origin{Commit: commit, Digest: set.Digest()}}
+	return state.Revision{Manifests: set, Origin: state.Origin{Commit: commit, Digest: set.Digest()}}
 }
 
 func (n *etcdNode) wantEtcd(image, flag, probe string) {
@@ -207,8 +207,8 @@ func TestRollback_IsGivenUpIfOnlyTheUpgradedEtcdDiffers(t *testing.T) {
 	if outcome, err := n.Resume(t.Context()); outcome != rollout.Confirmed {
 		t.Fatalf("Resume() = %s, %v", outcome, err)
 	}
-	if state := n.History.State(); state.Confirmed.Commit != "c2" || state.Rejection(next.Digest) != nil {
-		t.Errorf("state = %+v, want commit c2 confirmed and not blocked", state)
+	if stored := n.History.State(); stored.Confirmed.Commit != "c2" || stored.Rejection(next.Digest) != nil {
+		t.Errorf("state = %+v, want commit c2 confirmed and not blocked", stored)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/durable"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // historyLength is the number of records that a node keeps.
@@ -122,7 +122,7 @@ func TestRollback_KeepsFoundPodsOnTheSecondTry(t *testing.T) {
 	m.judge = unhealthyWith("web:2")
 	m.apply(tried, rollout.RolledBack)
 	m.apply(revision("c3", "web=web:3", "vip=vip:1"), rollout.Confirmed)
-	m.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: tried.Digest} })
+	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: tried.Digest} })
 	m.rollsBackTo(tried.Digest, rollout.RolledBack)
 	m.judge = unhealthyWith("none")
 	m.rollsBackTo(tried.Digest, rollout.Confirmed)
@@ -177,7 +177,7 @@ func TestTrigger_NamesARetryAfterTheHistoryIsFull(t *testing.T) {
 	}
 	m.apply(next, rollout.Confirmed)
 	records := m.History.State().Records
-	if got := records[len(records)-1].Kind; got != history.ByRetry {
-		t.Errorf("the trigger is %q, want %q", got, history.ByRetry)
+	if got := records[len(records)-1].Kind; got != state.ByRetry {
+		t.Errorf("the trigger is %q, want %q", got, state.ByRetry)
 	}
 }

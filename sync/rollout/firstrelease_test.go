@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // What the first release has left on a node goes on as it is. Its next image goes in place, and back.
@@ -16,7 +16,7 @@ func TestWhatTheFirstReleaseRanGoesOnAndIsUpdatedInPlace(t *testing.T) {
 	m := newMachine(t)
 	m.stop()
 	m.state = filepath.Join(t.TempDir(), "state")
-	if err := os.CopyFS(m.state, os.DirFS("../history/testdata/format-1")); err != nil {
+	if err := os.CopyFS(m.state, os.DirFS("../state/testdata/format-1")); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Remove(filepath.Join(m.state, "holds.json")); err != nil { // an operator has released it
@@ -24,13 +24,13 @@ func TestWhatTheFirstReleaseRanGoesOnAndIsUpdatedInPlace(t *testing.T) {
 	}
 	m.start()
 	ended := m.updates()
-	state := m.History.State()
-	runs, err := m.History.Load(state.Confirmed.Digest)
+	stored := m.History.State()
+	runs, err := m.History.Load(stored.Confirmed.Digest)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, manifest := range runs.Manifests {
-		m.write(manifest.File, string(manifest.Bytes(state.Attempt)))
+		m.write(manifest.File, string(manifest.Bytes(stored.Attempt)))
 	}
 	before := m.read("web.yaml")
 
@@ -50,9 +50,9 @@ func TestWhatTheFirstReleaseRanGoesOnAndIsUpdatedInPlace(t *testing.T) {
 }
 
 // withImage is a revision with another image in its manifests.
-func withImage(t *testing.T, of history.Revision, commit, old, next string) history.Revision {
+func withImage(t *testing.T, of state.Revision, commit, old, next string) state.Revision {
 	t.Helper()
-	changed := history.Revision{Origin: history.Origin{Commit: commit}}
+	changed := state.Revision{Origin: state.Origin{Commit: commit}}
 	for _, manifest := range of.Manifests {
 		edited, err := render.Parse(manifest.File, []byte(strings.Replace(string(manifest.Content()), old, next, 1)))
 		if err != nil {

@@ -12,19 +12,19 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
-func (m *machine) hold(change func(*history.Holds)) {
+func (m *machine) hold(change func(*state.Holds)) {
 	m.t.Helper()
-	if err := history.ChangeHolds(m.state, change); err != nil {
+	if err := state.ChangeHolds(m.state, change); err != nil {
 		m.t.Fatal(err)
 	}
 }
 
-func holdNode(h *history.Holds) { h.Node = &history.Hold{Reason: "disk is being swapped"} }
-func release(h *history.Holds)  { *h = history.Holds{} }
+func holdNode(h *state.Holds) { h.Node = &state.Hold{Reason: "disk is being swapped"} }
+func release(h *state.Holds)  { *h = state.Holds{} }
 
 // has says that an error says something.
 func has(t *testing.T, err error, words ...string) {
@@ -85,7 +85,7 @@ func TestTheHoldFileHoldsTheNodeWhateverItSays(t *testing.T) {
 			t.Errorf("%q", err)
 		}
 	}
-	m.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: next.Digest} })
+	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: next.Digest} })
 	m.apply(next, rollout.Held) //nolint:errcheck // not even what was asked for before
 	if err := os.Remove(m.History.HoldFile); err != nil {
 		t.Fatal(err)
@@ -109,8 +109,8 @@ func TestHoldsThatCannotBeReadHoldTheNode(t *testing.T) {
 func TestAChangeThatTouchesAHeldPodWaitsAsAWhole(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1", "scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
-	m.hold(func(h *history.Holds) {
-		h.Pods = map[string]history.Hold{"kube-system/etcd": {Reason: "backup runs"}}
+	m.hold(func(h *state.Holds) {
+		h.Pods = map[string]state.Hold{"kube-system/etcd": {Reason: "backup runs"}}
 	})
 	has(t, m.apply(revision("c2", "etcd=etcd:2", "scheduler=s:2"), rollout.Held), "kube-system/etcd", "backup runs", "perch release --pod kube-system/etcd")
 	has(t, m.apply(revision("c2", "scheduler=s:1"), rollout.Held), "kube-system/etcd") // its removal
@@ -262,7 +262,7 @@ func TestAChangeOfOtherPodsLeavesTheEditOfAHeldPod(t *testing.T) {
 	for _, stops := range []bool{false, true} {
 		m := newMachine(t)
 		m.apply(revision("c1", "api=a:1", "web=w:1"), rollout.Confirmed)
-		m.hold(func(h *history.Holds) { h.Pods = map[string]history.Hold{"kube-system/api": {}} })
+		m.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/api": {}} })
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		healthy := m.judge

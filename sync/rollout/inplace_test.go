@@ -13,8 +13,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // updating is a node whose kubelet would update a Pod in place, under this UID.
@@ -194,9 +194,9 @@ func TestTheMirrorOfAPodThatWasOnlyFoundIsRenewedToo(t *testing.T) {
 	m.Mirrors = server
 	m.apply(revision("c2", "web=web:2", "dns=dns:1"), rollout.Confirmed)
 	only := revision("c3", "dns=dns:1")
-	state := m.History.State()
-	state.Confirmed = &only.Origin
-	if err := errors.Join(m.History.Stage(only), m.History.Confirm(state, history.Own{Files: []string{"dns.yaml"}})); err != nil {
+	stored := m.History.State()
+	stored.Confirmed = &only.Origin
+	if err := errors.Join(m.History.Stage(only), m.History.Confirm(stored, state.Own{Files: []string{"dns.yaml"}})); err != nil {
 		t.Fatal(err)
 	}
 	if m.renew(); len(server.deleted) != 1 {
@@ -212,7 +212,7 @@ func TestAHoldEndsTheRenewalOfMirrors(t *testing.T) {
 		var renewal sync.WaitGroup
 		renewal.Go(func() { m.RenewMirrors(t.Context()) })
 		synctest.Wait()
-		m.hold(func(h *history.Holds) { h.Node = &history.Hold{} })
+		m.hold(func(h *state.Holds) { h.Node = &state.Hold{} })
 		held := m.read("web.yaml").Stamp
 		renewal.Wait()
 		if now := m.read("web.yaml").Stamp; now != held {

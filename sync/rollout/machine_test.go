@@ -13,9 +13,9 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // machine is a node without a kubelet: real folders and real state, and a judge that the test decides for.
@@ -68,7 +68,7 @@ func (n node) MeterAPIServer(ctx context.Context, wasReady bool, sets ...render.
 	return n.of.Meter(ctx, wasReady, sets...)
 }
 
-func (m *machine) Apply(ctx context.Context, next history.Revision) (rollout.Outcome, error) {
+func (m *machine) Apply(ctx context.Context, next state.Revision) (rollout.Outcome, error) {
 	return m.Rollout.Apply(ctx, next, m.Options)
 }
 
@@ -93,7 +93,7 @@ func newMachine(t *testing.T) *machine {
 // start opens the state as a new process would.
 func (m *machine) start() {
 	m.t.Helper()
-	store, err := history.Open(m.state)
+	store, err := state.Open(m.state)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func (m *machine) stop() {
 	}
 }
 
-func (m *machine) apply(revision history.Revision, want rollout.Outcome) error {
+func (m *machine) apply(revision state.Revision, want rollout.Outcome) error {
 	m.t.Helper()
 	outcome, err := m.Apply(m.t.Context(), revision)
 	if outcome != want {
@@ -172,8 +172,8 @@ spec:
 }
 
 // revision is a set given as name=image.
-func revision(commit string, pods ...string) history.Revision {
-	r := history.Revision{Origin: history.Origin{Commit: commit, Subject: "subject of " + commit}}
+func revision(commit string, pods ...string) state.Revision {
+	r := state.Revision{Origin: state.Origin{Commit: commit, Subject: "subject of " + commit}}
 	for _, p := range pods {
 		name, image, _ := strings.Cut(p, "=")
 		manifest, err := render.Parse(name+".yaml", []byte(pod(name, image)))

@@ -11,12 +11,12 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // listeners is a revision of Pods given as name=host port; the image says the port too: v1.
-func listeners(t *testing.T, commit string, pods ...string) history.Revision {
+func listeners(t *testing.T, commit string, pods ...string) state.Revision {
 	t.Helper()
 	r := revision(commit)
 	for _, p := range pods {

@@ -14,8 +14,8 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Node is the kubelet, the container runtime and the API server of this machine. See health.Node and images.Puller.
@@ -198,7 +198,7 @@ func (r *Rollout) Due() bool {
 }
 
 // Names sets the revision that Git names now. Pulls for any other one are not retried.
-func (r *Rollout) Names(revision history.Revision) {
+func (r *Rollout) Names(revision state.Revision) {
 	if r.unpulled.digest != revision.Digest {
 		r.unpulled = missingImages{}
 	}
@@ -208,7 +208,7 @@ func (r *Rollout) Names(revision history.Revision) {
 func (r *Rollout) Wants() string { return r.unpulled.digest }
 
 // pullLater records that images are missing, and when to pull again.
-func (r *Rollout) pullLater(next history.Revision, err error) error {
+func (r *Rollout) pullLater(next state.Revision, err error) error {
 	if r.unpulled.digest != next.Digest {
 		waits := &backoff.ExponentialBackOff{InitialInterval: firstImageWait, MaxInterval: longestImageWait, Multiplier: 2} // no jitter: the polls of nodes are apart as it is
 		r.unpulled = missingImages{digest: next.Digest, waits: waits}

@@ -8,7 +8,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // passed is called with the Pods that have got healthy, before the next one changes. An etcd that has run a newer minor version has migrated its data,
@@ -34,7 +34,7 @@ func (r *Rollout) moveStart(t *transaction, manifest render.Manifest) error {
 	if confirmed := r.History.State().Confirmed; confirmed != nil && confirmed.Commit != "" {
 		set, err := r.load(confirmed.Digest)
 		if err == nil && set.Of(manifest.File) != nil { // else the file was adopted, and does not become perch's own
-			var keeps history.Revision
+			var keeps state.Revision
 			keeps, err = r.merge(*confirmed, set, manifest, subject)
 			t.Keeps = &keeps.Origin
 		}
@@ -52,8 +52,8 @@ func (r *Rollout) moveStart(t *transaction, manifest render.Manifest) error {
 }
 
 // merge stages a revision with one manifest exchanged.
-func (r *Rollout) merge(origin history.Origin, set render.Manifests, manifest render.Manifest, subject string) (history.Revision, error) {
-	merged := history.Revision{Origin: origin, Manifests: union(render.Manifests{manifest}, set)}
+func (r *Rollout) merge(origin state.Origin, set render.Manifests, manifest render.Manifest, subject string) (state.Revision, error) {
+	merged := state.Revision{Origin: origin, Manifests: union(render.Manifests{manifest}, set)}
 	merged.Digest, merged.Subject = merged.Manifests.Digest(), subject
 	err := r.History.Stage(merged)
 	if err != nil { // a full disk must not bring the old etcd back: this process goes by what it knows
@@ -64,14 +64,14 @@ func (r *Rollout) merge(origin history.Origin, set render.Manifests, manifest re
 
 // stageEnds writes the revision that a rollback returns to, before the state names it as confirmed.
 func (r *Rollout) stageEnds(t *transaction) error {
-	origins := []history.Origin{t.From}
+	origins := []state.Origin{t.From}
 	if t.Keeps != nil {
 		origins = append(origins, *t.Keeps)
 	}
 	for _, origin := range origins {
 		manifests, err := r.load(origin.Digest)
 		if err == nil {
-			err = r.History.Stage(history.Revision{Origin: origin, Manifests: manifests})
+			err = r.History.Stage(state.Revision{Origin: origin, Manifests: manifests})
 		}
 		if err != nil {
 			return err

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file has the checks that depend on people and other nodes: holds, upgrades by hand, maintenance windows, etcd and rollout slots.
@@ -43,7 +43,7 @@ func (r *Rollout) editedWhileHeld(scan manifestdir.Scan, in installation) (edite
 }
 
 // heldPods says which Pods are held, by whom and why, and what ends that.
-func heldPods(holds history.Holds, held []string) (which, release string) {
+func heldPods(holds state.Holds, held []string) (which, release string) {
 	var whiches, releases []string
 	for _, pod := range held {
 		whiches = append(whiches, fmt.Sprintf("%s, which is %s", pod, holds.Pods[pod]))
@@ -56,7 +56,7 @@ func heldPods(holds history.Holds, held []string) (which, release string) {
 	return strings.Join(whiches, ", and Pod "), strings.Join(releases, " and ") + lets
 }
 
-func howToRelease(hold history.Hold) string {
+func howToRelease(hold state.Hold) string {
 	if hold.File != "" {
 		return "remove that file to let it go on"
 	}
@@ -91,7 +91,7 @@ func (r *Rollout) window(_ context.Context, p *plan) error {
 		return nil
 	}
 	opens := p.next.Windows.Next(time.Now())
-	return &No{Waits: history.Waits{For: ForWindow, Until: opens.UTC(), Reason: fmt.Sprintf("revision %s of commit %s waits for a maintenance window, which opens at %s",
+	return &No{Waits: state.Waits{For: ForWindow, Until: opens.UTC(), Reason: fmt.Sprintf("revision %s of commit %s waits for a maintenance window, which opens at %s",
 		p.next.Short(), p.next.ShortCommit(), opens.Format("2006-01-02 15:04 MST"))}}
 }
 
@@ -118,7 +118,7 @@ func (r *Rollout) quorum(ctx context.Context, p *plan) error {
 }
 
 func etcdWaits(why string) error {
-	return &No{Waits: history.Waits{For: ForEtcd, Again: time.Now().Add(askEtcdAgain), Reason: why}}
+	return &No{Waits: state.Waits{For: ForEtcd, Again: time.Now().Add(askEtcdAgain), Reason: why}}
 }
 
 // askEtcdAgain is when etcd is asked again that could not spare its member: an election is over in seconds, and the next poll may be tomorrow.
@@ -153,7 +153,7 @@ func (r *Rollout) isAsked(p *plan) bool {
 }
 
 // DependsOnOtherNodes reports whether a revision waits for a rollout slot, for etcd or for a peer.
-func DependsOnOtherNodes(w history.Waits) bool {
+func DependsOnOtherNodes(w state.Waits) bool {
 	return w.For == ForSlot || w.For == ForEtcd || w.For == ForPeers
 }
 

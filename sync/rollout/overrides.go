@@ -2,7 +2,7 @@ package rollout
 
 import (
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // newRefusal returns the error for objections that are not overridden, with the advice that fits the cause of the change. It is nil without objections.
@@ -21,13 +21,13 @@ func (p *plan) newRefusal(objections []guard.Objection) error {
 }
 
 // guardWarnings reports the guards that cannot protect this node: because of a broad override, or an image without a version. It sends no requests.
-func guardWarnings(next history.Revision) []history.Warning {
-	var warnings []history.Warning
+func guardWarnings(next state.Revision) []state.Warning {
+	var warnings []state.Warning
 	for _, message := range guard.OverrideWarnings(next.Overrides, next.Manifests) {
-		warnings = append(warnings, history.Warning{Kind: history.WarningOverride, Message: message})
+		warnings = append(warnings, state.Warning{Kind: state.WarningOverride, Message: message})
 	}
 	for _, message := range guard.VersionWarnings(next.Manifests) {
-		warnings = append(warnings, history.Warning{Kind: history.WarningVersion, Message: message})
+		warnings = append(warnings, state.Warning{Kind: state.WarningVersion, Message: message})
 	}
 	return warnings
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
@@ -55,14 +55,14 @@ func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
 }
 
 // apiServerRevision returns a revision with one API server that has a flag.
-func apiServerRevision(t *testing.T, commit, flag string) history.Revision {
+func apiServerRevision(t *testing.T, commit, flag string) state.Revision {
 	t.Helper()
 	manifest, err := render.Parse("kube-apiserver.yaml", []byte(pod("kube-apiserver", api37)+"    command: [kube-apiserver, "+flag+"]\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	set := render.Manifests{manifest}
-	return history.Revision{Origin: history.Origin{Commit: commit, Digest: set.Digest()}, Manifests: set}
+	return state.Revision{Origin: state.Origin{Commit: commit, Digest: set.Digest()}, Manifests: set}
 }
 
 func TestRollout_GuardsEncryption(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // ranBefore brings the node to the revision that `perch rollback` goes to, as the agent does.
@@ -31,7 +31,7 @@ func (m *machine) ranBefore(want rollout.Outcome) {
 }
 
 // withFoundAPIServer is a node on which a commit was rolled back that was to take over an API server. The revision has that one as it was found, and perch's own etcd.
-func withFoundAPIServer(t *testing.T) (*machine, history.Revision) {
+func withFoundAPIServer(t *testing.T) (*machine, state.Revision) {
 	t.Helper()
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
@@ -245,8 +245,8 @@ func TestAnOverrideHoldsForWhatIsPutRight(t *testing.T) {
 	if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed || err != nil {
 		t.Errorf("%s %v", outcome, err)
 	}
-	m.Acquire = func(context.Context, history.Revision, bool) error {
-		return &rollout.No{Waits: history.Waits{For: rollout.ForSlot, Reason: "node b holds the slot"}}
+	m.Acquire = func(context.Context, state.Revision, bool) error {
+		return &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: "node b holds the slot"}}
 	}
 	later := revision("c2", "etcd=etcd:2", "web=web:1")
 	later.Overrides = next.Overrides
@@ -259,8 +259,8 @@ func TestAHeldPodIsLeftAloneOnADegradedNode(t *testing.T) {
 	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), rollout.Confirmed)
 	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
 	m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), rollout.Degraded)
-	m.hold(func(h *history.Holds) {
-		h.Pods = map[string]history.Hold{"kube-system/etcd": {Reason: "I mend it by hand"}}
+	m.hold(func(h *state.Holds) {
+		h.Pods = map[string]state.Hold{"kube-system/etcd": {Reason: "I mend it by hand"}}
 	})
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
 	outcome, err := m.Resume(t.Context())
@@ -270,7 +270,7 @@ func TestAHeldPodIsLeftAloneOnADegradedNode(t *testing.T) {
 	if got := m.files(); got != "etcd.yaml=etcd:by-hand web.yaml=web:1" {
 		t.Errorf("the folder holds %s", got)
 	}
-	m.hold(func(h *history.Holds) { h.Pods = nil })
+	m.hold(func(h *state.Holds) { h.Pods = nil })
 	m.judge = unhealthyWith("none")
 	if outcome, err := m.Resume(t.Context()); outcome != rollout.RolledBack {
 		t.Errorf("released: %s %v", outcome, err)
@@ -311,16 +311,16 @@ func TestToLookForEditsMakesNoOtherRevisionOfWhatRuns(t *testing.T) {
 // Git names the same Pods but for one that perch has only found: the node stays at the revision that the operator wants, until he releases it.
 func TestANodeIsHeldAtASetWithWhatWasFound(t *testing.T) {
 	m, found := withFoundAPIServer(t)
-	m.hold(func(h *history.Holds) {
-		h.Node = &history.Hold{By: "ann", Reason: "rolled back", Revision: found.Digest}
+	m.hold(func(h *state.Holds) {
+		h.Node = &state.Hold{By: "ann", Reason: "rolled back", Revision: found.Digest}
 	})
 	m.apply(found, rollout.Unchanged)
 	has(t, m.apply(revision("c3", "etcd=etcd:1"), rollout.Held), "ann", "perch release")
-	state := m.History.State()
-	if state.Confirmed.Digest != found.Digest {
-		t.Errorf("the node runs %s, and is held at %s", state.Confirmed.Short(), found.Short())
+	stored := m.History.State()
+	if stored.Confirmed.Digest != found.Digest {
+		t.Errorf("the node runs %s, and is held at %s", stored.Confirmed.Short(), found.Short())
 	}
-	if last := state.Records[len(state.Records)-1]; last.Digest != found.Digest || last.By != "ann" {
+	if last := stored.Records[len(stored.Records)-1]; last.Digest != found.Digest || last.By != "ann" {
 		t.Errorf("history tells %+v", last)
 	}
 	m.hold(release)
@@ -348,7 +348,7 @@ func TestWhatIsPutRightMeanwhileMakesNoOtherRevisionOfWhatRuns(t *testing.T) {
 func TestARollbackToASetWithWhatWasFoundUndoesAnEdit(t *testing.T) {
 	m, found := withFoundAPIServer(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
-	m.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: found.Digest} })
+	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: found.Digest} })
 	m.apply(found, rollout.Confirmed)
 	if runs := m.History.State().Confirmed; runs.Digest != found.Digest || m.files() != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Errorf("the node runs %s, not %s, and its folder holds %s", runs.Short(), found.Short(), m.files())

@@ -9,9 +9,9 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/peers"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // ForPeers names the check that keeps the API servers of a cluster from restarting at the same time; see package peers.
@@ -42,7 +42,7 @@ func (r *Rollout) checkPeers(ctx context.Context, p *plan) error {
 		case err != nil:
 			return err
 		case len(verdict.Unready) > 0:
-			return &No{Waits: history.Waits{For: ForPeers, Again: time.Now().Add(peersRetryInterval),
+			return &No{Waits: state.Waits{For: ForPeers, Again: time.Now().Add(peersRetryInterval),
 				Reason: fmt.Sprintf("revision %s waits because it interrupts this node's API server and %s", p.next.Short(), describeUnready(verdict))}}
 		case verdict.Wait == 0 || r.needsSlot(p):
 			return nil
@@ -137,7 +137,7 @@ func (r *Rollout) ObservePeers(ctx context.Context) {
 	}
 }
 
-func (r *Rollout) peerWarnings(ctx context.Context) []history.Warning {
+func (r *Rollout) peerWarnings(ctx context.Context) []state.Warning {
 	if r.Peers == nil {
 		return nil
 	}

@@ -5,17 +5,17 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // plan is what it takes to make the node run a revision: what has to change, and what the node would return to.
 type plan struct {
 	Options
-	next     history.Revision
-	replaces *history.Transaction // the change in progress that this one would replace; nil: there is none
+	next     state.Revision
+	replaces *state.Transaction // the change in progress that this one would replace; nil: there is none
 
-	from    history.Revision // what the node returns to
+	from    state.Revision   // what the node returns to
 	adopted []string         // files of from that were in place before perch: never removed
 	set     render.Manifests // the revision and the adopted files that it does not name; all but stand-ins are to be in place
 	changes []manifestdir.Change
@@ -48,7 +48,7 @@ func (p *plan) arriving() render.Manifests {
 }
 
 // plan looks at the node and changes nothing on it.
-func (r *Rollout) plan(next history.Revision, o Options) *plan {
+func (r *Rollout) plan(next state.Revision, o Options) *plan {
 	next.Overrides = guard.ResolveOverrides(next.Overrides, next.ContentID) // The transaction stores these, so they outlast a restart.
 	p := &plan{Options: o, next: next, replaces: r.inProgress()}
 	p.obstacle = r.survey(p)
@@ -111,12 +111,12 @@ func (r *Rollout) holdings(p *plan) (render.Manifests, error) {
 		t := &transaction{Transaction: p.replaces.Clone()}
 		t.Left, t.To = r.readable(append(t.Left, t.To.Digest)), t.From // its target may be lost, which must not keep a fix out
 		err := r.read(t)
-		p.from, p.adopted = history.Revision{Origin: t.From, Manifests: t.from}, t.Adopted
+		p.from, p.adopted = state.Revision{Origin: t.From, Manifests: t.from}, t.Adopted
 		return union(t.from, t.left), err
 	}
 	own, err := r.own()
 	if len(own.Manifests) == 0 && err == nil {
-		own = history.Revision{Origin: history.Origin{Subject: "found in " + r.Dir.Path(), Time: now()}}
+		own = state.Revision{Origin: state.Origin{Subject: "found in " + r.Dir.Path(), Time: now()}}
 	}
 	p.from = own
 	return own.Manifests, err
@@ -129,17 +129,17 @@ func taken(scan manifestdir.Scan, left render.Manifests) render.Manifests {
 
 // own returns the files of the confirmed revision that are perch's own, usually all of them, with its overrides. It is empty without a confirmed
 // revision.
-func (r *Rollout) own() (history.Revision, error) {
+func (r *Rollout) own() (state.Revision, error) {
 	confirmed := r.History.State().Confirmed
 	if confirmed == nil {
-		return history.Revision{}, nil
+		return state.Revision{}, nil
 	}
 	manifests, err := r.load(confirmed.Digest)
 	if err != nil {
-		return history.Revision{}, err
+		return state.Revision{}, err
 	}
 	known := r.History.Own()
-	own := history.Revision{Origin: *confirmed, Overrides: known.Overrides, Kept: true, Manifests: only(manifests, known.Files)}
+	own := state.Revision{Origin: *confirmed, Overrides: known.Overrides, Kept: true, Manifests: only(manifests, known.Files)}
 	own.Digest = own.Manifests.Digest()
 	return own, nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/perch-gitops/perch/internal/pause"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // canRollBack reports whether there is a revision to return to. An empty folder is none: it would only stop what still runs. Nor does a Pod count that
@@ -31,7 +31,7 @@ func (r *Rollout) canRollBack(t *transaction) bool {
 // registry that is down, a kubelet that does not answer, or an agent that keeps dying.
 func (r *Rollout) rollBack(t *transaction, why error) {
 	var result *health.UnhealthyError
-	t.Back = &history.Rollback{Reason: why.Error(), Blame: errors.As(why, &result) && !result.Outside, Asked: errors.As(why, new(*blameless)),
+	t.Back = &state.Rollback{Reason: why.Error(), Blame: errors.As(why, &result) && !result.Outside, Asked: errors.As(why, new(*blameless)),
 		Attempt: r.History.State().Attempt, Time: now()}
 	r.log(t.To).WithError(why).Warn("rolling back: the node does not get healthy with this revision")
 	if err := r.save(t); err != nil { // a bad revision may be what filled the disk: a rollback does not wait for it
@@ -58,7 +58,7 @@ func (r *Rollout) RollBack(reason string) (bool, error) {
 	if !r.canRollBack(t) {
 		return false, fmt.Errorf("revision %s cannot be rolled back: there is no other one to return to", t.To.Short())
 	}
-	t.Back = &history.Rollback{Reason: reason, Asked: true, Attempt: r.History.State().Attempt, Time: now()}
+	t.Back = &state.Rollback{Reason: reason, Asked: true, Attempt: r.History.State().Attempt, Time: now()}
 	r.log(t.To).Warn("rolling back: " + reason)
 	return true, r.save(t)
 }
@@ -138,11 +138,11 @@ func run(ctx context.Context, words []string) error {
 
 // Failing is a change that is being rolled back, and the state when the rollback began. It is read-only.
 type Failing struct {
-	Change history.Transaction
-	State  history.State
+	Change state.Transaction
+	State  state.State
 
 	from, to render.Manifests
-	holds    func() history.Holds
+	holds    func() state.Holds
 }
 
 // Failing returns the change that is being rolled back at this moment, or nil. Any goroutine may ask.
@@ -155,13 +155,13 @@ func (f *Failing) Knows(manifest render.Manifest) bool {
 
 // MayReplace reports whether a revision is worth aborting the rollback: it differs from both ends of the change, and is not blocked, backing off or
 // held. An operator's revision ignores the back-off.
-func (f *Failing) MayReplace(next history.Revision) bool {
+func (f *Failing) MayReplace(next state.Revision) bool {
 	return !f.held(next) && next.Digest != f.Change.To.Digest && next.Digest != f.Change.From.Digest &&
 		f.State.Rejection(next.Digest) == nil && (next.Kept || f.State.Deferral(next.Digest, now()) == nil)
 }
 
 // held reports whether a hold would make a revision wait.
-func (f *Failing) held(next history.Revision) bool {
+func (f *Failing) held(next state.Revision) bool {
 	holds := f.holds()
 	var touched []string
 	for _, manifest := range union(next.Manifests, f.from, f.to) {

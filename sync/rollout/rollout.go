@@ -17,10 +17,10 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/peers"
 	"github.com/perch-gitops/perch/sync/standin"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Outcome is what became of a revision.
@@ -41,7 +41,7 @@ const (
 // Rollout changes one node. Not safe for concurrent use, but for Failing.
 type Rollout struct {
 	Dir     *manifestdir.Dir
-	History *history.Store
+	History *state.Store
 	Log     logrus.FieldLogger
 	Node    Node
 	Kubelet guard.Node // the kubelet's settings that guards need
@@ -66,7 +66,7 @@ type Rollout struct {
 	standing standInState
 
 	// open is the change in progress, in memory. It may be ahead of the state if the disk is full.
-	open    *history.Transaction
+	open    *state.Transaction
 	failing atomic.Pointer[Failing]
 }
 
@@ -77,11 +77,11 @@ type Options struct {
 
 	// Acquire returns nil once the node holds a rollout slot; etcd says whether the change touches its member. A *No means to wait, any other error is a
 	// refusal. Nil: no slot is needed.
-	Acquire func(ctx context.Context, next history.Revision, etcd bool) error
+	Acquire func(ctx context.Context, next state.Revision, etcd bool) error
 	// Against returns other nodes' objections to a repair, which needs no slot. Nil: they are not asked.
-	Against func(ctx context.Context, next history.Revision) error
+	Against func(ctx context.Context, next state.Revision) error
 	// Current returns an error if a revision has become outdated while it waited.
-	Current func(ctx context.Context, next history.Revision) error
+	Current func(ctx context.Context, next state.Revision) error
 	// RollsBack is called when a rollback starts, and the func that it returns when the rollback ends.
 	RollsBack func(context.Context) (over func())
 	// IsAlone reports whether an operator has told the node not to wait for its peers. That can happen in the middle of a change.
@@ -91,7 +91,7 @@ type Options struct {
 }
 
 // Apply makes the node run a revision. An error says why it does not; the outcome says what the node runs instead.
-func (r *Rollout) Apply(ctx context.Context, next history.Revision, o Options) (Outcome, error) {
+func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (Outcome, error) {
 	defer r.useStandInCheck(o)()
 	if err := r.restage(next); err != nil {
 		return Failed, err
@@ -257,7 +257,7 @@ func (r *Rollout) advance(ctx context.Context, t *transaction) error {
 // machine down must not do so for ever.
 const maxStarts = 5
 
-func (r *Rollout) log(origin history.Origin) logrus.FieldLogger {
+func (r *Rollout) log(origin state.Origin) logrus.FieldLogger {
 	return r.Log.WithFields(logrus.Fields{"commit": origin.ShortCommit(), "digest": origin.Short()})
 }
 

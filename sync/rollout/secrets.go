@@ -6,7 +6,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -26,7 +26,7 @@ func (r *Rollout) secrets(_ context.Context, p *plan) error {
 // secretWarnings reports the keys that this node cannot use, and the Secrets that it could not decrypt again. The Pods still run with
 // the files on the disk, so nothing else shows the problem before a Secret changes or its files are lost. `sops updatekeys` changes
 // no digest, so the files of next count instead of the stored ones.
-func (r *Rollout) secretWarnings(next history.Revision) []history.Warning {
+func (r *Rollout) secretWarnings(next state.Revision) []state.Warning {
 	active, _ := r.activeMounts() // The sync reports an unreadable staticPodPath.
 	if len(active) == 0 {
 		return nil
@@ -53,17 +53,17 @@ func (r *Rollout) secretWarnings(next history.Revision) []history.Warning {
 		return nil
 	}
 	report := r.Volumes.Dir.CheckKeys(encrypted)
-	var warnings []history.Warning
+	var warnings []state.Warning
 	for _, err := range report.IdentityErrors {
-		warnings = append(warnings, history.Warning{
-			Kind:    history.WarningSecrets,
+		warnings = append(warnings, state.Warning{
+			Kind:    state.WarningSecrets,
 			Message: fmt.Sprintf("a key in secrets.identities cannot be used: %v; fix the file, or remove it from secrets.identities", err),
 		})
 	}
 	for _, m := range active {
 		if err := report.VolumeErrors[m.digest]; err != nil {
-			warnings = append(warnings, history.Warning{
-				Kind:    history.WarningSecrets,
+			warnings = append(warnings, state.Warning{
+				Kind:    state.WarningSecrets,
 				Message: fmt.Sprintf("this node cannot decrypt a Secret that %s, so it cannot restore or update its files: %v", describePods(m.pods), err),
 			})
 		}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // others are the nodes that are asked whether this one may change.
@@ -22,7 +22,7 @@ type others struct {
 
 func (m *machine) among() *others {
 	o := &others{}
-	m.Acquire = func(_ context.Context, next history.Revision, _ bool) error {
+	m.Acquire = func(_ context.Context, next state.Revision, _ bool) error {
 		o.asked = append(o.asked, next.Commit)
 		return o.answer
 	}
@@ -37,7 +37,7 @@ func (o *others) were(t *testing.T, want string) {
 	o.asked = nil
 }
 
-var notNow = &rollout.No{Waits: history.Waits{For: rollout.ForSlot, Reason: "node b holds the slot"}}
+var notNow = &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: "node b holds the slot"}}
 
 func TestANodeThatHasToWaitForItsSlotIsLeftAsItIs(t *testing.T) {
 	m := newMachine(t)
@@ -170,7 +170,7 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		m := newMachine(t)
 		o := running(m)
 		next := revision("c2", "etcd=etcd:2")
-		m.hold(func(h *history.Holds) { h.Node = &history.Hold{Revision: next.Digest} })
+		m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: next.Digest} })
 		m.apply(next, rollout.Confirmed) //nolint:errcheck // the outcome tells
 		o.were(t, "")
 	})
@@ -190,7 +190,7 @@ func TestASlotIsAskedForWhenAllElseIsThere(t *testing.T) {
 	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
 	var steps []string
 	m.Images = func(context.Context, render.Manifests) error { steps = append(steps, "pull"); return nil }
-	m.Acquire = func(context.Context, history.Revision, bool) error {
+	m.Acquire = func(context.Context, state.Revision, bool) error {
 		steps = append(steps, "slot")
 		if m.History.State().InProgress != nil || m.files() != "etcd.yaml=etcd:1" {
 			t.Error("the change has begun already")
@@ -215,7 +215,7 @@ func TestAnAgentThatIsStoppedWhileItAsksForASlotBeginsNothing(t *testing.T) {
 			m := newMachine(t)
 			m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
 			ctx, cancel := context.WithCancel(t.Context())
-			m.Acquire = func(context.Context, history.Revision, bool) error { cancel(); return answer }
+			m.Acquire = func(context.Context, state.Revision, bool) error { cancel(); return answer }
 			if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != rollout.Failed || !errors.Is(err, context.Canceled) {
 				t.Errorf("%s, %v", outcome, err)
 			}

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/standin"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file is about static Pods that stand in for normal ones while there is no API server. They belong to a revision as all its Pods, but rest in the
@@ -134,7 +134,7 @@ func (r *Rollout) awaitNoNormal(ctx context.Context, p *plan, standIns render.Ma
 }
 
 func waitsForNormal(why string) error {
-	return &No{Waits: history.Waits{For: ForStandIn, Again: time.Now().Add(lookAtNormalPods), Reason: why}}
+	return &No{Waits: state.Waits{For: ForStandIn, Again: time.Now().Add(lookAtNormalPods), Reason: why}}
 }
 
 // standInState is what this process remembers of the stand-ins between checks.
@@ -151,7 +151,7 @@ type standInState struct {
 
 // StandIn checks the normal Pods once, and starts or stops their stand-ins. It returns the state of each stand-in. Call it every ten seconds. During a
 // change, call it only from Options.CheckStandIns.
-func (r *Rollout) StandIn(ctx context.Context) []history.StandIn {
+func (r *Rollout) StandIn(ctx context.Context) []state.StandIn {
 	set := r.toStandIn()
 	if len(set) == 0 || r.NormalPods == nil {
 		r.standing.watches = nil
@@ -161,7 +161,7 @@ func (r *Rollout) StandIn(ctx context.Context) []history.StandIn {
 	if r.standing.watches == nil {
 		r.standing.watches = map[string]standin.Watch{}
 	}
-	var all []history.StandIn
+	var all []state.StandIn
 	needed := false
 	for _, m := range set {
 		now, needs, err := r.checkStandIn(ctx, m)
@@ -199,9 +199,9 @@ func (r *Rollout) toStandIn() render.Manifests {
 }
 
 // checkStandIn checks one stand-in. Needs is true if no normal Pod is there.
-func (r *Rollout) checkStandIn(ctx context.Context, m render.Manifest) (now history.StandIn, needs bool, err error) {
+func (r *Rollout) checkStandIn(ctx context.Context, m render.Manifest) (now state.StandIn, needs bool, err error) {
 	rule, _ := standin.Of(m.Pod)
-	now = history.StandIn{Pod: m.String(), For: rule.Selector.String()}
+	now = state.StandIn{Pod: m.String(), For: rule.Selector.String()}
 	scan, err := r.Dir.Scan()
 	if err != nil {
 		return now, false, err

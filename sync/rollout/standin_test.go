@@ -17,9 +17,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -51,7 +51,7 @@ func manifestOf(t *testing.T, file, text string) render.Manifest {
 }
 
 // withDNS gives a revision with a Pod that runs always, and with this one.
-func withDNS(t *testing.T, commit, image, annotations string) history.Revision {
+func withDNS(t *testing.T, commit, image, annotations string) state.Revision {
 	t.Helper()
 	next := revision(commit, "other=o:1")
 	next.Manifests = append(next.Manifests, manifestOf(t, "dns.yaml", dns(image, annotations)))
@@ -120,7 +120,7 @@ func TestAStandInStartsWithItsFiles(t *testing.T) {
 }
 
 // look lets twenty seconds pass, and takes one look.
-func (m *machine) look(want string) []history.StandIn {
+func (m *machine) look(want string) []state.StandIn {
 	m.t.Helper()
 	time.Sleep(20 * time.Second)
 	now := m.StandIn(m.t.Context())
@@ -172,7 +172,7 @@ func TestAStandInRunsWhileTheNormalPodCannot(t *testing.T) {
 		m.look(rests)
 		m.look(rests)
 		m.look(rests)
-		if now := m.look(runs); len(now) != 1 || now[0] != (history.StandIn{Pod: "kube-system/dns", For: "app=dns", Runs: true}) {
+		if now := m.look(runs); len(now) != 1 || now[0] != (state.StandIn{Pod: "kube-system/dns", For: "app=dns", Runs: true}) {
 			t.Errorf("%+v", now)
 		}
 		first := m.read("dns.yaml").Stamp.Attempt
@@ -290,18 +290,18 @@ func TestWhereNobodyLooksThereAreNoStandIns(t *testing.T) {
 func TestNoStandInStartsWhereAnOperatorWorksByHand(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		holds history.Holds
+		holds state.Holds
 		runs  bool
 	}{
-		{"the node is held", history.Holds{Node: &history.Hold{}}, false},
-		{"the Pod is held", history.Holds{Pods: map[string]history.Hold{"kube-system/dns": {}}}, false},
-		{"the node was rolled back", history.Holds{Node: &history.Hold{Revision: "x"}}, true},
+		{"the node is held", state.Holds{Node: &state.Hold{}}, false},
+		{"the Pod is held", state.Holds{Pods: map[string]state.Hold{"kube-system/dns": {}}}, false},
+		{"the node was rolled back", state.Holds{Node: &state.Hold{Revision: "x"}}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, facts := standsInFor(t)
 				m.apply(withDNS(t, "c1", "dns:1", standsIn), rollout.Confirmed)
-				m.hold(func(holds *history.Holds) { *holds = c.holds })
+				m.hold(func(holds *state.Holds) { *holds = c.holds })
 				facts.Away = true
 				for range 5 {
 					time.Sleep(20 * time.Second)

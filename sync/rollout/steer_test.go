@@ -8,8 +8,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // A pull takes minutes: who holds the node meanwhile was promised that nothing is begun.
@@ -17,10 +17,10 @@ func TestWhatIsHeldWhileImagesArePulledIsNotBegun(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
 	next := revision("c2", "etcd=etcd:2")
-	for name, hold := range map[string]func(*history.Holds){
+	for name, hold := range map[string]func(*state.Holds){
 		"node": holdNode,
-		"pod": func(h *history.Holds) {
-			h.Pods = map[string]history.Hold{"kube-system/etcd": {Reason: "disk is being swapped"}}
+		"pod": func(h *state.Holds) {
+			h.Pods = map[string]state.Hold{"kube-system/etcd": {Reason: "disk is being swapped"}}
 		},
 	} {
 		m.Images = func(context.Context, render.Manifests) error { m.hold(hold); return nil }
@@ -38,8 +38,8 @@ func TestWhatIsHeldWhileImagesArePulledIsNotBegun(t *testing.T) {
 func TestARevisionThatWaitsForSeveralHeldPodsNamesThemAll(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "a=a:1", "b=b:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
-	m.hold(func(h *history.Holds) {
-		h.Pods = map[string]history.Hold{"kube-system/a": {Reason: "backup runs"}, "kube-system/b": {Reason: "the disk"}}
+	m.hold(func(h *state.Holds) {
+		h.Pods = map[string]state.Hold{"kube-system/a": {Reason: "backup runs"}, "kube-system/b": {Reason: "the disk"}}
 	})
 	has(t, m.apply(revision("c2", "a=a:2", "b=b:2"), rollout.Held), "backup runs", "the disk", "`perch release --pod kube-system/a`", "`perch release --pod kube-system/b`")
 }
@@ -51,7 +51,7 @@ func TestADegradedNodeThatIsRolledBackIsSeenToGetHealthy(t *testing.T) {
 	m.apply(first, rollout.Confirmed) //nolint:errcheck // the outcome tells
 	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
 	m.apply(revision("c2", "etcd=etcd:2"), rollout.Degraded) //nolint:errcheck // the outcome tells
-	m.hold(func(h *history.Holds) { h.Node = &history.Hold{Reason: "rolled back", Revision: first.Digest} })
+	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "rolled back", Revision: first.Digest} })
 	inPlace := m.read("etcd.yaml")
 	m.write("etcd.yaml", pod("etcd", "by-hand:1"))
 	m.judge = func(context.Context, health.Want) error { return nil }
@@ -92,7 +92,7 @@ func TestAfterAWayBackThatAnOperatorWantedTheRevisionMayBeTriedAtOnce(t *testing
 func TestAWayBackIsNotLetGoForARevisionThatIsHeld(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1", "s=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
-	holdEtcd := func(h *history.Holds) { h.Pods = map[string]history.Hold{"kube-system/etcd": {}} }
+	holdEtcd := func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/etcd": {}} }
 	looked := 0
 	m.judge = func(_ context.Context, want health.Want) error {
 		failing := m.Failing()
@@ -101,7 +101,7 @@ func TestAWayBackIsNotLetGoForARevisionThatIsHeld(t *testing.T) {
 		}
 		looked++
 		for _, c := range []struct {
-			hold func(*history.Holds)
+			hold func(*state.Holds)
 			pods []string
 			may  bool
 		}{

@@ -6,13 +6,13 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // transaction is a change in progress: what is on record of it, and the manifests at both of its ends.
 type transaction struct {
-	history.Transaction
+	state.Transaction
 	from, to, left render.Manifests // left are those that changes which it has replaced may have left behind
 
 	resumed  bool               // it was begun before, by this process or an earlier one
@@ -25,7 +25,7 @@ type transaction struct {
 func (t *transaction) heals() bool { return t.From.Digest == t.To.Digest && len(t.Left) == 0 }
 
 // inProgress is what is on record of the change in progress, or nil.
-func (r *Rollout) inProgress() *history.Transaction {
+func (r *Rollout) inProgress() *state.Transaction {
 	if r.open != nil {
 		return new(r.open.Clone())
 	}
@@ -96,9 +96,9 @@ func (r *Rollout) remember(digest string, manifests render.Manifests) {
 }
 
 // restage stages a revision again that the state names, should the disk have damaged or lost it.
-func (r *Rollout) restage(next history.Revision) error {
-	state, change := r.History.State(), r.inProgress()
-	named := state.Confirmed != nil && state.Confirmed.Digest == next.Digest ||
+func (r *Rollout) restage(next state.Revision) error {
+	stored, change := r.History.State(), r.inProgress()
+	named := stored.Confirmed != nil && stored.Confirmed.Digest == next.Digest ||
 		change != nil && (change.From.Digest == next.Digest || change.To.Digest == next.Digest || slices.Contains(change.Left, next.Digest))
 	if _, proved := r.loaded[next.Digest]; !named {
 		return nil
@@ -110,13 +110,13 @@ func (r *Rollout) restage(next history.Revision) error {
 
 // stillOpen returns why a revision cannot replace the change in progress. Any revision can but the two ends of that change. Its target can after the
 // back-off, since it is not known to be to blame.
-func (r *Rollout) stillOpen(next history.Revision) (Outcome, error) {
-	state, change := r.History.State(), r.inProgress()
+func (r *Rollout) stillOpen(next state.Revision) (Outcome, error) {
+	stored, change := r.History.State(), r.inProgress()
 	if change == nil {
 		return "", nil
 	}
 	tried, returned := change.To.Digest == next.Digest, change.RolledBack() && change.From.Digest == next.Digest
-	mayAgain := state.Deferred.Has(next.Digest) && state.Deferral(next.Digest, now()) == nil // it has backed off for long enough
+	mayAgain := stored.Deferred.Has(next.Digest) && stored.Deferral(next.Digest, now()) == nil // it has backed off for long enough
 	switch {
 	case change.Problem() == "" && tried && change.RolledBack(): // the disk has kept it from being finished
 		return Failed, fmt.Errorf("revision %s is still being rolled back, and the next sync goes on with that. What was wrong: %s", change.To.Short(), change.Back.Reason)
@@ -135,7 +135,7 @@ func (r *Rollout) stillOpen(next history.Revision) (Outcome, error) {
 // leftAlone returns why perch does not touch a degraded node, or nil. While the node is held, an operator repairs it by hand, and writing files would
 // interfere. A change that may still succeed is finished. So is a rollback to the revision that the node is held at, if there is nothing to write: the
 // operator waits for its health check.
-func (r *Rollout) leftAlone(change history.Transaction) error {
+func (r *Rollout) leftAlone(change state.Transaction) error {
 	holds := r.History.Holds()
 	if change.Problem() == "" || holds.Node == nil && len(holds.Pods) == 0 {
 		return nil
@@ -155,7 +155,7 @@ func (r *Rollout) leftAlone(change history.Transaction) error {
 }
 
 // missing returns the changes that a transaction still has to make, forward or back.
-func (r *Rollout) missing(change history.Transaction) ([]manifestdir.Change, error) {
+func (r *Rollout) missing(change state.Transaction) ([]manifestdir.Change, error) {
 	t := &transaction{Transaction: change}
 	if err := r.read(t); err != nil {
 		return nil, err

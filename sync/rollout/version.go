@@ -8,8 +8,8 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file is about versions of the control plane that somebody else has put in place, as `kubeadm upgrade` does. Putting the old version back would
@@ -74,7 +74,7 @@ func (r *Rollout) known() []render.Manifests {
 }
 
 // setsOf returns the revisions of a change, the old one first.
-func (r *Rollout) setsOf(change history.Transaction) []render.Manifests {
+func (r *Rollout) setsOf(change state.Transaction) []render.Manifests {
 	var sets []render.Manifests
 	for _, digest := range append([]string{change.From.Digest, change.To.Digest}, change.Left...) {
 		set, _ := r.load(digest) // likewise

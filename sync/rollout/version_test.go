@@ -10,8 +10,8 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 const api36 = "registry.k8s.io/kube-apiserver:v1.36.3"
@@ -225,8 +225,8 @@ func TestAChangeUnderWayReturnsToWhatWasUpgraded(t *testing.T) {
 			if got, want := m.files(), "etcd.yaml="+etcd36+" kube-apiserver.yaml="+api37+" kube-scheduler.yaml="+scheduler["upgraded"]; got != want {
 				t.Errorf("the folder holds %s, want %s", got, want)
 			}
-			state := m.History.State()
-			if blocked := state.Rejection(next.Digest) != nil; blocked != (when == "back") {
+			stored := m.History.State()
+			if blocked := stored.Rejection(next.Digest) != nil; blocked != (when == "back") {
 				t.Errorf("blocked: %v", blocked)
 			}
 			if found, err := m.Drift(t.Context()); err != nil || len(found.Versions) != 2 || len(found.Changes) != 2 {
@@ -297,8 +297,8 @@ func TestWhatWasMendedByHandWithAnotherVersionIsConfirmedOncePushed(t *testing.T
 		t.Errorf("%s %v", outcome, err)
 	}
 	m.apply(revision("c2", "kube-apiserver="+api37), rollout.Confirmed)
-	if state := m.History.State(); state.InProgress != nil || state.Confirmed.Commit != "c2" {
-		t.Errorf("the state is %+v", state)
+	if stored := m.History.State(); stored.InProgress != nil || stored.Confirmed.Commit != "c2" {
+		t.Errorf("the state is %+v", stored)
 	}
 }
 
@@ -344,8 +344,8 @@ func TestWhatIsPutBackWaitsForItsSlotOnlyWithANewCommit(t *testing.T) {
 	m.apply(first, rollout.Confirmed)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 	m.PutsBack = true
-	m.Acquire = func(context.Context, history.Revision, bool) error {
-		return &rollout.No{Waits: history.Waits{For: rollout.ForSlot, Reason: "node b changes"}}
+	m.Acquire = func(context.Context, state.Revision, bool) error {
+		return &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: "node b changes"}}
 	}
 	m.apply(revision("c2", "kube-apiserver="+api36, "web=web:1"), rollout.Confirmed) // it waits, and what is confirmed is put right meanwhile
 	if got := m.files(); got != "kube-apiserver.yaml="+api36 {

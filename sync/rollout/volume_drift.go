@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -35,7 +35,7 @@ func listDifferences(differences []string) string {
 
 // driftPolicy decides which edits of mounted files stay, by the same rules as for manifests.
 type driftPolicy struct {
-	holds  history.Holds
+	holds  state.Holds
 	report bool
 }
 
@@ -86,10 +86,10 @@ func (r *Rollout) RepairVolumes(putBack bool) []VolumeDrift {
 }
 
 // volumeWarnings reports the failures of the last RepairVolumes.
-func (r *Rollout) volumeWarnings() []history.Warning {
-	var warnings []history.Warning
+func (r *Rollout) volumeWarnings() []state.Warning {
+	var warnings []state.Warning
 	for _, err := range r.Volumes.failures {
-		warnings = append(warnings, history.Warning{Kind: history.WarningVolumes, Message: strings.ReplaceAll(err.Error(), "\n", "; ")})
+		warnings = append(warnings, state.Warning{Kind: state.WarningVolumes, Message: strings.ReplaceAll(err.Error(), "\n", "; ")})
 	}
 	return warnings
 }

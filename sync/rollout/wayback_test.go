@@ -13,8 +13,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // An early Pod that is put back may need a later one to get healthy: the result is about all of them.
@@ -29,8 +29,8 @@ func TestTheHealthCheckOfTheWayBackIsAboutTheWholeSet(t *testing.T) {
 	}
 	next := revision("c2", "etcd=etcd:2", "web=web:bad")
 	m.apply(next, rollout.RolledBack)
-	if state := m.History.State(); state.Rejection(next.Digest) == nil || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
-		t.Errorf("state %+v, files %s", state, m.files())
+	if stored := m.History.State(); stored.Rejection(next.Digest) == nil || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
+		t.Errorf("state %+v, files %s", stored, m.files())
 	}
 }
 
@@ -53,8 +53,8 @@ func TestWhatIsRolledBackWithoutBlameBacksOffLongerEachTime(t *testing.T) {
 		}
 		m.judge = unhealthyWith("none")
 		m.apply(next, rollout.Confirmed)
-		if state := m.History.State(); len(state.Rejected)+len(state.Deferred) != 0 {
-			t.Errorf("state %+v", state)
+		if stored := m.History.State(); len(stored.Rejected)+len(stored.Deferred) != 0 {
+			t.Errorf("state %+v", stored)
 		}
 	})
 }
@@ -127,8 +127,8 @@ func TestWhatSomebodyElseRemovesDuringAChangeIsNotHeldAgainstTheRevision(t *test
 		return &health.UnhealthyError{Reason: "etcd does not answer"}
 	}
 	m.apply(next, rollout.RolledBack)
-	if state := m.History.State(); state.Rejection(next.Digest) != nil || !state.Deferred.Has(next.Digest) || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
-		t.Errorf("state %+v, files %s", state, m.files())
+	if stored := m.History.State(); stored.Rejection(next.Digest) != nil || !stored.Deferred.Has(next.Digest) || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
+		t.Errorf("state %+v, files %s", stored, m.files())
 	}
 }
 
@@ -258,7 +258,7 @@ func TestARemovalThatFreesAPortBelongsToTheWaveOfWhoTakesIt(t *testing.T) {
 	port := func(name string) string {
 		return strings.Replace(pod(name, name+":1"), "    image:", "    ports: [{hostPort: 6443, containerPort: 6443}]\n    image:", 1)
 	}
-	set := func(commit string, names ...string) history.Revision {
+	set := func(commit string, names ...string) state.Revision {
 		r := revision(commit, "kube-scheduler=s:1")
 		for _, name := range names {
 			manifest, err := render.Parse(name+".yaml", []byte(port(name)))

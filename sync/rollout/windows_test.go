@@ -8,12 +8,12 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // opensIn is a revision with a window of an hour that opens in so many hours; 0: it is open.
-func opensIn(t *testing.T, hours int, r history.Revision) history.Revision {
+func opensIn(t *testing.T, hours int, r state.Revision) state.Revision {
 	t.Helper()
 	at := time.Now().UTC().Add(time.Duration(hours) * time.Hour)
 	if hours == 0 {

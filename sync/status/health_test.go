@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -13,19 +13,19 @@ func TestWhetherANodeIsHealthy(t *testing.T) {
 	pods := func(ready, known bool) *health.Report {
 		return &health.Report{Pods: []health.PodReport{{Ready: true, Known: true}, {Ready: ready, Known: known}}}
 	}
-	runs := history.State{Confirmed: &history.Origin{}, Evidence: "kubelet Pods API"}
-	found := history.State{Confirmed: &history.Origin{}}
-	changing := history.State{Confirmed: &history.Origin{}, Evidence: "kubelet Pods API", InProgress: &history.Transaction{}}
-	degraded := history.State{Confirmed: &history.Origin{}, Evidence: "kubelet Pods API", InProgress: &history.Transaction{Stuck: "no disk"}}
+	runs := state.State{Confirmed: &state.Origin{}, Evidence: "kubelet Pods API"}
+	found := state.State{Confirmed: &state.Origin{}}
+	changing := state.State{Confirmed: &state.Origin{}, Evidence: "kubelet Pods API", InProgress: &state.Transaction{}}
+	degraded := state.State{Confirmed: &state.Origin{}, Evidence: "kubelet Pods API", InProgress: &state.Transaction{Stuck: "no disk"}}
 	for _, c := range []struct {
 		name   string
-		state  history.State
+		state  state.State
 		now    *health.Report
 		unseen string
 		checks bool
 		want   status.Health
 	}{
-		{"nothing runs", history.State{}, nil, "", true, ""},
+		{"nothing runs", state.State{}, nil, "", true, ""},
 		{"the last check was good", runs, nil, "", true, status.Healthy},
 		{"it was found, and never checked", found, nil, "", true, status.Unknown},
 		{"nothing is checked any more", runs, nil, "", false, status.NotChecked},
@@ -36,7 +36,7 @@ func TestWhetherANodeIsHealthy(t *testing.T) {
 		{"it changes", changing, nil, "", true, status.Unknown},
 		{"it is degraded, and its Pods are ready by now", degraded, pods(true, true), "", true, status.Unhealthy},
 	} {
-		n := status.Of(c.state, history.Holds{}, nil)
+		n := status.Of(c.state, state.Holds{}, nil)
 		n.Now, n.Unseen = c.now, c.unseen
 		if n.Judge(c.checks); n.Health != c.want {
 			t.Errorf("%s: %q, want %q", c.name, n.Health, c.want)

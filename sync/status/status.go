@@ -11,45 +11,45 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Node is where a node stands at one moment. Its JSON is released: fields are added, and none changes.
 type Node struct {
-	Name       string                  `json:"node"`
-	State      string                  `json:"state"`            // Waiting, Confirmed, Changing, TurningBack, Degraded
-	Agent      bool                    `json:"agent"`            // one runs, and has answered
-	Newest     *history.Newest         `json:"newest,omitempty"` // the commit that Git names, also where this node cannot use it
-	Wanted     *history.Origin         `json:"wanted"`           // the newest revision that it can
-	Confirmed  *history.Origin         `json:"confirmed"`        // what runs here, or is returned to
-	Waits      *history.Waits          `json:"waits,omitempty"`  // what the wanted revision waits for
-	Held       *history.Hold           `json:"held,omitempty"`
-	HeldPods   map[string]history.Hold `json:"heldPods,omitempty"` // by namespace/name
-	InProgress *history.Transaction    `json:"inFlight"`
-	Rejected   []Rejection             `json:"rejected"`
-	Deferred   []Rejection             `json:"deferred"` // rolled back without blame, to be tried again
-	LastSync   *history.LastSync       `json:"lastSync"`
-	Health     Health                  `json:"health,omitempty"`        // of what runs here; empty: nothing does
-	Evidence   string                  `json:"evidence,omitempty"`      // what the last good health check rests on
-	Progress   *history.Progress       `json:"progress,omitempty"`      // what the agent is doing in the middle of a change
-	Now        *health.Report          `json:"now,omitempty"`           // what runs at this moment; nil with health.mode none
-	Unseen     string                  `json:"unseen,omitempty"`        // why that is not known
-	Upgrade    string                  `json:"beforeUpgrade,omitempty"` // what to do before an upgrade that is not perch's, such as kubeadm's
+	Name       string                `json:"node"`
+	State      string                `json:"state"`            // Waiting, Confirmed, Changing, TurningBack, Degraded
+	Agent      bool                  `json:"agent"`            // one runs, and has answered
+	Newest     *state.Newest         `json:"newest,omitempty"` // the commit that Git names, also where this node cannot use it
+	Wanted     *state.Origin         `json:"wanted"`           // the newest revision that it can
+	Confirmed  *state.Origin         `json:"confirmed"`        // what runs here, or is returned to
+	Waits      *state.Waits          `json:"waits,omitempty"`  // what the wanted revision waits for
+	Held       *state.Hold           `json:"held,omitempty"`
+	HeldPods   map[string]state.Hold `json:"heldPods,omitempty"` // by namespace/name
+	InProgress *state.Transaction    `json:"inFlight"`
+	Rejected   []Rejection           `json:"rejected"`
+	Deferred   []Rejection           `json:"deferred"` // rolled back without blame, to be tried again
+	LastSync   *state.LastSync       `json:"lastSync"`
+	Health     Health                `json:"health,omitempty"`        // of what runs here; empty: nothing does
+	Evidence   string                `json:"evidence,omitempty"`      // what the last good health check rests on
+	Progress   *state.Progress       `json:"progress,omitempty"`      // what the agent is doing in the middle of a change
+	Now        *health.Report        `json:"now,omitempty"`           // what runs at this moment; nil with health.mode none
+	Unseen     string                `json:"unseen,omitempty"`        // why that is not known
+	Upgrade    string                `json:"beforeUpgrade,omitempty"` // what to do before an upgrade that is not perch's, such as kubeadm's
 
 	Certificates []certificates.Certificate `json:"certificates,omitempty"` // that this node needs; the one to renew first comes first
 
-	Records []history.Record  `json:"-"` // what became of the changes, the oldest first: perch history prints them
-	Facts   history.Facts     `json:"-"` // what decisions need to know about past changes
+	Records []state.Record    `json:"-"` // what became of the changes, the oldest first: perch history prints them
+	Facts   state.Facts       `json:"-"` // what decisions need to know about past changes
 	Place   *nodeselect.Place `json:"-"` // in the rollout of its fleet file; nil: not known
 }
 
 // Standing is the result of the last sync that said anything about the node. Notifications and annotations show it. Most syncs do not change it.
 type Standing struct {
-	Outcome   string         `json:"outcome"` // Waiting, Confirmed, RolledBack, Refused, Degraded, or that a change is in progress; empty: not known yet
-	Reason    string         `json:"reason,omitempty"`
-	Message   string         `json:"message,omitempty"`
-	Since     time.Time      `json:"since"`
-	Confirmed history.Origin `json:"confirmed"` // the commit and digest that it runs, or is to run
+	Outcome   string       `json:"outcome"` // Waiting, Confirmed, RolledBack, Refused, Degraded, or that a change is in progress; empty: not known yet
+	Reason    string       `json:"reason,omitempty"`
+	Message   string       `json:"message,omitempty"`
+	Since     time.Time    `json:"since"`
+	Confirmed state.Origin `json:"confirmed"` // the commit and digest that it runs, or is to run
 }
 
 // Rejection is a revision that was rolled back here.
@@ -64,10 +64,10 @@ type Rejection struct {
 }
 
 // Of builds the status from a node's records. Last is nil before the first sync.
-func Of(state history.State, holds history.Holds, last *history.LastSync) Node {
-	n := Node{State: state.Phase(), Confirmed: state.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: state.InProgress,
-		Rejected: rejections(state.Rejected), Deferred: rejections(state.Deferred), LastSync: last, Evidence: state.Evidence, Records: state.Records}
-	n.Facts = state.Facts
+func Of(stored state.State, holds state.Holds, last *state.LastSync) Node {
+	n := Node{State: stored.Phase(), Confirmed: stored.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: stored.InProgress,
+		Rejected: rejections(stored.Rejected), Deferred: rejections(stored.Deferred), LastSync: last, Evidence: stored.Evidence, Records: stored.Records}
+	n.Facts = stored.Facts
 	if last != nil {
 		n.Newest, n.Wanted, n.Waits = last.Newest, last.Wanted, last.Waits
 		if last.Time.IsZero() { // the first one is under way
@@ -82,17 +82,17 @@ func Of(state history.State, holds history.Holds, last *history.LastSync) Node {
 
 // Read is Of what is on the disk, whether an agent runs or not.
 func Read(dir, holdFile string) (Node, error) {
-	state, err := history.Read(dir)
+	stored, err := state.Read(dir)
 	if err != nil {
 		return Node{}, err
 	}
-	last, err := history.ReadLastSync(dir)
-	n := Of(state, history.ReadHolds(dir, holdFile), last)
-	n.Progress = history.ReadProgress(dir)
+	last, err := state.ReadLastSync(dir)
+	n := Of(stored, state.ReadHolds(dir, holdFile), last)
+	n.Progress = state.ReadProgress(dir)
 	return n, err
 }
 
-func rejections(all []history.Rejection) []Rejection {
+func rejections(all []state.Rejection) []Rejection {
 	list := []Rejection{}
 	for _, r := range all {
 		list = append(list, Rejection{r.Digest, r.Commit, r.Subject, r.Author, r.Reason, r.RejectedAt, r.Until})
@@ -101,7 +101,7 @@ func rejections(all []history.Rejection) []Rejection {
 }
 
 // isOver reports whether a recorded wait has ended. The next sync may take minutes to record that.
-func (n Node) isOver(waits *history.Waits) bool {
+func (n Node) isOver(waits *state.Waits) bool {
 	return waits != nil && (n.Changes() || waits.For == "hold" && n.Held == nil || waits.For == "podHold" && len(n.HeldPods) == 0)
 }
 

@@ -14,14 +14,14 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // upgrade is the change of one member from 3.6 to 3.7.
 type upgrade struct {
 	*member
 	old      *corev1.Pod
-	baseline history.EtcdBaseline
+	baseline state.EtcdBaseline
 }
 
 // mountData gives a Pod the data directory of the member.

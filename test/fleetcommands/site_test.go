@@ -23,7 +23,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/test/apiserver"
 	"github.com/perch-gitops/perch/test/built"
@@ -55,7 +55,7 @@ type agent struct {
 }
 
 // runs has the agent's node run a commit.
-func (a *agent) runs(commit string) { a.now.Confirmed = &history.Origin{Commit: commit} }
+func (a *agent) runs(commit string) { a.now.Confirmed = &state.Origin{Commit: commit} }
 
 // rejects has the new commit be rolled back on its node.
 func (a *agent) rejects(at time.Time) {
@@ -108,7 +108,7 @@ func (s *site) node(name string, place nodeselect.Place) {
 		s.t.Fatalf("create node %s: %d", name, code)
 	}
 	s.Kubeconfig(s.t, "agent-"+name, pkix.Name{CommonName: "perch:node:" + name, Organization: []string{"perch:nodes"}})
-	a := &agent{s.restarted(name, s.t.TempDir()), status.Node{Place: &place, Wanted: &history.Origin{Commit: newCommit, Digest: "d"}, Waits: &history.Waits{For: rule.ForSlot}}}
+	a := &agent{s.restarted(name, s.t.TempDir()), status.Node{Place: &place, Wanted: &state.Origin{Commit: newCommit, Digest: "d"}, Waits: &state.Waits{For: rule.ForSlot}}}
 	a.runs(oldCommit)
 	s.agents[name] = a
 }
@@ -157,7 +157,7 @@ func (s *site) takes(name string) {
 func (s *site) settle(name string, healthy bool) time.Duration {
 	now := s.agents[name].now
 	if !healthy {
-		now.InProgress = &history.Transaction{}
+		now.InProgress = &state.Transaction{}
 	}
 	return s.agents[name].Settle(s.t.Context(), now)
 }

@@ -19,7 +19,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/test/apiserver"
 )
@@ -84,7 +84,7 @@ func (s *site) join(t *testing.T, name string, group int) {
 	quiet.SetOutput(io.Discard)
 	config := fleet.Config{Kubeconfig: s.kubeconfig, Node: name, Namespace: namespace, Version: "v0", Log: quiet}
 	place := &nodeselect.Place{Group: rollout[group], Index: group, Before: rollout[:group]}
-	runs := &history.Origin{Commit: before}
+	runs := &state.Origin{Commit: before}
 	a := &agent{fleet.New(config, t.TempDir()), status.Node{Place: place, Wanted: runs, Confirmed: runs}}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -96,11 +96,11 @@ func (s *site) join(t *testing.T, name string, group int) {
 }
 
 // became has the agent report an outcome, and remember the change that led to it.
-func (a *agent) became(commit, outcome string, away history.Seconds, reason string) {
+func (a *agent) became(commit, outcome string, away state.Seconds, reason string) {
 	ended := time.Now()
-	about := history.Origin{Commit: commit}
+	about := state.Origin{Commit: commit}
 	a.Report(status.Standing{Outcome: outcome, Confirmed: about, Since: ended, Message: reason})
-	a.now.Records = append(a.now.Records, history.Record{Origin: about, Outcome: outcome, Started: ended.Add(-42 * time.Second), Ended: ended, Reason: reason, Away: &history.Away{Total: away}})
+	a.now.Records = append(a.now.Records, state.Record{Origin: about, Outcome: outcome, Started: ended.Add(-42 * time.Second), Ended: ended, Reason: reason, Away: &state.Away{Total: away}})
 }
 
 // settle makes known where an agent stands, and releases its slot if its node is healthy.
@@ -108,7 +108,7 @@ func (s *site) settle(t *testing.T, name string, healthy bool) {
 	t.Helper()
 	now := s.agents[name].now
 	if !healthy {
-		now.InProgress = &history.Transaction{}
+		now.InProgress = &state.Transaction{}
 	}
 	if s.agents[name].Settle(t.Context(), now) != 0 {
 		t.Fatalf("node %s could not say where it stands", name)
@@ -119,7 +119,7 @@ func (s *site) settle(t *testing.T, name string, healthy bool) {
 func (s *site) pushed(t *testing.T, commit string) {
 	t.Helper()
 	for name, a := range s.agents {
-		a.now.Wanted, a.now.Waits = &history.Origin{Commit: commit, Digest: "d"}, &history.Waits{For: "turn"}
+		a.now.Wanted, a.now.Waits = &state.Origin{Commit: commit, Digest: "d"}, &state.Waits{For: "turn"}
 		s.settle(t, name, false)
 	}
 }
@@ -135,10 +135,10 @@ func (s *site) takes(t *testing.T, name string) {
 }
 
 // confirms a commit, after a change in which the API server was away for some seconds.
-func (s *site) confirms(t *testing.T, name, commit string, away history.Seconds) {
+func (s *site) confirms(t *testing.T, name, commit string, away state.Seconds) {
 	t.Helper()
 	a := s.agents[name]
-	a.now.Confirmed, a.now.Wanted, a.now.Waits = &history.Origin{Commit: commit}, &history.Origin{Commit: commit}, nil
+	a.now.Confirmed, a.now.Wanted, a.now.Waits = &state.Origin{Commit: commit}, &state.Origin{Commit: commit}, nil
 	a.became(commit, "Confirmed", away, "")
 	s.settle(t, name, true)
 }

@@ -22,7 +22,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -100,8 +100,8 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 	}
 	own := c.KubeletConf(t, "cp-1")
 	r, out, stop := reporter(t, own, "cp-1")
-	state := status.Standing{Outcome: "RolledBack", Message: "etcd crashes", Confirmed: history.Origin{Commit: "c1", Digest: "d1"}, Since: began}
-	r.Report(state, fleet.Event{ID: "1", Reason: "RolledBack", Warning: true, Message: "commit c2: etcd crashes", Time: time.Now()})
+	stored := status.Standing{Outcome: "RolledBack", Message: "etcd crashes", Confirmed: state.Origin{Commit: "c1", Digest: "d1"}, Since: began}
+	r.Report(stored, fleet.Event{ID: "1", Reason: "RolledBack", Warning: true, Message: "commit c2: etcd crashes", Time: time.Now()})
 
 	t.Run("annotations and events appear", func(t *testing.T) {
 		eventually(t, "an event", func() bool { return len(c.events(t, "cp-1")) == 1 })
@@ -122,7 +122,7 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 	t.Run("the same again is asked for once", func(t *testing.T) {
 		before := c.asked(t, "cp-1")
 		for range 100 {
-			r.Report(state)
+			r.Report(stored)
 		}
 		time.Sleep(3 * time.Second)
 		if after := c.asked(t, "cp-1"); before != 2 || after != before {
@@ -131,7 +131,7 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 	})
 	t.Run("an event that is reported twice is there once", func(t *testing.T) {
 		again, _, end := reporter(t, own, "cp-1") // of an agent that did not see the answer
-		again.Report(state, fleet.Event{ID: "1", Reason: "RolledBack", Warning: true, Message: "commit c2: etcd crashes", Time: time.Now()})
+		again.Report(stored, fleet.Event{ID: "1", Reason: "RolledBack", Warning: true, Message: "commit c2: etcd crashes", Time: time.Now()})
 		eventually(t, "two more requests", func() bool { return c.asked(t, "cp-1") == 4 })
 		end()
 		if n := len(c.events(t, "cp-1")); n != 1 {
@@ -140,7 +140,7 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 	})
 	t.Run("no other node can be annotated", func(t *testing.T) {
 		wrong, said, end := reporter(t, own, "cp-2")
-		wrong.Report(state)
+		wrong.Report(stored)
 		eventually(t, "a warning", func() bool { return strings.Contains(said.text(), "level=warning") }) // after a few refusals
 		end()
 		if found := c.node(t, "cp-2").Annotations; len(found) != 1 {
@@ -164,7 +164,7 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 			}
 		}
 		older, said, end := reporter(t, c.Kubeconfig(t, name, pkix.Name{CommonName: name}), "cp-2")
-		older.Report(state, fleet.Event{ID: "1", Reason: "RolledBack", Warning: true, Message: "commit c2: etcd crashes", Time: time.Now()})
+		older.Report(stored, fleet.Event{ID: "1", Reason: "RolledBack", Warning: true, Message: "commit c2: etcd crashes", Time: time.Now()})
 		eventually(t, "an event", func() bool { return len(c.events(t, "cp-2")) == 1 })
 		end()
 		e := c.events(t, "cp-2")[0]
@@ -174,7 +174,7 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 	})
 	t.Run("a node that is not there is not made", func(t *testing.T) {
 		early, said, end := reporter(t, c.KubeletConf(t, "cp-3"), "cp-3")
-		early.Report(state)
+		early.Report(stored)
 		eventually(t, "an answer", func() bool { return strings.Contains(said.text(), "404 Not Found") })
 		end()
 		if code := c.Do(t, http.MethodGet, "/api/v1/nodes/cp-3", nil, nil); code != http.StatusNotFound {
@@ -191,7 +191,7 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 			worst = max(worst, time.Since(started))
 			time.Sleep(20 * time.Millisecond)
 		}
-		r.Report(status.Standing{Outcome: "Confirmed", Confirmed: history.Origin{Commit: "c3", Digest: "d3"}, Since: began}, fleet.Event{ID: "y", Reason: "Recovered", Message: "Recovered", Time: time.Now()})
+		r.Report(status.Standing{Outcome: "Confirmed", Confirmed: state.Origin{Commit: "c3", Digest: "d3"}, Since: began}, fleet.Event{ID: "y", Reason: "Recovered", Message: "Recovered", Time: time.Now()})
 		if worst > 5*time.Second { // a request would be waited for twice as long
 			t.Errorf("to report took up to %s", worst)
 		}
@@ -215,7 +215,7 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 	})
 	t.Run("a rotated credential is found", func(t *testing.T) {
 		c.KubeletConf(t, "cp-1") // a new key pair under the same names
-		r.Report(status.Standing{Outcome: "Confirmed", Confirmed: history.Origin{Commit: "c4", Digest: "d4"}, Since: began})
+		r.Report(status.Standing{Outcome: "Confirmed", Confirmed: state.Origin{Commit: "c4", Digest: "d4"}, Since: began})
 		eventually(t, "a newer state", func() bool { return c.node(t, "cp-1").Annotations[fleet.AnnotationCommit] == "c4" })
 	})
 	stop()

@@ -16,7 +16,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -54,7 +54,7 @@ type node struct {
 	// What is on its disk; the agent's goroutine writes it, and others read.
 	running  atomic.Pointer[string]
 	changing atomic.Bool
-	past     history.State
+	past     state.State
 	refused  atomic.Pointer[string]
 }
 
@@ -117,15 +117,15 @@ func (n *node) sync(ctx context.Context, cluster *fleet.Cluster, wanted string) 
 	return again
 }
 
-func revision(commit string) *history.Origin {
-	return &history.Origin{Commit: commit, Digest: commit}
+func revision(commit string) *state.Origin {
+	return &state.Origin{Commit: commit, Digest: commit}
 }
 
 // change is a short sleep instead of an upgrade.
 func (n *node) change(ctx context.Context, cluster *fleet.Cluster, now *status.Node) time.Duration {
 	began := time.Now()
 	if !n.changing.Load() {
-		now.Waits = &history.Waits{For: rule.ForSlot}
+		now.Waits = &state.Waits{For: rule.ForSlot}
 		err := cluster.Acquire(ctx, *now, false)
 		var wait *rule.NotNow
 		if errors.As(err, &wait) {
@@ -145,7 +145,7 @@ func (n *node) change(ctx context.Context, cluster *fleet.Cluster, now *status.N
 	}
 	if now.Confirmed != nil && n.number%10 == 3 { // is not healthy at first
 		unhealthy := *now
-		unhealthy.InProgress = &history.Transaction{}
+		unhealthy.InProgress = &state.Transaction{}
 		cluster.Settle(ctx, unhealthy)
 		if !sleep(ctx, n.push.upgrade) {
 			return 0
@@ -153,12 +153,12 @@ func (n *node) change(ctx context.Context, cluster *fleet.Cluster, now *status.N
 	}
 	n.running.Store(&now.Wanted.Commit)
 	ended := time.Now().UTC().Truncate(time.Second) // as an agent records it; a later one would count as another change, after which the node soaks anew
-	n.past.Add(history.Record{Origin: *now.Wanted, Outcome: history.Confirmed, Started: began.UTC(), Ended: ended})
+	n.past.Add(state.Record{Origin: *now.Wanted, Outcome: state.Confirmed, Started: began.UTC(), Ended: ended})
 	n.changing.Store(false)
 	now.Confirmed, now.Records, now.Facts = now.Wanted, n.past.Records, n.past.Facts
 	commit := now.Wanted.Commit
-	cluster.Report(status.Standing{Outcome: history.Confirmed, Confirmed: *now.Wanted, Since: time.Now()},
-		fleet.Event{ID: n.name + commit, Reason: history.Confirmed, Message: "commit " + commit[:12] + " runs", Time: time.Now()})
+	cluster.Report(status.Standing{Outcome: state.Confirmed, Confirmed: *now.Wanted, Since: time.Now()},
+		fleet.Event{ID: n.name + commit, Reason: state.Confirmed, Message: "commit " + commit[:12] + " runs", Time: time.Now()})
 	return 0
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -54,7 +54,7 @@ func (a *asker) ask(t *testing.T, running, wanted string) bool {
 func (a *asker) askAs(t *testing.T, running, wanted, waits string) bool {
 	t.Helper()
 	now := a.at(running, wanted)
-	now.Waits = &history.Waits{For: waits}
+	now.Waits = &state.Waits{For: waits}
 	err := a.Acquire(t.Context(), now, false)
 	var wait *rule.NotNow
 	if err != nil && (!errors.As(err, &wait) || strings.Contains(err.Error(), "cannot be asked")) {

@@ -7,7 +7,7 @@ import (
 )
 
 // Each fixture is a node that a released commit of perch has managed: testdata/released has its configuration, manifests and
-// repository, and package history has its state directory. The age key in it was made for the fixture and protects nothing.
+// repository, and package state has its state directory. The age key in it was made for the fixture and protects nothing.
 //
 // The node found web.yaml and foreign.yaml, and ran the commits "first", "web two" and "proxy two". An operator then rolled back to
 // "web two" and held the Pod proxy. The newest commit is broken.
@@ -21,7 +21,7 @@ func TestUpgrade_FromReleasedState(t *testing.T) {
 			if err := os.CopyFS(work, os.DirFS(filepath.Join("testdata/released", release))); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.CopyFS(filepath.Join(work, "node/state"), os.DirFS(filepath.Join("../../sync/history/testdata", state))); err != nil {
+			if err := os.CopyFS(filepath.Join(work, "node/state"), os.DirFS(filepath.Join("../../sync/state/testdata", state))); err != nil {
 				t.Fatal(err)
 			}
 			env := append(os.Environ(), "HOME="+work, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))

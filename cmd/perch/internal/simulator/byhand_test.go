@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/simulated"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // byHand is what somebody has done by hand in staticPodPath. The node's mutex guards it.
@@ -28,8 +28,8 @@ func (n *simNode) edit(pod, version string) {
 	if _, err := os.Stat(filepath.Join(n.folder(), pod+".yaml")); version != "" && (err != nil || n.isHis(pod)) {
 		return
 	}
-	state, err := n.stores()
-	claimed := err == nil && n.claims(state.InProgress, pod)
+	stored, err := n.stores()
+	claimed := err == nil && n.claims(stored.InProgress, pod)
 	if !claimed && n.hasFound(pod) && n.mayBeClaiming(pod) {
 		return
 	}
@@ -68,7 +68,7 @@ func (n *simNode) edit(pod, version string) {
 }
 
 // claims reports whether a change takes a Pod over, or replaces one that did.
-func (n *simNode) claims(change *history.Transaction, pod string) bool {
+func (n *simNode) claims(change *state.Transaction, pod string) bool {
 	return change != nil && (n.world.names(change.To.Commit).on(n.name)[pod] != "" || len(change.Left) > 0 && slices.Contains(change.Adopted, pod+".yaml"))
 }
 
@@ -78,7 +78,7 @@ func (n *simNode) mayBeClaiming(pod string) bool {
 	if !n.writing.Load() {
 		return false
 	}
-	last, err := history.ReadLastSync(n.state())
+	last, err := state.ReadLastSync(n.state())
 	return err == nil && last != nil && last.Wanted != nil && n.world.names(last.Wanted.Commit).on(n.name)[pod] != ""
 }
 
@@ -110,13 +110,13 @@ func (n *simNode) copy(pod string) {
 
 // tidy removes all copies, and what is in the way.
 func (n *simNode) tidy() {
-	state, err := history.Read(n.state())
+	stored, err := state.Read(n.state())
 	for _, pod := range pods {
 		file := filepath.Join(n.folder(), pod+".yaml")
 		if text, _ := os.ReadFile(file); string(text) != simulated.Half || err != nil {
 			continue
 		}
-		if state.Confirmed == nil || n.world.names(state.Confirmed.Commit).on(n.name)[pod] == "" { // it was broken before it came to be perch's for good
+		if stored.Confirmed == nil || n.world.names(stored.Confirmed.Commit).on(n.name)[pod] == "" { // it was broken before it came to be perch's for good
 			os.Remove(file) //nolint:errcheck // perch is found out where it has done so
 		}
 	}
@@ -140,8 +140,8 @@ func (n *simNode) add(inTheWay bool) {
 	if inTheWay {
 		file, name = "dns.yaml", "his"
 	}
-	state, err := n.stores()
-	if _, there := os.Stat(filepath.Join(n.folder(), file)); there == nil || err != nil || inTheWay && (state.Confirmed == nil || n.world.names(state.Confirmed.Commit)["dns"] != "") {
+	stored, err := n.stores()
+	if _, there := os.Stat(filepath.Join(n.folder(), file)); there == nil || err != nil || inTheWay && (stored.Confirmed == nil || n.world.names(stored.Confirmed.Commit)["dns"] != "") {
 		return // a file of the confirmed revision is perch's whatever is in it, and so is one of a change that has nothing to return to
 	}
 	n.write(file, strings.ReplaceAll(manifestOf("web", "1"), "web", name))

@@ -10,8 +10,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // calm ends all faults, and sees that every node comes to run the newest commit, which is a good one, and that everybody is told.
@@ -60,19 +60,19 @@ func (w *world) calm() {
 
 // refusesNewest reports whether a node blocks what the newest commit says, or is about to: what was broken from outside may have been held against it.
 func (n *simNode) refusesNewest() bool {
-	state, _ := n.stores()
+	stored, _ := n.stores()
 	same := func(commit string) bool {
 		return maps.Equal(n.world.names(commit).on(n.name), n.world.content.on(n.name))
 	}
-	return !n.world.content.on(n.name).controls() || state.InProgress != nil && state.InProgress.RolledBack() && same(state.InProgress.To.Commit) ||
-		slices.ContainsFunc(state.Rejected, func(r history.Rejection) bool { return same(r.Commit) })
+	return !n.world.content.on(n.name).controls() || stored.InProgress != nil && stored.InProgress.RolledBack() && same(stored.InProgress.To.Commit) ||
+		slices.ContainsFunc(stored.Rejected, func(r state.Rejection) bool { return same(r.Commit) })
 }
 
 // dropsEtcd reports whether the newest commit takes away members of etcd that a fleet has come to run. For its quorum no more than one may go.
 func (w *world) dropsEtcd() bool {
 	return len(w.nodes) > 1 && w.content["etcd"] == "" && slices.ContainsFunc(w.nodes, func(n *simNode) bool {
-		state, _ := n.stores()
-		return state.Confirmed != nil && w.names(state.Confirmed.Commit)["etcd"] != "" || state.InProgress != nil && w.names(state.InProgress.To.Commit)["etcd"] != ""
+		stored, _ := n.stores()
+		return stored.Confirmed != nil && w.names(stored.Confirmed.Commit)["etcd"] != "" || stored.InProgress != nil && w.names(stored.InProgress.To.Commit)["etcd"] != ""
 	})
 }
 
@@ -90,7 +90,7 @@ func (n *simNode) mends() {
 			f.flaky, f.loses = time.Now().Add(5*time.Minute), loses
 		}
 	})
-	if err := history.ChangeHolds(n.state(), func(h *history.Holds) { *h = history.Holds{} }); err != nil {
+	if err := state.ChangeHolds(n.state(), func(h *state.Holds) { *h = state.Holds{} }); err != nil {
 		n.world.t.Error(err)
 	}
 	n.tidy()  // this wakes the agent, which must not race with the steps above
@@ -152,23 +152,23 @@ func (w *world) arrive(commit string) {
 
 // hasBlocked reports whether a node does not try the newest commit any more, or is refused it by others. That they had a reason to is seen as they do so.
 func (n *simNode) hasBlocked() bool {
-	state, err := n.stores()
-	if seen, err := history.ReadLastSync(n.state()); err == nil && seen != nil && seen.Outcome == string(rollout.Refused) {
+	stored, err := n.stores()
+	if seen, err := state.ReadLastSync(n.state()); err == nil && seen != nil && seen.Outcome == string(rollout.Refused) {
 		return true
 	}
-	return err == nil && slices.ContainsFunc(state.Rejected, func(r history.Rejection) bool {
+	return err == nil && slices.ContainsFunc(stored.Rejected, func(r state.Rejection) bool {
 		return maps.Equal(n.world.names(r.Commit).on(n.name), n.world.content.on(n.name))
 	})
 }
 
 func (n *simNode) arrived(commit string) string {
-	state, err := n.stores()
+	stored, err := n.stores()
 	switch {
 	case err != nil:
 		return err.Error()
-	case state.InProgress != nil:
-		return "a change is under way: " + state.Phase()
-	case state.Confirmed == nil || state.Confirmed.Commit != commit:
+	case stored.InProgress != nil:
+		return "a change is under way: " + stored.Phase()
+	case stored.Confirmed == nil || stored.Confirmed.Commit != commit:
 		return "it runs another one"
 	}
 	return ""
@@ -177,8 +177,8 @@ func (n *simNode) arrived(commit string) string {
 // check holds a node at rest against what it is to be.
 func (n *simNode) check(last string) {
 	w := n.world
-	if state, err := n.stores(); err == nil {
-		n.learns(state)
+	if stored, err := n.stores(); err == nil {
+		n.learns(stored)
 	}
 	for _, pod := range pods {
 		want := w.content.on(n.name)[pod]
@@ -196,7 +196,7 @@ func (n *simNode) check(last string) {
 			w.fault("runs: node %s runs %s %q, want %q: %v", n.name, pod, got, want, err)
 		}
 	}
-	if seen, err := history.ReadLastSync(n.state()); err != nil || seen == nil || seen.Error != "" || seen.Waits != nil || len(seen.Drift) > 0 {
+	if seen, err := state.ReadLastSync(n.state()); err != nil || seen == nil || seen.Error != "" || seen.Waits != nil || len(seen.Drift) > 0 {
 		w.fault("status: all faults have ended, and node %s says %+v, %v", n.name, seen, err)
 	}
 	for _, digest := range n.mounts() {
@@ -271,19 +271,19 @@ func (w *world) rests() {
 // ranBefore is the revision to which an operator who names none wants to return; empty if that cannot be told. There is none if perch has only taken over
 // Pods that ran beside its own: what it ran before lacks them.
 func (n *simNode) ranBefore() string {
-	state, err := n.stores()
+	stored, err := n.stores()
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	last := len(n.runs) - 1
 	if nothing := render.Manifests(nil).Digest(); last > 0 && n.runs[last-1] == nothing || n.flew.From.Digest == nothing { // or only Pods that are none of perch's
 		return ""
 	}
-	if err != nil || last < 1 || !n.moved || state.Rejection(n.runs[last-1]) != nil || state.Deferred.Has(n.runs[last-1]) || state.Confirmed == nil || state.Confirmed.Digest != n.runs[last] {
+	if err != nil || last < 1 || !n.moved || stored.Rejection(n.runs[last-1]) != nil || stored.Deferred.Has(n.runs[last-1]) || stored.Confirmed == nil || stored.Confirmed.Digest != n.runs[last] {
 		return ""
 	}
-	for _, r := range state.Records {
+	for _, r := range stored.Records {
 		earlier := n.world.names(r.Commit).on(n.name)
-		for pod := range n.world.names(state.Confirmed.Commit).on(n.name) {
+		for pod := range n.world.names(stored.Confirmed.Commit).on(n.name) {
 			if r.Digest == n.runs[last-1] && n.world.begin.found && earlier[pod] == "" {
 				return ""
 			}
@@ -312,7 +312,7 @@ func (w *world) returns() {
 		time.Sleep(10 * time.Second)
 		waits = ""
 		for n, target := range targets {
-			if state, err := n.stores(); err != nil || (state.InProgress != nil || state.Confirmed.Digest != target) && !refused(n) && !n.keepsQuorum() {
+			if stored, err := n.stores(); err != nil || (stored.InProgress != nil || stored.Confirmed.Digest != target) && !refused(n) && !n.keepsQuorum() {
 				waits = n.name
 			}
 		}
@@ -325,7 +325,7 @@ func (w *world) returns() {
 
 // keepsQuorum reports whether a node waits with its member of etcd, since another one has gone back to a revision without any.
 func (n *simNode) keepsQuorum() bool {
-	seen, err := history.ReadLastSync(n.state())
+	seen, err := state.ReadLastSync(n.state())
 	return err == nil && seen != nil && seen.Waits != nil && seen.Waits.For == rollout.ForEtcd && slices.ContainsFunc(n.world.nodes, func(other *simNode) bool {
 		runs, _ := other.kubelet.Runs("etcd.yaml")
 		return runs.Pod == nil

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/simulated"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // boots is a power cut, after which something may be done to what is on the disk before the machine starts again.
@@ -74,7 +74,7 @@ func (n *simNode) dates() {
 
 // ages has the disk keep as many revisions as it may, from long ago.
 func (n *simNode) ages() {
-	store, err := history.Open(n.state())
+	store, err := state.Open(n.state())
 	if err != nil {
 		n.world.t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func (n *simNode) ages() {
 		old["web"], old[withFiles] = fmt.Sprint("0.", i), fmt.Sprint("0.", i)
 		commit := fmt.Sprintf("%040d", i)
 		n.world.commits.Store(commit, old)
-		revision := history.Revision{Origin: history.Origin{Commit: commit, Subject: "long ago", Time: time.Now().Add(time.Duration(i-2000) * time.Hour)}}
+		revision := state.Revision{Origin: state.Origin{Commit: commit, Subject: "long ago", Time: time.Now().Add(time.Duration(i-2000) * time.Hour)}}
 		for _, pod := range slices.Sorted(maps.Keys(old)) {
 			manifest, err := simulated.Parse(pod+".yaml", []byte(manifestOf(pod, old[pod])))
 			if pod == withFiles {
@@ -103,7 +103,7 @@ func (n *simNode) ages() {
 }
 
 // firstRelease is the folder with what that has stored, and storedAt when it did.
-const firstRelease = "../../../../sync/history/testdata/format-1"
+const firstRelease = "../../../../sync/state/testdata/format-1"
 
 var storedAt = time.Date(2026, 12, 18, 17, 0, 0, 0, time.UTC)
 
@@ -115,16 +115,16 @@ func (n *simNode) inherits() {
 	n.jumps(time.Until(storedAt))
 	n.memory = newMemory()
 	n.unsure = pods
-	store, err := history.View(n.state())
+	store, err := state.View(n.state())
 	if err != nil {
 		n.world.t.Fatal(err)
 	}
-	state := store.State()
-	revision, err := store.Load(state.Confirmed.Digest)
+	stored := store.State()
+	revision, err := store.Load(stored.Confirmed.Digest)
 	if err != nil {
 		n.world.t.Fatal(err)
 	}
 	for _, manifest := range revision.Manifests {
-		n.write(manifest.File, string(manifest.Bytes(state.Attempt)))
+		n.write(manifest.File, string(manifest.Bytes(stored.Attempt)))
 	}
 }

@@ -10,21 +10,21 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // memory is what an observer has seen a node remember. The node forgets nothing of it but by an operator's word.
 type memory struct {
-	failed    map[string]bool              // the revisions that it has blocked, unless an operator wants them to be tried again
-	pardoned  map[string]time.Time         // when he wanted that; of "" all of them
-	put       map[string]history.Rejection // the revisions that it backs off from, as they were at first
-	hopeless  map[string]bool              // the changes with which the node was unhealthy, and with what was before, too, if there was anything
-	called    map[string]bool              // the changes that an operator has ended, or etcd
-	last      history.Record
+	failed    map[string]bool            // the revisions that it has blocked, unless an operator wants them to be tried again
+	pardoned  map[string]time.Time       // when he wanted that; of "" all of them
+	put       map[string]state.Rejection // the revisions that it backs off from, as they were at first
+	hopeless  map[string]bool            // the changes with which the node was unhealthy, and with what was before, too, if there was anything
+	called    map[string]bool            // the changes that an operator has ended, or etcd
+	last      state.Record
 	returned  time.Time              // since when it returns from a change
 	left      map[string][]time.Time // when it began to return from a revision, each time
-	flew      history.Transaction    // the change that was under way last
+	flew      state.Transaction      // the change that was under way last
 	ran       map[string]bool        // the commits that it was confirmed to run
 	runs      []string               // the revisions that it was confirmed to run, each once in a row
 	manifests atomic.Int64           // that perch has changed
@@ -34,24 +34,24 @@ type memory struct {
 }
 
 func newMemory() memory {
-	return memory{failed: map[string]bool{}, pardoned: map[string]time.Time{}, put: map[string]history.Rejection{}, hopeless: map[string]bool{}, called: map[string]bool{}, ran: map[string]bool{}, left: map[string][]time.Time{}}
+	return memory{failed: map[string]bool{}, pardoned: map[string]time.Time{}, put: map[string]state.Rejection{}, hopeless: map[string]bool{}, called: map[string]bool{}, ran: map[string]bool{}, left: map[string][]time.Time{}}
 }
 
 // learns takes down what a node has stored, and that what a confirmed commit names is perch's from then on.
-func (n *simNode) learns(state history.State) {
+func (n *simNode) learns(stored state.State) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	n.recalls(state)
-	for _, r := range state.Rejected {
+	n.recalls(stored)
+	for _, r := range stored.Rejected {
 		if !r.RejectedAt.After(n.pardoned[r.Digest]) || !r.RejectedAt.After(n.pardoned[""]) {
 			continue
 		}
 		if !n.failed[r.Digest] {
-			n.blames(state, r)
+			n.blames(stored, r)
 		}
 		n.failed[r.Digest] = true
 	}
-	for _, d := range state.Deferred {
+	for _, d := range stored.Deferred {
 		before, again := n.put[d.Digest]
 		if wait := d.Until.Sub(d.RejectedAt); again && d.RejectedAt.After(before.RejectedAt) && wait <= before.Until.Sub(before.RejectedAt) && wait < 6*time.Hour {
 			n.world.fault("deferred: node %s backs off from revision %s for %s, and did so for as long before", n.name, d.Short(), wait)
@@ -60,10 +60,10 @@ func (n *simNode) learns(state history.State) {
 			n.put[d.Digest] = d
 		}
 	}
-	if inProgress := state.InProgress; inProgress != nil && inProgress.Stuck != "" {
+	if inProgress := stored.InProgress; inProgress != nil && inProgress.Stuck != "" {
 		n.hopeless[inProgress.To.Digest+inProgress.Started.String()] = true
 	}
-	if inProgress := state.InProgress; inProgress == nil || !inProgress.RolledBack() {
+	if inProgress := stored.InProgress; inProgress == nil || !inProgress.RolledBack() {
 		n.returned = time.Time{}
 	} else {
 		if n.returned.IsZero() {
@@ -75,35 +75,35 @@ func (n *simNode) learns(state history.State) {
 		key := inProgress.To.Digest + inProgress.Started.String()
 		n.hopeless[key], n.called[key] = inProgress.Problem() != "", inProgress.Back.Asked
 	}
-	if state.Confirmed == nil {
+	if stored.Confirmed == nil {
 		return
 	}
-	n.ran[state.Confirmed.Commit] = true
-	if last := len(n.runs) - 1; last < 0 || n.runs[last] != state.Confirmed.Digest {
-		n.runs = append(n.runs, state.Confirmed.Digest)
+	n.ran[stored.Confirmed.Commit] = true
+	if last := len(n.runs) - 1; last < 0 || n.runs[last] != stored.Confirmed.Digest {
+		n.runs = append(n.runs, stored.Confirmed.Digest)
 		changed := n.manifests.Load()
 		n.moved, n.began = changed != n.began, changed
-		if n.last.Trigger.Kind == history.ByRollback && n.last.Outcome == history.Confirmed {
-			n.findsAgain(state.Confirmed.Digest)
+		if n.last.Trigger.Kind == state.ByRollback && n.last.Outcome == state.Confirmed {
+			n.findsAgain(stored.Confirmed.Digest)
 		}
 	}
 	asked := false // by an operator, who makes nothing perch's that was not
-	for _, r := range slices.Backward(state.Records) {
-		if r.Outcome == history.Confirmed {
-			asked = r.Commit == state.Confirmed.Commit && r.Trigger.Kind == history.ByRollback
+	for _, r := range slices.Backward(stored.Records) {
+		if r.Outcome == state.Confirmed {
+			asked = r.Commit == stored.Confirmed.Commit && r.Trigger.Kind == state.ByRollback
 			break
 		}
 	}
 	for _, pod := range pods { // a rollback to before Git named a Pod that was found leaves that to its owner again
-		if _, found := n.found[pod]; asked && !found && n.wasThere(pod) && n.world.names(state.Confirmed.Commit)[pod] == "" {
+		if _, found := n.found[pod]; asked && !found && n.wasThere(pod) && n.world.names(stored.Confirmed.Commit)[pod] == "" {
 			n.doubts(pod)
 		}
 	}
-	if asked && state.Confirmed.Commit == n.world.git.Newest() { // Git names it, too, which counts from the next poll on
+	if asked && stored.Confirmed.Commit == n.world.git.Newest() { // Git names it, too, which counts from the next poll on
 		asked = false
 		n.doubts(slices.Collect(maps.Keys(n.found))...)
 	}
-	for pod, version := range n.world.names(state.Confirmed.Commit) {
+	for pod, version := range n.world.names(stored.Confirmed.Commit) {
 		if _, found := n.found[pod]; found && asked {
 			n.found[pod] = version
 			continue
@@ -123,7 +123,7 @@ func (n *simNode) doubts(pods ...string) {
 
 // findsAgain notes that an operator has brought back Pods as perch had found them: by themselves, or beside those of a commit.
 func (n *simNode) findsAgain(digest string) {
-	store, err := history.View(n.state())
+	store, err := state.View(n.state())
 	if err != nil {
 		n.world.t.Error(err)
 		return
@@ -140,23 +140,23 @@ func (n *simNode) findsAgain(digest string) {
 }
 
 // recalls sees that nothing is gone from what a node has stored before.
-func (n *simNode) recalls(state history.State) {
-	same := func(r history.Record) bool { return r.Digest == n.last.Digest && r.Started.Equal(n.last.Started) }
-	if n.last.Digest != "" && !slices.ContainsFunc(state.Records, same) {
+func (n *simNode) recalls(stored state.State) {
+	same := func(r state.Record) bool { return r.Digest == n.last.Digest && r.Started.Equal(n.last.Started) }
+	if n.last.Digest != "" && !slices.ContainsFunc(stored.Records, same) {
 		n.world.fault("remembered: node %s has forgotten what became of revision %s", n.name, n.last.Short())
 	}
-	if last := len(state.Records) - 1; last >= 0 && !same(state.Records[last]) {
-		n.last = state.Records[last]
+	if last := len(stored.Records) - 1; last >= 0 && !same(stored.Records[last]) {
+		n.last = stored.Records[last]
 		n.proves(n.last)
 	}
-	if state.InProgress != nil {
-		n.flew = *state.InProgress
+	if stored.InProgress != nil {
+		n.flew = *stored.InProgress
 	}
 	runs := func(digest string) bool {
-		return state.Confirmed != nil && state.Confirmed.Digest == digest || n.last.Digest == digest && (n.last.Outcome == history.Confirmed || n.last.Outcome == history.Healed)
+		return stored.Confirmed != nil && stored.Confirmed.Digest == digest || n.last.Digest == digest && (n.last.Outcome == state.Confirmed || n.last.Outcome == state.Healed)
 	}
 	for digest := range n.failed {
-		if state.Rejection(digest) != nil {
+		if stored.Rejection(digest) != nil {
 			continue
 		}
 		if !runs(digest) && n.pardoned[digest].IsZero() && n.pardoned[""].IsZero() {
@@ -165,11 +165,11 @@ func (n *simNode) recalls(state history.State) {
 		delete(n.failed, digest)
 	}
 	for digest := range n.put {
-		if state.Deferred.Has(digest) {
+		if stored.Deferred.Has(digest) {
 			continue
 		}
 		asked := n.flew.To.Digest == digest && n.flew.Back != nil && n.flew.Back.Asked // by an operator, and nothing stands against it since
-		if !runs(digest) && !asked && state.Rejection(digest) == nil && n.pardoned[digest].IsZero() && n.pardoned[""].IsZero() {
+		if !runs(digest) && !asked && stored.Rejection(digest) == nil && n.pardoned[digest].IsZero() && n.pardoned[""].IsZero() {
 			n.world.fault("remembered: node %s has forgotten that it backs off from revision %.12s", n.name, digest)
 		}
 		delete(n.put, digest)
@@ -177,8 +177,8 @@ func (n *simNode) recalls(state history.State) {
 }
 
 // proves sees that a revision which is confirmed runs, with all that it has changed.
-func (n *simNode) proves(change history.Record) {
-	if change.Outcome != history.Confirmed || !change.Started.Equal(n.flew.Started) {
+func (n *simNode) proves(change state.Record) {
+	if change.Outcome != state.Confirmed || !change.Started.Equal(n.flew.Started) {
 		return
 	}
 	for _, pod := range pods {
@@ -189,13 +189,13 @@ func (n *simNode) proves(change history.Record) {
 }
 
 // blames sees that a revision which is blocked is to blame: it is unhealthy, and what was before it is not.
-func (n *simNode) blames(state history.State, r history.Rejection) {
-	inProgress := state.InProgress
+func (n *simNode) blames(stored state.State, r state.Rejection) {
+	inProgress := stored.InProgress
 	if inProgress != nil && inProgress.To.Digest == r.Digest && inProgress.Problem() != "" || n.last.Digest == r.Digest && n.hopeless[r.Digest+n.last.Started.String()] {
 		n.world.fault("blamed: node %s blocks revision %s, and was unhealthy with what it ran before, too", n.name, r.Short())
 	}
 	tried := n.last
-	for _, record := range state.Records { // an operator may have wanted another one before the way back had ended
+	for _, record := range stored.Records { // an operator may have wanted another one before the way back had ended
 		if record.Digest == r.Digest {
 			tried = record
 		}
@@ -206,11 +206,11 @@ func (n *simNode) blames(state history.State, r history.Rejection) {
 }
 
 // again sees that a revision which was rolled back is not tried again at once, whatever the node makes of it.
-func (n *simNode) again(state history.State) {
+func (n *simNode) again(stored state.State) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	next := state.InProgress
-	for _, r := range slices.Backward(state.Records) {
+	next := stored.InProgress
+	for _, r := range slices.Backward(stored.Records) {
 		if r.Digest != next.To.Digest {
 			continue
 		}
@@ -241,7 +241,7 @@ func (p *process) bequeaths() {
 	if p.unsure {
 		return
 	}
-	next, err := history.View(n.state())
+	next, err := state.View(n.state())
 	if err != nil {
 		n.world.fault("state: what an agent has left cannot be read: %v", err)
 		return
@@ -252,9 +252,9 @@ func (p *process) bequeaths() {
 	}
 }
 
-func known(store *history.Store) string {
-	state := store.State()
-	state.APIVersion, state.Kind = "", ""
-	text, _ := json.Marshal([]any{state, store.Own()})
+func known(store *state.Store) string {
+	stored := store.State()
+	stored.APIVersion, stored.Kind = "", ""
+	text, _ := json.Marshal([]any{stored, store.Own()})
 	return string(text)
 }

@@ -24,9 +24,9 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -200,10 +200,10 @@ func (n *simNode) live() {
 		log.AddHook(teller{n})
 	}
 	n.mutex.Lock()
-	dir, state, files, name := n.folder(), n.state(), n.volumes(), filepath.Base(n.disk())
+	dir, stored, files, name := n.folder(), n.state(), n.volumes(), filepath.Base(n.disk())
 	n.mutex.Unlock()
 	n.dates()
-	store, err := history.Open(state)
+	store, err := state.Open(stored)
 	if err != nil {
 		w.fault("state: it cannot be opened: %v", err)
 		w.cancel()
@@ -226,13 +226,13 @@ func (n *simNode) live() {
 	r := &rollout.Rollout{Dir: folder, History: store, Log: log, Node: machineOf{Kubelet: n.kubelet}, Mirrors: simulated.Mirrors{Of: n.kubelet},
 		Volumes: rollout.Volumes{Dir: volumes.New(files), InUse: n.kubelet.Volumes}}
 	a := &agent.Agent{Node: nodeselect.Node{Name: n.name}, Source: source, Rollout: r, History: store, Log: log, RollbackPoll: assembly.RollbackPoll, Watch: n.watch, Render: source.Render}
-	members := etcd.New(etcd.Config{Dir: filepath.Join(state, "etcd"), Log: log, Dial: simulated.Refuse, Connect: w.etcd.Connect(n.index)})
+	members := etcd.New(etcd.Config{Dir: filepath.Join(stored, "etcd"), Log: log, Dial: simulated.Refuse, Connect: w.etcd.Connect(n.index)})
 	assembly.UseEtcd(r, members, 2*time.Minute, log, func(string) {}, assembly.Hooks{})
-	r.Peers = n.newPeerTracker(members, state)
+	r.Peers = n.newPeerTracker(members, stored)
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	p := &process{node: n, name: name, agent: a, asked: make(chan struct{}, 1), cancel: cancel}
-	toldAll := p.tells(ctx, state, log)
+	toldAll := p.tells(ctx, stored, log)
 	n.mutex.Lock()
 	n.process = p
 	n.mutex.Unlock()

@@ -5,19 +5,19 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/simulated"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // replaces reports whether a change takes the place of one that has failed: what repairs a node goes on, whoever pauses the fleet.
-func replaces(state history.State, inProgress history.Transaction) bool {
-	last := len(state.Records) - 1
-	return last >= 0 && state.Records[last].Outcome == history.Replaced && !state.Records[last].Ended.Before(inProgress.Started)
+func replaces(stored state.State, inProgress state.Transaction) bool {
+	last := len(stored.Records) - 1
+	return last >= 0 && stored.Records[last].Outcome == state.Replaced && !stored.Records[last].Ended.Before(inProgress.Started)
 }
 
 // begins is called before an agent changes a manifest. What a change has to hold when it is begun is looked at with the first one.
 func (n *simNode) begins(p *process, file string) {
-	w, state := n.world, p.agent.History.State()
-	inProgress := state.InProgress
+	w, stored := n.world, p.agent.History.State()
+	inProgress := stored.InProgress
 	if inProgress == nil {
 		if !n.kubelet.Renews(file, n.drags("state/state.json")+n.drags("manifests/"+file)) {
 			w.fault("recorded: node %s changes a manifest, and no change is under way", n.name)
@@ -31,7 +31,7 @@ func (n *simNode) begins(p *process, file string) {
 	n.changing = key
 	p.bequeaths()
 	heals, asked := inProgress.From.Digest == inProgress.To.Digest, inProgress.Kept
-	holds := history.ReadHolds(n.state(), "")
+	holds := state.ReadHolds(n.state(), "")
 	if hold := holds.Node; hold != nil && !heals && hold.Revision != inProgress.To.Digest && hold.Since.Before(inProgress.Started) {
 		w.fault("held: node %s begins revision %s while it is held", n.name, inProgress.To.Short())
 	}
@@ -53,7 +53,7 @@ func (n *simNode) begins(p *process, file string) {
 	if heals || asked {
 		return
 	}
-	for _, d := range state.Deferred {
+	for _, d := range stored.Deferred {
 		if d.Digest == inProgress.To.Digest && d.Until.After(inProgress.Started) && !d.RejectedAt.After(inProgress.Started) {
 			w.fault("deferred: node %s begins revision %s again, which was to be left until %s", n.name, inProgress.To.Short(), d.Until)
 		}
@@ -61,7 +61,7 @@ func (n *simNode) begins(p *process, file string) {
 	if failed {
 		w.fault("blocked: node %s begins revision %s again, which it has blocked itself", n.name, inProgress.To.Short())
 	}
-	n.again(state)
+	n.again(stored)
 	if begun != "" && !w.git.Descends(inProgress.To.Commit, begun) {
 		w.fault("accepted: node %s begins commit %s, which does not descend from %s", n.name, inProgress.To.Commit, begun)
 	}
@@ -74,7 +74,7 @@ func (n *simNode) begins(p *process, file string) {
 		return !since.IsZero() && inProgress.Started.After(since.Add(time.Minute)) // who had its slot before may begin
 	})
 	w.mutex.Unlock()
-	if paused && w.hasSlots() && !replaces(state, *inProgress) {
+	if paused && w.hasSlots() && !replaces(stored, *inProgress) {
 		w.fault("paused: node %s begins revision %s although its group is paused", n.name, inProgress.To.Short())
 	}
 	n.isNext(*inProgress)

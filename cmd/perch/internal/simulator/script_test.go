@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // The simulated kubelet is true to the real one as far as perch can tell: both go through one script, and perch says the same of both.
@@ -21,7 +21,7 @@ func TestASimulatedNodeFaresAsARealOne(t *testing.T) {
 		w := newWorld(t, l, start{nodes: 1, content: content{"web": "1"}}, true)
 		defer w.end()
 		n := w.nodes[0]
-		newest := n.outcome(history.Record{})
+		newest := n.outcome(state.Record{})
 		for line := range strings.Lines(string(script)) {
 			outcome, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 			version, step, _ := strings.Cut(rest, " ")
@@ -57,7 +57,7 @@ func (n *simNode) play(step string) {
 		w.t.Fatalf("the script has an unknown step: %s", step)
 	}
 	if strings.HasSuffix(step, "dies") {
-		for state := (history.State{}); state.InProgress == nil; state, _ = history.Read(n.state()) {
+		for stored := (state.State{}); stored.InProgress == nil; stored, _ = state.Read(n.state()) {
 			time.Sleep(time.Second)
 		}
 		n.mutex.Lock()
@@ -67,12 +67,12 @@ func (n *simNode) play(step string) {
 }
 
 // outcome waits until a change has ended that began after another one.
-func (n *simNode) outcome(before history.Record) history.Record {
+func (n *simNode) outcome(before state.Record) state.Record {
 	for range 600 {
 		time.Sleep(time.Second)
-		state, err := history.Read(n.state())
-		if last := len(state.Records) - 1; err == nil && state.InProgress == nil && last >= 0 && state.Records[last].Started.After(before.Started) {
-			return state.Records[last]
+		stored, err := state.Read(n.state())
+		if last := len(stored.Records) - 1; err == nil && stored.InProgress == nil && last >= 0 && stored.Records[last].Started.After(before.Started) {
+			return stored.Records[last]
 		}
 	}
 	n.world.t.Fatalf("nothing came of it\n%s", n.world.told())

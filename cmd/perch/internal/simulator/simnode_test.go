@@ -11,9 +11,9 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
 	"github.com/perch-gitops/perch/internal/simulated"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/control"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // simNode is one machine. Its disk outlives its agents: when one dies, the next one finds what was written by then.
@@ -48,9 +48,9 @@ type simNode struct {
 	memory
 	heard
 
-	reading sync.Mutex    // guards the rest
-	stored  history.State // as it was read last
-	file    fs.FileInfo   // from this one
+	reading sync.Mutex  // guards the rest
+	stored  state.State // as it was read last
+	file    fs.FileInfo // from this one
 }
 
 func newSimNode(w *world, index int, name string) *simNode {
@@ -90,14 +90,14 @@ func (n *simNode) state() string    { return filepath.Join(n.disk(), "state") }
 func (n *simNode) holdFile() string { return filepath.Join(n.world.root, n.name+"-hold") }
 
 // stores returns what the node has stored. All who look read it once.
-func (n *simNode) stores() (history.State, error) {
+func (n *simNode) stores() (state.State, error) {
 	n.reading.Lock()
 	defer n.reading.Unlock()
 	file, err := os.Stat(filepath.Join(n.state(), "state.json"))
 	if err == nil && n.world.inodes && os.SameFile(n.file, file) {
 		return n.stored, nil
 	}
-	if n.stored, err = history.Read(n.state()); err == nil {
+	if n.stored, err = state.Read(n.state()); err == nil {
 		n.file = file
 	}
 	return n.stored, err
@@ -124,7 +124,7 @@ func (n *simNode) touch() {
 	}
 }
 
-func (n *simNode) steer() steer.Node { return steer.Node{Dir: n.state(), HoldFile: n.holdFile()} }
+func (n *simNode) steer() control.Node { return control.Node{Dir: n.state(), HoldFile: n.holdFile()} }
 
 // teller adds what an agent logs to the story.
 type teller struct{ *simNode }

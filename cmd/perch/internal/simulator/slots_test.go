@@ -7,14 +7,14 @@ import (
 
 	"github.com/perch-gitops/perch/internal/simulated"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file holds what the nodes of a fleet have to hold among each other.
 
 // isNext sees that a node which begins a change is one that may, by what the other nodes have made of the commit.
-func (n *simNode) isNext(inProgress history.Transaction) {
+func (n *simNode) isNext(inProgress state.Transaction) {
 	if n.world.begin.noKubeconfig {
 		return
 	}
@@ -30,7 +30,7 @@ func (n *simNode) isNext(inProgress history.Transaction) {
 }
 
 // holdsSlot sees that who begins a change has a rollout slot. What mends a node needs none, nor does the first revision of an empty one.
-func (n *simNode) holdsSlot(inProgress history.Transaction) {
+func (n *simNode) holdsSlot(inProgress state.Transaction) {
 	w, empty := n.world, render.Manifests(nil).Digest()
 	if len(w.nodes) == 1 || len(inProgress.Left) > 0 || inProgress.From.Digest == empty || w.lost(n.name) || inProgress.Started.Before(n.unlockedAt().Add(time.Minute)) {
 		return
@@ -41,10 +41,10 @@ func (n *simNode) holdsSlot(inProgress history.Transaction) {
 }
 
 // besides sees that no other node of the group is in the middle of a change, and that none has anything against this one. Who mends himself waits for nobody.
-func (n *simNode) besides(inProgress history.Transaction, other *simNode, theirs history.State) {
+func (n *simNode) besides(inProgress state.Transaction, other *simNode, theirs state.State) {
 	w, change := n.world, theirs.InProgress
 	if change != nil && change.RolledBack() && !change.Back.Asked && change.To.Digest == inProgress.To.Digest && w.warned(other, inProgress.Started) &&
-		!w.lifts(other, history.Rejection{Origin: change.To, RejectedAt: change.Back.Time}) {
+		!w.lifts(other, state.Rejection{Origin: change.To, RejectedAt: change.Back.Time}) {
 		w.fault("warned: node %s begins revision %s, from which %s is just returning", n.name, inProgress.To.Short(), other.name)
 	}
 	repairsAlone := change != nil && len(change.Left) > 0 && !w.cluster.Holds(other.name) // after a heal that has left it degraded
@@ -52,7 +52,7 @@ func (n *simNode) besides(inProgress history.Transaction, other *simNode, theirs
 		w.fault("at once: node %s begins while %s changes", n.name, other.name)
 	}
 	for _, r := range theirs.Rejected {
-		runs := func(c history.Record) bool { return c.Outcome == history.Confirmed && c.Ended.After(r.RejectedAt) }
+		runs := func(c state.Record) bool { return c.Outcome == state.Confirmed && c.Ended.After(r.RejectedAt) }
 		reverted := theirs.Confirmed != nil && theirs.Confirmed.Time.After(r.Time)                         // which changes nothing there, and leaves no record
 		looks := !w.lost(other.name) && !reverted && !slices.ContainsFunc(theirs.Records, runs)            // at another commit first
 		compares := len(inProgress.Left) > 0 || other.getsTheSame(r.Commit, w.names(inProgress.To.Commit)) // only a repair goes by its own digest
@@ -68,14 +68,14 @@ func (n *simNode) besides(inProgress history.Transaction, other *simNode, theirs
 }
 
 // spreads sees that a commit which another node has returned from, and may not be to blame, is not tried before it has come to run where it was.
-func (n *simNode) spreads(inProgress history.Transaction, other *simNode, theirs history.State) {
+func (n *simNode) spreads(inProgress state.Transaction, other *simNode, theirs state.State) {
 	w, commit, heard := n.world, inProgress.To.Commit, time.Minute
 	if w.groupOf(n.name) == w.groupOf(other.name) && !w.begin.wide {
 		heard = 0 // it says so before it releases the slot
 	}
 	returned := rolledBack(commit)
 	own, err := n.stores()
-	stands := slices.ContainsFunc(theirs.Deferred, func(d history.Rejection) bool {
+	stands := slices.ContainsFunc(theirs.Deferred, func(d state.Rejection) bool {
 		return d.Commit == commit && inProgress.Started.Sub(d.RejectedAt) >= heard && !w.lifts(other, d)
 	})
 	n.mutex.Lock()
@@ -100,30 +100,30 @@ func (n *simNode) spreads(inProgress history.Transaction, other *simNode, theirs
 }
 
 // rolledBack finds a record that says that a node has returned from a commit.
-func rolledBack(commit string) func(history.Record) bool {
-	return func(r history.Record) bool { return r.Commit == commit && r.Outcome == string(rollout.RolledBack) }
+func rolledBack(commit string) func(state.Record) bool {
+	return func(r state.Record) bool { return r.Commit == commit && r.Outcome == string(rollout.RolledBack) }
 }
 
 // wasHopeless reports whether a node is in the middle of a change that has replaced one which left it degraded.
-func (n *simNode) wasHopeless(state history.State) bool {
-	last := len(state.Records) - 1
-	if last < 0 || state.Records[last].Outcome != history.Replaced {
+func (n *simNode) wasHopeless(stored state.State) bool {
+	last := len(stored.Records) - 1
+	if last < 0 || stored.Records[last].Outcome != state.Replaced {
 		return false
 	}
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	return n.hopeless[state.Records[last].Digest+state.Records[last].Started.String()]
+	return n.hopeless[stored.Records[last].Digest+stored.Records[last].Started.String()]
 }
 
 // ranSince reports whether a node has come to run a commit after a time.
 func (n *simNode) ranSince(commit string, since time.Time) bool {
-	state, err := n.stores()
-	for _, r := range slices.Backward(state.Records) {
-		if r.Commit == commit && r.Outcome == history.Confirmed {
+	stored, err := n.stores()
+	for _, r := range slices.Backward(stored.Records) {
+		if r.Commit == commit && r.Outcome == state.Confirmed {
 			return !r.Ended.Before(since)
 		}
 	}
-	return err != nil || state.Confirmed != nil && state.Confirmed.Commit == commit // which took no change
+	return err != nil || stored.Confirmed != nil && stored.Confirmed.Commit == commit // which took no change
 }
 
 // speaks reports whether others hear from a node, by whose word alone they go.
@@ -145,21 +145,21 @@ func (w *world) warned(n *simNode, until time.Time) bool {
 
 // comes sees that a commit runs on the first group before it comes to the second one. What mends a node does not wait for that. If it was rolled back there, the
 // others wait until that node has tried it again.
-func (n *simNode) comes(inProgress history.Transaction) {
+func (n *simNode) comes(inProgress state.Transaction) {
 	first := n.world.nodes[0]
-	state, err := first.stores()
+	stored, err := first.stores()
 	if n.world.begin.groups != oneFirst || n.name == "n1" || len(inProgress.Left) > 0 || err != nil {
 		return
 	}
-	tried := func(r history.Record) bool { // by this or another commit that makes the same of the node
-		return r.Digest == inProgress.To.Digest && (r.Outcome == string(rollout.RolledBack) || r.Outcome == history.Replaced)
+	tried := func(r state.Record) bool { // by this or another commit that makes the same of the node
+		return r.Digest == inProgress.To.Digest && (r.Outcome == string(rollout.RolledBack) || r.Outcome == state.Replaced)
 	}
 	if own, err := n.stores(); err != nil || slices.ContainsFunc(own.Records, rolledBack(inProgress.To.Commit)) || slices.ContainsFunc(own.Records, tried) {
 		return
 	}
 	first.mutex.Lock()
 	defer first.mutex.Unlock()
-	ran := first.ran[inProgress.To.Commit] || state.Confirmed != nil && state.Confirmed.Commit == inProgress.To.Commit
+	ran := first.ran[inProgress.To.Commit] || stored.Confirmed != nil && stored.Confirmed.Commit == inProgress.To.Commit
 	if !ran && n.world.cluster.Label(simulated.Nodes+"/"+first.name, "perch/group") != "" && !first.off && !first.gone && time.Since(first.missed) > 10*time.Minute {
 		n.world.fault("order: node %s begins commit %s before %s runs it, whose group comes first", n.name, inProgress.To.ShortCommit(), first.name)
 	}
@@ -180,7 +180,7 @@ func (n *simNode) serve(w http.ResponseWriter, r *http.Request) {
 			time.AfterFunc(time.Duration(other.chance(4).IntN(5000))*time.Millisecond+aside, other.ask)
 		}
 	}
-	if state, err := n.stores(); err == nil && state.InProgress != nil {
+	if stored, err := n.stores(); err == nil && stored.InProgress != nil {
 		n.world.fault("slots: node %s releases its rollout slot in the middle of a change", n.name)
 	}
 }
@@ -201,7 +201,7 @@ func (n *simNode) unlockedAt() time.Time {
 }
 
 // lifts reports whether an operator has let the fleet try again what a node has rolled back. Others hear of that as it begins.
-func (w *world) lifts(n *simNode, r history.Rejection) bool {
+func (w *world) lifts(n *simNode, r state.Rejection) bool {
 	n.mutex.Lock()
 	left := n.left[r.Digest]
 	n.mutex.Unlock()

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file holds within what time things have to happen that nobody should wait for.
@@ -27,13 +27,13 @@ func (w *world) hastens() {
 			if p == nil || !fit || n.kubelet.NoImagesUntil().After(pushed) || w.git.Newest() != commit || !w.git.AnswersSince(pushed) || w.ctx.Err() != nil {
 				continue
 			}
-			holds, failing := history.ReadHolds(n.state(), ""), p.agent.Rollout.Failing()
+			holds, failing := state.ReadHolds(n.state(), ""), p.agent.Rollout.Failing()
 			if failing == nil || holds.Node != nil || len(holds.Pods) > 0 || failing.Change.Problem() != "" || !failing.Change.Back.Time.Before(pushed) || failing.Change.From.Commit == "" {
 				continue
 			}
 			triedElsewhere := slices.ContainsFunc(w.nodes, func(other *simNode) bool {
-				state, err := other.stores()
-				return err == nil && other != n && other.hasTried(state, next)
+				stored, err := other.stores()
+				return err == nil && other != n && other.hasTried(stored, next)
 			})
 			if triedElsewhere || n.hasTried(failing.State, next) || n.getsTheSame(failing.Change.To.Commit, next) || n.getsTheSame(failing.Change.From.Commit, next) {
 				continue
@@ -54,11 +54,11 @@ func (w *world) hastens() {
 }
 
 // hasTried reports whether the node has rolled back what some content makes of it, or is doing so. No other node aborts a rollback for that.
-func (n *simNode) hasTried(state history.State, next content) bool {
-	if change := state.InProgress; change != nil && change.RolledBack() && n.getsTheSame(change.To.Commit, next) {
+func (n *simNode) hasTried(stored state.State, next content) bool {
+	if change := stored.InProgress; change != nil && change.RolledBack() && n.getsTheSame(change.To.Commit, next) {
 		return true
 	}
-	return slices.ContainsFunc(slices.Concat(state.Rejected, []history.Rejection(state.Deferred)), func(r history.Rejection) bool { return n.getsTheSame(r.Commit, next) })
+	return slices.ContainsFunc(slices.Concat(stored.Rejected, []state.Rejection(stored.Deferred)), func(r state.Rejection) bool { return n.getsTheSame(r.Commit, next) })
 }
 
 func (n *simNode) getsTheSame(commit string, next content) bool {
@@ -67,43 +67,43 @@ func (n *simNode) getsTheSame(commit string, next content) bool {
 
 // mended sees that an edit is put right where nothing is in the way of that.
 func (n *simNode) mended(pod, version string) {
-	holds := history.ReadHolds(n.state(), "")
-	state, err := n.stores()
+	holds := state.ReadHolds(n.state(), "")
+	stored, err := n.stores()
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	fit := n.process != nil && n.held.IsZero() && !n.off && !n.full && n.slow == 0 && n.failIn == 0 && n.crashIn == 0
 	for copied := range n.copies {
 		fit = fit && copied == n.world.letsPod()
 	}
-	if err != nil || !fit || holds.Node != nil || len(holds.Pods) > 0 || state.InProgress != nil || state.Confirmed == nil || n.kubelet.BrokenUntil().After(time.Now().Add(-15*time.Minute)) {
+	if err != nil || !fit || holds.Node != nil || len(holds.Pods) > 0 || stored.InProgress != nil || stored.Confirmed == nil || n.kubelet.BrokenUntil().After(time.Now().Add(-15*time.Minute)) {
 		return
 	}
-	if last := len(state.Records) - 1; last >= 0 && time.Since(state.Records[last].Ended) < 3*time.Minute {
+	if last := len(stored.Records) - 1; last >= 0 && time.Since(stored.Records[last].Ended) < 3*time.Minute {
 		return
 	}
-	if runs, _ := n.kubelet.Runs(pod + ".yaml"); versionOf(runs) == version && n.world.names(state.Confirmed.Commit).on(n.name)[pod] != "" {
+	if runs, _ := n.kubelet.Runs(pod + ".yaml"); versionOf(runs) == version && n.world.names(stored.Confirmed.Commit).on(n.name)[pod] != "" {
 		n.world.fault("mended: on node %s somebody has edited %s two minutes ago, and it is left so", n.name, pod)
 	}
 }
 
 // soaks sees that a commit has run on the canary for as long as it is to, whatever the groups between make of it.
-func (n *simNode) soaks(inProgress history.Transaction) {
+func (n *simNode) soaks(inProgress state.Transaction) {
 	if n.world.begin.groups != canaryFirst || len(n.world.nodes) == 1 {
 		return
 	}
 	canary := n.world.nodes[1]
-	state, err := canary.stores()
+	stored, err := canary.stores()
 	if n == canary || len(inProgress.Left) > 0 || err != nil {
 		return
 	}
 	canary.mutex.Lock()
 	gone := canary.gone || time.Since(canary.missed) < time.Minute // it may have been registered anew since this node has asked
 	canary.mutex.Unlock()
-	if theirs := state.InProgress; theirs != nil && theirs.From.Digest != theirs.To.Digest && theirs.To.Commit == inProgress.To.Commit && !theirs.Started.Before(canary.unlockedAt()) && !gone {
+	if theirs := stored.InProgress; theirs != nil && theirs.From.Digest != theirs.To.Digest && theirs.To.Commit == inProgress.To.Commit && !theirs.Started.Before(canary.unlockedAt()) && !gone {
 		n.world.fault("order: node %s begins commit %s, which %s has begun and does not run yet", n.name, inProgress.To.ShortCommit(), canary.name)
 	}
-	for _, r := range state.Records {
-		if r.Commit == inProgress.To.Commit && r.Outcome == history.Confirmed && inProgress.Started.Sub(r.Ended) < 10*time.Minute-time.Second && !gone {
+	for _, r := range stored.Records {
+		if r.Commit == inProgress.To.Commit && r.Outcome == state.Confirmed && inProgress.Started.Sub(r.Ended) < 10*time.Minute-time.Second && !gone {
 			n.world.fault("soaks: node %s begins commit %s, which has run on %s for %s", n.name, inProgress.To.ShortCommit(), canary.name, inProgress.Started.Sub(r.Ended))
 		}
 	}

@@ -7,20 +7,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // operate is what a command does besides: the agent hears of it at once.
-func (n *simNode) operate(done steer.Done, err error) {
+func (n *simNode) operate(done control.Done, err error) {
 	if err != nil {
 		n.world.say(n.name, "  refused: %v", err)
 		return
 	}
 	n.world.say(n.name, "  %s", done.Message)
-	holds := history.ReadHolds(n.state(), "")
+	holds := state.ReadHolds(n.state(), "")
 	n.mutex.Lock()
 	p := n.process
 	switch {
@@ -46,25 +46,25 @@ const patience = 20 * time.Second
 const quorumChecks = 10 * time.Second
 
 // heeds sees that a rollback is under way by now. Late says that the node has had the time for its quorum checks, which come after all else.
-func (n *simNode) heeds(p *process, target history.Origin, late bool) {
-	holds := history.ReadHolds(n.state(), "")
+func (n *simNode) heeds(p *process, target state.Origin, late bool) {
+	holds := state.ReadHolds(n.state(), "")
 	hold := holds.Node
-	state, err := n.stores()
+	stored, err := n.stores()
 	n.mutex.Lock()
 	same := n.process == p && !p.dead && n.held.IsZero() && !n.off && !n.full && n.slow == 0 && len(n.copies) == 0 && len(holds.Pods) == 0
 	n.mutex.Unlock()
-	if inProgress := state.InProgress; inProgress != nil && inProgress.RolledBack() && inProgress.To.Digest == target.Digest && inProgress.Problem() == "" {
+	if inProgress := stored.InProgress; inProgress != nil && inProgress.RolledBack() && inProgress.To.Digest == target.Digest && inProgress.Problem() == "" {
 		time.AfterFunc(patience+aside, func() { n.heeds(p, target, false) }) // what is on its way back comes to its end
 		return
 	}
-	if err != nil || !same || n.world.ctx.Err() != nil || hold == nil || hold.Revision != target.Digest || state.Reaches(target.Digest) || state.Phase() == string(rollout.Degraded) {
+	if err != nil || !same || n.world.ctx.Err() != nil || hold == nil || hold.Revision != target.Digest || stored.Reaches(target.Digest) || stored.Phase() == string(rollout.Degraded) {
 		return // where somebody has worked on a degraded node by hand it is left to him
 	}
-	tried := func(r history.Rejection) bool { return r.Digest == target.Digest && !r.RejectedAt.Before(hold.Since) } // it was under way as he wanted it, or just given up
-	if wanted := n.world.names(target.Commit); state.InProgress != nil && len(wanted) > 0 && !wanted.controls() {
+	tried := func(r state.Rejection) bool { return r.Digest == target.Digest && !r.RejectedAt.Before(hold.Since) } // it was under way as he wanted it, or just given up
+	if wanted := n.world.names(target.Commit); stored.InProgress != nil && len(wanted) > 0 && !wanted.controls() {
 		return // the node refuses it when it is back
 	}
-	if refused(n) || slices.ContainsFunc(slices.Concat(state.Rejected, []history.Rejection(state.Deferred)), tried) {
+	if refused(n) || slices.ContainsFunc(slices.Concat(stored.Rejected, []state.Rejection(stored.Deferred)), tried) {
 		return
 	}
 	if n.kubelet.IsBusy() {
@@ -80,7 +80,7 @@ func (n *simNode) heeds(p *process, target history.Origin, late bool) {
 
 // refused reports whether the node has told the operator why it does not begin his revision: a guard, somebody's file, its images, or a write that has failed.
 func refused(n *simNode) bool {
-	seen, err := history.ReadLastSync(n.state())
+	seen, err := state.ReadLastSync(n.state())
 	says := func(why string) bool { return strings.Contains(seen.Error, why) }
 	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both want host port", "is in the way of Pod", "the registry does not answer", "input/output error"}, says)
 }
@@ -88,8 +88,8 @@ func refused(n *simNode) bool {
 // retry has an operator want what was rolled back to be tried again: all of it, or one revision.
 func (n *simNode) retry(e event) {
 	digest := ""
-	if state, err := n.stores(); err == nil && e.a%2 == 0 {
-		if back := slices.Concat(state.Rejected, []history.Rejection(state.Deferred)); len(back) > 0 {
+	if stored, err := n.stores(); err == nil && e.a%2 == 0 {
+		if back := slices.Concat(stored.Rejected, []state.Rejection(stored.Deferred)); len(back) > 0 {
 			digest = back[e.b%len(back)].Digest
 		}
 	}
@@ -121,38 +121,38 @@ func (n *simNode) holdByFile(is bool) {
 
 // rollsBack has an operator want another revision: the one before, or one that he names by its digest or its commit.
 func (n *simNode) rollsBack(e event) {
-	state, err := n.stores()
+	stored, err := n.stores()
 	if err != nil {
 		n.world.t.Error(err)
 		return
 	}
-	to, held := "", history.ReadHolds(n.state(), "").Node
-	if kept, err := history.Kept(n.state()); err == nil && len(kept) > 0 && e.a%2 == 0 {
+	to, held := "", state.ReadHolds(n.state(), "").Node
+	if kept, err := state.Kept(n.state()); err == nil && len(kept) > 0 && e.a%2 == 0 {
 		to = kept[e.b%len(kept)].Digest
 		if commit := kept[e.b%len(kept)].Commit; e.a%4 == 0 && commit != "" {
 			to = commit
 		}
 	}
 	done, err := n.steer().Rollback(to, "", nil)
-	if err == nil && !isOnRecord(state, done.Target.Digest) { // nobody can tell which Pods were found beside it, so all stay
+	if err == nil && !isOnRecord(stored, done.Target.Digest) { // nobody can tell which Pods were found beside it, so all stay
 		n.mutex.Lock()
 		n.doubts(pods...)
 		n.mutex.Unlock()
 	}
 	n.operate(done, err)
-	nothing := to == "" && state.Before() == render.Manifests(nil).Digest() // was on the node: nobody goes back there
+	nothing := to == "" && stored.Before() == render.Manifests(nil).Digest() // was on the node: nobody goes back there
 	if err != nil && !nothing && (strings.Contains(err.Error(), "is kept on this node") || strings.Contains(err.Error(), "is the beginning of")) {
 		n.world.fault("kept: node %s refuses to go back to %q, where it was: %v", n.name, to, err)
 	}
-	inProgress := state.InProgress
-	if err == nil && to == "" && held == nil && state.Confirmed != nil && done.Target.Digest == state.Confirmed.Digest && (inProgress == nil || inProgress.From.Digest == inProgress.To.Digest) {
+	inProgress := stored.InProgress
+	if err == nil && to == "" && held == nil && stored.Confirmed != nil && done.Target.Digest == stored.Confirmed.Digest && (inProgress == nil || inProgress.From.Digest == inProgress.To.Digest) {
 		n.world.fault("elsewhere: node %s goes back to %s, as an operator wants, and that is what it runs", n.name, done.Target.Short())
 	}
 }
 
 // isOnRecord reports whether the node has run a revision, or begun it. One that was only staged is kept all the same.
-func isOnRecord(state history.State, digest string) bool {
-	change := state.InProgress
+func isOnRecord(stored state.State, digest string) bool {
+	change := stored.InProgress
 	return change != nil && (change.From.Digest == digest || change.To.Digest == digest) ||
-		slices.ContainsFunc(state.Records, func(r history.Record) bool { return r.Digest == digest || r.From == digest })
+		slices.ContainsFunc(stored.Records, func(r state.Record) bool { return r.Digest == digest || r.From == digest })
 }

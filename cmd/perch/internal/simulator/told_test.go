@@ -9,7 +9,7 @@ import (
 	"time"
 
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // heard is what a node has told those who are notified.
@@ -63,23 +63,23 @@ func (n *simNode) stands(news notices.Payload) {
 	if news.Revision == nil || news.Kind != notices.Confirmed && news.Kind != notices.RolledBack {
 		return
 	}
-	state, err := n.stores()
-	is := func(r history.Record) bool { return r.Digest == news.Revision.Digest }
-	runs := state.Confirmed != nil && state.Confirmed.Digest == news.Revision.Digest || n.ran[news.Revision.Commit] // of which it may be told late
-	if err == nil && !slices.ContainsFunc(state.Records, is) && !(news.Kind == notices.Confirmed && runs) {
+	stored, err := n.stores()
+	is := func(r state.Record) bool { return r.Digest == news.Revision.Digest }
+	runs := stored.Confirmed != nil && stored.Confirmed.Digest == news.Revision.Digest || n.ran[news.Revision.Commit] // of which it may be told late
+	if err == nil && !slices.ContainsFunc(stored.Records, is) && !(news.Kind == notices.Confirmed && runs) {
 		n.world.fault("durable: node %s tells that revision %.12s is %s, and has not stored that", n.name, news.Revision.Digest, news.Kind)
 	}
 }
 
 // untold is what nobody has been told of a node at rest, or is told wrongly.
 func (n *simNode) untold(last string) string {
-	state, err := n.stores()
+	stored, err := n.stores()
 	if err != nil {
 		return err.Error()
 	}
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	for _, r := range slices.Concat(state.Rejected, []history.Rejection(state.Deferred)) {
+	for _, r := range slices.Concat(stored.Rejected, []state.Rejection(stored.Deferred)) {
 		said := func(p notices.Payload) bool {
 			return p.Kind == notices.RolledBack && p.Revision.Digest == r.Digest && p.Time.Equal(r.RejectedAt)
 		}
@@ -87,14 +87,14 @@ func (n *simNode) untold(last string) string {
 			return fmt.Sprintf("nobody was told that it has rolled revision %s back at %s", r.Short(), r.RejectedAt)
 		}
 	}
-	if unsaid := n.unsaid(state); unsaid != "" {
+	if unsaid := n.unsaid(stored); unsaid != "" {
 		return unsaid
 	}
 	if len(n.news) == 0 {
 		return "nobody was told anything"
 	}
 	newest := n.news[len(n.news)-1]
-	if same := newest.Confirmed != nil && newest.Confirmed.Digest == state.Confirmed.Digest; n.world.begin.done && same && newest.Kind != notices.Degraded {
+	if same := newest.Confirmed != nil && newest.Confirmed.Digest == stored.Confirmed.Digest; n.world.begin.done && same && newest.Kind != notices.Degraded {
 		return "" // the newest commit may have changed nothing here, and undo what was rolled back
 	}
 	if good := newest.Kind == notices.Confirmed || newest.Kind == notices.Recovered; !good || newest.Confirmed == nil || newest.Confirmed.Commit != last {
@@ -104,13 +104,13 @@ func (n *simNode) untold(last string) string {
 }
 
 // unsaid is a commit that a node has come to run, and of which nobody was told so. The mutex is held.
-func (n *simNode) unsaid(state history.State) string {
-	for i, r := range state.Records {
-		if i+1 < len(state.Records) && state.Records[i+1].Started.Sub(r.Ended) < 5*time.Minute {
+func (n *simNode) unsaid(stored state.State) string {
+	for i, r := range stored.Records {
+		if i+1 < len(stored.Records) && stored.Records[i+1].Started.Sub(r.Ended) < 5*time.Minute {
 			continue // one sync has brought both, and what runs now is the news
 		}
 		said := func(p notices.Payload) bool { return p.Kind == notices.Confirmed && p.Revision.Digest == r.Digest }
-		if r.Outcome == history.Confirmed && r.Commit != "" && r.Started.After(n.world.began) && !slices.ContainsFunc(n.news, said) && n.pardoned[""].Before(time.Now()) {
+		if r.Outcome == state.Confirmed && r.Commit != "" && r.Started.After(n.world.began) && !slices.ContainsFunc(n.news, said) && n.pardoned[""].Before(time.Now()) {
 			return fmt.Sprintf("nobody was told that it runs %s of commit %s since %s", r.Short(), r.ShortCommit(), r.Ended)
 		}
 	}

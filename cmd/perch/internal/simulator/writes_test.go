@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file holds what each write to staticPodPath has to hold.
@@ -28,7 +28,7 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 	if inProgress == nil || inProgress.RolledBack() || p.agent.Rollout.Failing() != nil { // the last says so where the disk could not be told
 		return
 	}
-	if hold, held := history.ReadHolds(n.state(), "").Pods["kube-system/"+pod]; held && hold.Since.Before(inProgress.Started) {
+	if hold, held := state.ReadHolds(n.state(), "").Pods["kube-system/"+pod]; held && hold.Since.Before(inProgress.Started) {
 		n.world.fault("held: node %s changes Pod %s, which is held", n.name, pod)
 	}
 	if inProgress.From.Digest == inProgress.To.Digest {
@@ -65,7 +65,7 @@ func (n *simNode) justEnded() bool {
 }
 
 // snapshots sees that there is a copy of etcd's data from just before a change, if the member ran then.
-func (n *simNode) snapshots(inProgress history.Transaction) {
+func (n *simNode) snapshots(inProgress state.Transaction) {
 	soon := inProgress.Started.Add(-5 * time.Minute)
 	n.mutex.Lock()
 	full := n.refused.After(inProgress.Started) // since then, which keeps no change from its end
@@ -86,8 +86,8 @@ func (n *simNode) snapshots(inProgress history.Transaction) {
 // Nor does a fix that replaces a change which has failed: it asks etcd alone, as does who comes to change beside it.
 func (n *simNode) oneMember(started time.Time) {
 	for _, other := range n.world.nodes {
-		state, err := other.stores()
-		theirs := state.InProgress
+		stored, err := other.stores()
+		theirs := stored.InProgress
 		if other == n || err != nil || theirs == nil || theirs.Kept || len(theirs.Left) > 0 || theirs.From.Digest == theirs.To.Digest || !theirs.Started.After(other.unlockedAt()) || !started.After(n.unlockedAt()) {
 			continue
 		}
@@ -98,12 +98,12 @@ func (n *simNode) oneMember(started time.Time) {
 }
 
 // changesEtcd reports whether a commit does. Else the change only undoes an edit of that manifest, which asks etcd alone.
-func (n *simNode) changesEtcd(change history.Transaction) bool {
+func (n *simNode) changesEtcd(change state.Transaction) bool {
 	return n.world.names(change.From.Commit).on(n.name)["etcd"] != n.world.names(change.To.Commit).on(n.name)["etcd"]
 }
 
 // waits sees that a change goes no further while a Pod is unhealthy that it has brought. A fix that cannot be rolled back goes on to a Pod that is down anyway.
-func (n *simNode) waits(inProgress history.Transaction, next string) {
+func (n *simNode) waits(inProgress state.Transaction, next string) {
 	if runs, _ := n.kubelet.Runs(next + ".yaml"); runs.Pod != nil && n.kubelet.Healthy(next+".yaml") != nil && len(inProgress.Left) > 0 && inProgress.From.Digest == render.Manifests(nil).Digest() {
 		return
 	}
@@ -117,7 +117,7 @@ func (n *simNode) waits(inProgress history.Transaction, next string) {
 }
 
 // leaves sees that a Pod which is healthy, and that a new revision does not change, is not restarted for it.
-func (n *simNode) leaves(inProgress history.Transaction, pod string) {
+func (n *simNode) leaves(inProgress state.Transaction, pod string) {
 	runs, err := n.kubelet.Runs(pod + ".yaml")
 	if next := n.world.names(inProgress.To.Commit).on(n.name)[pod]; err == nil && next != "" && versionOf(runs) == next {
 		n.world.fault("restarts: node %s restarts %s, which runs and does not change", n.name, pod)
@@ -142,11 +142,11 @@ func (n *simNode) carried(p *process) {
 }
 
 // leavesHeld sees that on a degraded node nobody writes over what somebody mends there by hand, who has held the node or the Pod for it.
-func (n *simNode) leavesHeld(inProgress *history.Transaction, pod string) {
+func (n *simNode) leavesHeld(inProgress *state.Transaction, pod string) {
 	if inProgress == nil || inProgress.Problem() == "" {
 		return
 	}
-	holds := history.ReadHolds(n.state(), "")
+	holds := state.ReadHolds(n.state(), "")
 	hold, held := holds.Pods["kube-system/"+pod]
 	if holds.Node != nil {
 		hold, held = *holds.Node, true

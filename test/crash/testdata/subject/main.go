@@ -20,9 +20,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -42,18 +42,18 @@ func main() {
 	}
 }
 
-func sync(url, state, manifests string, times int) error {
-	source, err := gitsrc.New(gitsrc.Config{URL: url, Ref: "main", Dir: filepath.Join(state, "git")})
+func sync(url, stored, manifests string, times int) error {
+	source, err := gitsrc.New(gitsrc.Config{URL: url, Ref: "main", Dir: filepath.Join(stored, "git")})
 	if err != nil {
 		return err
 	}
-	store, err := history.Open(state)
+	store, err := state.Open(stored)
 	if err != nil {
 		return err
 	}
 	log := logrus.New()
 	r := wire(manifestdir.New(manifests), store, log)
-	r.Volumes = rollout.Volumes{Dir: volumes.New(filepath.Join(filepath.Dir(state), "volumes")), InUse: func(context.Context) ([]string, error) { return nil, nil }}
+	r.Volumes = rollout.Volumes{Dir: volumes.New(filepath.Join(filepath.Dir(stored), "volumes")), InUse: func(context.Context) ([]string, error) { return nil, nil }}
 	a := &agent.Agent{Node: nodeselect.Node{Name: "n"}, Source: source, Rollout: r, History: store, Log: log}
 	for range times {
 		outcome, err := a.Sync(context.Background())
@@ -63,7 +63,7 @@ func sync(url, state, manifests string, times int) error {
 }
 
 // wire gives a rollout its judge: a Pod whose image ends in ":bad" is unhealthy, any other is healthy, and each is seen to end.
-func wire(dir *manifestdir.Dir, store *history.Store, log logrus.FieldLogger) *rollout.Rollout {
+func wire(dir *manifestdir.Dir, store *state.Store, log logrus.FieldLogger) *rollout.Rollout {
 	return &rollout.Rollout{Dir: dir, History: store, Log: log, Node: node{}, Mirrors: rollout.NoMirrors{}}
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func main() {
@@ -28,8 +28,8 @@ func main() {
 }
 
 // run applies one revision after the other and prints each outcome, until it is killed or something is not as expected.
-func run(folder, state string, random *rand.Rand) error {
-	store, err := history.Open(state)
+func run(folder, stored string, random *rand.Rand) error {
+	store, err := state.Open(stored)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func run(folder, state string, random *rand.Rand) error {
 }
 
 // wire makes a rollout without a kubelet: images of the tag bad make a node unhealthy.
-func wire(folder string, store *history.Store) *rollout.Rollout {
+func wire(folder string, store *state.Store) *rollout.Rollout {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
 	return &rollout.Rollout{Dir: manifestdir.New(folder), History: store, Log: log, Node: node{}}

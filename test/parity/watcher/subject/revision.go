@@ -6,18 +6,18 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 var names = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "proxy", "web"}
 
 // revision changes the confirmed set at random: images change, Pods come and go, some images are bad.
-func revision(random *rand.Rand, store *history.Store) (history.Revision, error) {
+func revision(random *rand.Rand, store *state.Store) (state.Revision, error) {
 	images := map[string]string{}
 	if confirmed := store.State().Confirmed; confirmed != nil {
 		found, err := store.Load(confirmed.Digest)
 		if err != nil {
-			return history.Revision{}, err
+			return state.Revision{}, err
 		}
 		for _, manifest := range found.Manifests {
 			images[manifest.Name] = manifest.Pod.Spec.Containers[0].Image
@@ -41,8 +41,8 @@ func revision(random *rand.Rand, store *history.Store) (history.Revision, error)
 	return build(images, random.Uint64())
 }
 
-func build(images map[string]string, commit uint64) (history.Revision, error) {
-	r := history.Revision{Origin: history.Origin{Commit: fmt.Sprintf("%040x", commit), Subject: "random"}}
+func build(images map[string]string, commit uint64) (state.Revision, error) {
+	r := state.Revision{Origin: state.Origin{Commit: fmt.Sprintf("%040x", commit), Subject: "random"}}
 	for name, image := range images {
 		manifest, err := render.Parse(name+".yaml", []byte(pod(name, image)))
 		if err != nil {

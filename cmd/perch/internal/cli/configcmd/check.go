@@ -13,8 +13,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/packaging"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func NewConfig(o *cli.Options) *cobra.Command {
@@ -36,7 +36,7 @@ type Check struct {
 	Node     string              `json:"node,omitempty"`    // as the kubelet names it
 	Follows  string              `json:"follows,omitempty"` // the repository
 	Problems strictyaml.Problems `json:"problems"`
-	Warnings []history.Warning   `json:"warnings,omitempty"`
+	Warnings []state.Warning     `json:"warnings,omitempty"`
 }
 
 func newConfigCheck(o *cli.Options) *cobra.Command {
@@ -90,7 +90,7 @@ that a node that was not set up is quiet, and one with a broken configuration is
 }
 
 // peerWarnings returns the warnings about this node's coordination with other control-plane nodes.
-func peerWarnings(ctx context.Context, c config.AgentConfiguration) []history.Warning {
+func peerWarnings(ctx context.Context, c config.AgentConfiguration) []state.Warning {
 	tracker := c.ViewPeers()
 	scan, err := manifestdir.New(c.Kubelet.StaticPodPath).Scan()
 	if tracker == nil || err != nil {

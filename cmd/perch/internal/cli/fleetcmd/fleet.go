@@ -17,8 +17,8 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
 	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/fleet"
 )
 
@@ -93,7 +93,7 @@ func wrapClusterError(c fleet.Config, err error) error {
 // operator returns who runs the command, for the records: the user's name in the cluster, or else on this machine, and the
 // host.
 func operator(ctx context.Context, c fleet.Config) string {
-	name := cmp.Or(fleet.Who(ctx, c), steer.Operator(), "somebody")
+	name := cmp.Or(fleet.Who(ctx, c), control.Operator(), "somebody")
 	if host, err := os.Hostname(); err == nil && host != "" {
 		name += " on " + host
 	}

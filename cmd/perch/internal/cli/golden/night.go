@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Moment is the current time in the tests.
@@ -12,8 +12,8 @@ var Moment = time.Date(2026, 3, 1, 3, 0, 0, 0, time.UTC)
 
 func Ago(d time.Duration) time.Time { return Moment.Add(-d) }
 
-func Revision(letter, subject string) history.Origin {
-	return history.Origin{Digest: strings.Repeat(letter, 64), Commit: strings.Repeat(letter+"0", 20), Subject: subject, Author: "a <a@example.com>", Time: Ago(48 * time.Hour)}
+func Revision(letter, subject string) state.Origin {
+	return state.Origin{Digest: strings.Repeat(letter, 64), Commit: strings.Repeat(letter+"0", 20), Subject: subject, Author: "a <a@example.com>", Time: Ago(48 * time.Hour)}
 }
 
 var (

@@ -4,17 +4,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Somebody else may rely on the other hold.
 func TestTheAdviceIsToReleaseThePodThatIsWaitedFor(t *testing.T) {
 	s := statuses["held-pod"]
-	s.HeldPods = map[string]history.Hold{"kube-system/etcd": {}, "kube-system/etc": {Reason: "do not touch"}}
+	s.HeldPods = map[string]state.Hold{"kube-system/etcd": {}, "kube-system/etc": {Reason: "do not touch"}}
 	if got := (view{Node: s}).advice(); got != "perch release --pod kube-system/etcd" {
 		t.Errorf("%q", got)
 	}
-	s.HeldPods = map[string]history.Hold{"kube-system/etc": {Reason: "do not touch"}}
+	s.HeldPods = map[string]state.Hold{"kube-system/etc": {Reason: "do not touch"}}
 	if got := (view{Node: s}).advice(); strings.Contains(got, "release") {
 		t.Errorf("%q", got)
 	}

@@ -12,35 +12,35 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/golden"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 func TestWhatHistoryPrints(t *testing.T) {
-	record := func(o history.Origin, hours int, outcome string, change func(*history.Record)) history.Record {
-		r := history.Record{Origin: o, From: golden.OldRevision.Digest, Started: golden.Ago(time.Duration(hours) * time.Hour), Ended: golden.Ago(time.Duration(hours)*time.Hour - 95*time.Second), Outcome: outcome}
+	record := func(o state.Origin, hours int, outcome string, change func(*state.Record)) state.Record {
+		r := state.Record{Origin: o, From: golden.OldRevision.Digest, Started: golden.Ago(time.Duration(hours) * time.Hour), Ended: golden.Ago(time.Duration(hours)*time.Hour - 95*time.Second), Outcome: outcome}
 		change(&r)
 		return r
 	}
-	as := func(change func(*history.Record)) func(*history.Record) { return change }
+	as := func(change func(*state.Record)) func(*state.Record) { return change }
 	long := golden.Revision("c", "Give the API server an audit policy that names each of the groups of resources which the auditors have asked for since last year")
-	h := history.Past{Node: "cp-1", Revisions: []history.PastChange{
-		{Record: record(golden.OldRevision, 1, "Confirmed", as(func(r *history.Record) {
-			r.From, r.Away = golden.NewRevision.Digest, &history.Away{Total: 21.4, Longest: 19.2}
-			r.Trigger = history.Trigger{Kind: history.ByRollback, By: "ada", For: "API server slow since the push", Resumed: 1}
+	h := state.Past{Node: "cp-1", Revisions: []state.PastChange{
+		{Record: record(golden.OldRevision, 1, "Confirmed", as(func(r *state.Record) {
+			r.From, r.Away = golden.NewRevision.Digest, &state.Away{Total: 21.4, Longest: 19.2}
+			r.Trigger = state.Trigger{Kind: state.ByRollback, By: "ada", For: "API server slow since the push", Resumed: 1}
 		})), Running: true, Kept: true},
-		{Record: record(golden.NewRevision, 3, "RolledBack", as(func(r *history.Record) {
-			r.Reason, r.Blamed, r.Away = golden.EtcdUnhealthy, true, &history.Away{Total: 130, Longest: 95.5, Partly: true}
+		{Record: record(golden.NewRevision, 3, "RolledBack", as(func(r *state.Record) {
+			r.Reason, r.Blamed, r.Away = golden.EtcdUnhealthy, true, &state.Away{Total: 130, Longest: 95.5, Partly: true}
 		})), Running: false, Kept: true},
-		{Record: record(long, 50, "Replaced", as(func(r *history.Record) { r.Reason = "kube-system/etcd: not healthy within 5m0s" })), Running: false, Kept: false},
-		{Record: record(golden.OldRevision, 80, history.Healed, as(func(r *history.Record) {})), Running: false, Kept: true},
-		{Record: record(history.Origin{Digest: long.Digest, Subject: "found on this node"}, 90, history.Adopted, as(func(r *history.Record) { r.Ended = r.Started })), Running: false, Kept: false},
-	}, Kept: []history.PastChange{{Record: history.Record{Origin: golden.Revision("e", "never run")}, Running: false, Kept: true}}}
+		{Record: record(long, 50, "Replaced", as(func(r *state.Record) { r.Reason = "kube-system/etcd: not healthy within 5m0s" })), Running: false, Kept: false},
+		{Record: record(golden.OldRevision, 80, state.Healed, as(func(r *state.Record) {})), Running: false, Kept: true},
+		{Record: record(state.Origin{Digest: long.Digest, Subject: "found on this node"}, 90, state.Adopted, as(func(r *state.Record) { r.Ended = r.Started })), Running: false, Kept: false},
+	}, Kept: []state.PastChange{{Record: state.Record{Origin: golden.Revision("e", "never run")}, Running: false, Kept: true}}}
 	golden.Answer(t, "history", h, historyText(h))
 	for _, width := range []int{80, 160} {
 		var screen bytes.Buffer
@@ -49,21 +49,21 @@ func TestWhatHistoryPrints(t *testing.T) {
 		}
 		golden.File(t, fmt.Sprintf("history-%d.txt.golden", width), screen.Bytes())
 	}
-	none := history.Past{Node: "cp-1", Revisions: []history.PastChange{}, Kept: []history.PastChange{}}
+	none := state.Past{Node: "cp-1", Revisions: []state.PastChange{}, Kept: []state.PastChange{}}
 	golden.Answer(t, "history-none", none, historyText(none))
 }
 
 func TestWhatIsAnsweredToAnOperator(t *testing.T) {
-	held := history.Holds{Node: &history.Hold{Reason: "disk swap", Since: golden.Ago(0)}}
+	held := state.Holds{Node: &state.Hold{Reason: "disk swap", Since: golden.Ago(0)}}
 	target := golden.OldRevision
 	for name, a := range map[string]Answer{
-		"hold":          {api.Response{Done: steer.Done{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, true},
-		"hold-no-agent": {api.Response{Done: steer.Done{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, false},
-		"rollback": {api.Response{Done: steer.Done{Message: "the node goes to revision aaaaaaaaaaaa", Holds: history.Holds{Node: &history.Hold{Revision: target.Digest, Since: golden.Ago(0)}},
+		"hold":          {api.Response{Done: control.Done{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, true},
+		"hold-no-agent": {api.Response{Done: control.Done{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, false},
+		"rollback": {api.Response{Done: control.Done{Message: "the node goes to revision aaaaaaaaaaaa", Holds: state.Holds{Node: &state.Hold{Revision: target.Digest, Since: golden.Ago(0)}},
 			Target: &target}, Result: &api.Result{Outcome: "Confirmed", Commit: target.Commit, Digest: target.Digest}}, true},
-		"rollback-not-well": {api.Response{Done: steer.Done{Message: "the node goes to revision aaaaaaaaaaaa", Target: &target},
+		"rollback-not-well": {api.Response{Done: control.Done{Message: "the node goes to revision aaaaaaaaaaaa", Target: &target},
 			Result: &api.Result{Outcome: "RolledBack", Commit: golden.NewRevision.Commit, Digest: golden.NewRevision.Digest, Error: golden.EtcdUnhealthy}}, true},
-		"retry": {api.Response{Done: steer.Done{Message: "revision bbbbbbbbbbbb may be tried again", Retried: []string{golden.NewRevision.Digest}},
+		"retry": {api.Response{Done: control.Done{Message: "revision bbbbbbbbbbbb may be tried again", Retried: []string{golden.NewRevision.Digest}},
 			Result: &api.Result{Outcome: "Confirmed", Commit: golden.NewRevision.Commit, Digest: golden.NewRevision.Digest}}, true},
 	} {
 		t.Run(name, func(t *testing.T) { golden.Answer(t, "answer-"+name, a, a.text) })
@@ -165,13 +165,13 @@ func TestAPlanIncludesWhatTheAgentWaitsFor(t *testing.T) {
 	told := func(change func(*status.Node)) status.Node {
 		return standing(func(s *status.Node) {
 			s.LastSync = polled("Held", golden.NewRevision, "waits for a rollout slot")
-			s.LastSync.Waits = &history.Waits{For: rollout.ForSlot, Reason: s.LastSync.Error}
+			s.LastSync.Waits = &state.Waits{For: rollout.ForSlot, Reason: s.LastSync.Error}
 			change(s)
 		})
 	}
 	elsewhere := func(s *status.Node) {
 		s.LastSync = polled("Refused", golden.NewRevision, "was rolled back on node cp-2")
-		s.LastSync.Refused = &history.Refusal{Reason: history.ReasonElsewhere, Commit: golden.NewRevision.Commit}
+		s.LastSync.Refused = &state.Refusal{Reason: state.ReasonElsewhere, Commit: golden.NewRevision.Commit}
 	}
 	for _, c := range []struct {
 		name    string
@@ -185,7 +185,7 @@ func TestAPlanIncludesWhatTheAgentWaitsFor(t *testing.T) {
 		{"the hold comes first", plans["held"], told(elsewhere), rollout.Held, held},
 		{"the window that it waited for is open by now", plans["changes"], told(func(s *status.Node) { s.LastSync.Waits.For = rollout.ForWindow }), "", ""},
 		{"the agent has not seen this commit yet", plans["changes"], told(func(s *status.Node) { s.LastSync = polled("Held", golden.OldRevision, "waits for a rollout slot") }), "", ""},
-		{"a change is in progress", plans["changes"], told(func(s *status.Node) { s.InProgress = transaction(func(*history.Transaction) {}) }), "", ""},
+		{"a change is in progress", plans["changes"], told(func(s *status.Node) { s.InProgress = transaction(func(*state.Transaction) {}) }), "", ""},
 	} {
 		p := c.plan
 		p.addAgentState(c.now)

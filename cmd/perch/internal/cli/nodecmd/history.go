@@ -14,10 +14,10 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/internal/plain"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
-type pastChange history.PastChange
+type pastChange state.PastChange
 
 func NewHistory(o *cli.Options) *cobra.Command {
 	return cli.WithOutput(o, &cobra.Command{
@@ -37,9 +37,9 @@ It works with the agent running, stopped or dead, and with no API server.`,
 			if err != nil {
 				return err
 			}
-			var h history.Past
+			var h state.Past
 			if err := api.Dial(c.Socket).Get(cmd.Context(), "history", &h); err != nil {
-				if h, err = history.ReadPast(c.State.Dir, c.Node.Name); err != nil {
+				if h, err = state.ReadPast(c.State.Dir, c.Node.Name); err != nil {
 					return cli.Failed(err)
 				}
 			}
@@ -48,12 +48,12 @@ It works with the agent running, stopped or dead, and with no API server.`,
 	})
 }
 
-func historyText(h history.Past) func(io.Writer) error {
+func historyText(h state.Past) func(io.Writer) error {
 	return terminal.Fitted(func(width int, out io.Writer) error { return historyWithin(h, width, out) })
 }
 
 // historyWithin prints it for a terminal of this width; 0: for any other output.
-func historyWithin(h history.Past, width int, out io.Writer) error {
+func historyWithin(h state.Past, width int, out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	if len(h.Revisions)+len(h.Kept) == 0 {
 		w.Printf("No change of node %s is on record.\n", h.Node)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
+	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
@@ -37,7 +37,7 @@ in it: touch /etc/perch/hold (it lies beside the configuration). Only root may d
 		Args: notEmpty(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return steerAndPrint(o, cmd, operation{name: "hold", order: order, lockFree: true,
-				local: func(n steer.Node) (steer.Done, error) { return n.Hold(order.Pod, order.Reason) }})
+				local: func(n control.Node) (control.Done, error) { return n.Hold(order.Pod, order.Reason) }})
 		},
 	})
 	cmd.Flags().StringVar(&order.Pod, "pod", "", "hold only this `pod`: namespace/name, or a name in kube-system")
@@ -65,7 +65,7 @@ Exit codes: 0 released; 4 not held, or still held by a file; with --wait as of s
 		Args: notEmpty(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return steerAndPrint(o, cmd, operation{name: "release", order: order, wait: wait,
-				local: func(n steer.Node) (steer.Done, error) { return n.Release(order.Pod) }})
+				local: func(n control.Node) (control.Done, error) { return n.Release(order.Pod) }})
 		},
 	})
 	cmd.Flags().StringVar(&order.Pod, "pod", "", "release only this `pod`")

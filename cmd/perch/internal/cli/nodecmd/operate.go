@@ -16,7 +16,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
+	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -25,8 +25,8 @@ type operation struct {
 	name     string // its route of the agent's socket
 	order    api.Request
 	wait     bool
-	local    func(steer.Node) (steer.Done, error) // the same without an agent
-	lockFree bool                                 // local needs no lock and may be repeated: there is no need to wait for an agent that hangs
+	local    func(control.Node) (control.Done, error) // the same without an agent
+	lockFree bool                                     // local needs no lock and may be repeated: there is no need to wait for an agent that hangs
 }
 
 // Answer is what the commands print that change a node.
@@ -65,7 +65,7 @@ func operate(cmd *cobra.Command, c config.AgentConfiguration, op operation) (Ans
 	}
 	silent := errors.Is(err, api.ErrSilent)
 	local, err := op.local(assembly.SteerNode(c))
-	if errors.As(err, new(*steer.ConflictError)) {
+	if errors.As(err, new(*control.ConflictError)) {
 		return Answer{}, cli.Exit(cli.ExitRefused, fmt.Errorf("%w: %w", api.ErrRefused, err)) // the agent's own words
 	}
 	if silent {

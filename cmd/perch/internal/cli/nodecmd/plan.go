@@ -20,9 +20,9 @@ import (
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -72,7 +72,7 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 		return p, err
 	}
 	defer source.Close()
-	store, err := history.View(c.State.Dir)
+	store, err := state.View(c.State.Dir)
 	if err != nil {
 		return p, err
 	}
@@ -105,7 +105,7 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 	return p, nil
 }
 
-func newPreview(node string, next history.Revision, planned rollout.Preview) Preview {
+func newPreview(node string, next state.Revision, planned rollout.Preview) Preview {
 	p := Preview{Node: node, Commit: next.Commit, Subject: next.Subject, Digest: next.Digest, Outcome: planned.Outcome, Changes: []explain.Change{}}
 	if planned.Why != nil {
 		p.Error = planned.Why.Error()
@@ -146,7 +146,7 @@ func (p *Preview) addAgentState(now status.Node) {
 	switch {
 	case now.Waits != nil && rollout.DependsOnOtherNodes(*now.Waits):
 		p.Outcome, p.Error, p.Waits = rollout.Held, last.Error, now.Waits.Reason
-	case last.Refused != nil && (last.Refused.Reason == history.ReasonElsewhere || last.Refused.Reason == history.ReasonImage):
+	case last.Refused != nil && (last.Refused.Reason == state.ReasonElsewhere || last.Refused.Reason == state.ReasonImage):
 		p.Outcome, p.Error, p.Refused = rollout.Refused, last.Error, last.Error
 	}
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func (v view) pods() {
@@ -19,7 +19,7 @@ func (v view) pods() {
 	const wave, ready, digest = 0, 2, 5
 	rows := [][]string{{"WAVE", "POD", "READY", "RESTARTS", "AGE", "DIGEST"}}
 	for _, pod := range v.Now.Pods {
-		rows = append(rows, []string{strconv.Itoa(pod.Wave), pod.Pod, readiness(pod), strconv.Itoa(int(pod.Restarts)), v.since(pod.Since), history.Origin{Digest: pod.Wanted}.Short()})
+		rows = append(rows, []string{strconv.Itoa(pod.Wave), pod.Pod, readiness(pod), strconv.Itoa(int(pod.Restarts)), v.since(pod.Since), state.Origin{Digest: pod.Wanted}.Short()})
 	}
 	v.Printf("\n")
 	v.Table(rows, v.Width, []int{digest, wave}, func(row []string) { row[ready] = v.paint.Ready(row[ready]) })
@@ -52,7 +52,7 @@ func readiness(pod health.PodReport) string {
 
 // noteOf returns what is notable about a Pod besides its readiness.
 func noteOf(pod health.PodReport) string {
-	running := history.Origin{Digest: pod.Running}.Short()
+	running := state.Origin{Digest: pod.Running}.Short()
 	switch {
 	case !pod.Owned:
 		return "not written by perch"

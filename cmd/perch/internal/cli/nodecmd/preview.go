@@ -10,9 +10,9 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/internal/plain"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Preview is what plan prints.
@@ -32,7 +32,7 @@ type Preview struct {
 	VolumeDrift []VolumeDrift `json:"volumeDrift,omitempty"`
 
 	Downtimes []explain.Downtime `json:"downtimes,omitempty"`
-	Warnings  []history.Warning  `json:"warnings,omitempty"`
+	Warnings  []state.Warning    `json:"warnings,omitempty"`
 }
 
 // exitStatus returns the exit code of a sync that begins nothing, or else whether there are changes.

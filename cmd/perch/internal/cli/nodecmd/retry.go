@@ -9,8 +9,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/control"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func NewRetry(o *cli.Options) *cobra.Command {
@@ -49,7 +49,7 @@ Exit codes: 0 done; 4 no such revision was rolled back; with --wait as of sync -
 				order.Digest = args[0]
 			}
 			return steerAndPrint(o, cmd, operation{name: "retry", order: order, wait: wait,
-				local: func(n steer.Node) (steer.Done, error) { return retryHere(n, order.Digest) }})
+				local: func(n control.Node) (control.Done, error) { return retryHere(n, order.Digest) }})
 		},
 	})
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the outcome of the sync after it")
@@ -58,20 +58,20 @@ Exit codes: 0 done; 4 no such revision was rolled back; with --wait as of sync -
 }
 
 // retryHere changes the state itself, under the agent's lock.
-func retryHere(n steer.Node, prefix string) (done steer.Done, err error) {
+func retryHere(n control.Node, prefix string) (done control.Done, err error) {
 	digest, done, err := n.Retriable(prefix)
 	if err != nil {
 		return done, err
 	}
-	store, err := history.Open(n.Dir)
-	if errors.Is(err, history.ErrLocked) { // without a socket: an agent that starts, or `perch once`. The next sync sees to it
+	store, err := state.Open(n.Dir)
+	if errors.Is(err, state.ErrLocked) { // without a socket: an agent that starts, or `perch once`. The next sync sees to it
 		return n.Retry(prefix)
 	}
 	if err != nil {
 		return done, err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	state := store.State()
-	state.Retry(digest, time.Now().UTC().Truncate(time.Second))
-	return done, store.Save(state)
+	stored := store.State()
+	stored.Retry(digest, time.Now().UTC().Truncate(time.Second))
+	return done, store.Save(stored)
 }

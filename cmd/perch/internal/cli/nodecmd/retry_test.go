@@ -5,21 +5,21 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/golden"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/control"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Another perch may be at work without a socket: one that starts, or reads its configuration again, or `perch once`.
 func TestARetryBesideAnotherPerchIsNoted(t *testing.T) {
-	n := steer.Node{Dir: t.TempDir()}
-	store, err := history.Open(n.Dir)
+	n := control.Node{Dir: t.TempDir()}
+	store, err := state.Open(n.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close() //nolint:errcheck // the test is over
-	state := store.State()
-	state.Reject(history.Rejection{Origin: golden.NewRevision, Reason: "it crashes"})
-	if err := store.Save(state); err != nil {
+	stored := store.State()
+	stored.Reject(state.Rejection{Origin: golden.NewRevision, Reason: "it crashes"})
+	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	if done, err := retryHere(n, ""); err != nil || len(done.Retried) != 1 {

@@ -11,10 +11,10 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
 	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func NewRollback(o *cli.Options) *cobra.Command {
@@ -57,7 +57,7 @@ Exit codes: 0 the node runs that revision and is healthy; 1 failed; 4 refused; 3
 				return cli.Exit(cli.ExitUsage, err)
 			}
 			a, err := operate(cmd, c, operation{name: "rollback", order: order, wait: wait,
-				local: func(n steer.Node) (steer.Done, error) { return n.Rollback(order.To, order.Reason, order.Overrides) }})
+				local: func(n control.Node) (control.Done, error) { return n.Rollback(order.To, order.Reason, order.Overrides) }})
 			if err != nil {
 				return err
 			}
@@ -102,7 +102,7 @@ func rollbackHere(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 	}
 	outcome, err := n.Agent.Obey(cmd.Context())
 	now := n.Agent.Status()
-	now.LastSync = &history.LastSync{Outcome: string(outcome)}
+	now.LastSync = &state.LastSync{Outcome: string(outcome)}
 	if err != nil {
 		now.LastSync.Error = err.Error()
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/plain"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -103,7 +103,7 @@ func (v view) revisions() {
 	}
 }
 
-func revisionText(o history.Origin) string {
+func revisionText(o state.Origin) string {
 	if o.Commit == "" {
 		return o.Short() + "  " + cmp.Or(o.Subject, "found on the node")
 	}
@@ -130,7 +130,7 @@ func (v view) held() {
 	v.Painted("Waits", reason, v.paint.Yellow)
 }
 
-func (v view) holdText(h history.Hold) string {
+func (v view) holdText(h state.Hold) string {
 	var parts []string
 	if h.Revision != "" {
 		parts = append(parts, "at revision "+plain.Hash(h.Revision))

@@ -8,13 +8,13 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/golden"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 // polled is a sync that could poll Git.
-func polled(outcome string, wanted history.Origin, err string) *history.LastSync {
-	return &history.LastSync{Time: golden.Ago(12 * time.Second), Outcome: outcome, Commit: wanted.Commit, Error: err, Wanted: &wanted, Verified: golden.Ago(12 * time.Second)}
+func polled(outcome string, wanted state.Origin, err string) *state.LastSync {
+	return &state.LastSync{Time: golden.Ago(12 * time.Second), Outcome: outcome, Commit: wanted.Commit, Error: err, Wanted: &wanted, Verified: golden.Ago(12 * time.Second)}
 }
 
 func podOf(name string, wave int, digest string) health.PodReport {
@@ -45,8 +45,8 @@ func standing(change func(*status.Node)) status.Node {
 	return s
 }
 
-func transaction(change func(*history.Transaction)) *history.Transaction {
-	f := &history.Transaction{From: golden.OldRevision, To: golden.NewRevision, Started: golden.Ago(3 * time.Minute), Attempt: 7}
+func transaction(change func(*state.Transaction)) *state.Transaction {
+	f := &state.Transaction{From: golden.OldRevision, To: golden.NewRevision, Started: golden.Ago(3 * time.Minute), Attempt: 7}
 	change(f)
 	return f
 }
@@ -59,7 +59,7 @@ var statuses = map[string]status.Node{
 	"stand-ins": standing(func(s *status.Node) {
 		s.Now.Pods = append(s.Now.Pods, podOf("dns-standin", 30, "5"), podOf("proxy-standin", 30, "6"))
 		s.Now.Pods[5].Ready, s.Now.Pods[5].Why = false, "pod kube-system/proxy-standin, container proxy crashes again and again (3 times)"
-		s.LastSync.StandIns = []history.StandIn{
+		s.LastSync.StandIns = []state.StandIn{
 			{Pod: "kube-system/cache-standin", For: "app=cache"},
 			{Pod: "kube-system/dns-standin", For: "k8s-app=node-local-dns", Runs: true},
 			{Pod: "kube-system/proxy-standin", For: "app=proxy", Runs: true},
@@ -80,32 +80,32 @@ var statuses = map[string]status.Node{
 		s.LastSync = polled("Unchanged", other, "")
 	}),
 	"changing": standing(func(s *status.Node) {
-		s.State, s.InProgress, s.LastSync = "Changing", transaction(func(f *history.Transaction) {
-			f.Before = history.Unhealthy{"kube-scheduler.yaml": "kube-system/kube-scheduler: container kube-scheduler waits: CrashLoopBackOff"}
+		s.State, s.InProgress, s.LastSync = "Changing", transaction(func(f *state.Transaction) {
+			f.Before = state.Unhealthy{"kube-scheduler.yaml": "kube-system/kube-scheduler: container kube-scheduler waits: CrashLoopBackOff"}
 		}), polled("Confirmed", golden.NewRevision, "")
-		s.Progress = &history.Progress{Step: "replaced the manifest of kube-system/kube-apiserver; waiting until the node is healthy with it, which may take 5m", Since: golden.Ago(40 * time.Second)}
+		s.Progress = &state.Progress{Step: "replaced the manifest of kube-system/kube-apiserver; waiting until the node is healthy with it, which may take 5m", Since: golden.Ago(40 * time.Second)}
 		s.Now.APIServer.Healthy, s.Now.APIServer.Why = false, "connection refused"
 		pod := &s.Now.Pods[1]
 		pod.Wanted, pod.Ready, pod.Why, pod.Since = strings.Repeat("5", 64), false, "the kubelet still runs the Pod before it", golden.Ago(30*time.Hour)
 	}),
 	"turning-back": standing(func(s *status.Node) {
-		s.State, s.InProgress, s.LastSync = "TurningBack", transaction(func(f *history.Transaction) {
-			f.Back = &history.Rollback{Reason: golden.EtcdUnhealthy, Blame: true, Time: golden.Ago(50 * time.Second)}
+		s.State, s.InProgress, s.LastSync = "TurningBack", transaction(func(f *state.Transaction) {
+			f.Back = &state.Rollback{Reason: golden.EtcdUnhealthy, Blame: true, Time: golden.Ago(50 * time.Second)}
 		}), polled("Confirmed", golden.NewRevision, "")
-		s.Progress = &history.Progress{Step: "replaced the manifest of kube-system/etcd; waiting until the node is healthy with it, which may take 5m", Since: golden.Ago(20 * time.Second)}
+		s.Progress = &state.Progress{Step: "replaced the manifest of kube-system/etcd; waiting until the node is healthy with it, which may take 5m", Since: golden.Ago(20 * time.Second)}
 	}),
 	"degraded": standing(func(s *status.Node) {
 		why := "kube-system/etcd does not get healthy: container etcd waits: CrashLoopBackOff"
-		s.State, s.InProgress, s.LastSync = "Degraded", transaction(func(f *history.Transaction) {
-			f.Back = &history.Rollback{Reason: "kube-system/etcd: not healthy within 5m0s", Blame: true, Time: golden.Ago(20 * time.Minute), Degraded: why}
+		s.State, s.InProgress, s.LastSync = "Degraded", transaction(func(f *state.Transaction) {
+			f.Back = &state.Rollback{Reason: "kube-system/etcd: not healthy within 5m0s", Blame: true, Time: golden.Ago(20 * time.Minute), Degraded: why}
 		}), polled("Degraded", golden.NewRevision, "degraded: "+why)
 		pod := &s.Now.Pods[0]
 		pod.Ready, pod.Why, pod.Restarts, pod.Since = false, "container etcd waits: CrashLoopBackOff", 12, golden.Ago(19*time.Minute)
 		s.Now.APIServer.Healthy, s.Now.APIServer.Why = false, "[+]ping ok [-]etcd failed: reason withheld"
 	}),
 	"degraded-held": standing(func(s *status.Node) {
-		s.State, s.InProgress = "Degraded", transaction(func(f *history.Transaction) { f.Stuck = "kube-system/etcd: no space left on device" })
-		s.Held = &history.Hold{Reason: "disk of cp-1 is being replaced", Since: golden.Ago(10 * time.Minute)}
+		s.State, s.InProgress = "Degraded", transaction(func(f *state.Transaction) { f.Stuck = "kube-system/etcd: no space left on device" })
+		s.Held = &state.Hold{Reason: "disk of cp-1 is being replaced", Since: golden.Ago(10 * time.Minute)}
 		s.LastSync = polled("Degraded", golden.NewRevision, "degraded: kube-system/etcd: no space left on device; the node is held")
 	}),
 	"rejected": standing(func(s *status.Node) {
@@ -120,34 +120,34 @@ var statuses = map[string]status.Node{
 		s.Deferred = []status.Rejection{{Digest: golden.NewRevision.Digest, Commit: golden.NewRevision.Commit, Subject: golden.NewRevision.Subject, Reason: "write kube-apiserver.yaml: no space left on device", Time: golden.Ago(2 * time.Minute), Until: golden.Ago(-8 * time.Minute)}}
 	}),
 	"held": standing(func(s *status.Node) {
-		s.Held = &history.Hold{Reason: "disk of cp-1 is being replaced", Since: golden.Ago(3 * time.Hour)}
+		s.Held = &state.Hold{Reason: "disk of cp-1 is being replaced", Since: golden.Ago(3 * time.Hour)}
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb waits: this node is held since 2026-03-01T00:00:00Z: disk of cp-1 is being replaced; `perch release` lets it go on")
-		s.LastSync.Waits = &history.Waits{For: "hold", Reason: s.LastSync.Error}
+		s.LastSync.Waits = &state.Waits{For: "hold", Reason: s.LastSync.Error}
 	}),
 	"held-by-file": standing(func(s *status.Node) {
-		s.Held = &history.Hold{Reason: "nobody touches this one", Since: golden.Ago(3 * time.Hour), File: "/etc/perch/hold"}
+		s.Held = &state.Hold{Reason: "nobody touches this one", Since: golden.Ago(3 * time.Hour), File: "/etc/perch/hold"}
 	}),
 	"rolled-back-by-hand": standing(func(s *status.Node) {
-		s.Held = &history.Hold{Reason: "API server slow since the push", Since: golden.Ago(8 * time.Minute), Revision: golden.OldRevision.Digest}
+		s.Held = &state.Hold{Reason: "API server slow since the push", Since: golden.Ago(8 * time.Minute), Revision: golden.OldRevision.Digest}
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb waits: this node is held since 2026-03-01T02:52:00Z: API server slow since the push; `perch release` lets it go on")
-		s.LastSync.Waits = &history.Waits{For: "hold", Reason: s.LastSync.Error}
+		s.LastSync.Waits = &state.Waits{For: "hold", Reason: s.LastSync.Error}
 	}),
 	"held-pod": standing(func(s *status.Node) {
-		s.HeldPods = map[string]history.Hold{"kube-system/etcd": {Reason: "backup runs", Since: golden.Ago(20 * time.Minute)}}
+		s.HeldPods = map[string]state.Hold{"kube-system/etcd": {Reason: "backup runs", Since: golden.Ago(20 * time.Minute)}}
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb waits as a whole, since it changes Pod kube-system/etcd, which is held since 2026-03-01T02:40:00Z: backup runs; `perch release --pod kube-system/etcd` lets it go on")
-		s.LastSync.Waits = &history.Waits{For: "podHold", Reason: s.LastSync.Error}
+		s.LastSync.Waits = &state.Waits{For: "podHold", Reason: s.LastSync.Error}
 	}),
 	"window": standing(func(s *status.Node) {
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb of commit b0b0b0b0b0b0 waits for a maintenance window, which opens at 2026-03-07 02:00 CET")
-		s.LastSync.Waits = &history.Waits{For: "window", Reason: s.LastSync.Error, Until: time.Date(2026, 3, 7, 1, 0, 0, 0, time.UTC)}
+		s.LastSync.Waits = &state.Waits{For: "window", Reason: s.LastSync.Error, Until: time.Date(2026, 3, 7, 1, 0, 0, 0, time.UTC)}
 	}),
 	"turn": standing(func(s *status.Node) {
 		s.LastSync = polled("Held", golden.NewRevision, "commit b0b0b0b0b0b0 waits for a rollout slot: node cp-2 holds a rollout slot since 2026-03-01T02:57:00Z, and of group \"control-plane\" no more than 1 may be at once")
-		s.LastSync.Waits = &history.Waits{For: "turn", Reason: s.LastSync.Error, Again: golden.Ago(-5 * time.Second)}
+		s.LastSync.Waits = &state.Waits{For: "turn", Reason: s.LastSync.Error, Again: golden.Ago(-5 * time.Second)}
 	}),
 	"etcd": standing(func(s *status.Node) {
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb waits, since it changes Pod kube-system/etcd: member cp-3 (https://192.0.2.3:2379) does not answer")
-		s.LastSync.Waits = &history.Waits{For: "etcd", Reason: s.LastSync.Error}
+		s.LastSync.Waits = &state.Waits{For: "etcd", Reason: s.LastSync.Error}
 	}),
 	"elsewhere": standing(func(s *status.Node) {
 		s.LastSync = polled("Refused", golden.NewRevision, "commit b0b0b0b0b0b0 was rolled back on node cp-2 at 2026-03-01T02:40:00Z, and goes no further: push a fix, or, if it is not to blame, `perch retry --fleet --commit b0b0b0b0b0b0`. What was wrong there: "+golden.EtcdUnhealthy)
@@ -161,15 +161,15 @@ var statuses = map[string]status.Node{
 	"unusable": standing(func(s *status.Node) {
 		s.LastSync.Commit = golden.NewRevision.Commit
 		s.LastSync.Outcome, s.LastSync.Error = "Failed", "commit b0b0b0b0b0b0 API server: audit policy: overlays/cp: base/etcd.yaml:9: spec.hostNetwrok: unknown field, did you mean hostNetwork?\nnothing was changed on this node; push a fix"
-		s.LastSync.Newest = &history.Newest{Commit: golden.NewRevision.Commit, Subject: golden.NewRevision.Subject, Unusable: s.LastSync.Error}
+		s.LastSync.Newest = &state.Newest{Commit: golden.NewRevision.Commit, Subject: golden.NewRevision.Subject, Unusable: s.LastSync.Error}
 	}),
 	"refused": standing(func(s *status.Node) {
 		s.LastSync.Outcome, s.LastSync.Error = "Refused", "fetch https://git.example.com/fleet.git main: commit b0b0b0b0b0b0 is refused: main was moved to another history"
-		s.LastSync.Newest = &history.Newest{Commit: golden.NewRevision.Commit, Unusable: s.LastSync.Error}
+		s.LastSync.Newest = &state.Newest{Commit: golden.NewRevision.Commit, Unusable: s.LastSync.Error}
 	}),
 	"upgraded-by-hand": standing(func(s *status.Node) {
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb of commit b0b0b0b0b0b0 waits, since it would undo what somebody has changed on this node, as `kubeadm upgrade` does: …")
-		s.LastSync.Waits = &history.Waits{For: "version", Reason: s.LastSync.Error}
+		s.LastSync.Waits = &state.Waits{For: "version", Reason: s.LastSync.Error}
 		s.LastSync.Drift = []string{"kube-apiserver.yaml of Pod kube-system/kube-apiserver has version 1.37.2 now, not version 1.36.3"}
 		s.Upgrade = "kube-system/etcd 3.6.8 is too old to go to 3.7"
 	}),
@@ -190,7 +190,7 @@ var statuses = map[string]status.Node{
 		}
 	}),
 	"not-written-by-perch": standing(func(s *status.Node) {
-		adopted := history.Origin{Digest: strings.Repeat("a", 64), Subject: "found on this node"}
+		adopted := state.Origin{Digest: strings.Repeat("a", 64), Subject: "found on this node"}
 		s.Confirmed = &adopted
 		for i := range s.Now.Pods {
 			p := &s.Now.Pods[i]

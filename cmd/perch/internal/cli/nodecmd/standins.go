@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // standIns shows the static Pods that stand in for normal ones.
@@ -29,6 +29,6 @@ func (v view) standIns() {
 	}
 }
 
-func (v view) isUnhealthy(s history.StandIn) bool {
+func (v view) isUnhealthy(s state.StandIn) bool {
 	return v.Now != nil && slices.ContainsFunc(v.Now.Pods, func(pod health.PodReport) bool { return pod.Pod == s.Pod && readiness(pod) == "no" })
 }

@@ -7,9 +7,9 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
 	"github.com/perch-gitops/perch/internal/plain"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/control"
 )
 
 // Request is the body of a POST. Which fields count depends on the path.
@@ -26,21 +26,21 @@ const operatorHeader = "Perch-Operator"
 
 // Response says what was done. If the client waits, it has the result of the next sync.
 type Response struct {
-	steer.Done
+	control.Done
 	Result *Result `json:"result,omitempty"`
 }
 
 const maxRequestBytes = 64 << 10
 
 // command carries out a request on a node that knows the operator's name, for its records.
-type command func(steer.Node, Request) (steer.Done, error)
+type command func(control.Node, Request) (control.Done, error)
 
 func (h handler) actions() map[string]command {
 	return map[string]command{
-		"/v1/hold":     func(n steer.Node, o Request) (steer.Done, error) { return n.Hold(o.Pod, o.Reason) },
-		"/v1/release":  func(n steer.Node, o Request) (steer.Done, error) { return n.Release(o.Pod) },
-		"/v1/rollback": func(n steer.Node, o Request) (steer.Done, error) { return n.Rollback(o.To, o.Reason, o.Overrides) },
-		"/v1/retry": func(n steer.Node, o Request) (steer.Done, error) {
+		"/v1/hold":     func(n control.Node, o Request) (control.Done, error) { return n.Hold(o.Pod, o.Reason) },
+		"/v1/release":  func(n control.Node, o Request) (control.Done, error) { return n.Release(o.Pod) },
+		"/v1/rollback": func(n control.Node, o Request) (control.Done, error) { return n.Rollback(o.To, o.Reason, o.Overrides) },
+		"/v1/retry": func(n control.Node, o Request) (control.Done, error) {
 			done, err := n.Retry(o.Digest)
 			if err == nil {
 				h.RetryImages()
@@ -68,7 +68,7 @@ func (h handler) action(act command) http.Handler {
 		node.By = plain.Text(r.Header.Get(operatorHeader), 64)
 		done, err := act(node, request)
 		switch {
-		case errors.As(err, new(*steer.ConflictError)):
+		case errors.As(err, new(*control.ConflictError)):
 			writeJSON(w, http.StatusConflict, errorBody{err.Error()})
 			return
 		case err != nil:

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
-func (s *site) holds() history.Holds { return history.ReadHolds(s.options().Node.Dir, "") }
+func (s *site) holds() state.Holds { return state.ReadHolds(s.options().Node.Dir, "") }
 
 // post sends a body as it is.
 func (s *site) post(path, body string) (int, string) {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
+	"github.com/perch-gitops/perch/sync/control"
 )
 
 const (
@@ -120,7 +120,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte) (*h
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set(operatorHeader, steer.Operator())
+	request.Header.Set(operatorHeader, control.Operator())
 	return c.http.Do(request)
 }
 

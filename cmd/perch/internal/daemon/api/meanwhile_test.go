@@ -9,7 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // A sync that begins during a command may have read the holds before it: its outcome is not the one to wait for.
@@ -49,7 +49,7 @@ func TestReleaseWaitsForASyncThatKnowsOfIt(t *testing.T) {
 func TestARollbackWaitsForASyncThatKnowsOfIt(t *testing.T) {
 	s := listen(t)
 	dir := s.options().Node.Dir
-	store, err := history.Open(dir)
+	store, err := state.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestARollbackWaitsForASyncThatKnowsOfIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kept := history.Revision{Manifests: render.Manifests{manifest}}
+	kept := state.Revision{Manifests: render.Manifests{manifest}}
 	kept.Digest = kept.Manifests.Digest()
 	if err := store.Stage(kept); err != nil {
 		t.Fatal(err)

@@ -29,7 +29,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
+	"github.com/perch-gitops/perch/sync/control"
 )
 
 // DefaultPath is the default path of the agent's socket.
@@ -47,7 +47,7 @@ type Options struct {
 	Ready       http.Handler // nil: it is not served
 	Log         logrus.FieldLogger
 
-	Node         steer.Node
+	Node         control.Node
 	RecheckHolds func()                             // makes a sync in progress read the holds again
 	SkipSlot     func()                             // lets the next sync go on without a rollout slot
 	UndoDrift    func()                             // lets the next sync undo manual changes

@@ -16,8 +16,8 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
 	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/sync/control"
 )
 
 // site is a server at a real socket, and an agent's loop that syncs on request.
@@ -58,7 +58,7 @@ func (s *site) options() api.Options {
 			}
 		},
 		Syncs:        &s.syncs,
-		Node:         steer.Node{Dir: filepath.Join(filepath.Dir(s.path), "state"), HoldFile: filepath.Join(filepath.Dir(s.path), "hold")},
+		Node:         control.Node{Dir: filepath.Join(filepath.Dir(s.path), "state"), HoldFile: filepath.Join(filepath.Dir(s.path), "hold")},
 		RecheckHolds: func() { s.steered.Add(1) },
 		RetryImages:  func() { s.retried.Add(1) },
 		SkipSlot:     func() { s.alone.Add(1) }, UndoDrift: func() { s.back.Add(1) },

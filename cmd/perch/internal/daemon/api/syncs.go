@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -17,7 +17,7 @@ type Result struct {
 	// Health is the health of the running revision.
 	Health status.Health `json:"health,omitempty"`
 	// Newest is the commit that Git names, even if it cannot be used.
-	Newest *history.Newest `json:"newest,omitempty"`
+	Newest *state.Newest `json:"newest,omitempty"`
 	// Fallback says why a mirror was followed, which may be behind; empty if none was.
 	Fallback string `json:"fallback,omitempty"`
 }

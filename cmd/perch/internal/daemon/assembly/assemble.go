@@ -18,10 +18,10 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -56,7 +56,7 @@ func Assemble(c config.AgentConfiguration, log logrus.FieldLogger, out io.Writer
 	if err != nil {
 		return Node{}, cli.Exit(cli.ExitUsage, err)
 	}
-	store, err := history.Open(c.State.Dir)
+	store, err := state.Open(c.State.Dir)
 	if err != nil {
 		return Node{}, cli.Failed(err)
 	}

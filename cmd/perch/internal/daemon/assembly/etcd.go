@@ -13,8 +13,8 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // wireEtcd makes a rollout ask etcd before it changes a member, and wait for that member afterwards.
@@ -46,7 +46,7 @@ func UseEtcd(r *rollout.Rollout, members *etcd.Etcd, deadline time.Duration, log
 			alive()
 			return members.RunningVersion(ctx, member.Pod)
 		},
-		Baseline: func(ctx context.Context, old render.Manifest) history.EtcdBaseline {
+		Baseline: func(ctx context.Context, old render.Manifest) state.EtcdBaseline {
 			alive()
 			return members.Baseline(ctx, old.Pod)
 		},

@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/webhook"
 	"github.com/perch-gitops/perch/internal/pause"
 	"github.com/perch-gitops/perch/internal/secretfile"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -55,7 +55,7 @@ func Listen(ctx context.Context, c config.AgentConfiguration, n Node, counts *me
 			now.Agent = true
 			return now, err
 		},
-		History: func() (any, error) { return history.ReadPast(c.State.Dir, c.Node.Name) },
+		History: func() (any, error) { return state.ReadPast(c.State.Dir, c.Node.Name) },
 	})
 	if err != nil {
 		log.WithError(err).Warn("no command can reach this agent: perch hold and release work all the same")

@@ -16,18 +16,18 @@ import (
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/internal/testutil"
 	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 // An agent dies just after a rollback, perhaps in its first run. The next one reports it, once.
 func TestEventsBeforeACrashAreDelivered(t *testing.T) {
 	t.Run("the first agent dies", func(t *testing.T) { dies(t) })
-	t.Run("a later one dies", func(t *testing.T) { dies(t, history.LastSync{Outcome: "Unchanged"}) })
+	t.Run("a later one dies", func(t *testing.T) { dies(t, state.LastSync{Outcome: "Unchanged"}) })
 }
 
 // dies makes an agent sync, roll back a revision and die. The next one has to report that.
-func dies(t *testing.T, syncs ...history.LastSync) {
+func dies(t *testing.T, syncs ...state.LastSync) {
 	bodies := make(chan string, 10)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		data, _ := io.ReadAll(r.Body)
@@ -38,32 +38,32 @@ func dies(t *testing.T, syncs ...history.LastSync) {
 	c := config.AgentConfiguration{Node: nodeselect.Node{Name: "n"}, State: config.State{Dir: dir}, Notifications: []notices.Config{{URL: server.URL}}}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	run := func(dies func(*history.Store), syncs ...history.LastSync) {
-		store, err := history.Open(dir)
+	run := func(dies func(*state.Store), syncs ...state.LastSync) {
+		store, err := state.Open(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer store.Close() //nolint:errcheck // of a test
 		ctx, cancel := context.WithCancel(context.Background())
-		told, ended := startNotifying(ctx, c, status.Of(store.State(), history.Holds{}, nil), nil, func(string) {}, log)
+		told, ended := startNotifying(ctx, c, status.Of(store.State(), state.Holds{}, nil), nil, func(string) {}, log)
 		for _, last := range syncs {
 			last.Time = time.Now()
-			told(status.Of(store.State(), history.Holds{}, &last))
+			told(status.Of(store.State(), state.Holds{}, &last))
 		}
 		dies(store)
 		cancel()
 		ended()
 	}
-	run(func(s *history.Store) {
-		state := history.State{Confirmed: &history.Origin{Digest: "a", Commit: "c-a"}}
-		state.Reject(history.Rejection{Origin: history.Origin{Digest: "b", Commit: "c-b", Subject: "bad"}, Reason: "it crashes", RejectedAt: time.Now()})
-		if err := s.Save(state); err != nil {
+	run(func(s *state.Store) {
+		stored := state.State{Confirmed: &state.Origin{Digest: "a", Commit: "c-a"}}
+		stored.Reject(state.Rejection{Origin: state.Origin{Digest: "b", Commit: "c-b", Subject: "bad"}, Reason: "it crashes", RejectedAt: time.Now()})
+		if err := s.Save(stored); err != nil {
 			t.Fatal(err)
 		}
 	}, syncs...)
 	for range 2 {
-		refused := &history.Refusal{Reason: history.ReasonRolledBack, Commit: "c-b"}
-		run(func(*history.Store) {}, history.LastSync{Outcome: "Refused", Error: "blocked", Refused: refused}, history.LastSync{Outcome: "Unchanged"})
+		refused := &state.Refusal{Reason: state.ReasonRolledBack, Commit: "c-b"}
+		run(func(*state.Store) {}, state.LastSync{Outcome: "Refused", Error: "blocked", Refused: refused}, state.LastSync{Outcome: "Unchanged"})
 	}
 	close(bodies)
 	var got []string
@@ -78,7 +78,7 @@ func dies(t *testing.T, syncs ...history.LastSync) {
 func TestWithoutReceiversNothingIsWritten(t *testing.T) {
 	dir := t.TempDir()
 	told, ended := startNotifying(context.Background(), config.AgentConfiguration{State: config.State{Dir: dir}}, status.Node{}, nil, nil, logrus.New())
-	told(status.Node{LastSync: &history.LastSync{Outcome: "Degraded", Error: "x"}})
+	told(status.Node{LastSync: &state.LastSync{Outcome: "Degraded", Error: "x"}})
 	ended() // and waits for nobody
 	if _, err := os.Stat(dir + "/notifications.json"); err == nil {
 		t.Error("a file was written")
@@ -102,7 +102,7 @@ func TestWhatWaitsForTheLastReceiverIsDroppedWithIt(t *testing.T) {
 	server := httptest.NewServer(nil)
 	server.Close()
 	told, ended := start(notices.Config{URL: server.URL})
-	told(status.Node{LastSync: &history.LastSync{Outcome: "Degraded", Error: "x", Time: time.Now()}})
+	told(status.Node{LastSync: &state.LastSync{Outcome: "Degraded", Error: "x", Time: time.Now()}})
 	ended()
 	for range 2 {
 		_, ended = start()
@@ -131,7 +131,7 @@ func TestWhatAStoppingAgentComesToIsTold(t *testing.T) {
 	told, ended := startNotifying(ctx, c, status.Node{}, nil, func(string) {}, log)
 	cancel()
 	time.Sleep(100 * time.Millisecond) // in which those would end that go by the context
-	told(status.Node{Confirmed: &history.Origin{Digest: "a", Commit: "c-a"}, LastSync: &history.LastSync{Outcome: "Confirmed", Time: time.Now()}})
+	told(status.Node{Confirmed: &state.Origin{Digest: "a", Commit: "c-a"}, LastSync: &state.LastSync{Outcome: "Confirmed", Time: time.Now()}})
 	ended()
 	select {
 	case body := <-bodies:

@@ -9,13 +9,13 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // progress shows the current step of a change: in the status at any time, and on a terminal as it happens.
 type progress struct {
-	store    *history.Store
+	store    *state.Store
 	log      logrus.FieldLogger
 	terminal bool
 
@@ -31,7 +31,7 @@ const (
 	fetchEvery = 2 * time.Second
 )
 
-func newProgress(store *history.Store, log logrus.FieldLogger, out io.Writer) *progress {
+func newProgress(store *state.Store, log logrus.FieldLogger, out io.Writer) *progress {
 	return &progress{store: store, log: log, terminal: terminal.IsTerminal(out)}
 }
 
@@ -39,7 +39,7 @@ func newProgress(store *history.Store, log logrus.FieldLogger, out io.Writer) *p
 func (p *progress) say(step string) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	record := history.Progress{Step: step, Since: time.Now().UTC().Truncate(time.Second)}
+	record := state.Progress{Step: step, Since: time.Now().UTC().Truncate(time.Second)}
 	p.store.SaveProgress(record) //nolint:errcheck // the log has what matters
 	mayHang()
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func TestALongDownloadShowsItsProgress(t *testing.T) {
@@ -27,7 +27,7 @@ func TestALongDownloadShowsItsProgress(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			store, err := history.Open(dir)
+			store, err := state.Open(dir)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -51,7 +51,7 @@ func TestALongDownloadShowsItsProgress(t *testing.T) {
 					t.Errorf("%d lines, want %d:\n%s", lines, len(c.logged), &out)
 				}
 				step := ""
-				if now := history.ReadProgress(dir); now != nil {
+				if now := state.ReadProgress(dir); now != nil {
 					step = now.Step
 				}
 				if step != c.status {

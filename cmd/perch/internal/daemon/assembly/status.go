@@ -5,7 +5,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/cmd/perch/internal/steer"
+	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -19,8 +19,8 @@ func ReadStatus(ctx context.Context, c config.AgentConfiguration, report status.
 	return now, err
 }
 
-func SteerNode(c config.AgentConfiguration) steer.Node {
-	return steer.Node{Dir: c.State.Dir, HoldFile: c.HoldFile, By: steer.Operator()}
+func SteerNode(c config.AgentConfiguration) control.Node {
+	return control.Node{Dir: c.State.Dir, HoldFile: c.HoldFile, By: control.Operator()}
 }
 
 // ResultOf returns the result of the last sync, and what the node runs after it.

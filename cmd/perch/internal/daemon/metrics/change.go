@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -13,15 +13,15 @@ import (
 type change struct {
 	outcome  string        // one of Changes
 	took     time.Duration // from its first write
-	downtime *history.Away // of the API server; nil if it was not measured
+	downtime *state.Away   // of the API server; nil if it was not measured
 }
 
 // changes finds the changes that have ended, each once. One that leaves the node degraded counts at that moment.
 type changes struct {
-	initialized bool                 // if not, the records were counted by an earlier process
-	newest      history.Record       // the newest record that was counted
-	degraded    *history.Transaction // the change that was counted as degraded
-	last        time.Time            // when a change last ended; zero: none is on record
+	initialized bool               // if not, the records were counted by an earlier process
+	newest      state.Record       // the newest record that was counted
+	degraded    *state.Transaction // the change that was counted as degraded
+	last        time.Time          // when a change last ended; zero: none is on record
 }
 
 // ended returns the changes that have ended since the last call.
@@ -31,7 +31,7 @@ func (c *changes) ended(now status.Node, at time.Time) []change {
 		if !c.initialized || same(r, c.newest) {
 			break
 		}
-		if r.Outcome != history.Adopted && !c.wasCounted(r.Digest, r.Started) {
+		if r.Outcome != state.Adopted && !c.wasCounted(r.Digest, r.Started) {
 			found = append(found, change{outcomeOf(r), r.Ended.Sub(r.Started), r.Away})
 		}
 	}
@@ -54,13 +54,13 @@ func (c *changes) wasCounted(digest string, started time.Time) bool {
 	return c.degraded != nil && c.degraded.To.Digest == digest && c.degraded.Started.Equal(started)
 }
 
-func same(a, b history.Record) bool {
+func same(a, b state.Record) bool {
 	return a.Digest == b.Digest && a.Outcome == b.Outcome && a.Started.Equal(b.Started) && a.Ended.Equal(b.Ended)
 }
 
 // outcomeOf returns how a change ended, as one of Changes.
-func outcomeOf(r history.Record) string {
-	if r.Outcome == history.Confirmed || r.Outcome == history.Healed {
+func outcomeOf(r state.Record) string {
+	if r.Outcome == state.Confirmed || r.Outcome == state.Healed {
 		return string(rollout.Confirmed)
 	}
 	return string(rollout.RolledBack) // or replaced by a newer commit during the rollback

@@ -17,8 +17,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/perch-gitops/perch/sync/certificates"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -33,7 +33,7 @@ var (
 	// Reasons say why this node does not use what Git names: its signature (the first nine), its history, or what it is.
 	Reasons = []string{"unsigned", "unknown-key", "expired", "revoked", "not-yet-valid", "broken", "not-allowed", "unsupported", "keys",
 		"rewind", "diverged", "tag-moved", "tag-name", "below-minimum", "not-a-commit",
-		history.ReasonLimit, history.ReasonCorrupt, history.ReasonNoRef, history.ReasonContent, history.ReasonElsewhere}
+		state.ReasonLimit, state.ReasonCorrupt, state.ReasonNoRef, state.ReasonContent, state.ReasonElsewhere}
 	// Polls are the results of polling Git.
 	Polls = []string{"unchanged", "new", "refused", "failed"}
 	// Webhooks are the results of requests to the webhook. The first three were authenticated.
@@ -114,7 +114,7 @@ func (m *Metrics) Publish(now status.Node, synced bool) {
 	}
 }
 
-func (m *Metrics) count(last history.LastSync) {
+func (m *Metrics) count(last state.LastSync) {
 	m.syncs.add(last.Outcome, 1)
 	m.refused(last.Refused)
 	if last.Polled == "" {
@@ -128,7 +128,7 @@ func (m *Metrics) count(last history.LastSync) {
 }
 
 // refused counts a sync that did not use what Git names. A refusal by the node itself is in the outcome.
-func (m *Metrics) refused(r *history.Refusal) {
+func (m *Metrics) refused(r *state.Refusal) {
 	if r != nil && !r.OfNode() {
 		m.refusals.add(r.Reason, 1)
 	}
@@ -136,12 +136,12 @@ func (m *Metrics) refused(r *history.Refusal) {
 
 // fallbackOf returns why a mirror is followed, as one of Fallbacks; empty if none is. A server without a valid repository
 // counts as failed.
-func fallbackOf(last history.LastSync) string {
+func fallbackOf(last state.LastSync) string {
 	refused := last.FallbackRefused
 	switch {
 	case last.Fallback == "":
 		return ""
-	case refused == nil, slices.Contains([]string{history.ReasonLimit, history.ReasonCorrupt, history.ReasonNoRef}, refused.Reason):
+	case refused == nil, slices.Contains([]string{state.ReasonLimit, state.ReasonCorrupt, state.ReasonNoRef}, refused.Reason):
 		return "failed"
 	}
 	return "refused"

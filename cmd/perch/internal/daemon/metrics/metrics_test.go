@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -79,7 +79,7 @@ func TestSyncsAreCounted(t *testing.T) {
 	m.Publish(after("Confirmed"), false) // which nothing has ended for
 	m.Publish(after("RolledBack"), true)
 	m.Publish(after("Refused", func(n *status.Node) {
-		n.LastSync.Polled, n.LastSync.Refused = "refused", &history.Refusal{Reason: "unsigned"}
+		n.LastSync.Polled, n.LastSync.Refused = "refused", &state.Refusal{Reason: "unsigned"}
 		n.LastSync.Verified, n.LastSync.Alarm = time.Date(2026, 1, 2, 3, 4, 5, 500_000_000, time.UTC), "too long"
 	}), true)
 	m.Webhook("signature")
@@ -94,8 +94,8 @@ func TestSyncsAreCounted(t *testing.T) {
 // An objection of this node alone is no alarm about the repository.
 func TestARefusalByTheNodeIsNotCountedForTheCommit(t *testing.T) {
 	m := metrics.New("v1")
-	for _, reason := range []string{history.ReasonRolledBack, history.ReasonImage, history.ReasonGuard + "EtcdVersion"} {
-		m.Publish(after("Refused", func(n *status.Node) { n.LastSync.Refused = &history.Refusal{Reason: reason} }), true)
+	for _, reason := range []string{state.ReasonRolledBack, state.ReasonImage, state.ReasonGuard + "EtcdVersion"} {
+		m.Publish(after("Refused", func(n *status.Node) { n.LastSync.Refused = &state.Refusal{Reason: reason} }), true)
 	}
 	for line := range strings.Lines(scrape(t, m)) {
 		if strings.HasPrefix(line, "perch_refusals_total{") && !strings.HasSuffix(line, " 0\n") {
@@ -109,12 +109,12 @@ func TestAMirrorIsCountedBesideWhatTheGitServerAnswered(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		answered string
-		refused  *history.Refusal
+		refused  *state.Refusal
 		wants    []string
 	}{
 		{"it is healthy", "", nil, []string{`perch_source_polls_total{result="failed"} 0`, `perch_source_polls_total{result="refused"} 0`, `perch_source_fallback{why="failed"} 0`}},
 		{"it fails", "401 Unauthorized", nil, []string{`perch_source_polls_total{result="failed"} 1`, `perch_source_fallback{why="failed"} 1`}},
-		{"it names what is refused", "x", &history.Refusal{Reason: "diverged"},
+		{"it names what is refused", "x", &state.Refusal{Reason: "diverged"},
 			[]string{`perch_source_polls_total{result="refused"} 1`, `perch_refusals_total{reason="diverged"} 1`, `perch_source_fallback{why="refused"} 1`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -136,8 +136,8 @@ func TestALabelsValuesAreBounded(t *testing.T) {
 	for i := range 100 {
 		text := fmt.Sprint(i)
 		m.Publish(after(text, func(n *status.Node) {
-			n.State, n.Confirmed, n.Waits = text, &history.Origin{Commit: text, Digest: text}, &history.Waits{For: text}
-			n.LastSync.Polled, n.LastSync.Refused = text, &history.Refusal{Reason: text}
+			n.State, n.Confirmed, n.Waits = text, &state.Origin{Commit: text, Digest: text}, &state.Waits{For: text}
+			n.LastSync.Polled, n.LastSync.Refused = text, &state.Refusal{Reason: text}
 		}), true)
 		m.Webhook(text)
 	}

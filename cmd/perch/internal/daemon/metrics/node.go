@@ -9,14 +9,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/perch-gitops/perch/sync/certificates"
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 // The values of the gauges' labels.
 var (
-	// Phases are the states of a node, as history.State.Phase returns them.
+	// Phases are the states of a node, as state.State.Phase returns them.
 	Phases = []string{"Waiting", "Confirmed", "Changing", "TurningBack", "Degraded"}
 	// Waits are the reasons for which a valid revision waits.
 	Waits = []string{rollout.ForWindow, rollout.ForHold, rollout.ForPodHold, rollout.ForSlot, rollout.ForEtcd, rollout.ForPeers, rollout.ForVersion, rollout.ForStandIn, "deferral"}
@@ -51,9 +51,9 @@ func (s *current) get() snapshot {
 }
 
 // last returns the last sync of this process, or the zero value.
-func (s snapshot) last() history.LastSync {
+func (s snapshot) last() state.LastSync {
 	if s.syncedAt.IsZero() {
-		return history.LastSync{}
+		return state.LastSync{}
 	}
 	return valueOf(s.node.LastSync)
 }
@@ -110,12 +110,12 @@ func (s *current) Collect(to chan<- prometheus.Metric) {
 }
 
 // collectWarnings sends the number of warnings of each kind.
-func collectWarnings(to chan<- prometheus.Metric, warnings []history.Warning) {
-	counts := map[history.WarningKind]float64{}
+func collectWarnings(to chan<- prometheus.Metric, warnings []state.Warning) {
+	counts := map[state.WarningKind]float64{}
 	for _, warning := range warnings {
 		counts[warning.Kind]++
 	}
-	for _, kind := range history.WarningKinds {
+	for _, kind := range state.WarningKinds {
 		gauge(to, counts[kind], "perch_warnings", "Lasting problems of this node that perch status lists as warnings, by kind.", "kind", string(kind))
 	}
 }

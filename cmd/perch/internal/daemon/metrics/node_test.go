@@ -8,18 +8,18 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 func TestWhereTheNodeStandsIsShown(t *testing.T) {
 	m := metrics.New("v1")
-	runs := func(commit, digest string) *history.Origin {
-		return &history.Origin{Commit: commit, Digest: digest, Time: time.Unix(1000, 0)}
+	runs := func(commit, digest string) *state.Origin {
+		return &state.Origin{Commit: commit, Digest: digest, Time: time.Unix(1000, 0)}
 	}
-	m.Publish(status.Node{State: "TurningBack", Confirmed: runs("c1", "d1"), InProgress: &history.Transaction{Started: time.Unix(2000, 500_000_000)},
-		Records: []history.Record{{Ended: time.Unix(3000, 0)}}, Rejected: make([]status.Rejection, 2), Deferred: make([]status.Rejection, 3),
-		LastSync: &history.LastSync{Drift: make([]string, 4)}, Held: &history.Hold{}, HeldPods: map[string]history.Hold{"a": {}, "b": {}}, Waits: &history.Waits{For: "window"}}, false)
+	m.Publish(status.Node{State: "TurningBack", Confirmed: runs("c1", "d1"), InProgress: &state.Transaction{Started: time.Unix(2000, 500_000_000)},
+		Records: []state.Record{{Ended: time.Unix(3000, 0)}}, Rejected: make([]status.Rejection, 2), Deferred: make([]status.Rejection, 3),
+		LastSync: &state.LastSync{Drift: make([]string, 4)}, Held: &state.Hold{}, HeldPods: map[string]state.Hold{"a": {}, "b": {}}, Waits: &state.Waits{For: "window"}}, false)
 	has(t, scrape(t, m), `perch_node_state{state="TurningBack"} 1`, `perch_node_state{state="Confirmed"} 0`, `perch_revision_info{commit="c1",digest="d1"} 1`,
 		"perch_revision_commit_timestamp_seconds 1000", "perch_flight_started_timestamp_seconds 2000.5", "perch_last_change_timestamp_seconds 3000",
 		"perch_rejected_revisions 2", "perch_deferred_revisions 3", "perch_drifted_manifests 4", "perch_held 1", "perch_held_pods 2",
@@ -32,10 +32,10 @@ func TestWhereTheNodeStandsIsShown(t *testing.T) {
 // A revision that backs off waits, too, as long as Git names it.
 func TestARevisionThatBacksOffWaits(t *testing.T) {
 	m := metrics.New("v1")
-	now := status.Node{Wanted: &history.Origin{Digest: "d"}, Deferred: []status.Rejection{{Digest: "d", Until: time.Now().Add(time.Hour)}}}
+	now := status.Node{Wanted: &state.Origin{Digest: "d"}, Deferred: []status.Rejection{{Digest: "d", Until: time.Now().Add(time.Hour)}}}
 	m.Publish(now, false)
 	has(t, scrape(t, m), `perch_waiting{for="deferral"} 1`)
-	now.Newest = &history.Newest{Unusable: "it does not render"}
+	now.Newest = &state.Newest{Unusable: "it does not render"}
 	m.Publish(now, false)
 	has(t, scrape(t, m), `perch_waiting{for="deferral"} 0`)
 }
@@ -72,7 +72,7 @@ func TestThereIsAlwaysOneStateAndOneRevision(t *testing.T) {
 			case <-done:
 				return
 			default:
-				m.Publish(status.Node{State: metrics.Phases[i%len(metrics.Phases)], Confirmed: &history.Origin{Commit: strings.Repeat("c", 1+i%9), Digest: "d"}}, false)
+				m.Publish(status.Node{State: metrics.Phases[i%len(metrics.Phases)], Confirmed: &state.Origin{Commit: strings.Repeat("c", 1+i%9), Digest: "d"}}, false)
 			}
 		}
 	})
@@ -111,7 +111,7 @@ func TestTheTextIsPerchsAlone(t *testing.T) {
 
 func TestMetrics_CountsWarningsByKind(t *testing.T) {
 	m := metrics.New("v1")
-	warnings := []history.Warning{{Kind: history.WarningSecrets, Message: "a"}, {Kind: history.WarningSecrets, Message: "b"}, {Kind: history.WarningPeers}}
-	m.Publish(status.Node{LastSync: &history.LastSync{Warnings: warnings}}, false)
+	warnings := []state.Warning{{Kind: state.WarningSecrets, Message: "a"}, {Kind: state.WarningSecrets, Message: "b"}, {Kind: state.WarningPeers}}
+	m.Publish(status.Node{LastSync: &state.LastSync{Warnings: warnings}}, false)
 	has(t, scrape(t, m), `perch_warnings{kind="secrets"} 2`, `perch_warnings{kind="peers"} 1`, `perch_warnings{kind="override"} 0`)
 }

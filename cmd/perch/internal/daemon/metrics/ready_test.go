@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -33,7 +33,7 @@ func value(t *testing.T, text, name string) float64 {
 
 // after is a node after a sync with this outcome.
 func after(outcome string, changes ...func(*status.Node)) status.Node {
-	now := status.Node{State: "Confirmed", LastSync: &history.LastSync{Time: time.Now(), Outcome: outcome}}
+	now := status.Node{State: "Confirmed", LastSync: &state.LastSync{Time: time.Now(), Outcome: outcome}}
 	for _, change := range changes {
 		change(&now)
 	}
@@ -41,7 +41,7 @@ func after(outcome string, changes ...func(*status.Node)) status.Node {
 }
 
 func TestReadiness(t *testing.T) {
-	mirror := func(refused *history.Refusal) func(*status.Node) {
+	mirror := func(refused *state.Refusal) func(*status.Node) {
 		return func(n *status.Node) { n.LastSync.Fallback, n.LastSync.FallbackRefused = "its answer", refused }
 	}
 	synced := func(outcomes ...string) func(*metrics.Metrics) {
@@ -70,8 +70,8 @@ func TestReadiness(t *testing.T) {
 		{"before the first sync of a later process", func(m *metrics.Metrics) { m.Publish(after("Failed"), false) }, "NotSynced"},
 		{"nothing new", synced("Unchanged"), ""},
 		{"a change", synced("Confirmed"), ""},
-		{"held, on purpose", with("Held", func(n *status.Node) { n.Held, n.Waits = &history.Hold{}, &history.Waits{For: "hold"} }), ""},
-		{"outside its window, on purpose", with("Held", func(n *status.Node) { n.Waits = &history.Waits{For: "window"} }), ""},
+		{"held, on purpose", with("Held", func(n *status.Node) { n.Held, n.Waits = &state.Hold{}, &state.Waits{For: "hold"} }), ""},
+		{"outside its window, on purpose", with("Held", func(n *status.Node) { n.Waits = &state.Waits{For: "window"} }), ""},
 		{"in the middle of a change", with("Unchanged", func(n *status.Node) { n.State = "Changing" }), ""},
 		{"a failure", synced("Unchanged", "Failed"), "Failed"},
 		{"a failure that is over", synced("Failed", "Unchanged"), ""},
@@ -80,8 +80,8 @@ func TestReadiness(t *testing.T) {
 		{"degraded, said by the sync", synced("Degraded"), "Degraded"},
 		{"degraded, said by the node", with("Failed", func(n *status.Node) { n.State = "Degraded" }), "Degraded Failed"},
 		{"a mirror while the Git server fails", with("Unchanged", mirror(nil)), ""},
-		{"a mirror while the Git server has no sound repository", with("Unchanged", mirror(&history.Refusal{Reason: history.ReasonCorrupt})), ""},
-		{"a mirror while the Git server names what is refused", with("Unchanged", mirror(&history.Refusal{Reason: "diverged"})), "Refused"},
+		{"a mirror while the Git server has no sound repository", with("Unchanged", mirror(&state.Refusal{Reason: state.ReasonCorrupt})), ""},
+		{"a mirror while the Git server names what is refused", with("Unchanged", mirror(&state.Refusal{Reason: "diverged"})), "Refused"},
 		{"silence of Git", with("Unchanged", func(n *status.Node) { n.LastSync.Alarm = "too long" }), "Stale"},
 		{"a loop that goes round", alive(0, metrics.StalledAfter), ""},
 		{"a loop that hangs", alive(0, metrics.StalledAfter+1), "Stalled"},

@@ -1,8 +1,8 @@
 package notify
 
 import (
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -15,7 +15,7 @@ func (w *Watcher) updateStanding() {
 	before := w.memory.Standing
 	now := w.standing(before)
 	if runs := w.now.Confirmed; runs != nil {
-		now.Confirmed = history.Origin{Digest: runs.Digest, Commit: runs.Commit}
+		now.Confirmed = state.Origin{Digest: runs.Digest, Commit: runs.Commit}
 	}
 	now.Message = text(now.Message)
 	same := now.Outcome == before.Outcome && now.Reason == before.Reason && now.Confirmed.Digest == before.Confirmed.Digest
@@ -30,7 +30,7 @@ func (w *Watcher) updateStanding() {
 func (w *Watcher) standing(before status.Standing) status.Standing {
 	last := w.now.LastSync
 	back := w.emitted(RolledBack)
-	refuses := func(r *history.Refusal, message string) status.Standing {
+	refuses := func(r *state.Refusal, message string) status.Standing {
 		return status.Standing{Outcome: string(Refused), Reason: r.Reason + " " + r.Commit, Message: message}
 	}
 	switch {
@@ -40,7 +40,7 @@ func (w *Watcher) standing(before status.Standing) status.Standing {
 		return status.Standing{Outcome: w.now.State, Reason: w.now.InProgress.To.Digest}
 	case back != nil && w.emitted(Confirmed) == nil:
 		return status.Standing{Outcome: string(RolledBack), Reason: back.Revision.Commit, Message: back.Message}
-	case last.Refused != nil && last.Refused.Reason == history.ReasonRolledBack:
+	case last.Refused != nil && last.Refused.Reason == state.ReasonRolledBack:
 		return status.Standing{Outcome: string(RolledBack), Reason: last.Refused.Commit, Message: last.Error}
 	case last.Refused != nil:
 		return refuses(last.Refused, last.Error)

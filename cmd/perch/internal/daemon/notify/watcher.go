@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -21,7 +21,7 @@ type Memory struct {
 	Refused    []refused       `json:"refused,omitempty"` // the newest last
 	Standing   status.Standing `json:"standing"`
 
-	Warnings []history.Warning `json:"warnings,omitempty"`
+	Warnings []state.Warning `json:"warnings,omitempty"`
 }
 
 type refused struct {
@@ -112,7 +112,7 @@ func (w *Watcher) rolledBack() {
 			continue
 		}
 		w.emit(RolledBack, r.Time, "", r.Reason, &Revision{r.Digest, r.Commit, r.Subject, r.Author})
-		w.remember(refused{history.ReasonRolledBack, r.Commit, w.at()})
+		w.remember(refused{state.ReasonRolledBack, r.Commit, w.at()})
 	}
 	w.memory.RolledBack = keys
 }
@@ -132,7 +132,7 @@ func (w *Watcher) confirmed() {
 // since returns when the node last came to run a revision. The remembered time stands in once that record has left the history.
 func (w *Watcher) since() time.Time {
 	for _, r := range slices.Backward(w.now.Records) {
-		if r.Outcome == history.Confirmed || r.Outcome == history.Adopted {
+		if r.Outcome == state.Confirmed || r.Outcome == state.Adopted {
 			return r.Ended
 		}
 	}
@@ -147,7 +147,7 @@ func (w *Watcher) missed(reported string, since time.Time) (missed []Event) {
 		return w.roundTrip(runs, since)
 	}
 	for _, r := range slices.Backward(w.now.Records) {
-		if r.Outcome == history.Confirmed && r.Digest != reported && (r.Digest != runs || w.emitted(Confirmed) == nil) {
+		if r.Outcome == state.Confirmed && r.Digest != reported && (r.Digest != runs || w.emitted(Confirmed) == nil) {
 			missed = slices.Insert(missed, 0, w.eventOf(r))
 		}
 		if r.Digest == reported || r.From == reported {
@@ -162,14 +162,14 @@ func (w *Watcher) missed(reported string, since time.Time) (missed []Event) {
 
 // roundTrip is missed for a node that runs the revision reported last. It may have run another one since, which a revert has undone.
 func (w *Watcher) roundTrip(runs string, since time.Time) (missed []Event) {
-	at := slices.IndexFunc(w.now.Records, func(r history.Record) bool { return r.Digest == runs && r.Ended.Equal(since) })
+	at := slices.IndexFunc(w.now.Records, func(r state.Record) bool { return r.Digest == runs && r.Ended.Equal(since) })
 	later := w.now.Records[at+1:]
 	isKnown := at >= 0 || w.historyStartsAfter(since)
-	if !isKnown || !slices.ContainsFunc(later, func(r history.Record) bool { return r.Outcome == history.Confirmed && r.Digest != runs }) {
+	if !isKnown || !slices.ContainsFunc(later, func(r state.Record) bool { return r.Outcome == state.Confirmed && r.Digest != runs }) {
 		return nil
 	}
 	for _, r := range later {
-		if r.Outcome == history.Confirmed && (r.Digest != runs || w.emitted(Confirmed) == nil) {
+		if r.Outcome == state.Confirmed && (r.Digest != runs || w.emitted(Confirmed) == nil) {
 			missed = append(missed, w.eventOf(r))
 		}
 	}
@@ -181,7 +181,7 @@ func (w *Watcher) historyStartsAfter(since time.Time) bool {
 	return !since.IsZero() && len(w.now.Records) > 0 && w.now.Records[0].Ended.After(since)
 }
 
-func (w *Watcher) eventOf(confirmed history.Record) Event {
+func (w *Watcher) eventOf(confirmed state.Record) Event {
 	ran := revisionOf(&confirmed.Origin)
 	return newEvent(w.now.Name, Confirmed, confirmed.Ended, "", w.unchecked(), ran, ran)
 }
@@ -192,7 +192,7 @@ func (w *Watcher) wentForward() bool {
 		return false
 	}
 	last := w.now.Records[len(w.now.Records)-1]
-	return last.Outcome == history.Confirmed && last.Digest == w.now.Confirmed.Digest
+	return last.Outcome == state.Confirmed && last.Digest == w.now.Confirmed.Digest
 }
 
 func (w *Watcher) unchecked() string {
@@ -219,10 +219,10 @@ func (w *Watcher) health() {
 	switch {
 	case w.isDegraded() && !w.memory.Degraded:
 		w.memory.Degraded = true
-		var tried *history.Origin
+		var tried *state.Origin
 		if change != nil {
 			tried = &change.To
-			w.remember(refused{history.ReasonRolledBack, tried.Commit, w.at()}) // the sync that then refuses this revision is no further event
+			w.remember(refused{state.ReasonRolledBack, tried.Commit, w.at()}) // the sync that then refuses this revision is no further event
 		}
 		w.emit(Degraded, w.at(), "", w.degradedReason(), revisionOf(tried))
 	case !w.isDegraded() && w.memory.Degraded && change == nil:
@@ -244,7 +244,7 @@ func (w *Watcher) refusals() {
 	w.refusal(last.FallbackRefused, last.Fallback)
 }
 
-func (w *Watcher) refusal(r *history.Refusal, message string) {
+func (w *Watcher) refusal(r *state.Refusal, message string) {
 	if r == nil {
 		return
 	}
@@ -293,14 +293,14 @@ func (w *Watcher) emitted(kind Kind) *Event {
 	return nil
 }
 
-func digestOf(o *history.Origin) string {
+func digestOf(o *state.Origin) string {
 	if o == nil {
 		return ""
 	}
 	return o.Digest
 }
 
-func revisionOf(o *history.Origin) *Revision {
+func revisionOf(o *state.Origin) *Revision {
 	if o == nil {
 		return nil
 	}

@@ -8,28 +8,28 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/history"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 var start = time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC)
 
-func origin(name string) *history.Origin {
-	return &history.Origin{Digest: "d-" + name, Commit: "c-" + name}
+func origin(name string) *state.Origin {
+	return &state.Origin{Digest: "d-" + name, Commit: "c-" + name}
 }
 
 // Seen is a node after a sync. Its methods are the results that a sync can have.
 type Seen struct{ status.Node }
 
 // runs is a node that is confirmed to run what Git names.
-func runs(o *history.Origin) Seen {
-	return Seen{status.Node{Name: "n", State: "Confirmed", Confirmed: o, LastSync: &history.LastSync{Outcome: "Unchanged", Polled: "unchanged"}}}
+func runs(o *state.Origin) Seen {
+	return Seen{status.Node{Name: "n", State: "Confirmed", Confirmed: o, LastSync: &state.LastSync{Outcome: "Unchanged", Polled: "unchanged"}}}
 }
 
 func healthy(confirmed string) Seen { return runs(origin(confirmed)) }
 
 // synced changes a copy of the last sync.
-func (s Seen) synced(change func(*history.LastSync)) Seen {
+func (s Seen) synced(change func(*state.LastSync)) Seen {
 	last := *s.LastSync
 	change(&last)
 	s.LastSync = &last
@@ -42,8 +42,8 @@ func (s Seen) back(name string, minute int) Seen {
 }
 
 func (s Seen) refuses(reason, commit string) Seen {
-	return s.synced(func(l *history.LastSync) {
-		l.Polled, l.Refused = "refused", &history.Refusal{Reason: reason, Commit: commit}
+	return s.synced(func(l *state.LastSync) {
+		l.Polled, l.Refused = "refused", &state.Refusal{Reason: reason, Commit: commit}
 		if l.Outcome != "Degraded" {
 			l.Outcome, l.Error = "Refused", "because"
 		}
@@ -52,20 +52,20 @@ func (s Seen) refuses(reason, commit string) Seen {
 
 // mirrored is a sync that followed a mirror, since the node refuses what the Git server names.
 func (s Seen) mirrored(reason, commit string) Seen {
-	return s.synced(func(l *history.LastSync) {
-		l.FallbackRefused, l.Fallback = &history.Refusal{Reason: reason, Commit: commit}, "because"
+	return s.synced(func(l *state.LastSync) {
+		l.FallbackRefused, l.Fallback = &state.Refusal{Reason: reason, Commit: commit}, "because"
 	})
 }
 
 func (s Seen) arrived() Seen {
-	s.Records = []history.Record{{Origin: history.Origin{Digest: "d-before"}, Outcome: history.Replaced}, {Origin: *s.Confirmed, Outcome: history.Confirmed}}
+	s.Records = []state.Record{{Origin: state.Origin{Digest: "d-before"}, Outcome: state.Replaced}, {Origin: *s.Confirmed, Outcome: state.Confirmed}}
 	return s
 }
 
 // went adds the record of a change, which has ended a minute after the one before.
 func (s Seen) went(from, to, outcome string) Seen {
 	ended := start.Add(time.Duration(len(s.Records)) * time.Minute)
-	s.Records = append(slices.Clone(s.Records), history.Record{Origin: *origin(to), From: origin(from).Digest, Outcome: outcome, Ended: ended})
+	s.Records = append(slices.Clone(s.Records), state.Record{Origin: *origin(to), From: origin(from).Digest, Outcome: outcome, Ended: ended})
 	return s
 }
 
@@ -76,7 +76,7 @@ func (s Seen) withoutOldestRecord() Seen {
 
 // unhealthy is a degraded node, after a change or without one.
 func (s Seen) unhealthy(change string) Seen {
-	s = s.synced(func(l *history.LastSync) { l.Outcome, l.Error = "Degraded", "all is unhealthy" })
+	s = s.synced(func(l *state.LastSync) { l.Outcome, l.Error = "Degraded", "all is unhealthy" })
 	if change == "" {
 		return s
 	}
@@ -85,20 +85,20 @@ func (s Seen) unhealthy(change string) Seen {
 	return s
 }
 
-func (s Seen) changes(name, state string) Seen {
-	s.InProgress, s.State = &history.Transaction{To: *origin(name)}, state
+func (s Seen) changes(name, stored string) Seen {
+	s.InProgress, s.State = &state.Transaction{To: *origin(name)}, stored
 	return s
 }
 
 func (s Seen) failed() Seen {
-	return s.synced(func(l *history.LastSync) { l.Outcome, l.Polled, l.Error = "Failed", "failed", "no answer" })
+	return s.synced(func(l *state.LastSync) { l.Outcome, l.Polled, l.Error = "Failed", "failed", "no answer" })
 }
-func (s Seen) stale() Seen { return s.synced(func(l *history.LastSync) { l.Alarm = "too long" }) }
+func (s Seen) stale() Seen { return s.synced(func(l *state.LastSync) { l.Alarm = "too long" }) }
 func (s Seen) interrupted() Seen {
-	return s.synced(func(l *history.LastSync) { l.Outcome = "Interrupted" })
+	return s.synced(func(l *state.LastSync) { l.Outcome = "Interrupted" })
 }
 func (s Seen) at(hours int) Seen {
-	return s.synced(func(l *history.LastSync) { l.Time = start.Add(time.Duration(hours) * time.Hour) })
+	return s.synced(func(l *state.LastSync) { l.Time = start.Add(time.Duration(hours) * time.Hour) })
 }
 
 type step struct {
@@ -107,7 +107,7 @@ type step struct {
 	standing string // outcome and confirmed digest; empty: as before
 }
 
-var empty = Seen{status.Node{Name: "n", State: "Waiting", LastSync: &history.LastSync{}}}
+var empty = Seen{status.Node{Name: "n", State: "Waiting", LastSync: &state.LastSync{}}}
 
 // Each is the history of a node from its first sync on. The first step is on the disk before that, without a memory.
 var stories = []struct {
@@ -131,23 +131,23 @@ var stories = []struct {
 	{"a revert that replaces a change is no other revision", []step{{seen: healthy("a").went("z", "a", "Confirmed")},
 		{healthy("a").went("z", "a", "Confirmed").went("a", "b", "Replaced").went("a", "a", "Confirmed"), "", "Confirmed d-a"}}},
 	{"another commit that changes nothing here", []step{{seen: healthy("a")},
-		{runs(&history.Origin{Digest: "d-a", Commit: "c-z"}), "", "Confirmed d-a"}}},
+		{runs(&state.Origin{Digest: "d-a", Commit: "c-z"}), "", "Confirmed d-a"}}},
 	{"what was found on the node is nobody's revision", []step{{seen: empty},
-		{runs(&history.Origin{Digest: "d-found"}), "", "Confirmed d-found"}}},
+		{runs(&state.Origin{Digest: "d-found"}), "", "Confirmed d-found"}}},
 	{"the first commit is news, also if it is what was found", []step{{seen: empty},
-		{runs(&history.Origin{Digest: "d-a"}).back("b", 1), "RolledBack", "RolledBack d-a"},
+		{runs(&state.Origin{Digest: "d-a"}).back("b", 1), "RolledBack", "RolledBack d-a"},
 		{healthy("a").back("b", 1), "Confirmed", "Confirmed d-a"}, {healthy("a").back("b", 1), "", "Confirmed d-a"}}},
 	{"an operator rolls back to what was found", []step{{seen: healthy("a")},
-		{runs(&history.Origin{Digest: "d-found"}).arrived(), "Confirmed", "Confirmed d-found"}, {healthy("a").arrived(), "Confirmed", "Confirmed d-a"}}},
+		{runs(&state.Origin{Digest: "d-found"}).arrived(), "Confirmed", "Confirmed d-found"}, {healthy("a").arrived(), "Confirmed", "Confirmed d-a"}}},
 	{"a revision is rolled back, and then refused at every poll", []step{{seen: healthy("a")}, {healthy("a").back("b", 1), "RolledBack", "RolledBack d-a"},
-		{healthy("a").back("b", 1).refuses(history.ReasonRolledBack, "c-b"), "", "RolledBack d-a"}, {healthy("a").back("b", 1).failed(), "", "RolledBack d-a"},
-		{healthy("a").back("b", 1).refuses(history.ReasonRolledBack, "c-b"), "", ""}, {healthy("c").back("b", 1), "Confirmed", "Confirmed d-c"}}},
+		{healthy("a").back("b", 1).refuses(state.ReasonRolledBack, "c-b"), "", "RolledBack d-a"}, {healthy("a").back("b", 1).failed(), "", "RolledBack d-a"},
+		{healthy("a").back("b", 1).refuses(state.ReasonRolledBack, "c-b"), "", ""}, {healthy("c").back("b", 1), "Confirmed", "Confirmed d-c"}}},
 	{"the same content in another commit is reported once more", []step{{seen: healthy("a")}, {healthy("a").back("b", 1), "RolledBack", "RolledBack d-a"},
-		{healthy("a").back("b", 1).refuses(history.ReasonRolledBack, "c-b2"), "Refused/taken-back", "RolledBack d-a"}, {healthy("a").back("b", 1).refuses(history.ReasonRolledBack, "c-b2"), "", ""}}},
+		{healthy("a").back("b", 1).refuses(state.ReasonRolledBack, "c-b2"), "Refused/taken-back", "RolledBack d-a"}, {healthy("a").back("b", 1).refuses(state.ReasonRolledBack, "c-b2"), "", ""}}},
 	{"one that backs off and is rolled back again is an outage each time", []step{{seen: healthy("a")}, {healthy("a").back("b", 1), "RolledBack", ""},
 		{healthy("a").back("b", 12), "RolledBack", "RolledBack d-a"}, {healthy("a").back("b", 12), "", "Confirmed d-a"}}},
 	{"what was rolled back before anybody asked is old news", []step{{seen: healthy("a").back("b", 1)}, {healthy("a").back("b", 1), "", "Confirmed d-a"}}},
-	{"but what git names now is reported", []step{{seen: healthy("a").back("b", 1)}, {healthy("a").back("b", 1).refuses(history.ReasonRolledBack, "c-b"), "Refused/taken-back", "RolledBack d-a"}}},
+	{"but what git names now is reported", []step{{seen: healthy("a").back("b", 1)}, {healthy("a").back("b", 1).refuses(state.ReasonRolledBack, "c-b"), "Refused/taken-back", "RolledBack d-a"}}},
 	{"a clock that was put back hides nothing", []step{{seen: healthy("a").back("b", 90)}, {healthy("a").back("b", 90).back("c", 1), "RolledBack", "RolledBack d-a"}}},
 	{"going back confirms what it goes back to", []step{{seen: empty},
 		{healthy("found").back("b", 1), "RolledBack", "RolledBack d-found"}, {healthy("found").back("b", 1), "", "Confirmed d-found"}}},
@@ -156,7 +156,7 @@ var stories = []struct {
 	{"a degraded node that a fix replaces", []step{{seen: healthy("a")}, {healthy("a").back("b", 1).unhealthy("b"), "Degraded", "Degraded d-a"},
 		{healthy("a").back("b", 1).changes("c", "Changing"), "RolledBack", "Changing d-a"}, {healthy("c").back("b", 1), "Confirmed Recovered", "Confirmed d-c"}}},
 	{"a revision that was degraded is not reported as backing off as well", []step{{seen: healthy("a")}, {healthy("a").unhealthy("b"), "Degraded", "Degraded d-a"},
-		{healthy("a").refuses(history.ReasonRolledBack, "c-b"), "Recovered", "RolledBack d-a"}}},
+		{healthy("a").refuses(state.ReasonRolledBack, "c-b"), "Recovered", "RolledBack d-a"}}},
 	{"degraded, asked to stop, and still degraded", []step{{seen: healthy("a")}, {healthy("a").unhealthy("b"), "Degraded", "Degraded d-a"},
 		{healthy("a").unhealthy("b").interrupted(), "", ""}, {healthy("a").changes("b", "TurningBack").interrupted(), "", ""}, {healthy("a").unhealthy("b"), "", ""}}},
 	{"degraded before anybody asked", []step{{seen: healthy("a").unhealthy("b")}, {healthy("a").unhealthy("b"), "Degraded", "Degraded d-a"}, {healthy("a").unhealthy("b").failed(), "", ""}}},
@@ -212,7 +212,7 @@ func TestEvents(t *testing.T) {
 				w := NewWatcher(nil, story.steps[0].seen.Node)
 				standing := ""
 				for i, step := range story.steps[1:] {
-					now := step.seen.synced(func(l *history.LastSync) {
+					now := step.seen.synced(func(l *state.LastSync) {
 						if l.Time.IsZero() {
 							l.Time = start.Add(time.Duration(i) * time.Minute)
 						}
@@ -266,7 +266,7 @@ func TestAStandingKeepsItsMessageAndItsTime(t *testing.T) {
 	w := NewWatcher(nil, healthy("a").Node)
 	w.Next(healthy("a").at(1).unhealthy("b").Node)
 	first := w.Standing()
-	later := healthy("a").at(2).unhealthy("b").synced(func(l *history.LastSync) { l.Error = "worded anew" })
+	later := healthy("a").at(2).unhealthy("b").synced(func(l *state.LastSync) { l.Error = "worded anew" })
 	w = restarted(t, w)
 	w.Next(later.Node)
 	if w.Standing() != first || first.Message != "all is unhealthy" || !first.Since.Equal(start.Add(time.Hour)) {
@@ -276,7 +276,7 @@ func TestAStandingKeepsItsMessageAndItsTime(t *testing.T) {
 	if s := w.Standing(); s.Outcome != "RolledBack" || s.Message != "b is unhealthy" || !s.Since.Equal(start.Add(3*time.Hour)) {
 		t.Errorf("after the way back: %+v", s)
 	}
-	w.Next(healthy("a").at(4).back("b", 180).refuses(history.ReasonRolledBack, "c-b").Node)
+	w.Next(healthy("a").at(4).back("b", 180).refuses(state.ReasonRolledBack, "c-b").Node)
 	w.Next(healthy("a").at(9).back("b", 540).Node) // it backed off, was tried again, and was rolled back again
 	if s := w.Standing(); s.Outcome != "RolledBack" || !s.Since.Equal(start.Add(9*time.Hour)) {
 		t.Errorf("after another one: %+v", s)
@@ -341,24 +341,24 @@ func TestTextOfOthersIsBounded(t *testing.T) {
 }
 
 func TestWatcher_ReportsEachWarningOnceWhileItLasts(t *testing.T) {
-	first := history.Warning{Kind: history.WarningSecrets, Message: "cannot decrypt a.yaml"}
-	second := history.Warning{Kind: history.WarningSecrets, Message: "cannot decrypt b.yaml"}
+	first := state.Warning{Kind: state.WarningSecrets, Message: "cannot decrypt a.yaml"}
+	second := state.Warning{Kind: state.WarningSecrets, Message: "cannot decrypt b.yaml"}
 	node := healthy("a")
 	memory := NewWatcher(nil, node.Node).Memory()
 	for i, step := range []struct {
-		warnings []history.Warning
+		warnings []state.Warning
 		want     []string
 	}{
-		{[]history.Warning{first}, []string{first.Message}},
-		{[]history.Warning{first}, nil},
-		{[]history.Warning{first, second}, []string{second.Message}},
+		{[]state.Warning{first}, []string{first.Message}},
+		{[]state.Warning{first}, nil},
+		{[]state.Warning{first, second}, []string{second.Message}},
 		{nil, nil},
-		{[]history.Warning{first, second}, []string{first.Message, second.Message}},
+		{[]state.Warning{first, second}, []string{first.Message, second.Message}},
 	} {
 		watcher := NewWatcher(&memory, node.Node) // the agent restarts between any two syncs
 		var messages []string
 		ids := map[string]bool{}
-		for _, event := range watcher.Next(node.synced(func(last *history.LastSync) { last.Warnings = step.warnings }).Node) {
+		for _, event := range watcher.Next(node.synced(func(last *state.LastSync) { last.Warnings = step.warnings }).Node) {
 			if event.Kind != Warning || event.Reason != "secrets" || ids[event.ID] {
 				t.Errorf("sync %d: event = %+v, want a Warning for the reason secrets with an ID of its own", i, event)
 			}

@@ -1,0 +1,176 @@
+package state
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// These limits bound the size of Facts.
+const (
+	// maxRevisionFacts exceeds the number of revisions that are kept on disk, and of those that the history shows.
+	maxRevisionFacts = 64
+	// maxCommitsPerRevision lets Find resolve every commit that the history shows.
+	maxCommitsPerRevision = maxRecords
+	maxFoundFiles         = 256
+)
+
+// Tick orders the events of one node. Timestamps cannot, because the wall clock may jump. Zero means never.
+type Tick int64
+
+// Facts holds everything that decisions need to know about past changes. It is saved in the same write as the rest of the state.
+// Repeating a change does not displace other facts, whereas it displaces older records from the history.
+//
+// Copies of a State share the slices and the map, so they are replaced and never modified.
+type Facts struct {
+	// Clock is the tick of the latest event. It is zero in a state that an older perch has written.
+	Clock Tick `json:"clock"`
+	// Revisions lists the least recently used revision first.
+	Revisions []RevisionFacts `json:"revisions,omitempty"`
+	// LastReached is the digest of the revision that was last confirmed or adopted.
+	LastReached string `json:"lastReached,omitempty"`
+	// LastConfirmed is the last change with the outcome Confirmed.
+	LastConfirmed Change `json:"lastConfirmed,omitzero"`
+	// Found holds, by file name, when perch last found a manifest in place that it did not own.
+	Found map[string]Tick `json:"found,omitempty"`
+	// FoundUnknown is the tick up to which Found is incomplete. Any file may have been found then.
+	FoundUnknown Tick `json:"foundUnknown,omitempty"`
+}
+
+// RevisionFacts holds the facts about one revision.
+type RevisionFacts struct {
+	Digest string `json:"digest"`
+	// Commits lists the commits that rendered to this revision, the newest last.
+	Commits []string `json:"commits,omitempty"`
+	// Previous is the digest that the node ran before it last reached this revision. It is empty if there is none to return to.
+	Previous string `json:"previous,omitempty"`
+	// Reached is true if the revision was ever confirmed or adopted.
+	Reached bool `json:"reached,omitempty"`
+	// Ran is when the node was last known to run the revision.
+	Ran Tick `json:"ran,omitempty"`
+	// Tried is when a change to the revision last failed, not counting an operator's rollback.
+	Tried Tick `json:"tried,omitempty"`
+	// LastChange is the last change to the revision, whatever its outcome.
+	LastChange Change `json:"lastChange,omitzero"`
+}
+
+// Change describes a change that has ended.
+type Change struct {
+	Tick       Tick      `json:"tick"`
+	Commit     string    `json:"commit,omitempty"`
+	CommitTime time.Time `json:"commitTime,omitzero"`
+	Outcome    string    `json:"outcome"`
+	Started    time.Time `json:"started,omitzero"`
+	Ended      time.Time `json:"ended,omitzero"`
+}
+
+// Revision returns the facts about a revision. They are empty if it is unknown.
+func (f Facts) Revision(digest string) RevisionFacts {
+	for _, revision := range f.Revisions {
+		if revision.Digest == digest {
+			return revision
+		}
+	}
+	return RevisionFacts{Digest: digest}
+}
+
+// WasFoundSince reports whether perch has found a file in place, without owning it, since the node last ran a revision. For a
+// revision that never ran, the last try counts. A rollback to the revision keeps such a Pod, because perch did not create it.
+func (f Facts) WasFoundSince(digest, file string) bool {
+	revision := f.Revision(digest)
+	lastUse := revision.Ran
+	if lastUse == 0 {
+		lastUse = revision.Tried
+	}
+	return max(f.Found[file], f.FoundUnknown) > lastUse
+}
+
+// MarkFound records that manifests are in place which perch does not own.
+func (f *Facts) MarkFound(files []string) {
+	if len(files) == 0 {
+		return
+	}
+	found := map[string]Tick{}
+	maps.Copy(found, f.Found)
+	now := f.nextTick()
+	for _, file := range files {
+		found[file] = now
+	}
+	for len(found) > maxFoundFiles {
+		oldest := slices.Min(slices.Collect(maps.Values(found)))
+		maps.DeleteFunc(found, func(_ string, tick Tick) bool { return tick == oldest })
+		f.FoundUnknown = max(f.FoundUnknown, oldest)
+	}
+	f.Found = found
+}
+
+// applyChange updates the facts for a change that has ended.
+func (f *Facts) applyChange(record Record) {
+	// A drift repair covers only the files that perch owns, so its digest may not be the one that the node runs.
+	isRepair := record.From == record.Digest
+	if record.From != "" && !isRepair {
+		from := f.Revision(record.From)
+		from.Ran = f.nextTick()
+		f.putRevision(from)
+	}
+
+	to := f.Revision(record.Digest)
+	now := f.nextTick()
+	to.LastChange = Change{Tick: now, Commit: record.Commit, CommitTime: record.Time, Outcome: record.Outcome, Started: record.Started, Ended: record.Ended}
+	to.addCommit(record.Commit)
+	switch {
+	case record.ran():
+		// The revert of a failed commit only brings back the revision that was reached last.
+		if !isRepair && f.LastReached != record.Digest {
+			to.Previous = record.From
+		}
+		to.Reached = true
+		to.Ran = now
+		f.LastReached = record.Digest
+	case !isRepair && record.Kind != ByRollback:
+		to.Tried = now
+	}
+	if record.Outcome == Confirmed {
+		f.LastConfirmed = to.LastChange
+	}
+	f.putRevision(to)
+}
+
+func (f *Facts) nextTick() Tick {
+	f.Clock++
+	return f.Clock
+}
+
+// putRevision stores the facts about a revision as the most recently used.
+func (f *Facts) putRevision(revision RevisionFacts) {
+	others := slices.DeleteFunc(slices.Clone(f.Revisions), func(r RevisionFacts) bool { return r.Digest == revision.Digest })
+	f.Revisions = append(others, revision)
+}
+
+// trimRevisions forgets the least recently used revisions beyond the limit. The confirmed revision and its predecessor stay on disk
+// however many changes fail, so their facts stay too.
+func (f *Facts) trimRevisions(confirmed *Origin) {
+	var pinned []string
+	if confirmed != nil {
+		pinned = []string{confirmed.Digest, f.Revision(confirmed.Digest).Previous}
+	}
+	excess := len(f.Revisions) - maxRevisionFacts
+	var remaining []RevisionFacts
+	for _, revision := range f.Revisions {
+		if excess > 0 && !slices.Contains(pinned, revision.Digest) {
+			excess--
+			continue
+		}
+		remaining = append(remaining, revision)
+	}
+	f.Revisions = remaining
+}
+
+func (r *RevisionFacts) addCommit(commit string) {
+	if commit == "" {
+		return
+	}
+	commits := slices.DeleteFunc(slices.Clone(r.Commits), func(c string) bool { return c == commit })
+	commits = append(commits, commit)
+	r.Commits = commits[max(0, len(commits)-maxCommitsPerRevision):]
+}

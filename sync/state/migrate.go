@@ -1,0 +1,107 @@
+package state
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/perch-gitops/perch/internal/durable"
+)
+
+const factsBackupFile = "facts.json"
+
+// factsBackup is a copy of the facts in a file of its own. An older perch drops unknown fields when it writes state.json, but leaves
+// other files alone. The backup is read only after such a downgrade.
+type factsBackup struct {
+	Facts Facts `json:"facts"`
+	// LastRecord is the newest record that the facts cover.
+	LastRecord Record `json:"lastRecord"`
+}
+
+// backUpFacts writes the backup if the state has newer facts. It does not wait for the disk and ignores errors: migrateFacts brings an
+// outdated backup up to date, and does without a damaged one.
+func (s *Store) backUpFacts() {
+	records := s.state.Records
+	if len(records) == 0 || s.state.Facts.Clock == s.backedUp {
+		return
+	}
+	backup := factsBackup{Facts: s.state.Facts, LastRecord: records[len(records)-1]}
+	if durable.WriteAdvisory(filepath.Join(s.dir, factsBackupFile), backup) == nil {
+		s.backedUp = s.state.Facts.Clock
+	}
+}
+
+// migrateFacts derives the facts for a state that an older perch has written. This is the only place where they come from the history.
+// In doubt a file counts as found, so that a rollback never removes it by mistake.
+func migrateFacts(dir string, state State) Facts {
+	facts, records := restoreFacts(dir, state.Records)
+	m := migration{dir: dir, facts: facts}
+	m.setOwnedFiles(facts.LastReached, facts.Revision(facts.LastReached).LastChange.Commit)
+	for _, record := range records {
+		m.replayRecord(record)
+	}
+	if state.Confirmed != nil {
+		m.markUnownedFiles(state.Confirmed.Digest)
+	}
+	if state.InProgress != nil {
+		m.facts.MarkFound(state.InProgress.Adopted)
+	}
+	m.facts.trimRevisions(state.Confirmed)
+	return m.facts
+}
+
+// restoreFacts returns the backup and the records that were added after it. A backup whose last record has left the history is
+// useless, because the changes in between are unknown.
+func restoreFacts(dir string, records []Record) (Facts, []Record) {
+	var backup factsBackup
+	if readJSON(filepath.Join(dir, factsBackupFile), &backup) != nil {
+		return Facts{}, records
+	}
+	last := slices.IndexFunc(records, backup.LastRecord.isSameChange)
+	if last < 0 {
+		return Facts{}, records
+	}
+	return backup.Facts, records[last+1:]
+}
+
+// migration replays records. They do not list the files that a change found, but the revision that it started from includes those.
+type migration struct {
+	dir   string
+	facts Facts
+	owned []string // the files of the last commit that the node reached
+}
+
+func (m *migration) replayRecord(record Record) {
+	isKnown := m.markUnownedFiles(record.From)
+	if !isKnown && record.ran() {
+		// An adoption has no starting revision, and other revisions may have been pruned. Any new file may have been in place.
+		if !m.markUnownedFiles(record.Digest) {
+			m.facts.FoundUnknown = m.facts.nextTick()
+		}
+	}
+	m.facts.applyChange(record)
+	if record.ran() {
+		m.setOwnedFiles(record.Digest, record.Commit)
+	}
+}
+
+// markUnownedFiles marks the files of a revision that perch did not own as found. It returns false if the revision cannot be read.
+func (m *migration) markUnownedFiles(digest string) bool {
+	files, ok := m.readFileNames(digest)
+	m.facts.MarkFound(slices.DeleteFunc(files, func(file string) bool { return slices.Contains(m.owned, file) }))
+	return ok
+}
+
+func (m *migration) setOwnedFiles(digest, commit string) {
+	m.owned = nil
+	if commit != "" {
+		m.owned, _ = m.readFileNames(digest)
+	}
+}
+
+func (m *migration) readFileNames(digest string) ([]string, bool) {
+	var revision meta
+	if digest == "" || readJSON(filepath.Join(m.dir, revisionsDir, digest, metaFile), &revision) != nil {
+		return nil, false
+	}
+	return revision.Files, true
+}
