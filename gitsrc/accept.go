@@ -10,7 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/gitsrc/remote"
 	"github.com/perch-gitops/perch/gitsrc/signature"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // accept reads a commit from the cache, checks who signed it and what it descends from, and describes it. What a mirror names may be an
@@ -38,7 +38,7 @@ func (s *Source) accept(ctx context.Context, from *endpoint, found remote.Ref, a
 		return nil, s.cache.damaged(err)
 	}
 	c := newCommit(s.target.text, o, s.cache, s.cfg.Limits)
-	c.Signer, c.Warning = signer, plain.Message(warning, maxErrorText)
+	c.Signer, c.Warning = signer, sanitize.Message(warning, maxErrorText)
 	c.Accepted = Accepted{Commit: c.Hash, Follows: s.target.text, Versions: after.Versions}
 	if s.target.versions != nil {
 		c.Accepted.Tag, c.Accepted.Versions = found.Name, after.withVersion(found.Name, c.Hash)
@@ -64,7 +64,7 @@ func (s *Source) verify(named named, found remote.Ref) (string, error) {
 	case named.tag != nil:
 		what, check, raw = "tag", s.cfg.Verify.Tag, named.tag
 		if name := "refs/tags/" + named.name; name != found.Name {
-			return "", &Refusal{ReasonTagName, named.commit.String(), fmt.Sprintf("%s names a tag object that calls itself %q", found.Name, plain.Text(named.name, maxSubject))}
+			return "", &Refusal{ReasonTagName, named.commit.String(), fmt.Sprintf("%s names a tag object that calls itself %q", found.Name, sanitize.Text(named.name, maxSubject))}
 		}
 	}
 	signer, err := check(raw)
@@ -75,7 +75,7 @@ func (s *Source) verify(named named, found remote.Ref) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("verify %s %s: %w", what, named.commit, err)
 	}
-	return plain.Text(signer.Name+" ("+signer.Key+")", maxAuthor), nil
+	return sanitize.Text(signer.Name+" ("+signer.Key+")", maxAuthor), nil
 }
 
 // named is the commit that a tip stands for, and the tag in between if there is one.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing/object"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 const (
@@ -40,8 +40,8 @@ func newCommit(follows string, o *object.Commit, c *cache, limits Limits) *Commi
 	subject, _, _ := strings.Cut(strings.TrimLeft(o.Message, "\r\n\t "), "\n")
 	return &Commit{
 		Hash:    o.Hash.String(),
-		Author:  plain.Text(o.Author.Name+" <"+o.Author.Email+">", maxAuthor),
-		Subject: plain.Text(subject, maxSubject),
+		Author:  sanitize.Text(o.Author.Name+" <"+o.Author.Email+">", maxAuthor),
+		Subject: sanitize.Text(subject, maxSubject),
 		Time:    o.Committer.When,
 		Urgent:  urgent(o.Message),
 		follows: follows,

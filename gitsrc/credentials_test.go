@@ -10,7 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/gitsrc/access"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // seen collects the Authorization headers that reach a server.

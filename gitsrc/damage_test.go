@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // damages are damages that power cuts, people and other programs do to a cache.

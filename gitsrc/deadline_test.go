@@ -15,8 +15,8 @@ import (
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/gitsrc/access"
-	"github.com/perch-gitops/perch/internal/gittest"
-	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // short is the timeout of a fetch here: much longer than what comes before a server falls silent takes, on a busy machine too.

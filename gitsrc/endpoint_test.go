@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // gate is a server that can be shut: it answers with a status then.

@@ -8,7 +8,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 
 	"github.com/perch-gitops/perch/gitsrc/pack"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // ErrDamagedCache says that the cache cannot be read: a power cut tore it, or
@@ -78,7 +78,7 @@ type shownError struct {
 }
 
 func (e *shownError) Error() string {
-	return plain.Message(e.hide(e.prefix+e.err.Error()), maxErrorText)
+	return sanitize.Message(e.hide(e.prefix+e.err.Error()), maxErrorText)
 }
 
 func (e *shownError) Unwrap() error { return e.err }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // server is git http-backend behind a real HTTP server.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 func TestContentIsProvedByItsHash(t *testing.T) {

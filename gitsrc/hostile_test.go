@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // corrupting is a server that damages each pack that it sends.

@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // Whoever may push can make a file's entry name a folder; git's receive-pack accepts that. The cache is not damaged, and each clone would

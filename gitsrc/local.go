@@ -19,7 +19,7 @@ import (
 	"github.com/go-git/go-git/v5/storage/filesystem"
 
 	"github.com/perch-gitops/perch/gitsrc/remote"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // local is a repository in a folder of this machine. It is read directly:
@@ -65,11 +65,11 @@ func knownFormat(store *filesystem.Storage) error {
 	}
 	extensions := settings.Section("extensions")
 	if format := extensions.Option("objectFormat"); format != "" && format != "sha1" {
-		return fmt.Errorf("the repository names its objects by %q; perch reads sha1 alone: make the repository with git init --object-format=sha1", plain.Text(format, 40))
+		return fmt.Errorf("the repository names its objects by %q; perch reads sha1 alone: make the repository with git init --object-format=sha1", sanitize.Text(format, 40))
 	}
 	if format := extensions.Option("refStorage"); format != "" && format != "files" {
 		return fmt.Errorf("the repository keeps its refs in the format %q, and perch reads files alone: run git refs migrate --ref-format=files there, or have a Git server serve it",
-			plain.Text(format, 40))
+			sanitize.Text(format, 40))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // A server that gives updates and no clones must not make the cache grow without end.

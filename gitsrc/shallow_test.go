@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // grown is a repository of small commits, each of which replaces a file of 2.3 KB: all together they are more than a fetch may download.

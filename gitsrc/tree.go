@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // entry is one name in a tree object.
@@ -87,9 +87,9 @@ func refuseName(name string) string {
 		return "contains a slash or backslash"
 	case !utf8.ValidString(name):
 		return "is not valid UTF-8"
-	case strings.ContainsFunc(name, plain.IsControl):
+	case strings.ContainsFunc(name, sanitize.IsControl):
 		return "contains control characters"
-	case strings.ContainsFunc(name, plain.IsInvisible):
+	case strings.ContainsFunc(name, sanitize.IsInvisible):
 		return "contains characters that cannot be seen, or that turn the text around them"
 	}
 	return ""

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // gitFindsNow reports of commits with these messages whether the trailer has the value "now" to git log.

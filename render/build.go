@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/openapi"
 	"sigs.k8s.io/kustomize/kyaml/yaml"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // building is held by the one build that may run: kustomize keeps its OpenAPI schema in global variables.
@@ -84,7 +84,7 @@ func recovered(memory filesys.FileSystem, overlay string, run runFunc) (objects 
 	objects, err = run(memory, path.Join(mount, inMemory(overlay)))
 	if err != nil && !errors.As(err, new(timeout)) {
 		// One line, and the paths as they are in the repository.
-		err = fmt.Errorf("kustomize: %s", plain.Middle(inTree(strings.ReplaceAll(plain.OneLine(err.Error()), mount+"/", "")), mostError))
+		err = fmt.Errorf("kustomize: %s", sanitize.Middle(inTree(strings.ReplaceAll(sanitize.OneLine(err.Error()), mount+"/", "")), mostError))
 	}
 	return objects, err
 }

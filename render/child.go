@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/kustomize/api/resmap"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
@@ -25,7 +25,7 @@ func Child(in io.Reader, out, says io.Writer) int {
 		_, err = out.Write(objects)
 	}
 	if err != nil {
-		fmt.Fprint(says, childSays, plain.Middle(err.Error(), mostError)) //nolint:errcheck // there is nobody else to tell
+		fmt.Fprint(says, childSays, sanitize.Middle(err.Error(), mostError)) //nolint:errcheck // there is nobody else to tell
 		return 1
 	}
 	return 0

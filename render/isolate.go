@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/kustomize/api/resmap"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // kustomize cannot be stopped, and a few kilobytes can make it use any amount of memory: a JSON patch may copy its own copies, and each
@@ -99,7 +99,7 @@ func ask(question io.Reader, command []string, l limits) ([]byte, error) {
 	if noRoom("out of memory") || noRoom("cannot allocate") || noRoom("pthread_create failed") || noRoom("SIGSEGV: segmentation violation\nPC=") {
 		return nil, fmt.Errorf("needs more than %d MiB of memory to be rendered: is something copied over and over?", childMemory>>20)
 	}
-	return nil, timeout{fmt.Errorf("kustomize's process ended by itself: %w: %s", err, plain.Message(text, 500))} // killed or never started, by this machine
+	return nil, timeout{fmt.Errorf("kustomize's process ended by itself: %w: %s", err, sanitize.Message(text, 500))} // killed or never started, by this machine
 }
 
 // tail keeps the end of what is written: kustomize may warn at length before the error comes.

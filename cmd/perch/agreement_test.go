@@ -23,8 +23,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
-	"github.com/perch-gitops/perch/internal/gittest"
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/health"
@@ -37,7 +37,7 @@ type site struct {
 	t       *testing.T
 	dir     string
 	repo    *gittest.Repo
-	cluster *simulated.Cluster
+	cluster *fakes.Cluster
 	config  string // the agent's configuration file
 	checked bool   // health is checked
 
@@ -55,7 +55,7 @@ func newSite(t *testing.T, checked bool) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) }) //nolint:errcheck // the test is over
-	s := &site{t: t, dir: dir, repo: gittest.New(t), cluster: simulated.NewCluster("cp-1"), config: filepath.Join(dir, "perch.yaml"), checked: checked, stop: func() {}}
+	s := &site{t: t, dir: dir, repo: gittest.New(t), cluster: fakes.NewCluster("cp-1"), config: filepath.Join(dir, "perch.yaml"), checked: checked, stop: func() {}}
 	if err := os.Mkdir(filepath.Join(dir, "manifests"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +178,7 @@ func (s *site) ready() string {
 // member returns the node as the cluster has it. The agent writes its outcome there a moment later.
 func (s *site) member(outcome string) (fleet.Member, fleetview.Node) {
 	s.t.Helper()
-	look := fleet.Config{Transport: simulated.Network{To: s.cluster}, Namespace: "perch-system"}
+	look := fleet.Config{Transport: fakes.Network{To: s.cluster}, Namespace: "perch-system"}
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		seen, err := fleet.Look(s.t.Context(), look)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
@@ -62,7 +62,7 @@ func (a *Access) readPassword(f namedFile) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("source.auth.%s: %w", f.field, err)
 	}
-	if strings.ContainsFunc(string(data), plain.IsControl) {
+	if strings.ContainsFunc(string(data), sanitize.IsControl) {
 		return "", fmt.Errorf("source.auth.%s: secret file %q: holds more than one line, or control characters; write the secret alone into it", f.field, f.name)
 	}
 	return string(data), nil

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc/access"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 func check(t testing.TB, err error) {

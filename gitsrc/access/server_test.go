@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc/access"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // authority is a CA of the test's own.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 const maxTokenBytes = 256 << 10 // of the answer that holds a token; it is 1 KB or so
@@ -29,7 +29,7 @@ func (a *Access) readToken(resp *http.Response) (installation, error) {
 	switch {
 	case resp.StatusCode != http.StatusCreated:
 		return installation{}, refusal(resp, a.Redact(answer.Message))
-	case unreadable || answer.Token == "" || strings.ContainsFunc(answer.Token, plain.IsControl):
+	case unreadable || answer.Token == "" || strings.ContainsFunc(answer.Token, sanitize.IsControl):
 		return installation{}, fmt.Errorf("%s answers 201, but with no token: is source.auth.githubApp.apiURL right?", where)
 	}
 	a.secrets.remember(tokenUser, answer.Token)
@@ -57,7 +57,7 @@ func refusal(resp *http.Response, message string) error {
 		next = "it is tried again with the next poll"
 	}
 	text := fmt.Sprintf("%s answers %d: %s", resp.Request.URL.Host, resp.StatusCode, next)
-	if message = plain.Text(message, 200); message != "" {
+	if message = sanitize.Text(message, 200); message != "" {
 		text += "; it says: " + message
 	}
 	return errors.New(text)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
@@ -73,7 +73,7 @@ func (c Config) validatePasswords(scheme string, wrong report) {
 		wrong("username", "is missing: whose password is in passwordFile? A token, which needs no user, belongs into tokenFile")
 	case strings.HasPrefix(scheme, "http") && c.Username != "" && c.PasswordFile == "" && c.TokenFile == "":
 		wrong("username", "is of no use without passwordFile or tokenFile")
-	case strings.ContainsFunc(c.Username, plain.IsControl):
+	case strings.ContainsFunc(c.Username, sanitize.IsControl):
 		wrong("username", "holds control characters")
 	case scheme != "ssh" && strings.Contains(c.Username, ":"):
 		wrong("username", "holds a colon, which HTTP basic authentication cannot carry") // RFC 7617, 2

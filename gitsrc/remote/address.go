@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // Address is a repository URL, taken apart once. Its zero value names nothing.
@@ -28,7 +28,7 @@ func Parse(raw string) (Address, error) {
 	switch {
 	case raw == "":
 		return Address{}, errors.New("url: is empty; name a repository, such as https://git.example.com/fleet.git")
-	case strings.ContainsFunc(raw, plain.IsControl), strings.HasPrefix(raw, "-"):
+	case strings.ContainsFunc(raw, sanitize.IsControl), strings.HasPrefix(raw, "-"):
 		return refuse(raw, "starts with a dash or holds control characters")
 	case filepath.IsAbs(raw):
 		return local(raw, filepath.Clean(raw))
@@ -47,7 +47,7 @@ func parseURL(raw string) (Address, error) {
 		return refuse(raw, "cannot be parsed") // url.Error repeats the URL with its password
 	case u.RawQuery != "" || u.Fragment != "" || u.ForceQuery:
 		return refuse(raw, "has a ? or # part, which repositories do not have")
-	case strings.ContainsFunc(u.Path, plain.IsControl) || strings.ContainsFunc(u.User.Username(), plain.IsControl):
+	case strings.ContainsFunc(u.Path, sanitize.IsControl) || strings.ContainsFunc(u.User.Username(), sanitize.IsControl):
 		return refuse(raw, "holds control characters")
 	}
 	if _, has := u.User.Password(); has {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // advertisement is what a server says first: its protocol version and capabilities, and before version 2 also all its refs.
@@ -72,7 +72,7 @@ func readRefAdvertisement(r *pktReader, kind pktKind, line []byte, prefix string
 	}
 	line, capabilities, found := bytes.Cut(line, []byte{0})
 	if !found {
-		return nil, nil, garbage("where capabilities should be there is %q", plain.Text(string(line), 60))
+		return nil, nil, garbage("where capabilities should be there is %q", sanitize.Text(string(line), 60))
 	}
 	for _, c := range strings.Fields(string(capabilities)) {
 		name, value, _ := strings.Cut(c, "=")

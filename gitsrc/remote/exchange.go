@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"github.com/perch-gitops/perch/gitsrc/limit"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // exchange sends a request, and passes the response to read if it is one of Git's.
@@ -63,7 +63,7 @@ func acceptable(resp *http.Response, body io.Reader, want string) error {
 		return statusError(resp, body)
 	}
 	if e := resp.Header.Get("Content-Encoding"); (e != "" && e != "identity") || resp.Uncompressed {
-		return fmt.Errorf("the server compresses its answer (%q), which it was asked not to", plain.Text(e, 40))
+		return fmt.Errorf("the server compresses its answer (%q), which it was asked not to", sanitize.Text(e, 40))
 	}
 	switch got := mediaType(resp.Header); got {
 	case want:
@@ -72,7 +72,7 @@ func acceptable(resp *http.Response, body io.Reader, want string) error {
 		return fmt.Errorf("this is no Git server: it answered with %s; check source.url", got)
 	default:
 		return fmt.Errorf("this is no Git server: it answered with %q; check source.url, and if a web server serves the repository as plain files, put git http-backend in its place",
-			plain.Text(resp.Header.Get("Content-Type"), 60))
+			sanitize.Text(resp.Header.Get("Content-Type"), 60))
 	}
 }
 

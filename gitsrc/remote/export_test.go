@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // Age makes what s keeps, its connection or its knowledge of a redirect, older.
@@ -45,4 +45,4 @@ func ReadPack(version int, data []byte, to io.Writer) error {
 }
 
 // Clean is clean.
-func Clean(text string, limit int) string { return plain.Text(text, limit) }
+func Clean(text string, limit int) string { return sanitize.Text(text, limit) }

@@ -10,7 +10,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/format/pktline"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 var errShallow = errors.New("the repository on the server lacks the beginning of its history; complete it there: git fetch --unshallow")
@@ -95,7 +95,7 @@ func readPreamble(g *advertisement, r *pktReader, part bool) (first []byte, err 
 		case kind == pktLine && g.version != 2 && len(line) > 0 && line[0] <= 3:
 			return line, nil
 		default:
-			return nil, garbage("where a pack should begin there is %q", plain.Text(text, 60))
+			return nil, garbage("where a pack should begin there is %q", sanitize.Text(text, 60))
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/perch-gitops/perch/gitsrc/limit"
 	"github.com/perch-gitops/perch/gitsrc/remote"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 func fetchPack(s *remote.Server, want plumbing.Hash, haves ...plumbing.Hash) ([]byte, error) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/gitsrc/remote"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 func TestInvalidResponsesAreNamed(t *testing.T) {

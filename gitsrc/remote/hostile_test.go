@@ -17,8 +17,8 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 
 	"github.com/perch-gitops/perch/gitsrc/remote"
-	"github.com/perch-gitops/perch/internal/gittest"
-	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 func pkt(text string) string { return fmt.Sprintf("%04x%s", len(text)+4, text) }

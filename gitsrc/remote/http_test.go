@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc/remote"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 func TestARedirectIsFollowedOnceAndRemembered(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/gitsrc/remote"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // counts is what a server saw, below HTTP and above.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // pktReader reads pkt-lines, the frames of Git's protocol (gitprotocol-common). go-git's scanner takes the frames that
@@ -81,5 +81,5 @@ func garbage(format string, args ...any) error {
 
 // said returns an error in the server's own words.
 func said(text string) error {
-	return fmt.Errorf("the server says: %s", plain.Message(text, 500))
+	return fmt.Errorf("the server says: %s", sanitize.Message(text, 500))
 }

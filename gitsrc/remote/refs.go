@@ -9,7 +9,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/format/pktline"
 	"github.com/perch-gitops/perch/gitsrc/limit"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // Ref is a name on the server and what it stands for.
@@ -63,7 +63,7 @@ func (l *refList) add(line []byte) error {
 	}
 	name, _, _ := strings.Cut(string(rest), " ")
 	if strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c == 0x7f || c == '^' }) || name == "" {
-		return garbage("%q is no name of a ref", plain.Text(name, 100))
+		return garbage("%q is no name of a ref", sanitize.Text(name, 100))
 	}
 	if strings.HasPrefix(name, l.prefix) {
 		l.refs = append(l.refs, Ref{name, hash})
@@ -79,11 +79,11 @@ func parseHash(text []byte) (plumbing.Hash, error) {
 	if h := plumbing.NewHash(string(text)); plumbing.IsHash(string(text)) && !h.IsZero() {
 		return h, nil
 	}
-	return plumbing.ZeroHash, garbage("%q is no object's name", plain.Text(string(text), 100))
+	return plumbing.ZeroHash, garbage("%q is no object's name", sanitize.Text(string(text), 100))
 }
 
 func sha256(format string) error {
-	return fmt.Errorf("the repository names its objects by %q; perch reads sha1 alone: make the repository with git init --object-format=sha1", plain.Text(format, 40))
+	return fmt.Errorf("the repository names its objects by %q; perch reads sha1 alone: make the repository with git init --object-format=sha1", sanitize.Text(format, 40))
 }
 
 // command begins a version 2 request; its arguments follow.
@@ -104,8 +104,8 @@ func listRequest(g *advertisement, prefix string) ([]byte, error) {
 	b := &bytes.Buffer{}
 	command(b, "ls-refs", g)
 	e := pktline.NewEncoder(b)
-	if err := e.EncodeString("ref-prefix " + prefix); err != nil || strings.ContainsFunc(prefix, plain.IsControl) {
-		return nil, fmt.Errorf("prefix %q of refs: is too long or holds control characters", plain.Text(prefix, 100))
+	if err := e.EncodeString("ref-prefix " + prefix); err != nil || strings.ContainsFunc(prefix, sanitize.IsControl) {
+		return nil, fmt.Errorf("prefix %q of refs: is too long or holds control characters", sanitize.Text(prefix, 100))
 	}
 	_ = e.Flush()
 	return b.Bytes(), nil

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"golang.org/x/crypto/ssh"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // sshSession is one run of git-upload-pack on the server.
@@ -75,7 +75,7 @@ func (t *sshSession) explain(err error) error {
 	defer t.closed()
 	_ = t.session.Close()
 	ended := t.wait()
-	if text := plain.Message(string(t.stderr.text), 500); text != "" {
+	if text := sanitize.Message(string(t.stderr.text), 500); text != "" {
 		return fmt.Errorf("%w: the server says: %s", err, text)
 	}
 	if exit, is := errors.AsType[*ssh.ExitError](ended); is && errors.Is(err, errClosed) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // MaxRetryAfter bounds a server's Retry-After.
@@ -59,7 +59,7 @@ func statusError(resp *http.Response, body io.Reader) *StatusError {
 	e := &StatusError{Code: resp.StatusCode, RetryAfter: retryAfter(resp.Header, time.Now())}
 	text, _ := io.ReadAll(io.LimitReader(body, 8<<10))
 	if mediaType(resp.Header) == "text/plain" {
-		e.Text = plain.Text(string(text), 200)
+		e.Text = sanitize.Text(string(text), 200)
 	}
 	return e
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc/remote"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // answers is a server that gives one answer to everything.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // allowedSigner is one line of an allowed signers file: ssh-keygen(1), ALLOWED SIGNERS.
@@ -81,17 +81,17 @@ func parseKey(text string) ([]byte, error) {
 	}
 	wire, err := base64.StdEncoding.Strict().DecodeString(fields[1])
 	if err != nil {
-		return nil, fmt.Errorf("%q is not a public key", plain.Text(fields[0], 80))
+		return nil, fmt.Errorf("%q is not a public key", sanitize.Text(fields[0], 80))
 	}
 	if fields[0] == dsaKeyType && isDSAKey(wire) {
 		return wire, nil
 	}
 	key, err := ssh.ParsePublicKey(wire)
 	if err != nil {
-		return nil, fmt.Errorf("the public key %q cannot be read: %w", plain.Text(fields[0], 80), err)
+		return nil, fmt.Errorf("the public key %q cannot be read: %w", sanitize.Text(fields[0], 80), err)
 	}
 	if _, ok := key.(*ssh.Certificate); ok || key.Type() != fields[0] || !bytes.Equal(key.Marshal(), wire) {
-		return nil, fmt.Errorf("the public key %q is a certificate or of another type", plain.Text(fields[0], 80))
+		return nil, fmt.Errorf("the public key %q is a certificate or of another type", sanitize.Text(fields[0], 80))
 	}
 	return wire, nil
 }
@@ -101,11 +101,11 @@ func (s *allowedSigner) parseOptions(text string) error {
 	for more := true; more; {
 		parts := oneOption.FindStringSubmatch(text)
 		if parts == nil {
-			return fmt.Errorf("%q is not an option, with its value in quotes, or does not end with one", plain.Text(text, 80))
+			return fmt.Errorf("%q is not an option, with its value in quotes, or does not end with one", sanitize.Text(text, 80))
 		}
 		name := strings.ToLower(parts[1])
 		if seen[name] {
-			return fmt.Errorf("the option %q is there twice", plain.Text(name, 80))
+			return fmt.Errorf("the option %q is there twice", sanitize.Text(name, 80))
 		}
 		seen[name] = true
 		if err := s.option(name, parts[3], parts[2] != ""); err != nil {
@@ -130,7 +130,7 @@ func (s *allowedSigner) option(name, value string, hasValue bool) (err error) {
 	case name == "valid-before" && hasValue:
 		s.before, err = parseTime(value)
 	default:
-		err = fmt.Errorf("the option %q is not known, or has no value", plain.Text(name, 80))
+		err = fmt.Errorf("the option %q is not known, or has no value", sanitize.Text(name, 80))
 	}
 	return err
 }
@@ -144,11 +144,11 @@ func parseTime(text string) (time.Time, error) {
 	}
 	layout, ok := map[int]string{8: "20060102", 12: "200601021504", 14: "20060102150405"}[len(digits)]
 	if !ok || strings.Trim(digits, "0123456789") != "" {
-		return time.Time{}, fmt.Errorf("%q is not a time; write YYYYMMDD or YYYYMMDDHHMM, and Z for UTC", plain.Text(text, 80))
+		return time.Time{}, fmt.Errorf("%q is not a time; write YYYYMMDD or YYYYMMDDHHMM, and Z for UTC", sanitize.Text(text, 80))
 	}
 	at, err := time.ParseInLocation(layout, digits, zone)
 	if err != nil || at.Unix() <= 0 {
-		return time.Time{}, fmt.Errorf("%q is not a time of this epoch", plain.Text(text, 80))
+		return time.Time{}, fmt.Errorf("%q is not a time of this epoch", sanitize.Text(text, 80))
 	}
 	return at, nil
 }

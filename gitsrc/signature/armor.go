@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // armor is one block between a BEGIN and an END line.
@@ -27,13 +27,13 @@ func decodeArmor(text string) (armor, error) {
 	kind, ok := strings.CutPrefix(first, "-----BEGIN ")
 	kind, ok2 := strings.CutSuffix(kind, "-----")
 	if !ok || !ok2 {
-		return armor{}, fmt.Errorf("the line %q is not the beginning of an armored block", plain.Text(first, 80))
+		return armor{}, fmt.Errorf("the line %q is not the beginning of an armored block", sanitize.Text(first, 80))
 	}
 	pgp := strings.HasPrefix(kind, "PGP ")
 	if pgp {
 		for line, ok := next(); line != ""; line, ok = next() {
 			if !ok || !strings.Contains(line, ": ") && !strings.HasSuffix(line, ":") {
-				return armor{}, fmt.Errorf("the line %q is not an armor header, and no empty line ends them", plain.Text(line, 80))
+				return armor{}, fmt.Errorf("the line %q is not an armor header, and no empty line ends them", sanitize.Text(line, 80))
 			}
 		}
 	}
@@ -43,7 +43,7 @@ func decodeArmor(text string) (armor, error) {
 	for ; more && !strings.HasPrefix(line, "-"); line, more = next() {
 		switch {
 		case sum != "" || len(line) > 96:
-			return armor{}, fmt.Errorf("the line %q stands behind the armor's checksum or is too long", plain.Text(line, 80))
+			return armor{}, fmt.Errorf("the line %q stands behind the armor's checksum or is too long", sanitize.Text(line, 80))
 		case pgp && strings.HasPrefix(line, "="):
 			sum = line[1:]
 		default:
@@ -51,7 +51,7 @@ func decodeArmor(text string) (armor, error) {
 		}
 	}
 	if line != "-----END "+kind+"-----" {
-		return armor{}, fmt.Errorf("the line %q is where the armor should end", plain.Text(line, 80))
+		return armor{}, fmt.Errorf("the line %q is where the armor should end", sanitize.Text(line, 80))
 	}
 	body, err := base64.StdEncoding.Strict().DecodeString(encoded.String())
 	if err != nil || len(body) == 0 {
@@ -67,7 +67,7 @@ func decodeArmor(text string) (armor, error) {
 func only(text []byte, kind string) ([]byte, error) {
 	a, err := decodeArmor(string(text))
 	if err == nil && a.kind != kind {
-		err = fmt.Errorf("it is a %q", plain.Text(a.kind, 80))
+		err = fmt.Errorf("it is a %q", sanitize.Text(a.kind, 80))
 	}
 	// A forge leaves an empty line behind its signatures.
 	if err == nil && strings.Trim(a.rest, " \n") != "" {

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // checkCertificate says whether the authority, which is known, made this certificate for that principal and time.
@@ -19,13 +19,13 @@ func checkCertificate(cert *ssh.Certificate, name string, at time.Time) error {
 	unix := uint64(at.Unix())
 	switch {
 	case unix < cert.ValidAfter:
-		return refuse(NotYetValid, "the certificate of %q begins later than %s; sign anew then", plain.Text(name, 80), date(at))
+		return refuse(NotYetValid, "the certificate of %q begins later than %s; sign anew then", sanitize.Text(name, 80), date(at))
 	case unix >= cert.ValidBefore:
-		return refuse(Expired, "the certificate of %q ended before %s; have it renewed, and sign anew", plain.Text(name, 80), date(at))
+		return refuse(Expired, "the certificate of %q ended before %s; have it renewed, and sign anew", sanitize.Text(name, 80), date(at))
 	}
 	checker := ssh.CertChecker{Clock: func() time.Time { return at }}
 	if err := checker.CheckCert(name, cert); err != nil {
-		return refuse(Broken, "the certificate of %q does not hold: %v; have it made anew, and sign anew", plain.Text(name, 80), err)
+		return refuse(Broken, "the certificate of %q does not hold: %v; have it made anew, and sign anew", sanitize.Text(name, 80), err)
 	}
 	return nil
 }

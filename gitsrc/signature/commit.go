@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 var commitBegins = regexp.MustCompile(`^tree (parent )*author committer `)
@@ -48,7 +48,7 @@ func splitCommit(raw []byte) (signed, error) {
 	for _, h := range list[first:] {
 		isSignature := strings.HasPrefix(h.name, "gpgsig")
 		if done[h.name] || isSignature && h.name != "gpgsig" && h.name != "gpgsig-sha256" {
-			return signed{}, refuse(Broken, "the header %q stands where it may not, or twice; it was not made by git", plain.Text(h.name, 80))
+			return signed{}, refuse(Broken, "the header %q stands where it may not, or twice; it was not made by git", sanitize.Text(h.name, 80))
 		}
 		done[h.name] = isSignature || h.name == "encoding"
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // tool finds a program that the tests cannot do without.

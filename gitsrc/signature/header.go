@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // header is one header of an object with its continuation lines, as stored.
@@ -51,7 +51,7 @@ func headers(raw []byte) (list []header, body []byte, err error) {
 // single returns the value of a header that has one line.
 func (h header) single() (string, error) {
 	if lines := bytes.Count(h.raw, []byte("\n")); lines != 1 {
-		return "", refuse(Broken, "the header %q has %d lines; it was not made by git", plain.Text(h.name, 80), lines)
+		return "", refuse(Broken, "the header %q has %d lines; it was not made by git", sanitize.Text(h.name, 80), lines)
 	}
 	return string(h.value), nil
 }

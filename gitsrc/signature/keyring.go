@@ -11,7 +11,7 @@ import (
 
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // key is one OpenPGP key of a keyring: a primary key with its user ids and subkeys. It is kept as bytes and read for each signature: the library
@@ -44,7 +44,7 @@ func parseKeyring(content []byte) ([]key, error) {
 			return nil, fmt.Errorf("%w; write the keys with gpg --export --armor", err)
 		}
 		if block.kind != "PGP PUBLIC KEY BLOCK" {
-			return nil, fmt.Errorf("it holds a %s; write the public keys with gpg --export --armor", plain.Text(block.kind, 80))
+			return nil, fmt.Errorf("it holds a %s; write the public keys with gpg --export --armor", sanitize.Text(block.kind, 80))
 		}
 		more, err := parseKeys(block.body)
 		if err != nil {

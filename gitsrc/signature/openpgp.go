@@ -14,7 +14,7 @@ import (
 	pgperrors "github.com/ProtonMail/go-crypto/openpgp/errors"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // maxAhead is how far a signature's time may be ahead of this node's clock.
@@ -165,7 +165,7 @@ func (t trusted) isRevoked(fingerprint string) bool {
 // identities returns the user id to show, and the e-mail addresses that the key itself claims.
 func identities(entity *openpgp.Entity, now time.Time) (name string, emails []string) {
 	if _, identity := entity.PrimaryIdentity(now, nil); identity != nil {
-		name = plain.Text(identity.Name, 200)
+		name = sanitize.Text(identity.Name, 200)
 	}
 	for _, identity := range entity.Identities {
 		if _, err := identity.Verify(now, nil); err == nil && identity.UserId.Email != "" {

@@ -3,7 +3,7 @@ package signature
 import (
 	"fmt"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // The values of Refusal.Reason.
@@ -28,5 +28,5 @@ type Refusal struct {
 func (r *Refusal) Error() string { return r.Text }
 
 func refuse(reason, format string, args ...any) error {
-	return &Refusal{reason, plain.Message(fmt.Sprintf(format, args...), 1000)}
+	return &Refusal{reason, sanitize.Message(fmt.Sprintf(format, args...), 1000)}
 }

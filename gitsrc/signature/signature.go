@@ -18,7 +18,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // Signer is who signed, with a key that this node trusts.
@@ -93,5 +93,5 @@ func (v *Verifier) verify(split func([]byte) (signed, error), raw []byte) (signe
 
 func firstLine(b []byte) string {
 	line, _, _ := bytes.Cut(b, []byte("\n"))
-	return plain.Text(string(line[:min(len(line), 80)]), 80)
+	return sanitize.Text(string(line[:min(len(line), 80)]), 80)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hiddeco/sshsig"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // namespace is what git signs in, so that a signature on a file cannot be taken for one on a commit.
@@ -48,7 +48,7 @@ func (t trusted) ssh(object signed, principals []string, now time.Time) (Signer,
 // acceptableSSH says whether a signature is of a kind that is accepted here, whoever made it.
 func acceptableSSH(sig *sshsig.Signature) error {
 	if sig.Namespace != namespace {
-		return refuse(NotAllowed, "the SSH signature is made for %q and not for git; sign with git", plain.Text(sig.Namespace, 80))
+		return refuse(NotAllowed, "the SSH signature is made for %q and not for git; sign with git", sanitize.Text(sig.Namespace, 80))
 	}
 	key := sig.PublicKey
 	if cert, ok := key.(*ssh.Certificate); ok {
@@ -76,7 +76,7 @@ func strong(key ssh.PublicKey, sig *ssh.Signature) error {
 		ssh.KeyAlgoRSA:        {ssh.KeyAlgoRSASHA256, ssh.KeyAlgoRSASHA512},
 	}[key.Type()]
 	if !slices.Contains(formats, sig.Format) {
-		return refuse(Unsupported, "the SSH signature is %q by a key %q; sign with an ed25519, ecdsa or rsa key, and not with SHA-1", plain.Text(sig.Format, 80), plain.Text(key.Type(), 80))
+		return refuse(Unsupported, "the SSH signature is %q by a key %q; sign with an ed25519, ecdsa or rsa key, and not with SHA-1", sanitize.Text(sig.Format, 80), sanitize.Text(key.Type(), 80))
 	}
 	if public, ok := key.(ssh.CryptoPublicKey); ok {
 		if k, ok := public.CryptoPublicKey().(*rsa.PublicKey); ok && k.N.BitLen() < 2048 {
@@ -100,7 +100,7 @@ func (t trusted) owner(key ssh.PublicKey, principals []string, at, now time.Time
 		}
 		name, err := line.allows(shown, cert, principals, at, now)
 		if err == nil {
-			return Signer{"ssh", plain.Text(name, 200), shown}, nil
+			return Signer{"ssh", sanitize.Text(name, 200), shown}, nil
 		}
 		refusal = err
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // Tag is what an annotated tag object says.
@@ -29,7 +29,7 @@ func parseTag(raw []byte) (tag Tag, at time.Time, body []byte, err error) {
 	want := []string{"object", "type", "tag", "tagger"}
 	for i, h := range list {
 		if i >= len(want) || h.name != want[i] {
-			return Tag{}, at, nil, refuse(Broken, "the tag's header %q stands where it may not; it was not made by git", plain.Text(h.name, 80))
+			return Tag{}, at, nil, refuse(Broken, "the tag's header %q stands where it may not; it was not made by git", sanitize.Text(h.name, 80))
 		}
 	}
 	if len(list) != len(want) {
@@ -44,7 +44,7 @@ func parseTag(raw []byte) (tag Tag, at time.Time, body []byte, err error) {
 	if tag.Name, err = list[2].single(); err != nil {
 		return Tag{}, at, nil, err
 	}
-	if !strings.Contains(" commit tree blob tag ", " "+tag.Type+" ") || tag.Name == "" || tag.Name != plain.Text(tag.Name, 1000) || strings.ContainsAny(tag.Name, " ~^:?*[\\") {
+	if !strings.Contains(" commit tree blob tag ", " "+tag.Type+" ") || tag.Name == "" || tag.Name != sanitize.Text(tag.Name, 1000) || strings.ContainsAny(tag.Name, " ~^:?*[\\") {
 		return Tag{}, at, nil, refuse(Broken, "the tag's type or name is none that git allows; it was not made by git")
 	}
 	at, err = list[3].ident()

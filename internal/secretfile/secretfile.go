@@ -14,7 +14,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // Read reads a file that holds a secret, without the line end it may have. It is named by its absolute path, or by a
@@ -159,7 +159,7 @@ var errKeyAsName = errors.New("is a private key, not a path: write the key into 
 
 // Validate says why a file cannot be named so, or returns nil. It does not look whether it is there.
 func Validate(name string) error {
-	hasControl := strings.ContainsFunc(name, plain.IsControl)
+	hasControl := strings.ContainsFunc(name, sanitize.IsControl)
 	switch {
 	case !hasControl && (filepath.IsAbs(name) || IsBare(name)):
 		return nil

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // sealed is how sops writes an encrypted value. Only data may be long.
@@ -82,7 +82,7 @@ func place(path []byte) string {
 		return "a comment"
 	}
 	keys := strings.ReplaceAll(strings.TrimSuffix(string(path), ":"), ":", ".")
-	return fmt.Sprintf("a value at %q", plain.Message(keys, 100))
+	return fmt.Sprintf("a value at %q", sanitize.Message(keys, 100))
 }
 
 // open decrypts a scalar or a comment.

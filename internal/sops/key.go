@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // keySize is AES-256's.
@@ -63,7 +63,7 @@ func list(recipients []string) string {
 	const most, length = 5, 100
 	var names []string
 	for _, r := range recipients[:min(len(recipients), most)] {
-		names = append(names, plain.Message(r, length))
+		names = append(names, sanitize.Message(r, length))
 	}
 	if more := len(recipients) - most; more > 0 {
 		names = append(names, fmt.Sprintf("%d more", more))

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // Problem is one thing that is wrong with a document. As JSON it is what perch config check prints.
@@ -57,7 +57,7 @@ const maxLines = 50
 func LinesOf[P any](problems []P, line func(P) string) string {
 	lines := make([]string, len(problems))
 	for i, p := range problems {
-		lines[i] = plain.Middle(line(p), MaxLine)
+		lines[i] = sanitize.Middle(line(p), MaxLine)
 	}
 	if more := len(lines) - maxLines; more > 1 {
 		lines = append(lines[:maxLines], fmt.Sprintf("and %d more like these", more))

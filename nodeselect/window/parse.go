@@ -9,7 +9,7 @@ import (
 
 	"github.com/robfig/cron/v3"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
@@ -40,7 +40,7 @@ func parseSchedule(text string) (times, error) {
 	parsed, err := cron.ParseStandard(text)
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if err != nil {
-		return times{}, fmt.Errorf("%s is no schedule: %s; %s", short(text), plain.Middle(err.Error(), 200), likeSchedule)
+		return times{}, fmt.Errorf("%s is no schedule: %s; %s", short(text), sanitize.Middle(err.Error(), 200), likeSchedule)
 	} else if !ok {
 		return times{}, fmt.Errorf("%s is no schedule; %s", short(text), likeSchedule)
 	}
@@ -88,4 +88,4 @@ func parseZone(name string) (*time.Location, error) {
 }
 
 // short quotes what somebody has written, which may be as long as a file.
-func short(text string) string { return fmt.Sprintf("%q", plain.Middle(text, 100)) }
+func short(text string) string { return fmt.Sprintf("%q", sanitize.Middle(text, 100)) }

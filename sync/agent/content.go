@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -25,5 +25,5 @@ func contentID(commit *gitsrc.Commit, fleet nodeselect.Fleet) (string, error) {
 		return "", fmt.Errorf("encode the overlays of %s: %w", nodeselect.File, err)
 	}
 	sum := sha256.Sum256(append([]byte(files), overlays...))
-	return plain.Hash(hex.EncodeToString(sum[:])), nil
+	return sanitize.Hash(hex.EncodeToString(sum[:])), nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // folder watches staticPodPath. A watch can break, if the folder is replaced or the kernel's limits are reached. So it only speeds things up: each sync
@@ -83,7 +83,7 @@ func (f *folder) follow(ctx context.Context) {
 			settled = time.After(settling)
 		case <-settled:
 			settled = nil
-			pause.End(f.changed)
+			wait.End(f.changed)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/robfig/cron/v3"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // Pace says when Git is polled: on a schedule, with jitter so that a fleet spreads out, and with back-off while Git does not answer.
@@ -37,11 +37,11 @@ func (p *Pace) next(now time.Time, failed bool) time.Time {
 		interval := p.Schedule.Next(at).Sub(at)
 		p.waits = &backoff.ExponentialBackOff{InitialInterval: min(interval, slowest), MaxInterval: min(slowestInIntervals*interval, slowest), Multiplier: 2}
 	}
-	wait := p.waits.NextBackOff()
-	for later := now.Add(wait/2 + pause.Jitter(p.Random, wait)); at.Before(later); {
+	delay := p.waits.NextBackOff()
+	for later := now.Add(delay/2 + wait.Jitter(p.Random, delay)); at.Before(later); {
 		at = p.Schedule.Next(at)
 	}
 	return at.Add(p.jitter())
 }
 
-func (p *Pace) jitter() time.Duration { return pause.Jitter(p.Random, p.Jitter) }
+func (p *Pace) jitter() time.Duration { return wait.Jitter(p.Random, p.Jitter) }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -39,7 +39,7 @@ func (a *Agent) interruptible(ctx context.Context, q request, do func(context.Co
 
 // pollForFix cancels with errNewer once a revision can replace the failing change. Other nodes can object to it, unless this one goes alone.
 func (a *Agent) pollForFix(ctx context.Context, cancel context.CancelCauseFunc, alone bool) {
-	for pause.For(ctx, a.RollbackPoll) {
+	for wait.For(ctx, a.RollbackPoll) {
 		failing := a.Rollout.Failing()
 		if failing == nil {
 			continue

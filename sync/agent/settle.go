@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -56,7 +56,7 @@ func (a *Agent) publishRollback(ctx context.Context) (over func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var telling sync.WaitGroup
 	telling.Go(func() {
-		for again := a.Fleet.Settle(ctx, now); again > 0 && pause.For(ctx, again); {
+		for again := a.Fleet.Settle(ctx, now); again > 0 && wait.For(ctx, again); {
 			again = a.Fleet.Settle(ctx, now)
 		}
 	})
@@ -97,7 +97,7 @@ func (a *Agent) Told(ctx context.Context, outcome rollout.Outcome) bool {
 	}
 	a.Log.Info("making sure that the cluster knows that this node is done")
 	for !a.settles.IsZero() {
-		if !pause.For(ctx, time.Until(a.settles)) {
+		if !wait.For(ctx, time.Until(a.settles)) {
 			return false
 		}
 		a.settle(ctx)

@@ -13,7 +13,7 @@ import (
 	"github.com/robfig/cron/v3"
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
@@ -64,7 +64,7 @@ func (n balancedNode) Wait(ctx context.Context, want health.Want) error {
 	const deadline, soakSeconds = 5 * time.Minute, 30
 	healthySeconds := 0
 	for end := time.Now().Add(deadline); healthySeconds < soakSeconds; healthySeconds++ {
-		if !pause.For(ctx, time.Second) {
+		if !wait.For(ctx, time.Second) {
 			return context.Cause(ctx)
 		}
 		if n.isHealthy(want) {

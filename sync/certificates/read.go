@@ -15,7 +15,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // The bounds of what is read. A control plane names some fifteen files, and a system's bundle of authorities has 250 KB.
@@ -65,7 +65,7 @@ func (r *reader) read(from source, file string) {
 		return
 	}
 	if err != nil {
-		c.Problem = plain.Message(err.Error(), 500)
+		c.Problem = sanitize.Message(err.Error(), 500)
 	}
 	r.found = append(r.found, c)
 }

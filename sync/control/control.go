@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -57,7 +57,7 @@ const maxReason = 200
 
 // Hold blocks new changes of the node, or those that touch a Pod (namespace/name; a name alone is of kube-system).
 func (n Node) Hold(pod, reason string) (Done, error) {
-	reason = plain.Text(reason, maxReason)
+	reason = sanitize.Text(reason, maxReason)
 	if pod == "" {
 		return n.holdNode(reason)
 	}
@@ -169,7 +169,7 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Done
 	if change := stored.InProgress; change != nil && change.RolledBack() && !change.Back.Asked && change.To.Digest == target.Digest {
 		return Done{}, &ConflictError{fmt.Sprintf("the node is just rolling back revision %s: %s; if you want it all the same: wait until that is done, then perch retry %s", target.Short(), change.Back.Reason, target.Short())}
 	}
-	reason = plain.Text(reason, maxReason)
+	reason = sanitize.Text(reason, maxReason)
 	done, err := n.change(func(h *state.Holds) {
 		var before state.Hold
 		if h.Node != nil && h.Node.Revision == target.Digest {

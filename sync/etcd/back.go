@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // ErrUnknown says that it is not known how to reach the member.
@@ -31,7 +31,7 @@ func (e *Etcd) Back(ctx context.Context, pod *corev1.Pod, alive func()) error {
 		if ctx.Err() == nil { // else the error is only the cancellation
 			missing = now
 		}
-		if !pause.For(ctx, pace) {
+		if !wait.For(ctx, pace) {
 			return fmt.Errorf("etcd's member of Pod %s is not back: %w", podName(pod), missing)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // memberState is the state of this node's member.
@@ -44,7 +44,7 @@ func (e *Etcd) settle(ctx context.Context, a access) (memberState, error) {
 		if time.Now().After(end) {
 			return unclear, fmt.Errorf("ask etcd: the member at %s comes and goes; it was looked at for %s and is left as it is until that ends", a.endpoint, 3*e.config.Timeout)
 		}
-		if !pause.For(ctx, pace) {
+		if !wait.For(ctx, pace) {
 			return unclear, fmt.Errorf("ask etcd at %s: %w", a.endpoint, ctx.Err())
 		}
 	}

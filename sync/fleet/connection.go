@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // connection holds the client between requests if the next one comes soon, since a handshake costs more than most requests. After a failure it backs
@@ -53,12 +53,12 @@ func (l *connection) answered(next time.Duration) {
 // failed returns when to try again.
 func (l *connection) failed(err error, now time.Time) time.Duration {
 	l.close()
-	wait := min(firstBack<<min(l.failures, 10), longestBack)
-	wait = max(wait/2+pause.Jitter(l.random, wait/2), retryAfter(err))
+	delay := min(firstBack<<min(l.failures, 10), longestBack)
+	delay = max(delay/2+wait.Jitter(l.random, delay/2), retryAfter(err))
 	l.failures++
 	l.err = err
-	l.back = now.Add(wait)
-	return wait
+	l.back = now.Add(delay)
+	return delay
 }
 
 // holdsBack returns the rest of the back-off, or 0.
@@ -72,7 +72,7 @@ func (l *connection) holdsBack(now time.Time) time.Duration {
 
 // jitter returns a random delay to add to a wait.
 func (l *connection) jitter(after time.Duration) time.Duration {
-	return pause.Jitter(l.random, min(after/4, mostJitter)+time.Second/4)
+	return wait.Jitter(l.random, min(after/4, mostJitter)+time.Second/4)
 }
 
 const mostJitter = 5 * time.Second

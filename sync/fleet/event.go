@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // The bounds of an Event's fields: pkg/apis/core/validation/events.go.
@@ -60,7 +60,7 @@ func (c *client) event(e Event) eventsv1.Event {
 		Reason:              e.Reason,
 		// The UID is the name, as in the kubelet's own Events: kubectl describe node looks for both.
 		Regarding: corev1.ObjectReference{APIVersion: "v1", Kind: "Node", Name: c.Node, UID: types.UID(c.Node)},
-		Note:      plain.Message(e.Message, mostNote),
+		Note:      sanitize.Message(e.Message, mostNote),
 		Type:      kind,
 	}
 }

@@ -11,7 +11,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -187,7 +187,7 @@ func again(change func() error) error {
 
 // bounded keeps what a person writes in a Lease's annotations on one line, and short.
 func bounded(m rule.Mark) rule.Mark {
-	m.By, m.Reason = plain.Text(m.By, mostMessage), plain.Text(m.Reason, mostMessage)
+	m.By, m.Reason = sanitize.Text(m.By, mostMessage), sanitize.Text(m.Reason, mostMessage)
 	m.Time = m.Time.UTC()
 	return m
 }

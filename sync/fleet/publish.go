@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -66,7 +66,7 @@ func forPeople(s status.Standing) map[string]string {
 		return map[string]string{}
 	}
 	return map[string]string{AnnotationOutcome: s.Outcome, AnnotationCommit: s.Confirmed.Commit, AnnotationDigest: s.Confirmed.Digest,
-		AnnotationSince: s.Since.UTC().Format(time.RFC3339), AnnotationMessage: plain.Message(s.Message, mostMessage)}
+		AnnotationSince: s.Since.UTC().Format(time.RFC3339), AnnotationMessage: sanitize.Message(s.Message, mostMessage)}
 }
 
 func commitOf(revision *state.Origin) string {
@@ -89,7 +89,7 @@ func waitsFor(now status.Node) string {
 
 // brief is a block whose reason has a bounded length.
 func brief(block rule.Block) rule.Block {
-	block.Reason = plain.Message(block.Reason, mostMessage)
+	block.Reason = sanitize.Message(block.Reason, mostMessage)
 	return block
 }
 
@@ -98,7 +98,7 @@ func newest(records []state.Record) []Change {
 	const few, mostReason = 5, 200
 	changes := []Change{}
 	for _, r := range records[max(0, len(records)-few):] {
-		change := Change{Commit: r.Commit, Outcome: r.Outcome, Started: r.Started, Ended: r.Ended, Reason: plain.Message(r.Reason, mostReason)}
+		change := Change{Commit: r.Commit, Outcome: r.Outcome, Started: r.Started, Ended: r.Ended, Reason: sanitize.Message(r.Reason, mostReason)}
 		if r.Away != nil {
 			change.Away = float64(r.Away.Total)
 		}

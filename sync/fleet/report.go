@@ -8,7 +8,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -34,7 +34,7 @@ func (t *Cluster) Report(standing status.Standing, events ...Event) {
 	t.standing = standing
 	t.events = append(t.events, events...)
 	t.events = slices.Clone(t.events[max(0, len(t.events)-mostEvents):])
-	pause.End(t.wake)
+	wait.End(t.wake)
 }
 
 // Serve sends what Report has queued, until the context ends. It then takes one more second for what it has not tried yet. Nothing of it runs after it
@@ -75,8 +75,8 @@ func (t *Cluster) Serve(ctx context.Context) {
 		} else {
 			t.config.Log.WithError(err).Debug("the cluster could not be told what becomes of this node; it is tried again")
 		}
-		wait := waits.NextBackOff()
-		if !pause.For(ctx, max(wait/2+pause.Jitter(t.config.Random, wait), retryAfter(err))) {
+		delay := waits.NextBackOff()
+		if !wait.For(ctx, max(delay/2+wait.Jitter(t.config.Random, delay), retryAfter(err))) {
 			return
 		}
 	}

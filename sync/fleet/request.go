@@ -15,7 +15,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
@@ -94,7 +94,7 @@ func (c *client) send(request *http.Request, path string, to any) error {
 	failure := &statusError{code: response.StatusCode, text: fmt.Sprintf("%s %s: %d %s", method, path, response.StatusCode, http.StatusText(response.StatusCode))}
 	var status metav1.Status
 	if decode(said, &status) == nil && status.Message != "" {
-		failure.text += ": " + plain.Message(status.Message, 500)
+		failure.text += ": " + sanitize.Message(status.Message, 500)
 	}
 	if seconds, err := strconv.Atoi(response.Header.Get("Retry-After")); err == nil {
 		failure.after = min(max(0, time.Duration(min(seconds, 3600))*time.Second), longestRetryAfter)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -43,7 +43,7 @@ func (t *Cluster) rolledBack(running string, block *rule.Block, now time.Time) [
 		i := slices.IndexFunc(next, func(r rule.RolledBack) bool { return r.Commit == block.Commit })
 		if i < 0 || !block.Time.Equal(next[i].Time) || !block.Until.Equal(next[i].Until) {
 			last := rule.RolledBack{Block: *block}
-			last.Reason, last.Replaced, last.Since = plain.Message(block.Reason, mostWhy), false, block.Time
+			last.Reason, last.Replaced, last.Since = sanitize.Message(block.Reason, mostWhy), false, block.Time
 			if i >= 0 {
 				last.Since = next[i].Since
 				next = slices.Delete(next, i, i+1)

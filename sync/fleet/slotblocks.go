@@ -9,7 +9,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -50,7 +50,7 @@ func writeBlocked(l *coordinationv1.Lease, all []rule.BlockedBy) {
 	}
 	newest := all[0]
 	for _, block := range all[1:min(len(all), mostBlocked)] {
-		block.Reason = plain.Message(block.Reason, mostWhy)
+		block.Reason = sanitize.Message(block.Reason, mostWhy)
 		newest.Before = append(newest.Before, block)
 	}
 	annotate(l, AnnotationBlocked, text(newest))

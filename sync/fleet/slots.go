@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -101,7 +101,7 @@ func (t *Cluster) acquire(ctx context.Context, now status.Node, etcd bool) error
 			return found.No
 		}
 	}
-	t.config.Log.WithField("group", want.Place.Group.Name).WithField("commit", plain.Hash(want.Commit)).Info("this node holds a rollout slot")
+	t.config.Log.WithField("group", want.Place.Group.Name).WithField("commit", sanitize.Hash(want.Commit)).Info("this node holds a rollout slot")
 	return nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -40,7 +40,7 @@ func (p part) nameAndRelease() string {
 		return p.String()
 	}
 	if _, digest, isPinned := strings.Cut(p.image, "@sha256:"); isPinned {
-		return p.name + " sha256:" + plain.Hash(digest)
+		return p.name + " sha256:" + sanitize.Hash(digest)
 	}
 	return p.name
 }

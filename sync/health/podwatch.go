@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	podsv1alpha1 "k8s.io/kubelet/pkg/apis/pods/v1alpha1"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // podWatch mirrors the kubelet's Pods: by its Pods API (on by default from Kubernetes 1.37, KEP-4188), which is watched,
@@ -57,7 +57,7 @@ func (n *Node) watchPods(ctx context.Context) *podWatch {
 			} else {
 				watch.down(err, 0)
 			}
-			pause.For(ctx, lookInterval/2)
+			wait.For(ctx, lookInterval/2)
 		}
 	}()
 	return watch
@@ -93,7 +93,7 @@ func (w *podWatch) follow(ctx context.Context, client podsv1alpha1.PodsClient) e
 func (w *podWatch) take(event *podsv1alpha1.WatchPodsEvent, first bool) error {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	defer pause.End(w.changed)
+	defer wait.End(w.changed)
 	if first {
 		w.pods, w.synced = map[types.UID]*corev1.Pod{}, false
 	}
@@ -120,7 +120,7 @@ func (w *podWatch) take(event *podsv1alpha1.WatchPodsEvent, first bool) error {
 func (w *podWatch) replace(pods []*corev1.Pod) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	defer pause.End(w.changed)
+	defer wait.End(w.changed)
 	if w.synced && w.source == byPodsAPI {
 		w.broken = true
 	}
@@ -146,11 +146,11 @@ func (w *podWatch) down(err error, source evidence) {
 		source = byRuntime
 	}
 	w.pods, w.synced, w.err, w.source, w.shutdown = map[types.UID]*corev1.Pod{}, false, err, source, nil
-	pause.End(w.changed)
+	wait.End(w.changed)
 }
 
 // next waits for news of the Pods, and no longer than until the next look. It reports false if the context ended first.
-func (w *podWatch) next(ctx context.Context) bool { return pause.Until(ctx, lookInterval, w.changed) }
+func (w *podWatch) next(ctx context.Context) bool { return wait.Until(ctx, lookInterval, w.changed) }
 
 // shown is what the Pods can be judged by at the moment; 0 while that is not known.
 func (w *podWatch) shown() evidence {

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health/probe"
 )
@@ -79,7 +79,7 @@ func (n *Node) Report(ctx context.Context, set render.Manifests) (Report, error)
 	l.begin(asking, n, set)
 	kubelet := n.askKubelet(bounded, asking, l)
 	now := n.glance(bounded, l, set, kubelet)
-	for now.unsure && pause.For(bounded, n.limits.ask/10) {
+	for now.unsure && wait.For(bounded, n.limits.ask/10) {
 		next := n.glance(bounded, l, set, kubelet)
 		// Else the round was cut short. A server's own timeout may arrive just before the context's.
 		if over, _ := bounded.Deadline(); bounded.Err() == nil && time.Now().Before(over) {
@@ -180,5 +180,5 @@ func oneLine(err error) string {
 	if err == nil {
 		return ""
 	}
-	return plain.Message(err.Error(), 500)
+	return sanitize.Message(err.Error(), 500)
 }

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -60,5 +60,5 @@ func (p *PodReport) runsPod(pod *corev1.Pod) {
 // digestOf reads an annotation that anybody may have written.
 func digestOf(annotations map[string]string) string {
 	const digits = 64
-	return plain.Text(render.StampOf(annotations).Digest, digits)
+	return sanitize.Text(render.StampOf(annotations).Digest, digits)
 }

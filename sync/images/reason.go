@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // maxReason bounds what an error repeats of a registry's answer, in bytes.
@@ -15,7 +15,7 @@ const maxReason = 1000
 // reason is what the runtime says, fit for a log: on one line, without the secrets that URLs carry, and without what differs from
 // try to try although the cause is the same.
 func reason(err error, secrets ...string) string {
-	text := plain.OneLine(status.Convert(err).Message())
+	text := sanitize.OneLine(status.Convert(err).Message())
 	text = address.ReplaceAllStringFunc(text, withoutSecrets)
 	text = query.ReplaceAllString(text, "")
 	text = bearer.ReplaceAllString(text, "$1 …")
@@ -25,7 +25,7 @@ func reason(err error, secrets ...string) string {
 	for _, changing := range changes {
 		text = changing.what.ReplaceAllString(text, changing.by)
 	}
-	return plain.Middle(text, maxReason)
+	return sanitize.Middle(text, maxReason)
 }
 
 var (

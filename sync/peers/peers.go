@@ -17,7 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/health"
@@ -223,7 +223,7 @@ func (t *Tracker) isLocalDown(ctx context.Context, url string) bool {
 		if time.Since(t.localUnreadySince) >= localDownAfter {
 			return true
 		}
-		if !pause.For(ctx, time.Second) {
+		if !wait.For(ctx, time.Second) {
 			return false
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/peers"
@@ -50,7 +50,7 @@ func (n network) RoundTrip(request *http.Request) (*http.Response, error) {
 type cluster struct {
 	t        *testing.T
 	servers  network
-	kubelets []*simulated.Kubelet
+	kubelets []*fakes.Kubelet
 	inPlace  render.Manifests
 	config   peers.Config
 	tracker  *peers.Tracker
@@ -71,18 +71,18 @@ func runCluster(t *testing.T, name string, nodes int, test func(*testing.T, *clu
 		synctest.Test(t, func(t *testing.T) {
 			c := &cluster{t: t, servers: network{local: 200, second: 200, third: 200}}
 			c.inPlace = render.Manifests{manifest(t, "etcd", "--listen-client-urls=http://127.0.0.1:2379"), manifest(t, "kube-apiserver", "--v=1")}
-			members := &simulated.Etcd{}
+			members := &fakes.Etcd{}
 			for range nodes {
 				dir := t.TempDir()
 				if err := os.WriteFile(filepath.Join(dir, "etcd.yaml"), c.inPlace[0].Data, 0o600); err != nil {
 					t.Fatal(err)
 				}
-				kubelet := simulated.NewKubelet(dir)
+				kubelet := fakes.NewKubelet(dir)
 				kubelet.Pods()
 				members.Add(kubelet, "etcd.yaml")
 				c.kubelets = append(c.kubelets, kubelet)
 			}
-			c.config = peers.Config{Etcd: etcd.New(etcd.Config{Dial: simulated.Refuse, Connect: members.Connect(0)}), Transport: c.servers, File: filepath.Join(t.TempDir(), "peers.json")}
+			c.config = peers.Config{Etcd: etcd.New(etcd.Config{Dial: fakes.Refuse, Connect: members.Connect(0)}), Transport: c.servers, File: filepath.Join(t.TempDir(), "peers.json")}
 			c.restart()
 			time.Sleep(2*sliceRound - time.Duration(time.Now().UnixNano())%sliceRound)
 			test(t, c)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
@@ -96,7 +96,7 @@ func (r *Rollout) renewMirror(ctx context.Context, manifest render.Manifest) err
 		if err := r.touch(manifest); err != nil {
 			return err
 		}
-		if !pause.For(ctx, renewPause<<i) {
+		if !wait.For(ctx, renewPause<<i) {
 			return context.Cause(ctx)
 		}
 		if next, _, err := r.Mirrors.Find(ctx, manifest); err == nil && next != "" && next != uid {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/state"
@@ -97,7 +97,7 @@ func (r *Rollout) unseen(ctx context.Context, inPlace render.Manifests) error {
 		if err == nil || errors.Is(err, health.ErrInitialising) || try == 3 {
 			return err
 		}
-		if !pause.For(ctx, 2*time.Second) {
+		if !wait.For(ctx, 2*time.Second) {
 			return context.Cause(ctx)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 )
@@ -63,10 +63,10 @@ func (r *Rollout) checkStandIns(ctx context.Context) time.Time {
 	return s.check(ctx)
 }
 
-// pause is pause.For with stand-in checks.
+// pause is wait.For with stand-in checks.
 func (r *Rollout) pause(ctx context.Context, duration time.Duration) {
 	end := time.Now().Add(duration)
-	r.block(ctx, func() { pause.For(ctx, time.Until(end)) })
+	r.block(ctx, func() { wait.For(ctx, time.Until(end)) })
 }
 
 // waitForHealth is Node.Wait with stand-in checks.

@@ -16,7 +16,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/perch-gitops/perch/internal/durable"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -93,7 +93,7 @@ func byFile(path string) *Hold {
 		text := make([]byte, 4*maxReason)
 		n, _ := file.Read(text)
 		line, _, _ := strings.Cut(strings.TrimSpace(string(text[:n])), "\n")
-		hold.Reason = plain.Text(line, maxReason)
+		hold.Reason = sanitize.Text(line, maxReason)
 	}
 	return hold
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // repository is one that a real git serves.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // BenchmarkApply takes the time from the trigger, when the commit is pushed, to the last of five manifests in the folder:

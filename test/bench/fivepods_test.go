@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // The five Pods are the example's control plane and a load balancer, in an overlay on the example's own.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // manyOverlays is a fleet of sites: an overlay each, all on the example's base. One of them is this node's.

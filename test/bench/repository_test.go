@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // newRepository has the example fleet in its work tree, not committed yet.

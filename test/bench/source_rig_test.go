@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/test/gitrig"
 )
 

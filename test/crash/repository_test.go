@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // commits are what Git may say, by the name of the commit. In "bad" the Pod web takes over the host port of the Pod old:

@@ -1,4 +1,4 @@
-// Package gitrig has what a measurement of perch's source needs besides internal/gittest: repositories with as much history
+// Package gitrig has what a measurement of perch's source needs besides internal/testing/gittest: repositories with as much history
 // and as many refs as wanted, an SSH server that counts the bytes on its wire, and a program that links gitsrc alone.
 package gitrig
 
@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // filesAFolder is how many manifests lie in one folder of a History.

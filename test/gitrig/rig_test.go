@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // Both servers have to give git and gitsrc the same commits, and count: a measurement rests on it.

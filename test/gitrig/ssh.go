@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // ServeSSH serves a repository with OpenSSH's server, behind a relay that counts. The environment lets git in, and names the

@@ -3,7 +3,7 @@ package monitoring
 import (
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // fleet is a repository with one Pod.

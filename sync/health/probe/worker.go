@@ -10,7 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // worker probes one container as the kubelet does (pkg/kubelet/prober/worker.go): first by its startup probe, until that
@@ -35,7 +35,7 @@ func (w *worker) run(ctx context.Context) {
 func (w *worker) probe(ctx context.Context, name string, spec *corev1.Probe, untilSuccess bool) bool {
 	period := w.begin(name, spec)
 	delay := time.Duration(spec.InitialDelaySeconds) * time.Second
-	if !pause.For(ctx, min(delay-time.Since(w.target.Created), delay)) {
+	if !wait.For(ctx, min(delay-time.Since(w.target.Created), delay)) {
 		return false
 	}
 	ticker := time.NewTicker(period)

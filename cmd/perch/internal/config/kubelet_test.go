@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 func TestTheRunningKubeletTakesPrecedenceOverItsFiles(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/peers"
 )
@@ -25,7 +25,7 @@ type restartLog struct {
 }
 
 func (n *simNode) newPeerTracker(members *etcd.Etcd, stateDir string) *peers.Tracker {
-	servers := simulated.APIServers{File: apiServerFile, Local: n.index}
+	servers := fakes.APIServers{File: apiServerFile, Local: n.index}
 	for _, node := range n.world.nodes {
 		servers.Kubelets = append(servers.Kubelets, node.kubelet)
 	}
@@ -35,7 +35,7 @@ func (n *simNode) newPeerTracker(members *etcd.Etcd, stateDir string) *peers.Tra
 
 // probeRecorder notes when a node has last probed an API server of another node that was not ready.
 type probeRecorder struct {
-	servers simulated.APIServers
+	servers fakes.APIServers
 	node    *simNode
 }
 

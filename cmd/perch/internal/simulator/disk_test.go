@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -86,7 +86,7 @@ func (n *simNode) ages() {
 		n.world.commits.Store(commit, old)
 		revision := state.Revision{Origin: state.Origin{Commit: commit, Subject: "long ago", Time: time.Now().Add(time.Duration(i-2000) * time.Hour)}}
 		for _, pod := range slices.Sorted(maps.Keys(old)) {
-			manifest, err := simulated.Parse(pod+".yaml", []byte(manifestOf(pod, old[pod])))
+			manifest, err := fakes.Parse(pod+".yaml", []byte(manifestOf(pod, old[pod])))
 			if pod == withFiles {
 				manifest, err = mountedOf(old[pod])
 			}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
-	"github.com/perch-gitops/perch/internal/pause"
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
 )
 
@@ -84,13 +84,13 @@ func (n *simNode) ask() {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	if n.process != nil {
-		pause.End(n.process.asked)
+		wait.End(n.process.asked)
 	}
 }
 
 // deleted says in the cluster that the machine is gone for good.
 func (n *simNode) deleted() {
-	n.world.cluster.Delete(simulated.Nodes + "/" + n.name)
+	n.world.cluster.Delete(fakes.Nodes + "/" + n.name)
 	n.loseSlot()
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
@@ -147,7 +147,7 @@ func (w *world) retryCommit(commit string) {
 
 // fleet is how an operator reaches it.
 func (w *world) fleet() fleet.Config {
-	return fleet.Config{Namespace: "perch-system", Transport: simulated.Network{To: w.cluster, Takes: 4 * time.Millisecond, Fate: func(*http.Request) simulated.Fate { return simulated.Fate{Lost: !w.answers()} }}}
+	return fleet.Config{Namespace: "perch-system", Transport: fakes.Network{To: w.cluster, Takes: 4 * time.Millisecond, Fate: func(*http.Request) fakes.Fate { return fakes.Fate{Lost: !w.answers()} }}}
 }
 
 // resume ends all pauses.
@@ -170,5 +170,5 @@ func (n *simNode) stopKubelet(off bool) {
 	}
 	n.mutex.Unlock()
 	n.kubelet.Stop(off)
-	n.world.cluster.Patch(simulated.Nodes+"/"+n.name, map[string]any{"status": map[string]any{"conditions": []any{map[string]any{"type": "Ready", "status": map[bool]string{true: "Unknown", false: "True"}[off]}}}})
+	n.world.cluster.Patch(fakes.Nodes+"/"+n.name, map[string]any{"status": map[string]any{"conditions": []any{map[string]any{"type": "Ready", "status": map[bool]string{true: "Unknown", false: "True"}[off]}}}})
 }

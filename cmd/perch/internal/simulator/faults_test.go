@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 )
 
 // faults are those of what surrounds a node's agent. The node's mutex guards them.
@@ -37,7 +37,7 @@ func (n *simNode) inject(change func(*faults)) {
 }
 
 // asksAPIServer says whether the API server gets a request of an agent, and the agent the answer.
-func (p *process) asksAPIServer(r *http.Request) simulated.Fate {
+func (p *process) asksAPIServer(r *http.Request) fakes.Fate {
 	n := p.node
 	up := n.world.answers()
 	n.mutex.Lock()
@@ -51,11 +51,11 @@ func (p *process) asksAPIServer(r *http.Request) simulated.Fate {
 	if !up {
 		n.unserved = time.Now()
 	}
-	return simulated.Fate{Lost: !up || n.cut || p.dead || flaky && n.asked%n.loses == 0, Unanswered: unheard || flaky && n.asked%n.loses == n.loses/2, Late: n.late}
+	return fakes.Fate{Lost: !up || n.cut || p.dead || flaky && n.asked%n.loses == 0, Unanswered: unheard || flaky && n.asked%n.loses == n.loses/2, Late: n.late}
 }
 
 // notifies says that nobody hears of a dead agent any more.
-func (p *process) notifies(*http.Request) simulated.Fate { return simulated.Fate{Lost: p.isDead()} }
+func (p *process) notifies(*http.Request) fakes.Fate { return fakes.Fate{Lost: p.isDead()} }
 
 // isAlone is asked at each poll.
 func (n *simNode) isAlone() bool {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/fleet"
 )
 
@@ -177,7 +177,7 @@ var clusterEvents = []happening{
 		n.inject(func(f *faults) { f.flaky, f.loses = time.Now().Add(time.Duration(1+e.a%20)*time.Minute), 3+e.b%10 })
 	}},
 	{what: "reach the API server late", many: true, odds: 2, on: func(_ *world, n *simNode, e event) {
-		n.inject(func(f *faults) { f.late = simulated.Latest / 1000 * time.Duration(e.a) })
+		n.inject(func(f *faults) { f.late = fakes.Latest / 1000 * time.Duration(e.a) })
 	}},
 	{what: "not hear whether a change was made in the cluster", many: true, odds: 3, on: func(_ *world, n *simNode, e event) {
 		n.inject(func(f *faults) { f.changes = 1 + e.a%6 })

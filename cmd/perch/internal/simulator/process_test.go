@@ -17,7 +17,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
@@ -210,7 +210,7 @@ func (n *simNode) live() {
 		return
 	}
 	defer store.Close() //nolint:errcheck // the lock goes with the file
-	store.HoldFile, store.Parse = n.holdFile(), simulated.Parse
+	store.HoldFile, store.Parse = n.holdFile(), fakes.Parse
 	store.MaxRecords = w.begin.maxRecords
 	source, err := w.git.Source(n.isAlone)
 	if err != nil {
@@ -219,14 +219,14 @@ func (n *simNode) live() {
 	}
 	defer source.Close()
 	folder := manifestdir.New(dir)
-	folder.Parse, folder.Text = simulated.Parse, simulated.Text
+	folder.Parse, folder.Text = fakes.Parse, fakes.Text
 	if w.inodes {
 		folder.Changes = n.kubelet.Changes
 	}
-	r := &rollout.Rollout{Dir: folder, History: store, Log: log, Node: machineOf{Kubelet: n.kubelet}, Mirrors: simulated.Mirrors{Of: n.kubelet},
+	r := &rollout.Rollout{Dir: folder, History: store, Log: log, Node: machineOf{Kubelet: n.kubelet}, Mirrors: fakes.Mirrors{Of: n.kubelet},
 		Volumes: rollout.Volumes{Dir: volumes.New(files), InUse: n.kubelet.Volumes}}
 	a := &agent.Agent{Node: nodeselect.Node{Name: n.name}, Source: source, Rollout: r, History: store, Log: log, RollbackPoll: assembly.RollbackPoll, Watch: n.watch, Render: source.Render}
-	members := etcd.New(etcd.Config{Dir: filepath.Join(stored, "etcd"), Log: log, Dial: simulated.Refuse, Connect: w.etcd.Connect(n.index)})
+	members := etcd.New(etcd.Config{Dir: filepath.Join(stored, "etcd"), Log: log, Dial: fakes.Refuse, Connect: w.etcd.Connect(n.index)})
 	assembly.UseEtcd(r, members, 2*time.Minute, log, func(string) {}, assembly.Hooks{})
 	r.Peers = n.newPeerTracker(members, stored)
 	ctx, cancel := context.WithCancel(w.ctx)
@@ -248,9 +248,9 @@ func (n *simNode) live() {
 func (p *process) tells(ctx context.Context, state string, log logrus.FieldLogger) func() {
 	n := p.node
 	notifier := notices.New([]notices.Config{{URL: "https://hooks.example.com/", Events: notices.Kinds}}, notices.Options{Node: n.name, Version: "v0", Dir: state, Log: log, Result: func(string) {},
-		Transport: simulated.Network{To: http.HandlerFunc(n.hear), Takes: n.takes(3100 * time.Microsecond), Fate: p.notifies}})
-	loop := simulated.Network{To: http.HandlerFunc(n.serve), Takes: n.takes(5 * time.Millisecond), Fate: p.asksAPIServer}
-	beside := simulated.Network{To: n.world.cluster, Takes: n.takes(7300 * time.Microsecond), Fate: p.asksAPIServer}
+		Transport: fakes.Network{To: http.HandlerFunc(n.hear), Takes: n.takes(3100 * time.Microsecond), Fate: p.notifies}})
+	loop := fakes.Network{To: http.HandlerFunc(n.serve), Takes: n.takes(5 * time.Millisecond), Fate: p.asksAPIServer}
+	beside := fakes.Network{To: n.world.cluster, Takes: n.takes(7300 * time.Microsecond), Fate: p.asksAPIServer}
 	speaks := fleet.Config{Node: n.name, Namespace: "perch-system", Version: "v0", Log: log, Transport: twoWays{loop, beside}, Random: n.chance(1)}
 	var cluster *fleet.Cluster
 	if n.world.hasSlots() {
@@ -271,7 +271,7 @@ func (p *process) tells(ctx context.Context, state string, log logrus.FieldLogge
 }
 
 // twoWays carries what an agent's loop asks of the API server, and the Events that are told beside it.
-type twoWays struct{ loop, beside simulated.Network }
+type twoWays struct{ loop, beside fakes.Network }
 
 func (a twoWays) RoundTrip(r *http.Request) (*http.Response, error) {
 	if strings.HasSuffix(r.URL.Path, "/events") {
@@ -283,7 +283,7 @@ func (a twoWays) RoundTrip(r *http.Request) (*http.Response, error) {
 // machineOf is a simulated kubelet of which nothing else is known.
 type machineOf struct {
 	unknown
-	*simulated.Kubelet
+	*fakes.Kubelet
 }
 
 func (machineOf) Notice(context.Context, render.Manifests) {} // the kubelet's own says that its folder has changed

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -65,7 +65,7 @@ func (n *simNode) begins(p *process, file string) {
 	if begun != "" && !w.git.Descends(inProgress.To.Commit, begun) {
 		w.fault("accepted: node %s begins commit %s, which does not descend from %s", n.name, inProgress.To.Commit, begun)
 	}
-	if accepted, err := p.agent.History.Accepted(simulated.Main); err == nil && !w.git.Descends(accepted.Commit, inProgress.To.Commit) {
+	if accepted, err := p.agent.History.Accepted(fakes.Main); err == nil && !w.git.Descends(accepted.Commit, inProgress.To.Commit) {
 		w.fault("accepted: node %s begins commit %s, and has accepted %s", n.name, inProgress.To.Commit, accepted.Commit)
 	}
 	w.mutex.Lock()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -21,7 +21,7 @@ type simNode struct {
 	world    *world
 	index    int
 	name     string
-	kubelet  *simulated.Kubelet
+	kubelet  *fakes.Kubelet
 	life     atomic.Int64 // counts the agents that have died
 	changed  chan struct{}
 	pods     int          // how many ran before the last write
@@ -70,7 +70,7 @@ func newSimNode(w *world, index int, name string) *simNode {
 	if w.begin.first {
 		n.inherits()
 	}
-	n.kubelet = simulated.NewKubelet(n.folder())
+	n.kubelet = fakes.NewKubelet(n.folder())
 	n.kubelet.Inodes = w.inodes
 	n.kubelet.Needs, n.kubelet.Slower = w.needs, []time.Duration{1013, 1729, 2351}[index]*time.Microsecond // which have nothing in common
 	w.etcd.Add(n.kubelet, "etcd.yaml")

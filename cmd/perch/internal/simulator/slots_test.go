@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -160,7 +160,7 @@ func (n *simNode) comes(inProgress state.Transaction) {
 	first.mutex.Lock()
 	defer first.mutex.Unlock()
 	ran := first.ran[inProgress.To.Commit] || stored.Confirmed != nil && stored.Confirmed.Commit == inProgress.To.Commit
-	if !ran && n.world.cluster.Label(simulated.Nodes+"/"+first.name, "perch/group") != "" && !first.off && !first.gone && time.Since(first.missed) > 10*time.Minute {
+	if !ran && n.world.cluster.Label(fakes.Nodes+"/"+first.name, "perch/group") != "" && !first.off && !first.gone && time.Since(first.missed) > 10*time.Minute {
 		n.world.fault("order: node %s begins commit %s before %s runs it, whose group comes first", n.name, inProgress.To.ShortCommit(), first.name)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -33,7 +33,7 @@ func mountedOf(version string) (render.Manifest, error) {
 	folder := filesOf(version)
 	text := strings.Replace(manifestOf(withFiles, version), "annotations: {", fmt.Sprintf("annotations: {%s: %q, ", configmap.Annotation, folder.Digest()), 1)
 	text += fmt.Sprintf("    volumeMounts: [{name: v, mountPath: /v, readOnly: true}]\n  volumes: [{name: v, hostPath: {path: %s, type: Directory}}]\n", folder.Path())
-	manifest, err := simulated.Parse(withFiles+".yaml", []byte(text))
+	manifest, err := fakes.Parse(withFiles+".yaml", []byte(text))
 	manifest.Volumes = []configmap.Folder{folder}
 	return manifest, err
 }

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/durable"
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -28,9 +28,9 @@ type world struct {
 	inodes  bool // each file on the disks has one that no other has had
 	begin   start
 	began   time.Time
-	git     *simulated.Git
-	etcd    *simulated.Etcd
-	cluster *simulated.Cluster
+	git     *fakes.Git
+	etcd    *fakes.Etcd
+	cluster *fakes.Cluster
 	nodes   []*simNode
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -125,11 +125,11 @@ func startOf(seed uint64) start {
 func newWorld(t *testing.T, l *lab, begin start, aloud bool) *world {
 	begin.groups = cmp.Or(begin.groups, oneFirst)
 	disks, commits := l.place()
-	w := &world{t: t, root: disks, aloud: aloud, inodes: l.inMemory, begin: begin, began: time.Now(), git: simulated.NewGit(commits), etcd: &simulated.Etcd{}, content: begin.content, pushed: begin.content, paused: map[string]time.Time{}}
+	w := &world{t: t, root: disks, aloud: aloud, inodes: l.inMemory, begin: begin, began: time.Now(), git: fakes.NewGit(commits), etcd: &fakes.Etcd{}, content: begin.content, pushed: begin.content, paused: map[string]time.Time{}}
 	w.restarts.stoppedAt = map[*simNode]time.Time{}
 	w.ctx, w.cancel = context.WithCancel(t.Context())
 	names := []string{"n1", "n2", "n3"}[:begin.nodes]
-	w.cluster = simulated.NewCluster(names...)
+	w.cluster = fakes.NewCluster(names...)
 	worlds.Store(filepath.Base(w.root), w)
 	for i, name := range names {
 		w.nodes = append(w.nodes, newSimNode(w, i, name))
@@ -144,7 +144,7 @@ func newWorld(t *testing.T, l *lab, begin start, aloud bool) *world {
 func (w *world) end() {
 	w.cancel()
 	w.running.Wait()
-	time.Sleep(simulated.Latest) // what is on its way arrives
+	time.Sleep(fakes.Latest) // what is on its way arrives
 	worlds.Delete(filepath.Base(w.root))
 	os.RemoveAll(w.root) //nolint:errcheck // the test's own folder goes, too
 }
@@ -213,7 +213,7 @@ func (w *world) files() map[string]string {
 	}
 	files["perch.yaml"] = fmt.Sprintf(fleetFile, strings.Join(overlays, ", "), w.begin.groups, atOnce)
 	if w.letsPod() != "" {
-		files["perch.yaml"] += fmt.Sprintf("overrides: [{guard: ForeignFile, of: %s.yaml%s}]\n", w.letsPod(), simulated.Backup)
+		files["perch.yaml"] += fmt.Sprintf("overrides: [{guard: ForeignFile, of: %s.yaml%s}]\n", w.letsPod(), fakes.Backup)
 	}
 	return files
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/aymanbagabas/go-udiff"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -43,7 +43,7 @@ func text(data []byte) string {
 	}
 	var b strings.Builder
 	for _, r := range string(data) {
-		if r != '\n' && r != '\t' && (plain.IsControl(r) || plain.IsInvisible(r)) {
+		if r != '\n' && r != '\t' && (sanitize.IsControl(r) || sanitize.IsInvisible(r)) {
 			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
 		} else {
 			b.WriteRune(r)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/fleet"
 )
@@ -102,7 +102,7 @@ func operator(ctx context.Context, c fleet.Config) string {
 
 // requireReason refuses a command without a reason. Others need it to understand the change later.
 func requireReason(command, reason string) error {
-	if plain.OneLine(reason) == "" {
+	if sanitize.OneLine(reason) == "" {
 		return cli.Exit(cli.ExitUsage, fmt.Errorf("%s: --reason is missing: say why, for whoever finds it", command))
 	}
 	return nil

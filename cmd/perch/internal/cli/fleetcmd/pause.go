@@ -15,7 +15,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -31,7 +31,7 @@ type Result struct {
 func (s Result) text(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	for _, line := range append([]string{s.Message}, s.Still...) {
-		w.Printf("%s\n", plain.Text(line, maxLine))
+		w.Printf("%s\n", sanitize.Text(line, maxLine))
 	}
 	return w.Err
 }
@@ -88,7 +88,7 @@ func Pause(ctx context.Context, c fleet.Config, group, reason string) (Result, e
 			return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("no node is in a group %q: the groups are %s; nothing was paused", group, cmp.Or(strings.Join(groups, ", "), "not known yet")))
 		}
 	}
-	mark := rule.Mark{By: operator(ctx, c), Time: time.Now().UTC().Truncate(time.Second), Reason: plain.OneLine(reason)}
+	mark := rule.Mark{By: operator(ctx, c), Time: time.Now().UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)}
 	before, err := fleet.Pause(ctx, c, group, mark)
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)
@@ -143,7 +143,7 @@ func Resume(ctx context.Context, c fleet.Config, group string) (Result, error) {
 			what = "group " + group
 		}
 		if len(left) > 0 {
-			err = fmt.Errorf("%w; %s", err, plain.Text(strings.Join(left, "; "), maxLine))
+			err = fmt.Errorf("%w; %s", err, sanitize.Text(strings.Join(left, "; "), maxLine))
 		}
 		return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("%s %w", what, err))
 	}

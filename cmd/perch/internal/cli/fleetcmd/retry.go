@@ -14,7 +14,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -67,7 +67,7 @@ func RetryCommit(ctx context.Context, c fleet.Config, prefix, reason string) (Re
 	if err != nil {
 		return Result{}, cli.Exit(cli.ExitRefused, err)
 	}
-	retry := rule.Retry{Commit: commit, Mark: rule.Mark{By: operator(ctx, c), Time: seen.Time.UTC().Truncate(time.Second), Reason: plain.OneLine(reason)}, Seen: map[string]time.Time{}}
+	retry := rule.Retry{Commit: commit, Mark: rule.Mark{By: operator(ctx, c), Time: seen.Time.UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)}, Seen: map[string]time.Time{}}
 	var nodes []string
 	for _, blocked := range fleetview.Of(seen).Blocked {
 		if at := retry.Seen[blocked.Node]; blocked.Time.After(at) {
@@ -80,9 +80,9 @@ func RetryCommit(ctx context.Context, c fleet.Config, prefix, reason string) (Re
 	if err := fleet.Retry(ctx, c, retry); err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
-	done := Result{Message: "commit " + plain.Hash(commit) + " may be tried, whatever was blocked until now", Mark: &retry.Mark}
+	done := Result{Message: "commit " + sanitize.Hash(commit) + " may be tried, whatever was blocked until now", Mark: &retry.Mark}
 	if len(nodes) > 0 {
-		done.Message = "commit " + plain.Hash(commit) + " may be tried again, also on " + strings.Join(nodes, ", ") + ", where it was rolled back: nodes hear of it with their first poll that is five minutes from now or later, or at once with perch retry there"
+		done.Message = "commit " + sanitize.Hash(commit) + " may be tried again, also on " + strings.Join(nodes, ", ") + ", where it was rolled back: nodes hear of it with their first poll that is five minutes from now or later, or at once with perch retry there"
 	}
 	return done, nil
 }
@@ -108,9 +108,9 @@ func retriable(f fleet.Fleet, prefix string) (string, error) {
 	found := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(commit string) bool { return !strings.HasPrefix(commit, strings.ToLower(prefix)) })
 	switch len(found) {
 	case 0:
-		return "", fmt.Errorf("no node wants, runs or has blocked a commit %s; they know of %s", prefix, plain.Text(cmp.Or(strings.Join(slices.Sorted(maps.Keys(known)), ", "), "none"), maxLine))
+		return "", fmt.Errorf("no node wants, runs or has blocked a commit %s; they know of %s", prefix, sanitize.Text(cmp.Or(strings.Join(slices.Sorted(maps.Keys(known)), ", "), "none"), maxLine))
 	case 1:
 		return found[0], nil
 	}
-	return "", fmt.Errorf("commit %s could be %s: write more of it", prefix, plain.Text(strings.Join(found, " or "), maxLine))
+	return "", fmt.Errorf("commit %s could be %s: write more of it", prefix, sanitize.Text(strings.Join(found, " or "), maxLine))
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
-	"github.com/perch-gitops/perch/internal/pause"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -83,7 +83,7 @@ func watchFleet(o *cli.Options, cmd *cobra.Command, c fleet.Config) error {
 				return err
 			}
 		}
-		pause.For(ctx, refreshInterval)
+		wait.For(ctx, refreshInterval)
 	}
 }
 
@@ -110,7 +110,7 @@ func (s Status) screen(out io.Writer, p terminal.Paint, width int) error {
 	rows := terminal.NewSheet(out, width, "perch fleet status -o json")
 	same := func(text string) string { return text }
 	row := func(name, text string, colour func(string) string) {
-		rows.Painted(name, plain.Message(text, maxLine), colour)
+		rows.Painted(name, sanitize.Message(text, maxLine), colour)
 	}
 	colour := p.Yellow
 	if s.Done && len(s.Problems) == 0 {
@@ -129,7 +129,7 @@ func (s Status) screen(out io.Writer, p terminal.Paint, width int) error {
 		}
 	}
 	for _, c := range s.Blocked {
-		text, colour := fmt.Sprintf("commit %s by node %s %s ago: %s", plain.Hash(c.Commit), c.Node, s.age(c.Time), c.Reason), p.Red
+		text, colour := fmt.Sprintf("commit %s by node %s %s ago: %s", sanitize.Hash(c.Commit), c.Node, s.age(c.Time), c.Reason), p.Red
 		if !c.Until.IsZero() {
 			text += " (tried again there by itself)"
 		}
@@ -205,7 +205,7 @@ func (s Status) age(since time.Time) string {
 // cell makes text of others fit into a table.
 func cell(text string) string {
 	const mostCell = 64
-	return cmp.Or(plain.Text(text, mostCell), "-")
+	return cmp.Or(sanitize.Text(text, mostCell), "-")
 }
 
 // shortest abbreviates a commit as the logs do; empty if there is none.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -62,16 +62,16 @@ func Unlock(ctx context.Context, c fleet.Config, what, reason string, force bool
 	}
 	held := heldBy(seen, what)
 	if len(held) == 0 {
-		return Result{}, cli.Exit(cli.ExitRefused, errors.New(plain.Text(nobodyHolds(seen, what), maxLine)))
+		return Result{}, cli.Exit(cli.ExitRefused, errors.New(sanitize.Text(nobodyHolds(seen, what), maxLine)))
 	}
 	holder := held[0].Holder
 	alive, state := holderState(seen, holder)
-	state = plain.Text(state, maxLine)
+	state = sanitize.Text(state, maxLine)
 	if alive && !force {
 		return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("node %s may be alive (%s), and changing at this moment: it releases its slot by itself when it is healthy, as long as perch runs there; "+
 			"nothing was unlocked. If you know better: --force", holder, state))
 	}
-	mark := rule.Mark{By: operator(ctx, c), Time: time.Now().UTC(), Reason: plain.OneLine(reason)}
+	mark := rule.Mark{By: operator(ctx, c), Time: time.Now().UTC(), Reason: sanitize.OneLine(reason)}
 	done := Result{Mark: &mark}
 	for _, slot := range held {
 		noted, err := fleet.Unlock(ctx, c, slot, mark)
@@ -106,7 +106,7 @@ func stillRefused(f fleet.Fleet, slot rule.Slot) string {
 	if i < 0 || f.Members[i].Blocked == nil || f.Control.Lifted(slot.Holder, *f.Members[i].Blocked) {
 		return ""
 	}
-	commit := plain.Hash(f.Members[i].Blocked.Commit)
+	commit := sanitize.Hash(f.Members[i].Blocked.Commit)
 	return fmt.Sprintf("Other nodes refuse commit %[1]s, since it did not run on node %[2]s. If the commit is not to blame: `perch hold` on %[2]s, then `perch retry --fleet --commit %[1]s`.", commit, slot.Holder)
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/simulated"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -89,20 +89,20 @@ func TestANodeMayBeNamedLikeASlot(t *testing.T) {
 
 // A node whose group was changed may hold a slot of each. If the cluster goes down between the two, one of them is free already.
 func TestUnlockSaysWhatItHasFreedBeforeItFailed(t *testing.T) {
-	cluster := simulated.NewCluster("cp-1")
-	cluster.Patch(simulated.Nodes+"/cp-1", map[string]any{"metadata": map[string]any{"labels": map[string]any{"perch/group": "cp"}}})
-	c := fleet.Config{Namespace: "perch-system", Transport: simulated.Network{To: cluster, Fate: func(r *http.Request) simulated.Fate {
-		return simulated.Fate{Lost: r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/old-0")}
+	cluster := fakes.NewCluster("cp-1")
+	cluster.Patch(fakes.Nodes+"/cp-1", map[string]any{"metadata": map[string]any{"labels": map[string]any{"perch/group": "cp"}}})
+	c := fleet.Config{Namespace: "perch-system", Transport: fakes.Network{To: cluster, Fate: func(r *http.Request) fakes.Fate {
+		return fakes.Fate{Lost: r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/old-0")}
 	}}}
 	for _, group := range []string{"cp", "old"} {
 		lease := fmt.Sprintf(`{"metadata": {"name": "%[1]s-0", "labels": {"perch/group": %[1]q}}, "spec": {"holderIdentity": "cp-1"}}`, group)
-		answer, err := c.Transport.RoundTrip(httptest.NewRequest(http.MethodPost, simulated.Leases, strings.NewReader(lease)))
+		answer, err := c.Transport.RoundTrip(httptest.NewRequest(http.MethodPost, fakes.Leases, strings.NewReader(lease)))
 		if err != nil || answer.StatusCode != http.StatusOK {
 			t.Fatal(answer, err)
 		}
 	}
 	_, err := Unlock(t.Context(), c, "cp-1", "its disk is gone", true)
-	if err == nil || !strings.Contains(err.Error(), "slot cp-0 of group cp is free") || !strings.Contains(err.Error(), "connection reset") || cluster.Holder(simulated.Leases+"/cp-0") != "" {
+	if err == nil || !strings.Contains(err.Error(), "slot cp-0 of group cp is free") || !strings.Contains(err.Error(), "connection reset") || cluster.Holder(fakes.Leases+"/cp-0") != "" {
 		t.Error(err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -88,7 +88,7 @@ func (v view) advice() string {
 	case degraded && v.Held != nil:
 		return "perch leaves the node to you while it is held: mend it, then `" + v.release() + "`"
 	case v.isRollbackPending():
-		return "the node has not reached revision " + plain.Hash(v.Held.Revision) + ": `perch rollback` retries and prints the reason; `perch release` cancels the rollback"
+		return "the node has not reached revision " + sanitize.Hash(v.Held.Revision) + ": `perch rollback` retries and prints the reason; `perch release` cancels the rollback"
 	case v.Held != nil && v.Held.Revision != "" && v.Wanted != nil && v.Wanted.Digest != v.Held.Revision:
 		return "`" + v.release() + "`, after which the node goes to what Git names: push a fix or a revert first"
 	case v.Held != nil:
@@ -102,11 +102,11 @@ func (v view) advice() string {
 	}
 	for _, r := range v.Rejected {
 		if v.isTarget(r) {
-			return "push a fix or a revert; if the revision was not at fault: `perch retry " + plain.Hash(r.Digest) + "`"
+			return "push a fix or a revert; if the revision was not at fault: `perch retry " + sanitize.Hash(r.Digest) + "`"
 		}
 	}
 	if r := v.BacksOff(v.now); r != nil {
-		return "it is tried again by itself; sooner: `perch retry " + plain.Hash(r.Digest) + "`"
+		return "it is tried again by itself; sooner: `perch retry " + sanitize.Hash(r.Digest) + "`"
 	}
 	if v.Waits != nil && v.Waits.For == "podHold" {
 		for _, pod := range slices.Sorted(maps.Keys(v.HeldPods)) {

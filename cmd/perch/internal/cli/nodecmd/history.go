@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -76,7 +76,7 @@ func historyWithin(h state.Past, width int, out io.Writer) error {
 		if i == 0 {
 			continue
 		}
-		for _, why := range []string{plain.OneLine(all[i-1].Trigger.Text()), all[i-1].why()} {
+		for _, why := range []string{sanitize.OneLine(all[i-1].Trigger.Text()), all[i-1].why()} {
 			if why != "" {
 				w.Printf("%s\n", cutMiddle("     "+why, width))
 			}
@@ -92,9 +92,9 @@ const wideHistory = 120
 // why is why a change was rolled back, in one line.
 func (c pastChange) why() string {
 	if c.Blamed {
-		return "blocked: " + plain.OneLine(c.Reason)
+		return "blocked: " + sanitize.OneLine(c.Reason)
 	}
-	return plain.OneLine(c.Reason)
+	return sanitize.OneLine(c.Reason)
 }
 
 // author is a name without its address, which JSON has.
@@ -108,7 +108,7 @@ func cutMiddle(line string, width int) string {
 	if width == 0 || utf8.RuneCountInString(line) <= width {
 		return line
 	}
-	return plain.Middle(line, width)
+	return sanitize.Middle(line, width)
 }
 
 // cut shortens a line to the width of a terminal; 0 means no limit.

@@ -12,7 +12,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -82,10 +82,10 @@ With --alone it waits for no slot; see perch sync --help for what that means, an
 }
 
 func (s SyncResult) text(out io.Writer) error {
-	text := "the last good revision of this node is " + plain.Hash(s.Digest)
+	text := "the last good revision of this node is " + sanitize.Hash(s.Digest)
 	switch rollout.Outcome(s.Outcome) {
 	case rollout.Confirmed, rollout.Unchanged:
-		text = "this node runs revision " + plain.Hash(s.Digest)
+		text = "this node runs revision " + sanitize.Hash(s.Digest)
 		switch s.Health {
 		case status.Healthy:
 			text += " and is healthy"
@@ -93,7 +93,7 @@ func (s SyncResult) text(out io.Writer) error {
 			text += "; its health is not checked (health.mode: none)"
 		}
 	case rollout.RolledBack:
-		text = "this node runs its last good revision again, " + plain.Hash(s.Digest)
+		text = "this node runs its last good revision again, " + sanitize.Hash(s.Digest)
 	}
 	if s.Digest == "" {
 		text = "nothing from Git is confirmed on this node yet"

@@ -9,7 +9,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -66,8 +66,8 @@ func (p Preview) within(width int, out io.Writer) error {
 			w.Printf("%s\n", strings.Join(terminal.Wrap(strings.TrimRight(line, "\n"), width), "\n"))
 		}
 	}
-	say("Commit %s  %s", plain.Hash(p.Commit), p.Subject)
-	say("Revision %s for node %s", plain.Hash(p.Digest), p.Node)
+	say("Commit %s  %s", sanitize.Hash(p.Commit), p.Subject)
+	say("Revision %s for node %s", sanitize.Hash(p.Digest), p.Node)
 	for _, drift := range p.VolumeDrift {
 		say("\n%s", drift.summary)
 		w.Printf("%s", terminal.NewPaint(out).Diff(drift.Diff))

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/state"
@@ -84,7 +84,7 @@ func (v view) revisions() {
 	}
 	switch {
 	case v.Unusable() != "":
-		v.Painted("Target", strings.TrimSpace("commit "+plain.Hash(v.Newest.Commit)+"  "+v.Newest.Subject)+", which this node cannot use", v.paint.Red)
+		v.Painted("Target", strings.TrimSpace("commit "+sanitize.Hash(v.Newest.Commit)+"  "+v.Newest.Subject)+", which this node cannot use", v.paint.Red)
 	case v.Wanted == nil:
 		v.Row("Target", "not known yet")
 	case v.Runs() && v.Wanted.Commit == v.Confirmed.Commit:
@@ -133,7 +133,7 @@ func (v view) held() {
 func (v view) holdText(h state.Hold) string {
 	var parts []string
 	if h.Revision != "" {
-		parts = append(parts, "at revision "+plain.Hash(h.Revision))
+		parts = append(parts, "at revision "+sanitize.Hash(h.Revision))
 	}
 	if h.File != "" {
 		parts = append(parts, "by "+h.File)
@@ -179,7 +179,7 @@ func (v view) rolledBack() {
 					continue
 				}
 			}
-			v.Row(name, plain.Hash(r.Digest)+"  commit "+plain.Hash(r.Commit)+"  "+r.Subject+"  "+text(r)+": "+r.Reason)
+			v.Row(name, sanitize.Hash(r.Digest)+"  commit "+sanitize.Hash(r.Commit)+"  "+r.Subject+"  "+text(r)+": "+r.Reason)
 		}
 	}
 	show(v.Rejected, "Blocked", func(r status.Rejection) string { return v.at(r.Time) })
@@ -202,7 +202,7 @@ func (v view) lastSync() {
 		v.Row("Last sync", "never")
 		return
 	}
-	text := v.at(last.Time) + "  " + last.Outcome + "  commit " + plain.Hash(last.Commit)
+	text := v.at(last.Time) + "  " + last.Outcome + "  commit " + sanitize.Hash(last.Commit)
 	if last.Signer != "" {
 		text += "  signed by " + last.Signer
 	}

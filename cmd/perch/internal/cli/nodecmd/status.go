@@ -15,7 +15,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -105,7 +105,7 @@ func watchStatus(o *cli.Options, cmd *cobra.Command, c config.AgentConfiguration
 				return err
 			}
 		}
-		pause.For(ctx, 2*time.Second)
+		wait.For(ctx, 2*time.Second)
 	}
 	return nil
 }

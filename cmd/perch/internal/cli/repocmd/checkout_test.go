@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // The files on the disk and a commit of them have to get the same answer.

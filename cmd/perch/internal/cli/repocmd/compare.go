@@ -8,7 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
@@ -114,7 +114,7 @@ func (r comparedRevision) String() string {
 	if r.Commit == "" {
 		return r.Revision + "  " + r.Subject
 	}
-	return r.Revision + "  " + plain.Hash(r.Commit) + "  " + r.Subject
+	return r.Revision + "  " + sanitize.Hash(r.Commit) + "  " + r.Subject
 }
 
 // summary is one line.

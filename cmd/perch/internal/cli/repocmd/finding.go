@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -98,7 +98,7 @@ func (f finding) String() string {
 	if f.Revision != "" {
 		text = "at " + f.Revision + ": " + text
 	}
-	return plain.Middle(text, strictyaml.MaxLine)
+	return sanitize.Middle(text, strictyaml.MaxLine)
 }
 
 // where names the nodes and the overlays; empty if there are none.

@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/control"
 )
@@ -65,7 +65,7 @@ func (h handler) action(act command) http.Handler {
 			return
 		}
 		node := h.Node
-		node.By = plain.Text(r.Header.Get(operatorHeader), 64)
+		node.By = sanitize.Text(r.Header.Get(operatorHeader), 64)
 		done, err := act(node, request)
 		switch {
 		case errors.As(err, new(*control.ConflictError)):

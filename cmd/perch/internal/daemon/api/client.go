@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 	"github.com/perch-gitops/perch/sync/control"
 )
 
@@ -132,7 +132,7 @@ func (c *Client) ask(ctx context.Context, method, path string, body []byte, wait
 		path += "wait=true"
 	} else {
 		var cancel context.CancelFunc
-		asking, cancel = context.WithTimeout(ctx, serve.AnswerWait)
+		asking, cancel = context.WithTimeout(ctx, httpserver.AnswerWait)
 		defer cancel()
 	}
 	answer, err := c.send(asking, method, path, body)

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
 // accepted is the response to a sync without wait.
@@ -32,7 +32,7 @@ func newHandler(o Options) http.Handler {
 	for path, act := range h.actions() {
 		mux.Handle(path, allow(http.MethodPost, h.action(act)))
 	}
-	for path, handler := range map[string]http.Handler{"/healthz": serve.Healthz, "/metrics": o.Metrics, "/readyz": o.Ready} {
+	for path, handler := range map[string]http.Handler{"/healthz": httpserver.Healthz, "/metrics": o.Metrics, "/readyz": o.Ready} {
 		if handler != nil {
 			mux.Handle(path, allow(http.MethodGet, handler))
 		}
@@ -114,5 +114,5 @@ func writeJSON(w http.ResponseWriter, status int, what any) {
 
 // limitWrite bounds the time for writing a response. The server has no such limit, since a client may wait long for a sync.
 func limitWrite(w http.ResponseWriter) {
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(serve.AnswerWait)) //nolint:errcheck // only root can connect, and keep it open
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpserver.AnswerWait)) //nolint:errcheck // only root can connect, and keep it open
 }

@@ -28,7 +28,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 	"github.com/perch-gitops/perch/sync/control"
 )
 
@@ -58,7 +58,7 @@ type Options struct {
 
 // Listen creates the socket, and replaces one that an agent left when it died. The caller calls Serve. When that ends, waiting clients
 // learn that the agent stops.
-func Listen(o Options) (*serve.Listener, error) {
+func Listen(o Options) (*httpserver.Listener, error) {
 	socket, err := makeSocket(o.Path, o.Log)
 	if err != nil {
 		return nil, fmt.Errorf("make the agent's socket: %w", err)
@@ -66,8 +66,8 @@ func Listen(o Options) (*serve.Listener, error) {
 	return newServer(o, socket), nil
 }
 
-func newServer(o Options, socket net.Listener) *serve.Listener {
-	l := serve.New("the agent's socket", socket, newHandler(o))
+func newServer(o Options, socket net.Listener) *httpserver.Listener {
+	l := httpserver.New("the agent's socket", socket, newHandler(o))
 	l.Server.ReadTimeout, l.Server.WriteTimeout, l.CancelsRequests = requestWait, 0, true // waiting for a sync has no time limit
 	return l
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/control"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
 // pipes is a network in memory, so that the test controls the time.
@@ -91,7 +91,7 @@ func TestASilentConnectionIsClosed(t *testing.T) {
 	inTime(t, &Syncs{}, func(connection net.Conn) {
 		start := time.Now()
 		io.ReadAll(connection) //nolint:errcheck // until it is closed
-		if took := time.Since(start); took != serve.HeaderWait {
+		if took := time.Since(start); took != httpserver.HeaderWait {
 			t.Errorf("cut off after %s", took)
 		}
 	})

@@ -7,8 +7,8 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
-	"github.com/perch-gitops/perch/internal/pause"
 	"github.com/perch-gitops/perch/internal/secretfile"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -33,7 +33,7 @@ func watchCertificates(ctx context.Context, c config.AgentConfiguration, m *metr
 		if scan, err := folder.Scan(); err == nil {
 			m.Certificate(append(certificatesOf(c, scan.Pods()), certificates.Certificate{})[0])
 		}
-		if !pause.For(ctx, certificateInterval) {
+		if !wait.For(ctx, certificateInterval) {
 			return
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/sirupsen/logrus/hooks/test"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 func TestSettingsOfARestartedKubeletAreReadAgain(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/webhook"
-	"github.com/perch-gitops/perch/internal/pause"
 	"github.com/perch-gitops/perch/internal/secretfile"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -36,7 +36,7 @@ func Listen(ctx context.Context, c config.AgentConfiguration, n Node, counts *me
 			syncs.Ended(ResultOf(now))
 		}
 	}
-	wake := func() { pause.End(polls) }
+	wake := func() { wait.End(polls) }
 	if c.Webhook.Enabled() {
 		running.Go(func() {
 			answerWebhook(ctx, c.Webhook, webhook.Options{
@@ -82,7 +82,7 @@ func answerWebhook(ctx context.Context, c webhook.Config, o webhook.Options) {
 			o.Log.WithError(err).Error("no webhook is answered yet; perch goes on trying, and polls Git as scheduled")
 			said = err.Error()
 		}
-		if !pause.For(ctx, webhookRetry) {
+		if !wait.For(ctx, webhookRetry) {
 			return
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/status"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/sync/fleet"
@@ -65,7 +65,7 @@ func clusterEvents(events []notices.Event) []fleet.Event {
 func messageOf(e notices.Event) string {
 	var parts []string
 	if e.Revision != nil && e.Revision.Commit != "" {
-		parts = append(parts, strings.TrimSpace("commit "+plain.Hash(e.Revision.Commit)+" "+e.Revision.Subject))
+		parts = append(parts, strings.TrimSpace("commit "+sanitize.Hash(e.Revision.Commit)+" "+e.Revision.Subject))
 	}
 	for _, part := range []string{e.Reason, e.Message} {
 		if part != "" {

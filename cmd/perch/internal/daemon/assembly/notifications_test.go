@@ -14,7 +14,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
-	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"

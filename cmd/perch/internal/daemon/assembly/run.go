@@ -18,7 +18,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/agent"
 )
 
@@ -173,7 +173,7 @@ func syncSignals() (chan struct{}, func()) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		for range signals {
-			pause.End(polls)
+			wait.End(polls)
 		}
 	})
 	return polls, func() { signal.Stop(signals); close(signals); running.Wait() }

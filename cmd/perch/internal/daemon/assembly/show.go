@@ -8,7 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/monitor"
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // show opens the port for metrics, and keeps their file up to date, as configured. If one cannot be had, that is logged and the
@@ -32,5 +32,5 @@ func show(ctx context.Context, c monitor.Config, state string, counts *metrics.M
 	changed := make(chan struct{}, 1)
 	file := &monitor.Textfile{Path: c.Textfile, Write: counts.WriteText, Log: log}
 	running.Go(func() { file.Run(ctx, changed) })
-	return func() { pause.End(changed) }
+	return func() { wait.End(changed) }
 }

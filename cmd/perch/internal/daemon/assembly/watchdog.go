@@ -7,7 +7,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // watchdog tells systemd that the agent's loop is alive. At each step the loop says by when it will call again, at the latest. If it
@@ -38,7 +38,7 @@ func startWatchdog(ctx context.Context) *watchdog {
 			if time.Now().Before(*w.until.Load()) {
 				notify(daemon.SdNotifyWatchdog)
 			}
-			if !pause.For(ctx, interval/3) {
+			if !wait.For(ctx, interval/3) {
 				return
 			}
 		}

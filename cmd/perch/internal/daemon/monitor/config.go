@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
@@ -38,5 +38,5 @@ func (c Config) Validate() (found strictyaml.Problems) {
 }
 
 func (c Config) address() (netip.AddrPort, error) {
-	return serve.Loopback(c.Listen, 9435, "with a proxy with authentication before it, or set metrics.textfile for node_exporter")
+	return httpserver.Loopback(c.Listen, 9435, "with a proxy with authentication before it, or set metrics.textfile for node_exporter")
 }

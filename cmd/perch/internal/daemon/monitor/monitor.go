@@ -13,25 +13,25 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
 // connections are answered at once; further ones wait in the kernel.
 const connections = 32
 
 // Listen opens the address. The caller calls Serve.
-func Listen(c Config, metrics, ready http.Handler) (*serve.Listener, error) {
+func Listen(c Config, metrics, ready http.Handler) (*httpserver.Listener, error) {
 	address, err := c.address()
 	if err != nil {
 		return nil, fmt.Errorf("metrics.listen is %q, %w", c.Listen, err)
 	}
-	socket, err := serve.Listen(address)
+	socket, err := httpserver.Listen(address)
 	if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", metrics)
 	mux.Handle("/readyz", ready)
-	mux.Handle("/healthz", serve.Healthz)
-	return serve.New("metrics", netutil.LimitListener(socket, connections), serve.ReadOnly(mux)), nil
+	mux.Handle("/healthz", httpserver.Healthz)
+	return httpserver.New("metrics", netutil.LimitListener(socket, connections), httpserver.ReadOnly(mux)), nil
 }

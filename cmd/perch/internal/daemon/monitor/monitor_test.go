@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/monitor"
-	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // site is a listener on a real socket.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // writeInterval is how often the file is written without a change. It is as short as the usual scrape interval of node_exporter, so
@@ -33,7 +33,7 @@ type Textfile struct {
 func (t *Textfile) Run(ctx context.Context, changed <-chan struct{}) {
 	for {
 		t.report(t.replace())
-		if !pause.Until(ctx, writeInterval, changed) {
+		if !wait.Until(ctx, writeInterval, changed) {
 			return
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/gitsrc/access"
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
@@ -91,7 +91,7 @@ func (c Config) validate(wrong func(field, format string, args ...any)) {
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {
-	case err != nil || u.Hostname() == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.ContainsFunc(text, plain.IsControl):
+	case err != nil || u.Hostname() == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.ContainsFunc(text, sanitize.IsControl):
 		return nil, fmt.Errorf("must be a URL like https://hooks.example.com/perch")
 	case u.User != nil:
 		return nil, fmt.Errorf("holds a user or password, which everybody could read; use bearerTokenFile, or urlFile for a URL that is a secret")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // Kind is what happened to the node, in one word. Receivers depend on it, so it never changes.
@@ -55,7 +55,7 @@ type Revision struct {
 
 // newEvent bounds the texts and sets the ID.
 func newEvent(node string, kind Kind, at time.Time, reason, message string, about, confirmed *Revision) Event {
-	e := Event{Kind: kind, Time: at.UTC(), Reason: plain.Text(reason, mostSubject), Message: text(message), Revision: about.bounded(), Confirmed: confirmed.bounded()}
+	e := Event{Kind: kind, Time: at.UTC(), Reason: sanitize.Text(reason, mostSubject), Message: text(message), Revision: about.bounded(), Confirmed: confirmed.bounded()}
 	named := []string{node, string(kind), e.Time.Format(time.RFC3339Nano), e.Reason}
 	if e.Revision != nil {
 		named = append(named, e.Revision.Digest, e.Revision.Commit)
@@ -72,7 +72,7 @@ func (r *Revision) bounded() *Revision {
 	if r == nil || *r == (Revision{}) {
 		return nil
 	}
-	return &Revision{plain.Text(r.Digest, mostSubject), plain.Text(r.Commit, mostSubject), plain.Text(r.Subject, mostSubject), plain.Text(r.Author, mostSubject)}
+	return &Revision{sanitize.Text(r.Digest, mostSubject), sanitize.Text(r.Commit, mostSubject), sanitize.Text(r.Subject, mostSubject), sanitize.Text(r.Author, mostSubject)}
 }
 
 // text keeps the lines of a message, and removes characters that hide or reorder others.
@@ -83,7 +83,7 @@ func text(message string) string {
 		lines = slices.Concat(lines[:half], []string{"…"}, lines[len(lines)-half:])
 	}
 	for i, line := range lines {
-		lines[i] = plain.Message(line, mostMessage)
+		lines[i] = sanitize.Message(line, mostMessage)
 	}
-	return plain.Middle(strings.TrimSpace(strings.Join(lines, "\n")), mostMessage)
+	return sanitize.Middle(strings.TrimSpace(strings.Join(lines, "\n")), mostMessage)
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // The results of a delivery.
@@ -88,7 +88,7 @@ func New(targets []Config, o Options) *Notifier {
 		for range events {
 			n.options.Result(Dropped)
 		}
-		pause.End(n.dirty) // else the next agent logs it again
+		wait.End(n.dirty) // else the next agent logs it again
 	}
 	return n
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // APIVersion and PayloadKind identify a notification. Fields may be added; none is removed or changes its meaning.
@@ -90,7 +90,7 @@ func slackText(node string, e Event) string {
 		fmt.Fprintf(&b, " (%s)", withoutMentions(e.Reason))
 	}
 	if r := e.Revision; r != nil && r.Commit != "" {
-		fmt.Fprintf(&b, "\ncommit %s %s", plain.Hash(r.Commit), withoutMentions(r.Subject))
+		fmt.Fprintf(&b, "\ncommit %s %s", sanitize.Hash(r.Commit), withoutMentions(r.Subject))
 	}
 	if e.Message != "" {
 		fmt.Fprintf(&b, "\n%s", withoutMentions(e.Message))

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // Publish queues events, and records that they were reported. It does not block.
@@ -23,7 +23,7 @@ func (n *Notifier) Publish(memory Memory, events []Event) {
 			}
 		}
 	}
-	pause.End(n.dirty)
+	wait.End(n.dirty)
 }
 
 // enqueue drops an older event if the queue is full: the newest of a kind says more.
@@ -35,7 +35,7 @@ func (n *Notifier) enqueue(t *target, e Event) {
 		t.waiting = slices.Delete(t.waiting, i, i+1)
 	}
 	t.waiting = append(t.waiting, e)
-	pause.End(t.wake)
+	wait.End(t.wake)
 }
 
 // superseded finds the event to drop: the oldest of the same kind, or else of the most frequent kind. An event that is
@@ -66,5 +66,5 @@ func (n *Notifier) done(t *target, e Event, result string) {
 	defer n.mutex.Unlock()
 	t.waiting = slices.DeleteFunc(t.waiting, func(w Event) bool { return w.ID == e.ID })
 	n.options.Result(result)
-	pause.End(n.dirty)
+	wait.End(n.dirty)
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/internal/testutil"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 var quick = intervals{first: 20 * time.Millisecond, longest: 50 * time.Millisecond, shutdown: 200 * time.Millisecond}

@@ -15,7 +15,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/durable"
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 const (
@@ -103,8 +103,8 @@ func (n *Notifier) write(ctx context.Context) {
 			n.options.Log.WithError(err).Warn("what was reported cannot be recorded: after a restart an event may be reported twice")
 		}
 		if mute = err != nil; mute {
-			pause.End(n.dirty) // still
-			pause.For(ctx, writeRetry)
+			wait.End(n.dirty) // still
+			wait.For(ctx, writeRetry)
 		}
 	}
 }

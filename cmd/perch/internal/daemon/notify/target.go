@@ -6,7 +6,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // serve delivers to one target, one event after the other.
@@ -50,7 +50,7 @@ func (n *Notifier) serve(ctx, long context.Context, t *target) {
 		}
 		failing = true
 		n.options.Result(Retried)
-		if !pause.For(ctx, max(waits.NextBackOff(), got.retryAfter)) {
+		if !wait.For(ctx, max(waits.NextBackOff(), got.retryAfter)) {
 			return
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
@@ -33,7 +33,7 @@ func (c Config) Validate() (found strictyaml.Problems) {
 		return nil
 	}
 	wrong := found.Add
-	address, err := serve.Address(c.Listen, usualPort)
+	address, err := httpserver.Address(c.Listen, usualPort)
 	if err != nil {
 		wrong("listen", "is %q, %v", c.Listen, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/time/rate"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
@@ -165,7 +165,7 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, why *refusal) {
 
 func answer(w http.ResponseWriter, status int, text string) {
 	// The body may have taken longer than the time for an answer, which the server counts from the header.
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(serve.AnswerWait)) //nolint:errcheck // then the server's own holds
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpserver.AnswerWait)) //nolint:errcheck // then the server's own holds
 	// Error writes a line of plain text, whatever the status.
 	http.Error(w, text, status)
 }

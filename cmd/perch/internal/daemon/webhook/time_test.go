@@ -17,7 +17,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
 // pipes is a network in memory, so that the test controls the time.
@@ -86,10 +86,10 @@ func TestASlowRequestIsCutOff(t *testing.T) {
 		want   time.Duration // until the connection ends
 		status int
 	}{
-		{"nothing", "", serve.HeaderWait, 0},
-		{"half a header", header, serve.HeaderWait, 0},
+		{"nothing", "", httpserver.HeaderWait, 0},
+		{"half a header", header, httpserver.HeaderWait, 0},
 		{"half a body", header + "Content-Length: 1000\r\n\r\n", requestWait, http.StatusBadRequest},
-		{"nothing more", header + "Content-Length: 0\r\n\r\n", serve.IdleWait, http.StatusAccepted},
+		{"nothing more", header + "Content-Length: 0\r\n\r\n", httpserver.IdleWait, http.StatusAccepted},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inTime(t, func() {}, func(string) {}, func(network *pipes) {
@@ -97,7 +97,7 @@ func TestASlowRequestIsCutOff(t *testing.T) {
 				var sender sync.WaitGroup
 				sender.Go(func() {
 					io.WriteString(connection, c.first) //nolint:errcheck // the answer tells
-					for c.want != serve.IdleWait {      // and goes on a byte a second
+					for c.want != httpserver.IdleWait { // and goes on a byte a second
 						time.Sleep(time.Second)
 						if _, err := io.WriteString(connection, "X"); err != nil {
 							return
@@ -177,7 +177,7 @@ func TestAStopCutsSlowRequestsOff(t *testing.T) {
 		stopped = time.Now()
 		go func() {
 			io.ReadAll(connection) //nolint:errcheck // until it is closed
-			if took := time.Since(stopped); took > serve.ShutdownWait+time.Second {
+			if took := time.Since(stopped); took > httpserver.ShutdownWait+time.Second {
 				t.Errorf("cut off after %s", took)
 			}
 		}()

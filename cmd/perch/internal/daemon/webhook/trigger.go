@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 const minInterval = 5 * time.Second
@@ -18,7 +18,7 @@ type trigger struct {
 func newTrigger(look func()) *trigger { return &trigger{poll: look, pending: make(chan struct{}, 1)} }
 
 // request makes a poll begin after the call. It does not wait.
-func (l *trigger) request() { pause.End(l.pending) }
+func (l *trigger) request() { wait.End(l.pending) }
 
 // run polls when requested, until the context ends. The next start polls anyway, so a request may be dropped then.
 func (l *trigger) run(ctx context.Context) {
@@ -29,7 +29,7 @@ func (l *trigger) run(ctx context.Context) {
 		case <-l.pending:
 		}
 		l.poll()
-		if !pause.For(ctx, minInterval) {
+		if !wait.For(ctx, minInterval) {
 			return
 		}
 	}

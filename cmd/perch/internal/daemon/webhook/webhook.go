@@ -14,7 +14,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/net/netutil"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
 // The limits for what strangers can use.
@@ -39,7 +39,7 @@ type Options struct {
 
 // Listen opens the address, after it has checked that the secret and the certificate can be read. The caller calls
 // Serve.
-func Listen(c Config, o Options) (*serve.Listener, error) {
+func Listen(c Config, o Options) (*httpserver.Listener, error) {
 	if err := c.Validate().Err(); err != nil {
 		return nil, fmt.Errorf("webhook: %w", err)
 	}
@@ -54,11 +54,11 @@ func Listen(c Config, o Options) (*serve.Listener, error) {
 		}
 		encryption = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: pair.get, NextProtos: []string{"http/1.1"}}
 	}
-	address, err := serve.Address(c.Listen, usualPort)
+	address, err := httpserver.Address(c.Listen, usualPort)
 	if err != nil {
 		return nil, fmt.Errorf("webhook: listen %w", err)
 	}
-	socket, err := serve.Listen(address)
+	socket, err := httpserver.Listen(address)
 	if err != nil {
 		return nil, fmt.Errorf("webhook: %w", err)
 	}
@@ -66,13 +66,13 @@ func Listen(c Config, o Options) (*serve.Listener, error) {
 	return newListener(socket, encryption, c.Provider, o), nil
 }
 
-func newListener(socket net.Listener, encryption *tls.Config, provider string, o Options) *serve.Listener {
+func newListener(socket net.Listener, encryption *tls.Config, provider string, o Options) *httpserver.Listener {
 	socket = netutil.LimitListener(socket, connections)
 	if encryption != nil {
 		socket = tls.NewListener(socket, encryption)
 	}
 	looks := newTrigger(o.Poll)
-	l := serve.New("webhook", socket, newHandler(providers[provider], o, looks.request))
+	l := httpserver.New("webhook", socket, newHandler(providers[provider], o, looks.request))
 	l.Server.ReadTimeout = requestWait // the time for an answer is counted from the header; the handler sets it anew when it has read the body
 	l.Server.ErrorLog, l.Background = log.New(debugLog{o.Log}, "", 0), looks.run
 	return l

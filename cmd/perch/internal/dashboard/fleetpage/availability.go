@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // How much is kept about outages of the cluster.
@@ -42,7 +42,7 @@ func (a *availability) record(began, ended time.Time, err error) {
 	}
 	a.Asked = &began
 	if err != nil {
-		a.Error = plain.Message(err.Error(), maxReason)
+		a.Error = sanitize.Message(err.Error(), maxReason)
 		if !open {
 			a.Gaps = append(a.Gaps, outage{From: began})
 		}

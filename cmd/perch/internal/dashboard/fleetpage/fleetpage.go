@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
+	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
 // Limits for other users of this machine.
@@ -32,8 +32,8 @@ const (
 // Listen opens a loopback address and a port. A port alone is 127.0.0.1's, and port 0 is any that is free. The caller calls Serve.
 //
 // Read reads the fleet. Its result is served as JSON at /api/v1/fleet. Calls are never concurrent.
-func Listen(listen string, read func(context.Context) (any, error)) (*serve.Listener, error) {
-	address, err := serve.Loopback(listen, 9475, "and from another machine take `ssh -t -L PORT:127.0.0.1:PORT HOST sudo perch fleet serve --listen PORT`, or put a proxy with authentication before it")
+func Listen(listen string, read func(context.Context) (any, error)) (*httpserver.Listener, error) {
+	address, err := httpserver.Loopback(listen, 9475, "and from another machine take `ssh -t -L PORT:127.0.0.1:PORT HOST sudo perch fleet serve --listen PORT`, or put a proxy with authentication before it")
 	if err != nil {
 		return nil, fmt.Errorf("--listen is %q, %w", listen, err)
 	}
@@ -44,8 +44,8 @@ func Listen(listen string, read func(context.Context) (any, error)) (*serve.List
 	return newPage(socket, newPoller(read, defaults)), nil
 }
 
-func newPage(socket net.Listener, reports *poller) *serve.Listener {
-	l := serve.New("the page", netutil.LimitListener(socket, connections), newHandler(reports))
+func newPage(socket net.Listener, reports *poller) *httpserver.Listener {
+	l := httpserver.New("the page", netutil.LimitListener(socket, connections), newHandler(reports))
 	l.Server.WriteTimeout, l.Server.IdleTimeout, l.Background = answerWait, idleWait, reports.run
 	return l
 }

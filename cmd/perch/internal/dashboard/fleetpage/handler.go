@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"net/http"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/serve"
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/httpserver"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 //go:embed page
@@ -40,17 +40,17 @@ func onlyLocalReads(next http.Handler) http.Handler {
 		header.Set("Cache-Control", "no-store")
 		header.Set("X-Content-Type-Options", "nosniff")
 		if !isLocalHost(r.Host) {
-			serve.Refuse(w, http.StatusMisdirectedRequest, "this is answered on this machine alone, as localhost or 127.0.0.1")
+			httpserver.Refuse(w, http.StatusMisdirectedRequest, "this is answered on this machine alone, as localhost or 127.0.0.1")
 			return
 		}
-		serve.ReadOnly(next).ServeHTTP(w, r)
+		httpserver.ReadOnly(next).ServeHTTP(w, r)
 	})
 }
 
 // serveFleet sends the last known state. Before the first one it responds with the error.
 func (l *poller) serveFleet(w http.ResponseWriter, r *http.Request) {
 	l.requestPoll()
-	pause.Until(r.Context(), l.intervals.firstWait, l.first)
+	wait.Until(r.Context(), l.intervals.firstWait, l.first)
 	report, answers := l.last()
 	if report == nil {
 		answer(w, http.StatusServiceUnavailable, encode(map[string]string{"error": cmp.Or(answers.Error, "the cluster has not answered yet")}))

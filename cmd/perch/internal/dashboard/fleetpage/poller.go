@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/pause"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 type intervals struct {
@@ -44,7 +44,7 @@ func (l *poller) run(ctx context.Context) {
 			close(l.first)
 		}
 		rest := min(max(l.intervals.whileWatched, time.Duration(l.intervals.restFactor)*time.Since(began)), l.intervals.idle)
-		if !pause.For(ctx, rest) || !pause.Until(ctx, l.intervals.idle-rest, l.wake) {
+		if !wait.For(ctx, rest) || !wait.Until(ctx, l.intervals.idle-rest, l.wake) {
 			return
 		}
 	}
@@ -73,7 +73,7 @@ func (l *poller) poll(ctx context.Context) {
 	}
 }
 
-func (l *poller) requestPoll() { pause.End(l.wake) }
+func (l *poller) requestPoll() { wait.End(l.wake) }
 
 func (l *poller) last() ([]byte, availability) {
 	l.mutex.Lock()

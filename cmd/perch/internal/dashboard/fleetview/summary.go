@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -23,9 +23,9 @@ func (v *view) summary(r Report) string {
 	case r.Commit == "":
 		return fmt.Sprintf("no commit is known: none of %s has fetched one", counted(r.Nodes, "node"))
 	}
-	parts := []string{fmt.Sprintf("commit %s: %d of %s run it", plain.Hash(r.Commit), r.Running, counted(r.Nodes, "node"))}
+	parts := []string{fmt.Sprintf("commit %s: %d of %s run it", sanitize.Hash(r.Commit), r.Running, counted(r.Nodes, "node"))}
 	if r.Running == r.Nodes {
-		parts[0] = fmt.Sprintf("commit %s: all of %s run it", plain.Hash(r.Commit), counted(r.Nodes, "node"))
+		parts[0] = fmt.Sprintf("commit %s: all of %s run it", sanitize.Hash(r.Commit), counted(r.Nodes, "node"))
 	}
 	if refusing != "" {
 		parts = append(parts, refusing)

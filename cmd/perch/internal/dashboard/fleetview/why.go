@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -19,7 +19,7 @@ func (v *view) why(m fleet.Member) string {
 	case m.Wanted == "":
 		return "its agent has not fetched any commit yet; if it does not run, start it"
 	case m.Wanted != v.commit:
-		text := "its agent has not fetched commit " + plain.Hash(v.commit) + " yet"
+		text := "its agent has not fetched commit " + sanitize.Hash(v.commit) + " yet"
 		if m.Waits == rule.ForFix {
 			text += " (`perch status` there says why)"
 		}
@@ -29,9 +29,9 @@ func (v *view) why(m fleet.Member) string {
 		return text
 	case m.BacksOff(m.Wanted) && m.Waits != rule.ForSlot:
 		return fmt.Sprintf("commit %s was rolled back on this node at %s, and is not known to be to blame; it is tried again by itself after %s, or after perch retry there. What was wrong: %s",
-			plain.Hash(m.Wanted), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Until.UTC().Format(time.RFC3339), m.Blocked.Reason)
+			sanitize.Hash(m.Wanted), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Until.UTC().Format(time.RFC3339), m.Blocked.Reason)
 	case m.Blocked != nil && m.Blocked.Commit == m.Wanted && m.Waits != rule.ForSlot:
-		return fmt.Sprintf("commit %s was rolled back on this node at %s: %s", plain.Hash(m.Wanted), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Reason)
+		return fmt.Sprintf("commit %s was rolled back on this node at %s: %s", sanitize.Hash(m.Wanted), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Reason)
 	case m.Waits == rule.ForSlot:
 		if no := rule.Decide(v.slotRequest(m), v.read).No; no != nil {
 			return no.Error()

@@ -1,5 +1,5 @@
-// Package serve runs an HTTP server until it is told to stop, and leaves nothing running.
-package serve
+// Package httpserver runs an HTTP server until it is told to stop, and leaves nothing running.
+package httpserver
 
 import (
 	"context"

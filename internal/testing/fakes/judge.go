@@ -1,4 +1,4 @@
-package simulated
+package fakes
 
 // This file has what an agent asks of its node: the health of Pods, their images, and the end of a Pod.
 

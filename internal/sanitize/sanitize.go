@@ -1,6 +1,6 @@
-// Package plain makes text of strangers safe for logs, terminals and status: nothing in it hides, reorders or ends the text
+// Package sanitize makes text of strangers safe for logs, terminals and status: nothing in it hides, reorders or ends the text
 // around it.
-package plain
+package sanitize
 
 import (
 	"strings"

@@ -1,5 +1,5 @@
-// Package pause has waits that can end early.
-package pause
+// Package wait has waits that can end early.
+package wait
 
 import (
 	"context"

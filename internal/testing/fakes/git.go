@@ -1,4 +1,4 @@
-package simulated
+package fakes
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/gittest"
+	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/render"
 )
 

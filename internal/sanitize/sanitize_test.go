@@ -1,10 +1,10 @@
-package plain_test
+package sanitize_test
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/internal/plain"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 func TestTextIsOneLineOfVisibleCharacters(t *testing.T) {
@@ -18,7 +18,7 @@ func TestTextIsOneLineOfVisibleCharacters(t *testing.T) {
 		strings.Repeat("é", 100):       strings.Repeat("é", 18) + "…",
 		"":                             "",
 	} {
-		if got := plain.Text(text, 40); got != want {
+		if got := sanitize.Text(text, 40); got != want {
 			t.Errorf("%q became %q, want %q", text, got, want)
 		}
 	}
@@ -29,7 +29,7 @@ func TestAMessageKeepsItsReason(t *testing.T) {
 		"fetch\nmain: refused": "fetch main: refused",
 		"render: " + strings.Repeat("é", 100) + "\u202e: no such file": "render: " + strings.Repeat("é", 4) + " … é: no such file",
 	} {
-		if got := plain.Message(text, 40); got != want || len(got) > 40 {
+		if got := sanitize.Message(text, 40); got != want || len(got) > 40 {
 			t.Errorf("%q became %q, want %q", text, got, want)
 		}
 	}
