@@ -39,8 +39,8 @@ func TestHealingAtTheStartKeepsWhenACommitWasVerified(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(rollout.Confirmed)
-	stored := filepath.Join(filepath.Dir(s.dir), "state")
-	before, err := state.ReadLastSync(stored)
+	stateDir := filepath.Join(filepath.Dir(s.dir), "state")
+	before, err := state.ReadLastSync(stateDir)
 	if err != nil || before.Verified.IsZero() {
 		t.Fatal(before, err)
 	}
@@ -66,7 +66,7 @@ func TestHealingAtTheStartKeepsWhenACommitWasVerified(t *testing.T) {
 	time.Sleep(500 * time.Millisecond)
 	cancel()
 	<-ended
-	after, err := state.ReadLastSync(stored)
+	after, err := state.ReadLastSync(stateDir)
 	if err != nil || !after.Verified.Equal(before.Verified) || after.Commit != before.Commit {
 		t.Errorf("recorded before: %+v\nand after it was healed: %+v, %v", before, after, err)
 	}

@@ -114,8 +114,8 @@ func TestSilenceRaisesTheAlarmOnce(t *testing.T) {
 	if log := s.sync(rollout.Failed); log != "" {
 		t.Errorf("it is said again: %s", log)
 	}
-	stored := filepath.Join(filepath.Dir(s.dir), "state")
-	if last, err := state.ReadLastSync(stored); err != nil || last.Alarm == "" || last.Verified.IsZero() {
+	stateDir := filepath.Join(filepath.Dir(s.dir), "state")
+	if last, err := state.ReadLastSync(stateDir); err != nil || last.Alarm == "" || last.Verified.IsZero() {
 		t.Errorf("recorded is %+v, %v", last, err)
 	}
 	s.Alarms = agent.Alarms{Unverified: time.Hour, Age: time.Hour}

@@ -43,8 +43,8 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				dir, stored := t.TempDir(), t.TempDir()
-				store, err := state.Open(stored)
+				dir, stateDir := t.TempDir(), t.TempDir()
+				store, err := state.Open(stateDir)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -78,7 +78,7 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 				if err != nil || len(files) != 1 || looks > 0 != c.looks {
 					t.Errorf("in place %v, %v, after %d looks", files, err, looks)
 				}
-				last, err := state.ReadLastSync(stored)
+				last, err := state.ReadLastSync(stateDir)
 				if err != nil || slices.ContainsFunc(last.StandIns, func(s state.StandIn) bool { return s.Runs }) != c.looks {
 					t.Errorf("%+v, %v", last, err)
 				}

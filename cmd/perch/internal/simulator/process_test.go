@@ -200,10 +200,10 @@ func (n *simNode) live() {
 		log.AddHook(teller{n})
 	}
 	n.mutex.Lock()
-	dir, stored, files, name := n.folder(), n.state(), n.volumes(), filepath.Base(n.disk())
+	dir, stateDir, files, name := n.folder(), n.state(), n.volumes(), filepath.Base(n.disk())
 	n.mutex.Unlock()
 	n.dates()
-	store, err := state.Open(stored)
+	store, err := state.Open(stateDir)
 	if err != nil {
 		w.fault("state: it cannot be opened: %v", err)
 		w.cancel()
@@ -226,13 +226,13 @@ func (n *simNode) live() {
 	r := &rollout.Rollout{Dir: folder, History: store, Log: log, Node: machineOf{Kubelet: n.kubelet}, Mirrors: fakes.Mirrors{Of: n.kubelet},
 		Volumes: rollout.Volumes{Dir: volumes.New(files), InUse: n.kubelet.Volumes}}
 	a := &agent.Agent{Node: nodeselect.Node{Name: n.name}, Source: source, Rollout: r, History: store, Log: log, RollbackPoll: assembly.RollbackPoll, Watch: n.watch, Render: source.Render}
-	members := etcd.New(etcd.Config{Dir: filepath.Join(stored, "etcd"), Log: log, Dial: fakes.Refuse, Connect: w.etcd.Connect(n.index)})
+	members := etcd.New(etcd.Config{Dir: filepath.Join(stateDir, "etcd"), Log: log, Dial: fakes.Refuse, Connect: w.etcd.Connect(n.index)})
 	assembly.UseEtcd(r, members, 2*time.Minute, log, func(string) {}, assembly.Hooks{})
-	r.Peers = n.newPeerTracker(members, stored)
+	r.Peers = n.newPeerTracker(members, stateDir)
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	p := &process{node: n, name: name, agent: a, asked: make(chan struct{}, 1), cancel: cancel}
-	toldAll := p.tells(ctx, stored, log)
+	toldAll := p.tells(ctx, stateDir, log)
 	n.mutex.Lock()
 	n.process = p
 	n.mutex.Unlock()

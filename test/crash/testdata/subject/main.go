@@ -42,18 +42,18 @@ func main() {
 	}
 }
 
-func sync(url, stored, manifests string, times int) error {
-	source, err := gitsrc.New(gitsrc.Config{URL: url, Ref: "main", Dir: filepath.Join(stored, "git")})
+func sync(url, stateDir, manifests string, times int) error {
+	source, err := gitsrc.New(gitsrc.Config{URL: url, Ref: "main", Dir: filepath.Join(stateDir, "git")})
 	if err != nil {
 		return err
 	}
-	store, err := state.Open(stored)
+	store, err := state.Open(stateDir)
 	if err != nil {
 		return err
 	}
 	log := logrus.New()
 	r := wire(manifestdir.New(manifests), store, log)
-	r.Volumes = rollout.Volumes{Dir: volumes.New(filepath.Join(filepath.Dir(stored), "volumes")), InUse: func(context.Context) ([]string, error) { return nil, nil }}
+	r.Volumes = rollout.Volumes{Dir: volumes.New(filepath.Join(filepath.Dir(stateDir), "volumes")), InUse: func(context.Context) ([]string, error) { return nil, nil }}
 	a := &agent.Agent{Node: nodeselect.Node{Name: "n"}, Source: source, Rollout: r, History: store, Log: log}
 	for range times {
 		outcome, err := a.Sync(context.Background())

@@ -28,8 +28,8 @@ func main() {
 }
 
 // run applies one revision after the other and prints each outcome, until it is killed or something is not as expected.
-func run(folder, stored string, random *rand.Rand) error {
-	store, err := state.Open(stored)
+func run(folder, stateDir string, random *rand.Rand) error {
+	store, err := state.Open(stateDir)
 	if err != nil {
 		return err
 	}

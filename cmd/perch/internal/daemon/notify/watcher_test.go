@@ -85,8 +85,8 @@ func (s Seen) unhealthy(change string) Seen {
 	return s
 }
 
-func (s Seen) changes(name, stored string) Seen {
-	s.InProgress, s.State = &state.Transaction{To: *origin(name)}, stored
+func (s Seen) changes(name, phase string) Seen {
+	s.InProgress, s.State = &state.Transaction{To: *origin(name)}, phase
 	return s
 }
 
