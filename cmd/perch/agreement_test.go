@@ -185,7 +185,7 @@ func (s *site) member(outcome string) (fleet.Member, fleetview.Node) {
 			s.t.Fatal(err)
 		}
 		late := time.Now().After(deadline)
-		if len(seen.Members) == 1 && (seen.Members[0].Outcome == outcome || late) {
+		if len(seen.Members) == 1 && (string(seen.Members[0].Outcome) == outcome || late) {
 			return seen.Members[0], fleetview.Of(seen).Groups[0].Nodes[0]
 		}
 		if late {
@@ -244,7 +244,7 @@ func TestStatusIsTheSameEverywhere(t *testing.T) {
 				now, screen := s.status(), s.run("status")
 				last := now.LastSync
 
-				if now.State != "Confirmed" || now.Confirmed.Digest != first.Digest || last.Outcome != c.outcome || now.Newest.Commit != s.repo.Head() || now.UpToDate() != c.runs {
+				if now.State != "Confirmed" || now.Confirmed.Digest != first.Digest || string(last.Outcome) != c.outcome || now.Newest.Commit != s.repo.Head() || now.UpToDate() != c.runs {
 					t.Errorf("status: %s", s.run("status", "-o", "json"))
 				}
 				if says := strings.Contains(screen, "the node runs what Git names"); says != c.runs {
@@ -273,7 +273,7 @@ func TestStatusIsTheSameEverywhere(t *testing.T) {
 					}
 				}
 				member, row := s.member(c.node)
-				if member.Outcome != c.node || member.Commit != now.Confirmed.Commit || member.Wanted != now.Wanted.Commit || row.State != c.fleet {
+				if string(member.Outcome) != c.node || member.Commit != now.Confirmed.Commit || member.Wanted != now.Wanted.Commit || row.State != c.fleet {
 					t.Errorf("cluster: %+v\nfleet: %+v", member, row)
 				}
 				if c.refused != "" && !strings.Contains(last.Error, member.Message[:min(len(member.Message), 20)]) {

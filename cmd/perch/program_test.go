@@ -17,7 +17,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/webhook"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // answering starts a real socket of an agent whose syncs all have this result.
@@ -48,10 +48,10 @@ func answering(t *testing.T, result api.Result) string {
 }
 
 func TestSyncWaitExitsWithTheOutcome(t *testing.T) {
-	for outcome, want := range map[rollout.Outcome]int{rollout.Unchanged: 0, rollout.Confirmed: 0, rollout.Failed: 1, rollout.Interrupted: 1,
-		rollout.RolledBack: 3, rollout.Refused: 4, rollout.Degraded: 5, "of a newer version": 1} {
+	for outcome, want := range map[lifecycle.Outcome]int{lifecycle.Unchanged: 0, lifecycle.Confirmed: 0, lifecycle.Failed: 1, lifecycle.Interrupted: 1,
+		lifecycle.RolledBack: 3, lifecycle.Refused: 4, lifecycle.Degraded: 5, "of a newer version": 1} {
 		t.Run(string(outcome), func(t *testing.T) {
-			result := api.Result{Outcome: string(outcome), Commit: "c0ffee", Digest: strings.Repeat("d", 64)}
+			result := api.Result{Outcome: outcome, Commit: "c0ffee", Digest: strings.Repeat("d", 64)}
 			if want != 0 {
 				result.Error = "etcd does not start"
 			}

@@ -20,7 +20,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // exits finds the exit codes in a command's help.
@@ -62,7 +62,7 @@ func commands(c *cobra.Command) (all []string) {
 func outcomes() []string {
 	all := []string{fmt.Sprintf("exit code of bad usage: %d", cli.ExitUsage), fmt.Sprintf("exit code of changes: %d", cli.ExitChanges)}
 	for _, outcome := range metrics.Outcomes {
-		all = append(all, fmt.Sprintf("exit code of %s: %d", outcome, cli.ExitCode(rollout.Outcome(outcome))))
+		all = append(all, fmt.Sprintf("exit code of %s: %d", outcome, cli.ExitCode(lifecycle.Outcome(outcome))))
 	}
 	for _, kind := range notices.Kinds {
 		all = append(all, "notification of "+string(kind))

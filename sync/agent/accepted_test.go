@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -34,17 +35,17 @@ func TestAPreparedCommitIsAcceptedBeforeItIsApplied(t *testing.T) {
 		}
 	}
 	move(repo.Dir, repo.Dir+".away")
-	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != rollout.Failed {
+	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != lifecycle.Failed {
 		t.Errorf("without Git: %s, %v", outcome, err)
 	}
 	move(repo.Dir+".away", repo.Dir)
-	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != rollout.Confirmed {
+	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != lifecycle.Confirmed {
 		t.Fatal(outcome, err)
 	}
 	if accepted, err := a.History.Accepted(a.Source.Follows()); err != nil || accepted.Commit != next.Commit || a.last.Polled != "new" {
 		t.Errorf("accepted %q after the poll %q, %v", accepted.Commit, a.last.Polled, err)
 	}
-	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != rollout.Unchanged || a.last.Polled != "" {
+	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != lifecycle.Unchanged || a.last.Polled != "" {
 		t.Errorf("an accepted commit: %s after the poll %q, %v", outcome, a.last.Polled, err)
 	}
 }

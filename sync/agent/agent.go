@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -110,22 +111,22 @@ func (p prepared) holds(commit string) bool {
 
 // Sync finishes an interrupted change, polls Git once, and makes the node run the commit. Edits by hand are undone in the same change, or without Git if
 // the poll fails. So an operator who repairs a node by hand and pushes the same fix does not see it undone first.
-func (a *Agent) Sync(ctx context.Context) (rollout.Outcome, error) { return a.syncBy(ctx, "") }
+func (a *Agent) Sync(ctx context.Context) (lifecycle.Outcome, error) { return a.syncBy(ctx, "") }
 
 // syncBy is Sync. Given the commit that was prepared last and is waiting, it does not poll.
-func (a *Agent) syncBy(ctx context.Context, commit string) (rollout.Outcome, error) {
+func (a *Agent) syncBy(ctx context.Context, commit string) (lifecycle.Outcome, error) {
 	verified, before := a.verified(), a.History.LastSync()
 	a.last, a.poll = state.LastSync{Newest: before.Newest, Wanted: before.Wanted, Warnings: before.Warnings}, poll{}
 	outcome, err := a.steeredSync(ctx, request{commit: commit})
-	stopped := ctx.Err() != nil && outcome == rollout.Failed
+	stopped := ctx.Err() != nil && outcome == lifecycle.Failed
 	if stopped {
-		outcome = rollout.Interrupted
+		outcome = lifecycle.Interrupted
 	}
-	if outcome != rollout.Interrupted { // which says nothing about the node
+	if outcome != lifecycle.Interrupted { // which says nothing about the node
 		a.reportDegraded(outcome, err)
 	}
 	a.watchFreshness(verified)
-	a.last.Time, a.last.Outcome, a.last.Error, a.last.Drift = now(), string(outcome), text(err), a.drift.seen
+	a.last.Time, a.last.Outcome, a.last.Error, a.last.Drift = now(), outcome, text(err), a.drift.seen
 	a.last.Waits, a.last.Polled, a.last.Refused = waits(err), a.polled(), a.refusal(outcome, err)
 	a.updateWarnings(ctx)
 	this := a.last
@@ -169,15 +170,15 @@ func text(err error) string {
 }
 
 // steeredSync restarts the sync when an operator changes the target, or when a rollback was aborted for a revision that could not be begun.
-func (a *Agent) steeredSync(ctx context.Context, q request) (rollout.Outcome, error) {
+func (a *Agent) steeredSync(ctx context.Context, q request) (lifecycle.Outcome, error) {
 	for {
 		if a.Began != nil {
 			a.Began()
 		}
 		q = a.steering.take(q)
 		outcome, err := a.sync(ctx, q)
-		if held := a.repairVolumes(q); held != nil && outcome == rollout.Unchanged && err == nil {
-			outcome, err = rollout.Held, held
+		if held := a.repairVolumes(q); held != nil && outcome == lifecycle.Unchanged && err == nil {
+			outcome, err = lifecycle.Held, held
 		}
 		inVain, steered := a.abortedInVain(), a.steering.wasSteered()
 		if ctx.Err() != nil || !inVain && !steered {
@@ -190,7 +191,7 @@ func (a *Agent) steeredSync(ctx context.Context, q request) (rollout.Outcome, er
 	}
 }
 
-func (a *Agent) sync(ctx context.Context, q request) (rollout.Outcome, error) {
+func (a *Agent) sync(ctx context.Context, q request) (lifecycle.Outcome, error) {
 	a.lookAfterVolumes(ctx)
 	if begun, outcome, err := a.obey(ctx, q); begun {
 		return outcome, err
@@ -200,75 +201,75 @@ func (a *Agent) sync(ctx context.Context, q request) (rollout.Outcome, error) {
 		return resumed, resumedErr
 	}
 	a.resuming.report(ctx, a.Log, resumed, resumedErr)
-	if resumed == rollout.Interrupted && ctx.Err() != nil || resumed == rollout.Failed { // Failed: staticPodPath is missing, so no commit could be applied either
+	if resumed == lifecycle.Interrupted && ctx.Err() != nil || resumed == lifecycle.Failed { // Failed: staticPodPath is missing, so no commit could be applied either
 		return resumed, resumedErr
 	}
 	stayed, stayErr := a.interruptible(ctx, q, a.applyHeld)
 	a.applyingHeld.report(ctx, a.Log, stayed, stayErr)
 	switch {
-	case a.steering.wasSteered(), stayed == rollout.Confirmed, stayed == rollout.RolledBack, stayed == rollout.Degraded, stayed == rollout.Interrupted:
+	case a.steering.wasSteered(), stayed == lifecycle.Confirmed, stayed == lifecycle.RolledBack, stayed == lifecycle.Degraded, stayed == lifecycle.Interrupted:
 		return stayed, stayErr
-	case q.steered && stayed != rollout.Unchanged: // the operator waits to learn why it is not begun, and a poll may take long
+	case q.steered && stayed != lifecycle.Unchanged: // the operator waits to learn why it is not begun, and a poll may take long
 		return stayed, stayErr
-	case a.heldAt() != "" && (resumed == rollout.Confirmed || resumed == rollout.RolledBack): // likewise for this result
+	case a.heldAt() != "" && (resumed == lifecycle.Confirmed || resumed == lifecycle.RolledBack): // likewise for this result
 		return resumed, resumedErr
 	}
 	a.noticeDrift(ctx)
 	outcome, err := a.interruptible(ctx, q, a.follow)
-	for outcome == rollout.Interrupted && errors.Is(err, errNewer) { // a newer commit came during the rollback
+	for outcome == lifecycle.Interrupted && errors.Is(err, errNewer) { // a newer commit came during the rollback
 		outcome, err = a.interruptible(ctx, q, a.applyReplacement)
 	}
 	if a.steering.wasSteered() {
 		return outcome, err
 	}
 	a.healed(ctx, outcome)
-	if stayed != rollout.Unchanged && a.heldAt() != "" { // the operator's revision could not be begun; that matters more than the commit that waits
+	if stayed != lifecycle.Unchanged && a.heldAt() != "" { // the operator's revision could not be begun; that matters more than the commit that waits
 		return stayed, stayErr
 	}
 	a.following.of(a.last.Commit).report(ctx, a.Log, outcome, err)
 	switch outcome {
-	case rollout.Unchanged, rollout.Refused, rollout.Held: // the poll has changed nothing, so report the resumed change
+	case lifecycle.Unchanged, lifecycle.Refused, lifecycle.Held: // the poll has changed nothing, so report the resumed change
 		if refused(err) {
 			return a.withoutGit(ctx, q, outcome, err, resumed, resumedErr)
 		}
 		switch {
-		case resumed == rollout.RolledBack && outcome == rollout.Unchanged: // Git names the revision that the node has returned to
-			return rollout.Confirmed, err
-		case resumed == rollout.Degraded && outcome == rollout.Refused: // refused by other nodes or a guard: say why the fix is not tried
+		case resumed == lifecycle.RolledBack && outcome == lifecycle.Unchanged: // Git names the revision that the node has returned to
+			return lifecycle.Confirmed, err
+		case resumed == lifecycle.Degraded && outcome == lifecycle.Refused: // refused by other nodes or a guard: say why the fix is not tried
 			return resumed, errors.Join(resumedErr, err)
-		case resumed != rollout.Unchanged && resumed != rollout.Interrupted:
+		case resumed != lifecycle.Unchanged && resumed != lifecycle.Interrupted:
 			return resumed, resumedErr
 		}
-	case rollout.Failed:
+	case lifecycle.Failed:
 		return a.withoutGit(ctx, q, outcome, err, resumed, resumedErr)
 	}
 	return outcome, err
 }
 
 // withoutGit ends a sync that got no usable commit. It reports the resumed change, and still undoes edits by hand.
-func (a *Agent) withoutGit(ctx context.Context, q request, outcome rollout.Outcome, err error, resumed rollout.Outcome, resumedErr error) (rollout.Outcome, error) {
-	if ctx.Err() != nil && resumed != rollout.Unchanged { // the agent is stopping; Git is not at fault
+func (a *Agent) withoutGit(ctx context.Context, q request, outcome lifecycle.Outcome, err error, resumed lifecycle.Outcome, resumedErr error) (lifecycle.Outcome, error) {
+	if ctx.Err() != nil && resumed != lifecycle.Unchanged { // the agent is stopping; Git is not at fault
 		return resumed, resumedErr
 	}
 	if resumedErr != nil {
 		return resumed, errors.Join(resumedErr, err)
 	}
-	if healed, healErr := a.interruptible(ctx, q, a.heal); healed != rollout.Unchanged {
+	if healed, healErr := a.interruptible(ctx, q, a.heal); healed != lifecycle.Unchanged {
 		return healed, errors.Join(err, healErr)
 	}
 	return outcome, err
 }
 
 // applyReplacement applies the revision that a rollback was aborted for: the operator's if there is one, else the newest commit.
-func (a *Agent) applyReplacement(ctx context.Context, q request) (rollout.Outcome, error) {
-	if outcome, err := a.applyHeld(ctx, q); outcome != rollout.Unchanged || err != nil {
+func (a *Agent) applyReplacement(ctx context.Context, q request) (lifecycle.Outcome, error) {
+	if outcome, err := a.applyHeld(ctx, q); outcome != lifecycle.Unchanged || err != nil {
 		return outcome, err
 	}
 	return a.follow(ctx, q)
 }
 
 // follow applies the newest commit.
-func (a *Agent) follow(ctx context.Context, q request) (rollout.Outcome, error) {
+func (a *Agent) follow(ctx context.Context, q request) (lifecycle.Outcome, error) {
 	next, err := a.prepared.revision, a.prepared.err
 	if q.commit == "" || q.commit != next.Commit || !a.prepared.accepted { // else the prepared revision has been waiting
 		next, a.poll, err = a.fetchAndPrepare(ctx, a.besideStandIns)

@@ -18,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -126,7 +127,7 @@ func (s *site) published() *state.LastSync {
 }
 
 // sync syncs once and returns what it logged.
-func (s *site) sync(want rollout.Outcome) string {
+func (s *site) sync(want lifecycle.Outcome) string {
 	s.t.Helper()
 	s.log.Reset()
 	outcome, err := s.Sync(s.t.Context())
@@ -148,23 +149,23 @@ func unhealthyWith(image string) func(health.Want) error {
 func TestTheSameNewsIsLoggedOnce(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	if log := s.sync(rollout.Confirmed); !strings.Contains(log, "confirmed") {
+	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "confirmed") {
 		t.Error(log)
 	}
 	for range 3 {
-		if log := s.sync(rollout.Unchanged); log != "" {
+		if log := s.sync(lifecycle.Unchanged); log != "" {
 			t.Errorf("a quiet node logs %s", log)
 		}
 	}
 	s.pushTypo()
-	if log := s.sync(rollout.Failed); !strings.Contains(log, "pods/etcd.yaml") || strings.Count(log, "\n") != 1 {
+	if log := s.sync(lifecycle.Failed); !strings.Contains(log, "pods/etcd.yaml") || strings.Count(log, "\n") != 1 {
 		t.Errorf("logged %s", log)
 	}
-	if log := s.sync(rollout.Failed); log != "" {
+	if log := s.sync(lifecycle.Failed); log != "" {
 		t.Errorf("logged again: %s", log)
 	}
 	s.push("etcd:1")
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "works again") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "works again") {
 		t.Errorf("logged %s", log)
 	}
 }
@@ -172,43 +173,43 @@ func TestTheSameNewsIsLoggedOnce(t *testing.T) {
 func TestABadRevisionIsRolledBackOnceAndItsFixGoesThrough(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = unhealthyWith("etcd:2")
 	s.push("etcd:2")
-	s.sync(rollout.RolledBack)
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.RolledBack)
+	s.sync(lifecycle.Refused)
 	s.push("etcd:3")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 }
 
 func TestANodeThatGetsHealthyAgainIsNotBrokenAgainAtOnce(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
-	if log := s.sync(rollout.Degraded); log != "" {
+	s.sync(lifecycle.Degraded)
+	if log := s.sync(lifecycle.Degraded); log != "" {
 		t.Errorf("logged again: %s", log)
 	}
 	s.judge = func(want health.Want) error { // a person has mended the node; etcd:2 would break it
 		return unhealthyWith("etcd:2")(want)
 	}
-	s.sync(rollout.RolledBack)
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.RolledBack)
+	s.sync(lifecycle.Refused)
 }
 
 // Who has pushed a revert, and waits for it, is not told of the commit that is gone.
 func TestARevertIsWhatANodeComesToThatGetsHealthyWithIt(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.judge = func(health.Want) error { return nil }
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if last := s.History.LastSync(); last.Error != "" {
 		t.Errorf("it says %s", last.Error)
 	}
@@ -217,12 +218,12 @@ func TestARevertIsWhatANodeComesToThatGetsHealthyWithIt(t *testing.T) {
 func TestAFixThatDoesNotRenderIsSaidAlsoOnADegradedNode(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.pushTypo()
-	if log := s.sync(rollout.Degraded); !strings.Contains(log, "pods/etcd.yaml") {
+	if log := s.sync(lifecycle.Degraded); !strings.Contains(log, "pods/etcd.yaml") {
 		t.Errorf("logged %q", log)
 	}
 }
@@ -230,23 +231,23 @@ func TestAFixThatDoesNotRenderIsSaidAlsoOnADegradedNode(t *testing.T) {
 func TestWithoutGitTheNodeStaysAsItIsAndAChangeIsFinished(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	ctx, cancel := context.WithCancel(t.Context())
 	s.judge = func(health.Want) error { cancel(); return context.Cause(ctx) }
-	if outcome, _ := s.Sync(ctx); outcome != rollout.Interrupted {
+	if outcome, _ := s.Sync(ctx); outcome != lifecycle.Interrupted {
 		t.Fatalf("outcome %s", outcome)
 	}
 	if err := os.Rename(s.bare, s.bare+".away"); err != nil {
 		t.Fatal(err)
 	}
 	s.judge = unhealthyWith("none")
-	s.sync(rollout.Failed)
+	s.sync(lifecycle.Failed)
 	if stored := s.History.State(); stored.Confirmed.Subject != "etcd:2" || stored.InProgress != nil {
 		t.Errorf("state %+v", stored)
 	}
 	last, err := s.Sync(t.Context())
-	if last != rollout.Failed || err == nil || errors.Is(err, context.Canceled) {
+	if last != lifecycle.Failed || err == nil || errors.Is(err, context.Canceled) {
 		t.Errorf("%s, %v", last, err)
 	}
 }
@@ -254,7 +255,7 @@ func TestWithoutGitTheNodeStaysAsItIsAndAChangeIsFinished(t *testing.T) {
 func TestACacheThatIsDamagedUnderneathIsMended(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	packs, err := filepath.Glob(filepath.Join(filepath.Dir(s.bare), "git", "objects", "pack", "*.pack"))
 	if err != nil || len(packs) == 0 {
 		t.Fatal(packs, err)
@@ -268,5 +269,5 @@ func TestACacheThatIsDamagedUnderneathIsMended(t *testing.T) {
 		}
 	}
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 }

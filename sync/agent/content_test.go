@@ -7,7 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -17,25 +17,25 @@ func TestAgent_PrintedOverrideAllowsOneChange(t *testing.T) {
 	s := newSite(t)
 	last := s.published()
 	s.push("etcd:3.6.1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.node.answers = func(context.Context, render.Manifests) error { return health.ErrInitialising }
 
 	s.push("etcd:3.6.2")
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 	printed := regexp.MustCompile(`(?s)\noverrides:\n.*`).FindString(last.Error)
 	s.put("perch.yaml", contentFleet+printed+"\n")
 	s.push("etcd:3.6.2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if len(last.Warnings) > 0 {
 		t.Errorf("warnings: %v", last.Warnings)
 	}
 
 	s.push("etcd:3.6.3")
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 
 	s.put("perch.yaml", contentFleet+"overrides: [{guard: KubeletNotReady, of: kubelet}]\n")
 	s.push("etcd:3.6.3")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if len(last.Warnings) != 1 || last.Warnings[0].Kind != state.WarningOverride {
 		t.Errorf("warnings for the override of earlier releases: %v", last.Warnings)
 	}

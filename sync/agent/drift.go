@@ -8,6 +8,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
@@ -42,18 +43,18 @@ const (
 
 // Heal logs new edits by hand in staticPodPath, and undoes them unless they are only to be reported. It does not need Git. `perch rollback` interrupts
 // it.
-func (a *Agent) Heal(ctx context.Context) (rollout.Outcome, error) {
-	return a.interruptible(ctx, request{}, func(ctx context.Context, q request) (rollout.Outcome, error) {
+func (a *Agent) Heal(ctx context.Context) (lifecycle.Outcome, error) {
+	return a.interruptible(ctx, request{}, func(ctx context.Context, q request) (lifecycle.Outcome, error) {
 		a.lookAfterVolumes(ctx)
 		a.repairVolumes(q) //nolint:errcheck // Only --put-back causes an error.
 		return a.heal(ctx, q)
 	})
 }
 
-func (a *Agent) heal(ctx context.Context, q request) (rollout.Outcome, error) {
+func (a *Agent) heal(ctx context.Context, q request) (lifecycle.Outcome, error) {
 	a.noticeDrift(ctx)
 	if len(a.drift.manifests) == 0 || a.leavesDrift(q) {
-		return rollout.Unchanged, nil
+		return lifecycle.Unchanged, nil
 	}
 	outcome, err := a.Rollout.Heal(ctx, a.options(q))
 	a.healing.report(ctx, a.Log, outcome, err)
@@ -92,8 +93,8 @@ func (a *Agent) leavesDrift(q request) bool {
 }
 
 // healed records an attempt to undo edits, so that the next one waits longer.
-func (a *Agent) healed(ctx context.Context, outcome rollout.Outcome) {
-	if len(a.drift.manifests) == 0 || outcome == rollout.Unchanged || outcome == rollout.Refused || outcome == rollout.Held || outcome == rollout.Failed {
+func (a *Agent) healed(ctx context.Context, outcome lifecycle.Outcome) {
+	if len(a.drift.manifests) == 0 || outcome == lifecycle.Unchanged || outcome == lifecycle.Refused || outcome == lifecycle.Held || outcome == lifecycle.Failed {
 		return
 	}
 	d := &a.drift

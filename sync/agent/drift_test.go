@@ -11,7 +11,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -66,7 +66,7 @@ func (s *site) edit(name, content string) {
 func TestAChangeByHandIsNoticedAtOnceAndHealedWithoutGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	good := s.file("etcd.yaml")
 	if err := os.Rename(s.bare, s.bare+".away"); err != nil {
 		t.Fatal(err)
@@ -86,7 +86,7 @@ func TestAChangeByHandIsNoticedAtOnceAndHealedWithoutGit(t *testing.T) {
 func TestAFileThatIsDeletedIsPutBack(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.running(t, "@every 1h")
 	s.soon("the first sync is over", func() bool { return s.lastSync().Outcome == "Unchanged" })
 	if err := os.Remove(filepath.Join(s.dir, "etcd.yaml")); err != nil {
@@ -110,19 +110,19 @@ func TestDriftThatIsOnlyToBeReportedStaysUntilThereIsANewRevision(t *testing.T) 
 	s := newSite(t)
 	s.ReportDrift = true
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.edit("etcd.yaml", "broken: [")
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "no manifest of a Pod any more") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "no manifest of a Pod any more") {
 		t.Error(log)
 	}
-	if log := s.sync(rollout.Unchanged); log != "" {
+	if log := s.sync(lifecycle.Unchanged); log != "" {
 		t.Errorf("said again: %s", log)
 	}
 	if drift := s.lastSync().Drift; len(drift) != 1 || s.file("etcd.yaml") != "broken: [" {
 		t.Errorf("status has %v, the file %q", drift, s.file("etcd.yaml"))
 	}
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if drift := s.lastSync().Drift; len(drift) != 0 || !strings.Contains(s.file("etcd.yaml"), "etcd:2") {
 		t.Errorf("status has %v, the file %q", drift, s.file("etcd.yaml"))
 	}
@@ -131,12 +131,12 @@ func TestDriftThatIsOnlyToBeReportedStaysUntilThereIsANewRevision(t *testing.T) 
 func TestWhoMendsANodeByHandAndPushesTheSameDoesNotSeeItUndoneFirst(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	mended := strings.Replace(s.file("etcd.yaml"), "etcd:1", "etcd:2", 1)
 	mended = strings.ReplaceAll(mended, "perch/digest", "was/digest")
 	s.edit("etcd.yaml", mended)
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if strings.Contains(s.log.String(), "etcd:1") {
 		t.Errorf("the old revision was put back in between: %s", s.log.String())
 	}
@@ -145,12 +145,12 @@ func TestWhoMendsANodeByHandAndPushesTheSameDoesNotSeeItUndoneFirst(t *testing.T
 func TestAForeignFileIsMentionedOnceAndLeftAlone(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.edit("notes.txt", "do not touch")
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "notes.txt") || !strings.Contains(log, "left alone") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "notes.txt") || !strings.Contains(log, "left alone") {
 		t.Error(log)
 	}
-	if log := s.sync(rollout.Unchanged); log != "" || s.file("notes.txt") != "do not touch" {
+	if log := s.sync(lifecycle.Unchanged); log != "" || s.file("notes.txt") != "do not touch" {
 		t.Errorf("logged %q", log)
 	}
 }
@@ -159,7 +159,7 @@ func TestAForeignFileIsMentionedOnceAndLeftAlone(t *testing.T) {
 func TestDriftThatKeepsComingBackIsHealedLessAndLessOften(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	healed := 0
 	for range 20 {
 		s.edit("etcd.yaml", "not ours: [")

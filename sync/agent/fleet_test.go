@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -86,37 +87,37 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 	last := func() status.Node { return o.told[len(o.told)-1] }
 	wants := func(want *state.Origin, commit string) bool { return want != nil && want.Commit == commit }
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Commit
 	if got := last(); !got.AtRest() || !wants(got.Wanted, first) || got.Place == nil || got.Place.Group.Name != "default" || got.Waits != nil || got.NeedsFix() {
 		t.Errorf("it runs what it wants: %+v", got)
 	}
 	s.push("etcd:2")
 	o.answer = waitFor(time.Hour)
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	if got := last(); !got.AtRest() || wants(got.Wanted, first) || got.Waits == nil || got.Waits.For != rollout.ForSlot || got.NeedsFix() {
 		t.Errorf("it waits: %+v", got)
 	}
 	o.answer = errors.New("node b has blocked it")
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 	if got := last(); !got.AtRest() || got.Waits != nil || !got.NeedsFix() || !strings.Contains(got.LastSync.Error, "node b has blocked it") {
 		t.Errorf("others have blocked it: %+v", got)
 	}
 	o.answer = nil
 	s.Retry()
 	s.judge = unhealthy
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	if got := last(); got.AtRest() {
 		t.Errorf("it is not healthy: %+v", got)
 	}
 	s.judge = func(health.Want) error { return nil }
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	if got := last(); !got.AtRest() {
 		t.Errorf("it is healthy again: %+v", got)
 	}
 	s.push("etcd:3")
 	s.judge = unhealthyWith("etcd:3")
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	if got := last(); !got.AtRest() || s.History.State().Rejection(got.Wanted.Digest) == nil {
 		t.Errorf("it has taken it back: %+v", got)
 	}
@@ -124,7 +125,7 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 	if err := os.Rename(s.bare, s.bare+".away"); err != nil {
 		t.Fatal(err)
 	}
-	s.sync(rollout.Failed)
+	s.sync(lifecycle.Failed)
 	if got := last(); !got.AtRest() || got.Wanted == nil || *got.Wanted != *want {
 		t.Errorf("without Git it wants what it has wanted: %+v", got)
 	}
@@ -141,7 +142,7 @@ func TestAnotherSlotIsAskedForWithoutALookAtGit(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	o.answer = waitFor(300 * time.Millisecond)
 	stop := s.running(t, "0 3 1 1 *")
@@ -163,7 +164,7 @@ func TestOthersAreToldAgainWhatTheyCouldNotBeTold(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	o.again = func() time.Duration { return time.Millisecond } // and again
 	s.running(t, "0 3 1 1 *")
 	s.soon("some tries", func() bool { _, told := o.times(); return told >= 5 })
@@ -182,7 +183,7 @@ func TestOthersAreToldAgainWhatTheyCouldNotBeTold(t *testing.T) {
 func TestWhatAnOperatorOfTheFleetWantsIsTriedWithoutAPoll(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(want health.Want) error {
 		if image(want) == "etcd:2" {
 			return &health.UnhealthyError{Reason: "it crashes"}
@@ -190,7 +191,7 @@ func TestWhatAnOperatorOfTheFleetWantsIsTriedWithoutAPoll(t *testing.T) {
 		return nil
 	}
 	s.push("etcd:2")
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	s.judge = func(health.Want) error { return nil }
 	o, looks := s.others(), 0
 	o.again = func() time.Duration {
@@ -217,24 +218,24 @@ func TestWhoEndsAfterAChangeTellsOthersFirst(t *testing.T) {
 		return time.Millisecond
 	}
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
-	if !s.Told(t.Context(), rollout.Confirmed) || len(o.told) != 3 {
+	s.sync(lifecycle.Confirmed)
+	if !s.Told(t.Context(), lifecycle.Confirmed) || len(o.told) != 3 {
 		t.Errorf("it ends after %d tries", len(o.told))
 	}
 	tries = 3 // and nobody can be told any more
-	s.sync(rollout.Unchanged)
-	if !s.Told(t.Context(), rollout.Unchanged) || tries != 4 {
+	s.sync(lifecycle.Unchanged)
+	if !s.Told(t.Context(), lifecycle.Unchanged) || tries != 4 {
 		t.Error("it waits though it has changed nothing")
 	}
 	o.holds, tries = true, 0 // it was about to change something, and could not
-	s.sync(rollout.Unchanged)
-	if !s.Told(t.Context(), rollout.Held) || tries != 3 {
+	s.sync(lifecycle.Unchanged)
+	if !s.Told(t.Context(), lifecycle.Held) || tries != 3 {
 		t.Errorf("it keeps its slot after %d tries", tries)
 	}
-	s.sync(rollout.Unchanged) // nobody can be told once more
+	s.sync(lifecycle.Unchanged) // nobody can be told once more
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if s.Told(ctx, rollout.RolledBack) {
+	if s.Told(ctx, lifecycle.RolledBack) {
 		t.Error("it believes that others know")
 	}
 }
@@ -249,19 +250,19 @@ func TestADegradedNodeDoesNotBeginWhatAnotherOneHasBlocked(t *testing.T) {
 			s := newSite(t)
 			o := s.others()
 			s.push("etcd:1")
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 			s.judge = unhealthy
 			s.push("etcd:2")
-			s.sync(rollout.Degraded)
+			s.sync(lifecycle.Degraded)
 			s.judge = unhealthyWith("etcd:1")
 			o.objects(&rule.Refused{Reason: "node b has blocked it"})
 			s.push("etcd:3")
-			s.sync(rollout.Degraded)
+			s.sync(lifecycle.Degraded)
 			if last := s.History.LastSync(); s.image() != "etcd:1" || !strings.Contains(last.Error, "node b has blocked it") {
 				t.Errorf("it runs %s, and says %s", s.image(), last.Error)
 			}
 			begins(s, o)
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 		})
 	}
 }
@@ -270,14 +271,14 @@ func TestAnAgentGoesAloneForOneSync(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	o.answer = waitFor(time.Hour)
 	s.push("etcd:2")
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	s.GoAlone()
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:3")
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	if o.asked != 2 {
 		t.Errorf("others were asked %d times", o.asked)
 	}
@@ -288,16 +289,16 @@ func TestAChangeByHandIsPutRightWhileTheNodeWaitsForItsSlot(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	o.answer = waitFor(time.Hour)
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	s.remove()
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if s.image() != "etcd:1" {
 		t.Errorf("it runs %s", s.image())
 	}
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	if got := o.told[len(o.told)-1]; got.Waits == nil {
 		t.Errorf("it does not say that it waits: %+v", got)
 	}
@@ -328,10 +329,10 @@ func TestWhatOthersCouldNotBeToldIsToldBeforeARepair(t *testing.T) {
 	o := s.others()
 	o.again = func() time.Duration { return time.Hour }
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	s.judge = unhealthy
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	_, before := o.times()
 	s.push("etcd:3")
 	s.judge = func(want health.Want) error {
@@ -345,5 +346,5 @@ func TestWhatOthersCouldNotBeToldIsToldBeforeARepair(t *testing.T) {
 		}
 		return nil
 	}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -22,13 +22,13 @@ func TestARollbackReplacesAChangeThatCannotRollBack(t *testing.T) {
 	s := newSite(t)
 	s.judge = unhealthy
 	s.push("etcd:1")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	first := s.History.State().InProgress.To.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.judge = func(health.Want) error { return nil }
 	s.hold(at(first))
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if got := s.History.State().Confirmed.Digest; got != first {
 		t.Errorf("the node runs %s", got)
 	}
@@ -38,15 +38,15 @@ func TestARollbackReplacesAChangeThatCannotRollBack(t *testing.T) {
 func TestANodeThatIsHeldAtARevisionIsSeenToGetHealthyWithIt(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.judge = unhealthy
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.hold(at(first))
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.judge = func(health.Want) error { return nil }
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	if stored := s.History.State(); stored.Phase() != "Confirmed" || stored.Confirmed.Digest != first {
 		t.Errorf("the node is %s", stored.Phase())
 	}
@@ -63,7 +63,7 @@ func TestAManifestIsPutBackWhileARevisionWaits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			s.push("etcd:1")
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 			wait(s)
 			s.put("pods/kustomization.yaml", "resources: [etcd.yaml, other.yaml]\n")
 			s.put("pods/other.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: other, namespace: kube-system}\nspec: {containers: [{name: a, image: \"other:1\"}]}\n")
@@ -71,13 +71,13 @@ func TestAManifestIsPutBackWhileARevisionWaits(t *testing.T) {
 			if err := os.Remove(filepath.Join(s.dir, "etcd.yaml")); err != nil {
 				t.Fatal(err)
 			}
-			if log := s.sync(rollout.Confirmed); strings.Contains(log, "level=error") {
+			if log := s.sync(lifecycle.Confirmed); strings.Contains(log, "level=error") {
 				t.Error(log)
 			}
 			if _, err := os.Stat(filepath.Join(s.dir, "etcd.yaml")); err != nil {
 				t.Error(err)
 			}
-			s.sync(rollout.Held)
+			s.sync(lifecycle.Held)
 		})
 	}
 }
@@ -86,19 +86,19 @@ func TestAManifestIsPutBackWhileARevisionWaits(t *testing.T) {
 func TestARollbackThatEndsAChangeDoesNotWaitForGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.judge = unhealthy
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.judge = func(health.Want) error { return nil }
 	s.hold(at(first))
 	seen := s.published()
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	if seen.Polled != "" {
 		t.Error("Git was asked first")
 	}
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 	if seen.Polled == "" {
 		t.Error("Git is not asked any more")
 	}
@@ -109,7 +109,7 @@ func TestAWayBackIsNotLeftWhileAPodIsHeld(t *testing.T) {
 	s := newSite(t)
 	s.RollbackPoll = 20 * time.Millisecond
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.node.wait = func(ctx context.Context, want health.Want) error {
 		switch want.Running[0].Pod.Spec.Containers[0].Image {
 		case "etcd:bad":
@@ -126,7 +126,7 @@ func TestAWayBackIsNotLeftWhileAPodIsHeld(t *testing.T) {
 		return nil
 	}
 	s.push("etcd:bad")
-	if log := s.sync(rollout.RolledBack); strings.Contains(log, "another revision replaces") {
+	if log := s.sync(lifecycle.RolledBack); strings.Contains(log, "another revision replaces") {
 		t.Error(log)
 	}
 }
@@ -135,10 +135,10 @@ func TestAWayBackIsNotLeftWhileAPodIsHeld(t *testing.T) {
 func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(want health.Want) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image == "etcd:1" {
 			return errors.New("nothing can be learnt") // which blames nobody
@@ -149,7 +149,7 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 		s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: first, Since: since} })
 	}
 	order(time.Now().Add(-time.Second))
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	stored := s.History.State()
 	if len(stored.Deferred) != 1 {
 		t.Fatalf("%+v", stored.Deferred)
@@ -165,12 +165,12 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 		}
 	}
 	due(false)
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	s.judge = func(health.Want) error { return nil }
 	due(true)
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	order(time.Now().Add(2 * time.Second)) // it is ordered once more
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if got := s.History.State().Confirmed.Digest; got != first {
 		t.Errorf("the node runs %s", got)
 	}
@@ -180,18 +180,18 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 func TestANodeWhoseRollbackCannotBeginStillListensToGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.node.answers = func(context.Context, render.Manifests) error { return errors.New("the kubelet does not answer") }
 	s.hold(at(first))
 	s.push("etcd:3")
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 	if last := s.History.LastSync(); last.Wanted.Subject != "etcd:3" || !strings.Contains(last.Error, "the kubelet does not answer") {
 		t.Errorf("%+v", last)
 	}
-	if log := s.sync(rollout.Refused); log != "" {
+	if log := s.sync(lifecycle.Refused); log != "" {
 		t.Errorf("a quiet node logs %s", log)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
@@ -25,26 +26,26 @@ func (s *site) fleet(more string) {
 func TestAnUrgentCommitPassesAWindowIfItsFleetFileAllowsIt(t *testing.T) {
 	for _, c := range []struct {
 		name, fleet, message string
-		want                 rollout.Outcome
+		want                 lifecycle.Outcome
 	}{
-		{"urgent and allowed", "allowUrgent: true\n", "etcd:2\n\nPriority: now", rollout.Confirmed},
-		{"not urgent", "allowUrgent: true\n", "etcd:2\n\nnot Priority: now", rollout.Held},
-		{"not allowed", "", "etcd:2\n\nPriority: now", rollout.Held},
+		{"urgent and allowed", "allowUrgent: true\n", "etcd:2\n\nPriority: now", lifecycle.Confirmed},
+		{"not urgent", "allowUrgent: true\n", "etcd:2\n\nnot Priority: now", lifecycle.Held},
+		{"not allowed", "", "etcd:2\n\nPriority: now", lifecycle.Held},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSite(t)
 			s.push("etcd:1")
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 			s.fleet(c.fleet)
 			s.push("etcd:2")
 			s.git(s.tree, "commit", "-q", "--allow-empty", "-m", c.message)
 			s.git(s.tree, "push", "-q", "origin", "HEAD:main")
 			s.sync(c.want)
 			last := s.History.LastSync()
-			if waits := last.Waits; (waits != nil) != (c.want == rollout.Held) || waits != nil && (waits.For != rollout.ForWindow || time.Until(waits.Until) < 4*time.Hour) {
+			if waits := last.Waits; (waits != nil) != (c.want == lifecycle.Held) || waits != nil && (waits.For != rollout.ForWindow || time.Until(waits.Until) < 4*time.Hour) {
 				t.Errorf("it waits for %+v", waits)
 			}
-			if log := s.sync(map[rollout.Outcome]rollout.Outcome{rollout.Confirmed: rollout.Unchanged, rollout.Held: rollout.Held}[c.want]); log != "" {
+			if log := s.sync(map[lifecycle.Outcome]lifecycle.Outcome{lifecycle.Confirmed: lifecycle.Unchanged, lifecycle.Held: lifecycle.Held}[c.want]); log != "" {
 				t.Errorf("a quiet node logs %s", log)
 			}
 		})
@@ -57,7 +58,7 @@ func TestAWindowIsNotMissedForAGitServerThatIsDownAsItOpens(t *testing.T) {
 		s := newSite(t)
 		s.Watch = func(ctx context.Context, _ chan<- struct{}) { <-ctx.Done() }
 		s.push("etcd:1")
-		s.sync(rollout.Confirmed)
+		s.sync(lifecycle.Confirmed)
 		s.fleet("")
 		s.push("etcd:2")
 		ctx, stop := context.WithCancel(t.Context())

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
@@ -32,9 +33,9 @@ func TestARollbackDoesNotWaitForMirrorPods(t *testing.T) {
 		stopped = ctx.Err() != nil
 	}}
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if !stopped {
 		t.Error("the agent goes on waiting for the API server")
 	}

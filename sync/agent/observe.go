@@ -7,6 +7,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -51,7 +52,7 @@ func (a *Agent) polled() string {
 }
 
 // refusal returns why this sync's commit is refused. It is nil if the commit runs or waits, or if there was none.
-func (a *Agent) refusal(outcome rollout.Outcome, err error) *state.Refusal {
+func (a *Agent) refusal(outcome lifecycle.Outcome, err error) *state.Refusal {
 	if err == nil {
 		return nil
 	}
@@ -61,7 +62,7 @@ func (a *Agent) refusal(outcome rollout.Outcome, err error) *state.Refusal {
 	case refusal != nil:
 	case newest != nil && newest.Commit == a.last.Commit && newest.Unusable != "":
 		refusal = &state.Refusal{Reason: state.ReasonContent}
-	case outcome == rollout.Refused:
+	case outcome == lifecycle.Refused:
 		refusal = &state.Refusal{Reason: state.ReasonRolledBack}
 	default:
 		return nil

@@ -9,7 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -18,7 +18,7 @@ import (
 func TestWhatGitNamesIsKnownWhileTheNodeChanges(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	s.judge = func(health.Want) error {
 		if last := s.lastSync(); last.Newest.Subject != "etcd:2" || last.Wanted.Subject != "etcd:2" || last.Outcome != "Confirmed" {
@@ -26,7 +26,7 @@ func TestWhatGitNamesIsKnownWhileTheNodeChanges(t *testing.T) {
 		}
 		return nil
 	}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 }
 
 // latest is where a node stands, as its agent has published it last.
@@ -56,7 +56,7 @@ func TestAChangeByHandThatIsLeftIsPublishedAtOnce(t *testing.T) {
 	s := newSite(t)
 	s.ReportDrift = true
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	published := s.latest()
 	s.running(t, "0 3 1 1 *")
 	s.soon("the first sync is over", func() bool { return s.lastSync().Outcome == "Unchanged" })
@@ -68,7 +68,7 @@ func TestAChangeByHandThatIsLeftIsPublishedAtOnce(t *testing.T) {
 func TestAManifestThatIsPutRightHidesNothingAboutGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.pushTypo()
 	published := s.latest()
 	s.running(t, "0 3 1 1 *")
@@ -76,7 +76,7 @@ func TestAManifestThatIsPutRightHidesNothingAboutGit(t *testing.T) {
 	s.remove()
 	s.soon("it is put right", func() bool {
 		records := published.get().Records
-		return len(records) > 0 && records[len(records)-1].Outcome == state.Healed
+		return len(records) > 0 && records[len(records)-1].Outcome == lifecycle.Healed
 	})
 	if last := published.get().LastSync; last.Outcome != "Failed" || last.Refused == nil || last.Error == "" {
 		t.Errorf("published is %+v", last)
@@ -86,7 +86,7 @@ func TestAManifestThatIsPutRightHidesNothingAboutGit(t *testing.T) {
 func TestAnEditThatStaysForAHoldHidesNothingAboutGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.hold(func(h *state.Holds) { h.Node = &state.Hold{} })
 	s.pushTypo()
 	published := s.latest()
@@ -105,10 +105,10 @@ func TestWhatTheCommitBeforeHasWaitedForIsNotSaidOfTheNextOne(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	o.answer = waitFor(time.Hour)
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	s.push("etcd:3")
 	s.node.pull = func(context.Context, render.Manifests) error {
 		if now := s.Status(); now.Wanted.Subject != "etcd:3" || now.Waits != nil {
@@ -116,5 +116,5 @@ func TestWhatTheCommitBeforeHasWaitedForIsNotSaidOfTheNextOne(t *testing.T) {
 		}
 		return nil
 	}
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 }

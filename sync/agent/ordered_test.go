@@ -11,7 +11,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -26,10 +26,10 @@ func TestARollbackDoesNotWaitForAHealthCheck(t *testing.T) {
 			s := newSite(t)
 			s.RollbackPoll = 20 * time.Millisecond
 			s.push("etcd:1")
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 			first := s.History.State().Confirmed.Digest
 			s.push("etcd:2")
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 			var ordered time.Time
 			s.node.wait = func(ctx context.Context, want health.Want) error {
 				switch {
@@ -64,15 +64,15 @@ func TestARollbackDoesNotWaitForAHealthCheck(t *testing.T) {
 func TestARollbackIsDoneWhateverClockPutItsRevisionOff(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = unhealthy
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	second := s.History.State().InProgress.To.Digest
 	s.judge = func(health.Want) error { return nil }
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	s.push("etcd:1")
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	stored := s.History.State()
 	stored.Deferred[0].RejectedAt = time.Now().Add(time.Hour)
 	stored.Deferred[0].Until = time.Now().Add(2 * time.Hour)
@@ -82,7 +82,7 @@ func TestARollbackIsDoneWhateverClockPutItsRevisionOff(t *testing.T) {
 	s.hold(func(h *state.Holds) {
 		h.Node = &state.Hold{Revision: second, Since: time.Now().UTC().Truncate(time.Second)}
 	})
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if s.image() != "etcd:2" {
 		t.Errorf("it runs %s", s.image())
 	}
@@ -92,10 +92,10 @@ func TestARollbackIsDoneWhateverClockPutItsRevisionOff(t *testing.T) {
 func TestARollbackFurtherBackLeavesABadRevisionBlocked(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(want health.Want) error {
 		if s.Rollout.Failing() != nil && image(want) == "etcd:2" {
 			s.hold(at(first))
@@ -104,7 +104,7 @@ func TestARollbackFurtherBackLeavesABadRevisionBlocked(t *testing.T) {
 		return unhealthyWith("etcd:bad")(want)
 	}
 	s.push("etcd:bad")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if stored := s.History.State(); s.image() != "etcd:1" || len(stored.Rejected) != 1 {
 		t.Errorf("it runs %s, and blocked are %+v", s.image(), stored.Rejected)
 	}
@@ -115,10 +115,10 @@ func TestARollbackFurtherBackDoesNotWaitForTheOneInProgress(t *testing.T) {
 	s := newSite(t)
 	s.RollbackPoll = 20 * time.Millisecond
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	ordered := false
 	s.node.wait = func(ctx context.Context, want health.Want) error {
 		switch {
@@ -140,7 +140,7 @@ func TestARollbackFurtherBackDoesNotWaitForTheOneInProgress(t *testing.T) {
 		return context.Cause(ctx)
 	}
 	s.push("etcd:bad")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	stored := s.History.State()
 	if s.image() != "etcd:1" || len(stored.Deferred) != 0 || len(stored.Rejected) != 1 || !stored.Rejected[0].Until.IsZero() {
 		t.Errorf("it runs %s, blocks %+v and backs off from %+v", s.image(), stored.Rejected, stored.Deferred)
@@ -152,7 +152,7 @@ func TestARollbackToWhatTheNodeBacksOffFromReplacesAChange(t *testing.T) {
 	s := newSite(t)
 	s.RollbackPoll = 20 * time.Millisecond
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	var seen []string
 	s.node.wait = func(ctx context.Context, want health.Want) error {
 		seen = append(seen, image(want))
@@ -176,7 +176,7 @@ func TestARollbackToWhatTheNodeBacksOffFromReplacesAChange(t *testing.T) {
 		return context.Cause(ctx)
 	}
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if got := strings.Join(seen, " "); s.image() != "etcd:2" || !strings.HasPrefix(got, "etcd:2 etcd:1 etcd:fixed etcd:2") {
 		t.Errorf("it runs %s, and was seen with %s", s.image(), got)
 	}
@@ -186,10 +186,10 @@ func TestARollbackToWhatTheNodeBacksOffFromReplacesAChange(t *testing.T) {
 func TestARollbackThatIsOrderedTwiceTakesNoDetour(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:3")
 	orders := 0
 	order := func() { orders++; s.hold(at(first)); s.Steer() }
@@ -208,7 +208,7 @@ func TestARollbackThatIsOrderedTwiceTakesNoDetour(t *testing.T) {
 		}
 		return context.Cause(ctx)
 	}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if got := strings.Join(seen, " "); s.image() != "etcd:1" || strings.Contains(got, "etcd:2") {
 		t.Errorf("it runs %s, and was seen with %s", s.image(), got)
 	}
@@ -218,13 +218,13 @@ func TestARollbackThatIsOrderedTwiceTakesNoDetour(t *testing.T) {
 func TestARollbackThatIsReleasedMeanwhileIsNotBegun(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.node.pull = func(context.Context, render.Manifests) error { s.hold(release); return nil }
 	s.hold(at(first))
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.push("etcd:3")
 	orders := 0
 	s.node.wait = func(ctx context.Context, want health.Want) error {
@@ -235,7 +235,7 @@ func TestARollbackThatIsReleasedMeanwhileIsNotBegun(t *testing.T) {
 		}
 		return context.Cause(ctx)
 	}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if s.image() != "etcd:3" {
 		t.Errorf("it runs %s", s.image())
 	}
@@ -256,16 +256,16 @@ func (s asked) Fetch(ctx context.Context, after gitsrc.Accepted) (*gitsrc.Commit
 func TestWhatARollbackHasWaitedForIsForgottenOnceItIsReleased(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.hold(func(h *state.Holds) {
 		h.Node, h.Pods = &state.Hold{Revision: first}, map[string]state.Hold{"kube-system/etcd": {}}
 	})
 	s.push("etcd:3")
 	s.Source = asked{s.Source, func() { s.hold(release) }}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if last := s.History.LastSync(); last.Error != "" || last.Waits != nil {
 		t.Errorf("it says %+v", last)
 	}
@@ -275,15 +275,15 @@ func TestWhatARollbackHasWaitedForIsForgottenOnceItIsReleased(t *testing.T) {
 func TestARefusedRollbackDoesNotWaitForGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.node.pull = func(context.Context, render.Manifests) error { return errors.New("the registry is down") }
 	s.hold(at(first))
 	s.Steer()
 	for _, polled := range []string{"", "unchanged"} { // the next sync polls as ever
-		s.sync(rollout.Refused)
+		s.sync(lifecycle.Refused)
 		if last := s.History.LastSync(); last.Polled != polled || !strings.Contains(last.Error, "the registry is down") {
 			t.Errorf("polled %q, want %q: %s", last.Polled, polled, last.Error)
 		}

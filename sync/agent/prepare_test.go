@@ -12,23 +12,23 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Nobody can push a fix for a machine that was too busy to render a commit. Whoever asks for a sync may have made room.
 func TestWhatThisMachineCouldNotRenderIsRenderedWhenSomebodyAsks(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	s.Render = func(context.Context, fs.FS, []string, string) (render.Manifests, error) {
 		return nil, fmt.Errorf("kustomize did not end: %w", context.DeadlineExceeded)
 	}
-	if log := s.sync(rollout.Failed); strings.Contains(log, "push a fix") || !strings.Contains(log, "it is tried again after 10m, or at once by `perch sync`") {
+	if log := s.sync(lifecycle.Failed); strings.Contains(log, "push a fix") || !strings.Contains(log, "it is tried again after 10m, or at once by `perch sync`") {
 		t.Errorf("it says %s", log)
 	}
 	s.Render = nil
-	s.sync(rollout.Failed) // it may have been the commit after all
+	s.sync(lifecycle.Failed) // it may have been the commit after all
 	asked := make(chan struct{}, 1)
 	asked <- struct{}{}
 	ctx, stop := context.WithCancel(t.Context())

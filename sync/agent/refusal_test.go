@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -20,26 +21,26 @@ func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
 		name     string
 		reason   string
 		commit   string // that is refused
-		outcome  rollout.Outcome
+		outcome  lifecycle.Outcome
 		err      error
 		named    string // the commit that was had of Git
 		unusable string // why that cannot be rendered
 	}{
-		{"nothing is wrong", "", "", rollout.Unchanged, nil, "c", ""},
-		{"git does not answer", "", "", rollout.Failed, errors.New("connection refused"), "", ""},
-		{"its signature", "unsigned", "bad", rollout.Refused, fmt.Errorf("x: %w", &gitsrc.Refusal{Reason: "unsigned", Commit: "bad"}), "", ""},
-		{"its branch is gone", "no-ref", "", rollout.Failed, gitsrc.ErrNoRef, "", ""},
-		{"its mirror is empty while it does not answer", "", "", rollout.Failed, errors.Join(errors.New("connection refused"), gitsrc.ErrNoRef), "", ""},
-		{"its content", "content", "c", rollout.Failed, errors.New("line 3"), "c", "line 3"},
-		{"a guard", "guard:EtcdVersion", "c", rollout.Refused, fmt.Errorf("x: %w", objection), "c", ""},
-		{"a guard, while something was put right", "guard:EtcdVersion", "c", rollout.Confirmed, errors.Join(objection, nil), "c", ""},
-		{"an image", "image", "c", rollout.Refused, fmt.Errorf("x: %w", &images.UnavailableError{Image: "i"}), "c", ""},
-		{"an image that nobody can tell of", "image", "c", rollout.Refused, &rollout.No{Waits: state.Waits{For: rollout.ForImages}, Refuses: errors.New("the container runtime does not answer")}, "c", ""},
-		{"a stand-in", "content", "c", rollout.Refused, &rollout.No{Waits: state.Waits{For: rollout.ForStandIn}, Refuses: errors.New("health.mode is none")}, "c", ""},
-		{"a stand-in waits", "", "", rollout.Held, &rollout.No{Waits: state.Waits{For: rollout.ForStandIn}}, "c", ""},
-		{"another node has rolled it back", "elsewhere", "c", rollout.Refused, errors.Join(&rule.Refused{Reason: "was rolled back on node cp-2"}, nil), "c", ""},
-		{"it was rolled back", "taken-back", "c", rollout.Refused, errors.New("was blocked"), "c", ""},
-		{"it is being rolled back", "", "", rollout.RolledBack, errors.New("was rolled back"), "c", ""},
+		{"nothing is wrong", "", "", lifecycle.Unchanged, nil, "c", ""},
+		{"git does not answer", "", "", lifecycle.Failed, errors.New("connection refused"), "", ""},
+		{"its signature", "unsigned", "bad", lifecycle.Refused, fmt.Errorf("x: %w", &gitsrc.Refusal{Reason: "unsigned", Commit: "bad"}), "", ""},
+		{"its branch is gone", "no-ref", "", lifecycle.Failed, gitsrc.ErrNoRef, "", ""},
+		{"its mirror is empty while it does not answer", "", "", lifecycle.Failed, errors.Join(errors.New("connection refused"), gitsrc.ErrNoRef), "", ""},
+		{"its content", "content", "c", lifecycle.Failed, errors.New("line 3"), "c", "line 3"},
+		{"a guard", "guard:EtcdVersion", "c", lifecycle.Refused, fmt.Errorf("x: %w", objection), "c", ""},
+		{"a guard, while something was put right", "guard:EtcdVersion", "c", lifecycle.Confirmed, errors.Join(objection, nil), "c", ""},
+		{"an image", "image", "c", lifecycle.Refused, fmt.Errorf("x: %w", &images.UnavailableError{Image: "i"}), "c", ""},
+		{"an image that nobody can tell of", "image", "c", lifecycle.Refused, &rollout.No{Waits: state.Waits{For: rollout.ForImages}, Refuses: errors.New("the container runtime does not answer")}, "c", ""},
+		{"a stand-in", "content", "c", lifecycle.Refused, &rollout.No{Waits: state.Waits{For: rollout.ForStandIn}, Refuses: errors.New("health.mode is none")}, "c", ""},
+		{"a stand-in waits", "", "", lifecycle.Held, &rollout.No{Waits: state.Waits{For: rollout.ForStandIn}}, "c", ""},
+		{"another node has rolled it back", "elsewhere", "c", lifecycle.Refused, errors.Join(&rule.Refused{Reason: "was rolled back on node cp-2"}, nil), "c", ""},
+		{"it was rolled back", "taken-back", "c", lifecycle.Refused, errors.New("was blocked"), "c", ""},
+		{"it is being rolled back", "", "", lifecycle.RolledBack, errors.New("was rolled back"), "c", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := &Agent{last: state.LastSync{Commit: c.named, Newest: &state.Newest{Commit: "c", Unusable: c.unusable}}}

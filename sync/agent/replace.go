@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -18,7 +19,7 @@ var errNewer = errors.New("another revision replaces the change that is being ro
 
 // interruptible runs a step that may take minutes, and cancels it if an operator chooses another revision. During a rollback it also polls Git, and aborts
 // the rollback for a fix. A change that goes forward always ends before a newer commit begins.
-func (a *Agent) interruptible(ctx context.Context, q request, do func(context.Context, request) (rollout.Outcome, error)) (rollout.Outcome, error) {
+func (a *Agent) interruptible(ctx context.Context, q request, do func(context.Context, request) (lifecycle.Outcome, error)) (lifecycle.Outcome, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	a.steering.setCancel(cancel)
@@ -31,7 +32,7 @@ func (a *Agent) interruptible(ctx context.Context, q request, do func(context.Co
 	outcome, err := do(ctx, q)
 	stop()
 	polling.Wait()
-	if outcome == rollout.Interrupted && errors.Is(context.Cause(ctx), errNewer) {
+	if outcome == lifecycle.Interrupted && errors.Is(context.Cause(ctx), errNewer) {
 		err = fmt.Errorf("%w: %w", errNewer, err)
 	}
 	return outcome, err

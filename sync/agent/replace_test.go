@@ -9,14 +9,14 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func TestANewerCommitReplacesABadOneThatIsBeingRolledBack(t *testing.T) {
 	s := newSite(t)
 	s.RollbackPoll = 50 * time.Millisecond
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.node.pull = func(context.Context, render.Manifests) error { return nil }
 	s.node.wait = func(ctx context.Context, want health.Want) error {
 		switch want.Running[0].Pod.Spec.Containers[0].Image {
@@ -30,7 +30,7 @@ func TestANewerCommitReplacesABadOneThatIsBeingRolledBack(t *testing.T) {
 		return nil
 	}
 	s.push("etcd:bad")
-	log := s.sync(rollout.Confirmed)
+	log := s.sync(lifecycle.Confirmed)
 	if state := s.History.State(); state.Confirmed.Subject != "etcd:fixed" || state.InProgress != nil || len(state.Rejected) != 0 {
 		t.Errorf("state %+v", state)
 	}
@@ -43,7 +43,7 @@ func TestAChangeThatIsNotFailingIsFinishedBeforeANewerCommit(t *testing.T) {
 	s := newSite(t)
 	s.RollbackPoll = 20 * time.Millisecond
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.node.wait = func(ctx context.Context, want health.Want) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image == "etcd:2" {
 			s.push("etcd:3")
@@ -56,11 +56,11 @@ func TestAChangeThatIsNotFailingIsFinishedBeforeANewerCommit(t *testing.T) {
 		return nil
 	}
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if got := s.History.State().Confirmed.Subject; got != "etcd:2" {
 		t.Errorf("confirmed %s", got)
 	}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 }
 
 func TestAWayBackIsNotLeftForACommitThatCannotBeTried(t *testing.T) {
@@ -82,7 +82,7 @@ func TestAWayBackIsNotLeftForACommitThatCannotBeTried(t *testing.T) {
 			s.others()
 			s.RollbackPoll = 20 * time.Millisecond
 			s.push("registry.k8s.io/etcd:3.7.3-0")
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 			s.node.wait = func(ctx context.Context, want health.Want) error {
 				if want.Running[0].Pod.Spec.Containers[0].Image == "etcd:bad" {
 					return &health.UnhealthyError{Reason: "it crashes"}
@@ -96,7 +96,7 @@ func TestAWayBackIsNotLeftForACommitThatCannotBeTried(t *testing.T) {
 				}
 			}
 			s.push("etcd:bad")
-			s.sync(rollout.RolledBack) // let go at most once for each commit, and then gone on with at once
+			s.sync(lifecycle.RolledBack) // let go at most once for each commit, and then gone on with at once
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
@@ -37,7 +38,7 @@ func (r *reporter) of(commit string) *reporter {
 	return r
 }
 
-func (r *reporter) report(ctx context.Context, log logrus.FieldLogger, outcome rollout.Outcome, err error) {
+func (r *reporter) report(ctx context.Context, log logrus.FieldLogger, outcome lifecycle.Outcome, err error) {
 	log = log.WithField("outcome", outcome)
 	switch {
 	case err == nil && r.last != "":
@@ -45,7 +46,7 @@ func (r *reporter) report(ctx context.Context, log logrus.FieldLogger, outcome r
 		r.last = ""
 	case err == nil:
 		log.Debug("nothing is wrong")
-	case outcome == rollout.Degraded || outcome == rollout.RolledBack:
+	case outcome == lifecycle.Degraded || outcome == lifecycle.RolledBack:
 		log.WithError(err).Debug("unhealthy") // the first is logged by reportDegraded, the second step by step
 	case ctx.Err() != nil, errors.Is(err, errNewer):
 		log.Info(err) // stopped, or aborted for a newer commit: nothing is wrong
@@ -53,7 +54,7 @@ func (r *reporter) report(ctx context.Context, log logrus.FieldLogger, outcome r
 		log.WithError(err).Debug("as before")
 	case r.stillWaits(err):
 		log.WithError(err).Debug("waits still")
-	case waits(err) != nil, outcome == rollout.Refused && !refused(err): // a commit that nobody trusts is an alarm, not a state
+	case waits(err) != nil, outcome == lifecycle.Refused && !refused(err): // a commit that nobody trusts is an alarm, not a state
 		r.last = wording(err.Error())
 		log.Info(err)
 	default:
@@ -77,8 +78,8 @@ func (r *reporter) stillWaits(err error) bool {
 }
 
 // reportDegraded logs when a node becomes degraded, and when it recovers. The reason changes with each health check; the status has the latest.
-func (a *Agent) reportDegraded(outcome rollout.Outcome, err error) {
-	now := outcome == rollout.Degraded || a.History.State().Phase() == string(rollout.Degraded)
+func (a *Agent) reportDegraded(outcome lifecycle.Outcome, err error) {
+	now := outcome == lifecycle.Degraded || a.History.State().Phase() == lifecycle.PhaseDegraded
 	switch {
 	case now && !a.degraded:
 		a.Log.WithField("outcome", outcome).Error(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -22,7 +23,7 @@ func TestANodeThatWaitsForOthersSaysSoSeldom(t *testing.T) {
 		log.SetOutput(&out)
 		var r reporter
 		waits := func(reason, what string) {
-			r.report(t.Context(), log, rollout.Held, &rollout.No{Waits: state.Waits{For: what, Reason: reason}})
+			r.report(t.Context(), log, lifecycle.Held, &rollout.No{Waits: state.Waits{For: what, Reason: reason}})
 			time.Sleep(20 * time.Second)
 		}
 		said := func(want ...string) {
@@ -74,8 +75,8 @@ func TestTheSameOutageIsLoggedOnce(t *testing.T) {
 		log := logrus.New()
 		log.SetOutput(&out)
 		var r reporter
-		r.report(t.Context(), log, rollout.Failed, errors.New(c.first))
-		r.report(t.Context(), log, rollout.Failed, errors.New(c.next))
+		r.report(t.Context(), log, lifecycle.Failed, errors.New(c.first))
+		r.report(t.Context(), log, lifecycle.Failed, errors.New(c.next))
 		if lines := strings.Count(out.String(), "\n"); lines == 2 != c.isNews {
 			t.Errorf("%s: %d lines:\n%s", c.what, lines, &out)
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -32,7 +32,7 @@ func (s *site) startsLate() {
 func TestWhatADeadAgentWasDoingIsNotShownForLong(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if err := s.History.SaveProgress(state.Progress{Step: "pulling image etcd:2", Since: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
@@ -44,10 +44,10 @@ func TestWhatADeadAgentWasDoingIsNotShownForLong(t *testing.T) {
 func TestARollbackThatWasOrderedWhileNoAgentRanDoesNotWaitForThePoll(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.hold(at(first))
 	s.startsLate()
 	s.soon("the node is rolled back", func() bool { return s.image() == "etcd:1" })
@@ -57,10 +57,10 @@ func TestARollbackThatWasOrderedWhileNoAgentRanDoesNotWaitForThePoll(t *testing.
 func TestARollbackThatFailsIsNotTriedAtEachSyncSinceAClockWasAhead(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	tries := 0
 	s.judge = func(want health.Want) error {
 		if image(want) == "etcd:1" {
@@ -82,10 +82,10 @@ func TestARollbackThatFailsIsNotTriedAtEachSyncSinceAClockWasAhead(t *testing.T)
 func TestARetryIsAlsoAboutTheRevisionThatANodeIsHeldAt(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(want health.Want) error {
 		if image(want) == "etcd:1" {
 			return errors.New("nothing can be learnt")
@@ -93,16 +93,16 @@ func TestARetryIsAlsoAboutTheRevisionThatANodeIsHeldAt(t *testing.T) {
 		return nil
 	}
 	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: first, Since: time.Now().Add(-time.Second)} })
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	stored := s.History.State()
 	stored.Deferred[0].Unhealthy = true // as where Pods were unhealthy before
 	if err := s.History.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	s.judge = func(health.Want) error { return nil }
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.retry(first)
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if s.image() != "etcd:1" {
 		t.Errorf("it runs %s", s.image())
 	}
@@ -111,7 +111,7 @@ func TestARetryIsAlsoAboutTheRevisionThatANodeIsHeldAt(t *testing.T) {
 // stopInAChange ends an agent on the way from etcd:1 to etcd:2.
 func (s *site) stopInAChange() {
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	ctx, stop := context.WithCancel(context.Background())
 	s.judge = func(health.Want) error { stop(); return context.Cause(ctx) }
@@ -126,7 +126,7 @@ func TestThatTheFolderIsNotThereAfterABootIsSaidOnce(t *testing.T) {
 	if err := os.Rename(s.dir, s.dir+".away"); err != nil {
 		t.Fatal(err)
 	}
-	if log := s.sync(rollout.Failed); strings.Count(log, "create the folder or mount it") != 1 {
+	if log := s.sync(lifecycle.Failed); strings.Count(log, "create the folder or mount it") != 1 {
 		t.Errorf("it logs %s", log)
 	}
 	if said := s.History.LastSync().Error; strings.Count(said, "create the folder or mount it") != 1 {
@@ -135,7 +135,7 @@ func TestThatTheFolderIsNotThereAfterABootIsSaidOnce(t *testing.T) {
 	if err := os.Rename(s.dir+".away", s.dir); err != nil {
 		t.Fatal(err)
 	}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if s.image() != "etcd:2" {
 		t.Errorf("it runs %s", s.image())
 	}
@@ -147,10 +147,10 @@ func TestAnAgentThatIsStoppedAfterAChangeLeavesThatItIsDone(t *testing.T) {
 	s.stopInAChange()
 	ctx, stop := context.WithCancel(t.Context())
 	s.Source = stopping{s.Source, stop}
-	if outcome, err := s.Sync(ctx); outcome != rollout.Confirmed {
+	if outcome, err := s.Sync(ctx); outcome != lifecycle.Confirmed {
 		t.Error(outcome, err)
 	}
-	if last := s.History.LastSync(); last.Outcome != string(rollout.Confirmed) || last.Error != "" {
+	if last := s.History.LastSync(); last.Outcome != lifecycle.Confirmed || last.Error != "" {
 		t.Errorf("status says %s: %s", last.Outcome, last.Error)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -87,21 +87,21 @@ func (a *Agent) healNow(ctx context.Context) {
 	outcome, err := a.Heal(ctx)
 	// Some warnings are about the newest commit. Until this process has rendered one, it keeps the recorded warnings.
 	warningsChanged := a.prepared.revision.Commit != "" && a.updateWarnings(ctx)
-	if outcome == rollout.Unchanged && slices.Equal(a.last.Drift, a.drift.seen) && !warningsChanged {
+	if outcome == lifecycle.Unchanged && slices.Equal(a.last.Drift, a.drift.seen) && !warningsChanged {
 		return
 	}
 	a.last.Drift = a.drift.seen
 	var synced *state.LastSync
-	if outcome != rollout.Unchanged && outcome != rollout.Interrupted {
+	if outcome != lifecycle.Unchanged && outcome != lifecycle.Interrupted {
 		a.reportDegraded(outcome, err)
-		if outcome != rollout.Confirmed && outcome != rollout.Held || a.last.Polled != "failed" && a.last.Refused == nil && a.last.Waits == nil {
-			a.last.Time, a.last.Outcome, a.last.Error, a.last.Polled = now(), string(outcome), text(err), ""
+		if outcome != lifecycle.Confirmed && outcome != lifecycle.Held || a.last.Polled != "failed" && a.last.Refused == nil && a.last.Waits == nil {
+			a.last.Time, a.last.Outcome, a.last.Error, a.last.Polled = now(), outcome, text(err), ""
 			synced = new(a.last)
 		}
 	}
 	a.record()
 	a.publish(synced)
-	if outcome == rollout.Degraded { // other nodes have to know now: the next sync may be a day away
+	if outcome == lifecycle.Degraded { // other nodes have to know now: the next sync may be a day away
 		a.settle(ctx)
 	}
 }

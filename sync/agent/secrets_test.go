@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -61,7 +62,7 @@ func (s *sealed) push(image, text string) {
 func (s *sealed) refused() string {
 	s.t.Helper()
 	before := s.file("etcd.yaml")
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 	if s.file("etcd.yaml") != before {
 		s.t.Error("the Pod was changed all the same")
 	}
@@ -81,7 +82,7 @@ func TestAPodWhoseSecretCannotBeOpenedIsNotBegun(t *testing.T) {
 		t.Errorf("it is refused since %s", why)
 	}
 	s.key("age.txt")
-	s.sync(rollout.Confirmed) // by the same commit
+	s.sync(lifecycle.Confirmed) // by the same commit
 	if s.policy() != s.sops("plain/encryption.yaml") {
 		t.Errorf("etcd reads %q", s.policy())
 	}
@@ -97,7 +98,7 @@ func TestAStandInWhoseSecretCannotBeOpenedIsRefusedAtOnce(t *testing.T) {
 	text := s.sops("encrypted/encryption.yaml")
 	s.key("age.txt")
 	s.push("etcd:1", text)
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.key("")
 	s.put("pods/dns.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: dns, namespace: kube-system, annotations: {perch/stands-in-for: app=dns}}\nspec:\n"+
 		"  priorityClassName: system-node-critical\n  priority: 2000001000\n"+
@@ -117,27 +118,27 @@ func TestALostKeyChangesNothing(t *testing.T) {
 	text := s.sops("encrypted/encryption.yaml")
 	s.key("age.txt")
 	s.push("etcd:1", text)
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.key("")
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, s.identity) {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, s.identity) {
 		t.Errorf("the log does not name the lost key:\n%s", log)
 	}
-	if log := s.sync(rollout.Unchanged); log != "" {
+	if log := s.sync(lifecycle.Unchanged); log != "" {
 		t.Errorf("the log says\n%s", log)
 	}
 	s.push("etcd:2", text)
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if s.policy() != s.sops("plain/encryption.yaml") {
 		t.Errorf("etcd reads %q", s.policy())
 	}
 	if err := os.WriteFile(filepath.Join(s.mounted(), "policy"), []byte("mine"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, s.identity) || s.policy() != "mine" {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, s.identity) || s.policy() != "mine" {
 		t.Errorf("etcd reads %q; the log says\n%s", s.policy(), log)
 	}
 	s.key("ssh_ed25519")
-	if s.sync(rollout.Unchanged); s.policy() != s.sops("plain/encryption.yaml") {
+	if s.sync(lifecycle.Unchanged); s.policy() != s.sops("plain/encryption.yaml") {
 		t.Errorf("with another key that opens it etcd reads %q", s.policy())
 	}
 }
@@ -154,7 +155,7 @@ func TestALostKeyKeepsNoOtherPodBack(t *testing.T) {
 			s := newSealed(t)
 			s.key("age.txt")
 			s.push("etcd:1", s.sops("encrypted/encryption.yaml"))
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 			s.key("")
 			if err := harm(s); err != nil {
 				t.Fatal(err)
@@ -165,7 +166,7 @@ func TestALostKeyKeepsNoOtherPodBack(t *testing.T) {
 			s.git(s.tree, "add", "-A")
 			s.git(s.tree, "commit", "-q", "-m", "another Pod")
 			s.git(s.tree, "push", "-q", "origin", "HEAD:main")
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 			if s.file("other.yaml") == "" || s.file("etcd.yaml") != before {
 				t.Error("the other Pod is not there, or etcd was changed")
 			}
@@ -182,10 +183,10 @@ func TestANewRecipientRestartsNothingAndIsKept(t *testing.T) {
 	ageOnly := text[:second] + text[strings.Index(text, "    encrypted_regex"):]
 	s.key("age.txt")
 	s.push("etcd:1", ageOnly)
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	manifest := s.file("etcd.yaml")
 	s.push("etcd:1", text)
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.key("ssh_ed25519")
 	if err := os.RemoveAll(s.mounted()); err != nil {
 		t.Fatal(err)
@@ -193,7 +194,7 @@ func TestANewRecipientRestartsNothingAndIsKept(t *testing.T) {
 	if err := os.Rename(s.bare, s.bare+".away"); err != nil {
 		t.Fatal(err)
 	}
-	s.sync(rollout.Failed) // without Git
+	s.sync(lifecycle.Failed) // without Git
 	if s.policy() != s.sops("plain/encryption.yaml") || s.file("etcd.yaml") != manifest {
 		t.Errorf("etcd reads %q", s.policy())
 	}
@@ -225,7 +226,7 @@ func newRunningSealed(t *testing.T, key string) *sealed {
 	s := newSealed(t)
 	s.key(key)
 	s.push("etcd:3.6.1", s.sops("encrypted/encryption.yaml"))
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantWarningCount(0)
 	return s
 }
@@ -244,11 +245,11 @@ func TestSecrets_WarnsWhenUpdatekeysDropsTheNode(t *testing.T) {
 	if preview, err := s.Rollout.Preview(t.Context(), next, rollout.Options{}); err != nil || len(preview.Warnings) != 1 {
 		t.Errorf("warnings of the preview = %q, %v; want one", preview.Warnings, err)
 	}
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.wantWarning(state.WarningSecrets, "kube-system/etcd", "pods/encryption.yaml", "sops updatekeys")
 
 	s.push("etcd:3.6.1", text)
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.wantWarningCount(0)
 }
 
@@ -258,11 +259,11 @@ func TestSecrets_WarnsWhenFilesAndKeyAreLost(t *testing.T) {
 	if err := os.RemoveAll(s.mounted()); err != nil {
 		t.Fatal(err)
 	}
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.wantWarning(state.WarningVolumes, "kube-system/etcd", "are missing", s.identity)
 
 	s.key("age.txt")
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.wantWarningCount(0)
 	if s.policy() != s.sops("plain/encryption.yaml") {
 		t.Errorf("etcd reads %q", s.policy())
@@ -275,7 +276,7 @@ func TestSecrets_MissingIdentityOnlyWarns(t *testing.T) {
 	s.Rollout.Volumes.Dir = volumes.New(s.root, deleted, s.identity)
 	s.key("age.txt")
 	s.push("etcd:3.6.1", s.sops("encrypted/encryption.yaml"))
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantWarning(state.WarningSecrets, deleted, "remove it from secrets.identities")
 	s.wantWarningCount(1)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -91,8 +92,8 @@ func (a *Agent) askAgain(ctx context.Context) {
 
 // Told is for `perch once`. Other nodes may wait for this node's status, or for a slot that it still holds. Told retries until the cluster has the
 // status or the context ends, and reports whether it has.
-func (a *Agent) Told(ctx context.Context, outcome rollout.Outcome) bool {
-	if changed := outcome == rollout.Confirmed || outcome == rollout.RolledBack; a.settles.IsZero() || !changed && !a.Fleet.MayHoldSlot() {
+func (a *Agent) Told(ctx context.Context, outcome lifecycle.Outcome) bool {
+	if changed := outcome == lifecycle.Confirmed || outcome == lifecycle.RolledBack; a.settles.IsZero() || !changed && !a.Fleet.MayHoldSlot() {
 		return true
 	}
 	a.Log.Info("making sure that the cluster knows that this node is done")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -20,16 +20,16 @@ func TestAServerThatStopsAnsweringDoesNotEndTheAlarm(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.Alarms = agent.Alarms{Age: time.Nanosecond, Unverified: time.Hour}
-	if log := s.sync(rollout.Confirmed); !strings.Contains(log, "is somebody holding back newer ones") {
+	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "is somebody holding back newer ones") {
 		t.Errorf("log: %s", log)
 	}
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
-	if log := s.sync(rollout.Failed); strings.Contains(log, "commits come in again") {
+	if log := s.sync(lifecycle.Failed); strings.Contains(log, "commits come in again") {
 		t.Errorf("nothing came in: %s", log)
 	}
 	// Nor does it if the agent starts anew meanwhile.
 	s.Agent = &agent.Agent{Node: s.Node, Source: s.Source, History: s.History, Log: s.Log, Rollout: s.Rollout, Alarms: s.Alarms}
-	s.sync(rollout.Failed)
+	s.sync(lifecycle.Failed)
 	if alarm := s.History.LastSync().Alarm; !strings.Contains(alarm, "is somebody holding back newer ones") {
 		t.Errorf("the alarm after a restart is %q", alarm)
 	}
@@ -38,7 +38,7 @@ func TestAServerThatStopsAnsweringDoesNotEndTheAlarm(t *testing.T) {
 func TestHealingAtTheStartKeepsWhenACommitWasVerified(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	stateDir := filepath.Join(filepath.Dir(s.dir), "state")
 	before, err := state.ReadLastSync(stateDir)
 	if err != nil || before.Verified.IsZero() {
@@ -79,7 +79,7 @@ func TestALaggingMirrorIsNoAnswer(t *testing.T) {
 	lagging := filepath.Join(t.TempDir(), "lagging.git")
 	s.git(t.TempDir(), "clone", "-q", "--bare", s.bare, lagging)
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	source, err := gitsrc.New(gitsrc.Config{URL: s.bare, Mirrors: []gitsrc.Mirror{{URL: lagging}}, Ref: "main", Dir: filepath.Join(filepath.Dir(s.dir), "git")})
 	if err != nil {
 		t.Fatal(err)

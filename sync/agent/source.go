@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -64,11 +64,11 @@ func (a *Agent) accept() error {
 func refused(err error) bool { return errors.As(ofFirst(err), new(*gitsrc.Refusal)) }
 
 // OutcomeOf is the outcome of a sync that got this error instead of a commit.
-func OutcomeOf(err error) rollout.Outcome {
+func OutcomeOf(err error) lifecycle.Outcome {
 	if refused(err) {
-		return rollout.Refused
+		return lifecycle.Refused
 	}
-	return rollout.Failed
+	return lifecycle.Failed
 }
 
 // isUnusable reports whether source.url has answered, but the ref is missing, too large or corrupt. Polls do not back off then: a fix must be found

@@ -16,7 +16,7 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -24,23 +24,23 @@ import (
 func TestACommitThatDoesNotDescendFromTheLastOneChangesNothing(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD~1:main")
-	if log := s.sync(rollout.Refused); !strings.Contains(log, "level=error") || !strings.Contains(log, "was moved back") {
+	if log := s.sync(lifecycle.Refused); !strings.Contains(log, "level=error") || !strings.Contains(log, "was moved back") {
 		t.Errorf("log: %s", log)
 	}
-	if log := s.sync(rollout.Refused); log != "" {
+	if log := s.sync(lifecycle.Refused); log != "" {
 		t.Errorf("it is said again: %s", log)
 	}
 	s.wantImage("etcd:2")
 	if err := os.RemoveAll(filepath.Join(filepath.Dir(s.dir), "git")); err != nil { // the cache holds nothing that counts
 		t.Fatal(err)
 	}
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 	s.push("etcd:3")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantImage("etcd:3")
 }
 
@@ -55,22 +55,22 @@ func (s *site) wantImage(image string) {
 func TestWhileACommitIsRefusedDriftIsHealed(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD~1:main")
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 	if err := os.Remove(filepath.Join(s.dir, "etcd.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantImage("etcd:2")
 }
 
 func TestWhatCannotBeRecordedAsAcceptedIsNotBegun(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	state := filepath.Join(filepath.Dir(s.dir), "state")
 	accepted := filepath.Join(state, "accepted.json")
@@ -80,7 +80,7 @@ func TestWhatCannotBeRecordedAsAcceptedIsNotBegun(t *testing.T) {
 	if err := os.WriteFile(accepted, []byte(`{"commit"`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if log := s.sync(rollout.Failed); !strings.Contains(log, "accepted.json is damaged") {
+	if log := s.sync(lifecycle.Failed); !strings.Contains(log, "accepted.json is damaged") {
 		t.Errorf("log: %s", log)
 	}
 	if err := os.Remove(accepted); err != nil {
@@ -89,29 +89,29 @@ func TestWhatCannotBeRecordedAsAcceptedIsNotBegun(t *testing.T) {
 	if err := os.Mkdir(accepted, 0o700); err != nil { // nothing can be renamed over it
 		t.Fatal(err)
 	}
-	s.sync(rollout.Failed)
+	s.sync(lifecycle.Failed)
 	s.wantImage("etcd:1")
 	if err := os.Remove(accepted); err != nil {
 		t.Fatal(err)
 	}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantImage("etcd:2")
 }
 
 func TestSilenceRaisesTheAlarmOnce(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.Alarms = agent.Alarms{Unverified: time.Nanosecond}
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
 	time.Sleep(time.Second) // what is recorded has whole seconds
-	if log := s.sync(rollout.Failed); strings.Contains(log, "source.alarms") {
+	if log := s.sync(lifecycle.Failed); strings.Contains(log, "source.alarms") {
 		t.Errorf("a node that was off for days has its first look: %s", log)
 	}
-	if log := s.sync(rollout.Failed); !strings.Contains(log, "no commit that this node accepts has been seen since") {
+	if log := s.sync(lifecycle.Failed); !strings.Contains(log, "no commit that this node accepts has been seen since") {
 		t.Errorf("log: %s", log)
 	}
-	if log := s.sync(rollout.Failed); log != "" {
+	if log := s.sync(lifecycle.Failed); log != "" {
 		t.Errorf("it is said again: %s", log)
 	}
 	stateDir := filepath.Join(filepath.Dir(s.dir), "state")
@@ -120,11 +120,11 @@ func TestSilenceRaisesTheAlarmOnce(t *testing.T) {
 	}
 	s.Alarms = agent.Alarms{Unverified: time.Hour, Age: time.Hour}
 	s.git(s.tree, "push", "-q", "origin", "HEAD:main")
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "commits come in again") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "commits come in again") {
 		t.Errorf("log: %s", log)
 	}
 	s.Alarms.Age = time.Nanosecond // somebody holds back newer commits
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "is somebody holding back newer ones") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "is somebody holding back newer ones") {
 		t.Errorf("log: %s", log)
 	}
 }
@@ -134,14 +134,14 @@ func TestEachSyncIsObserved(t *testing.T) {
 	var polled []string
 	s.Publish = func(now status.Node, synced bool) {
 		if synced {
-			polled = append(polled, now.LastSync.Outcome+" "+now.LastSync.Polled)
+			polled = append(polled, string(now.LastSync.Outcome)+" "+now.LastSync.Polled)
 		}
 	}
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Confirmed)
+	s.sync(lifecycle.Unchanged)
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
-	s.sync(rollout.Failed)
+	s.sync(lifecycle.Failed)
 	if got := strings.Join(polled, ", "); got != "Confirmed new, Unchanged unchanged, Failed failed" {
 		t.Errorf("published: %s", got)
 	}
@@ -151,12 +151,12 @@ func TestEachSyncIsObserved(t *testing.T) {
 func TestWhatCameOfAPollIsKnownAlsoOnADegradedNode(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = unhealthy
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	if last := s.History.LastSync(); last.Polled != "failed" {
 		t.Errorf("nothing is there to be refused, and the poll is called %q", last.Polled)
 	}
@@ -166,23 +166,23 @@ func TestWhatCameOfAPollIsKnownAlsoOnADegradedNode(t *testing.T) {
 func TestEachThingThatIsFollowedHasItsOwnLastCommit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.git(s.tree, "push", "-q", "origin", "HEAD:hotfix")
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	main := s.Source
 	hotfix, err := gitsrc.New(gitsrc.Config{URL: s.bare, Ref: "hotfix", Dir: filepath.Join(filepath.Dir(s.dir), "git")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Source = hotfix
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantImage("etcd:1")
 	s.Source = main
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD~1:main")
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD:main")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantImage("etcd:2")
 }
 
@@ -198,18 +198,18 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 	}
 	s.Source = source
 	seen := s.published()
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	verified := seen.Verified
 
 	s.git(s.tree, "commit", "-q", "--amend", "-m", "rewritten")
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD:main")
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "level=error") || !strings.Contains(log, "source.url names what is refused") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "level=error") || !strings.Contains(log, "source.url names what is refused") {
 		t.Errorf("log: %s", log)
 	}
 	if seen.FallbackRefused == nil || seen.FallbackRefused.Reason != gitsrc.ReasonDiverged || seen.Refused != nil || seen.Polled != "unchanged" {
 		t.Errorf("published: %+v", seen)
 	}
-	if log := s.sync(rollout.Unchanged); log != "" {
+	if log := s.sync(lifecycle.Unchanged); log != "" {
 		t.Errorf("it is said again: %s", log)
 	}
 
@@ -218,7 +218,7 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 	}
 	s.Alarms = agent.Alarms{Unverified: time.Nanosecond}
 	time.Sleep(time.Second) // what is recorded has whole seconds
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "source.url gives no commit") || !strings.Contains(log, "but on a mirror alone") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "source.url gives no commit") || !strings.Contains(log, "but on a mirror alone") {
 		t.Errorf("log: %s", log)
 	}
 	last, err := state.ReadLastSync(filepath.Join(filepath.Dir(s.dir), "state"))
@@ -231,7 +231,7 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 	}
 	s.git(old, "push", "-q", "--force", s.bare, "main")
 	s.Alarms.Unverified = time.Hour
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "source.url is followed again") || !strings.Contains(log, "commits come in again") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "source.url is followed again") || !strings.Contains(log, "commits come in again") {
 		t.Errorf("log: %s", log)
 	}
 }
@@ -246,16 +246,16 @@ func TestARewindIsRefusedWhileAMirrorIsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Source = source
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD~1:main")
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 }
 
 // What a mirror names is no answer while the first place is down, also at those polls that leave that one out, since it costs time.
 func TestWhatAMirrorNamesIsNoRefusalWhileTheFirstPlaceIsDown(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.git(s.tree, "commit", "-q", "--amend", "-m", "rewritten")
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD:main")
 	dead := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -269,7 +269,7 @@ func TestWhatAMirrorNamesIsNoRefusalWhileTheFirstPlaceIsDown(t *testing.T) {
 	}
 	s.Source = source
 	for range 2 {
-		s.sync(rollout.Failed)
+		s.sync(lifecycle.Failed)
 		if said := s.History.LastSync().Error; !strings.Contains(said, "the server fails") || !strings.Contains(said, "was moved to another history") {
 			t.Errorf("it says %s", said)
 		}
@@ -374,12 +374,12 @@ func (q *quickly) Next(after time.Time) time.Time {
 func TestWhatGitNamesIsKnownAlsoWhereItCannotBeUsed(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	good := s.History.LastSync()
 	if n := good.Newest; n.Commit != good.Wanted.Commit || n.Subject != "etcd:1" || n.Unusable != "" {
 		t.Errorf("after a good push Git names %+v", n)
 	}
-	named := func(outcome rollout.Outcome, commit, reason string) {
+	named := func(outcome lifecycle.Outcome, commit, reason string) {
 		t.Helper()
 		s.sync(outcome)
 		last := s.History.LastSync()
@@ -391,16 +391,16 @@ func TestWhatGitNamesIsKnownAlsoWhereItCannotBeUsed(t *testing.T) {
 		}
 	}
 	s.pushTypo()
-	named(rollout.Failed, s.git(s.tree, "rev-parse", "HEAD"), "pods/etcd.yaml")
+	named(lifecycle.Failed, s.git(s.tree, "rev-parse", "HEAD"), "pods/etcd.yaml")
 	if err := os.Rename(s.bare, s.bare+".away"); err != nil {
 		t.Fatal(err)
 	}
-	named(rollout.Failed, s.git(s.tree, "rev-parse", "HEAD"), "pods/etcd.yaml") // nobody answers, and that is what is known
+	named(lifecycle.Failed, s.git(s.tree, "rev-parse", "HEAD"), "pods/etcd.yaml") // nobody answers, and that is what is known
 	if err := os.Rename(s.bare+".away", s.bare); err != nil {
 		t.Fatal(err)
 	}
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD~1:main")
-	named(rollout.Refused, s.git(s.tree, "rev-parse", "HEAD~1"), "moved back")
+	named(lifecycle.Refused, s.git(s.tree, "rev-parse", "HEAD~1"), "moved back")
 }
 
 // An agent that is stopped while it asks Git has learnt nothing about Git.
@@ -419,7 +419,7 @@ func TestAFetchThatAStopEndedIsNoFailedPoll(t *testing.T) {
 	s.Source = source
 	seen := s.published()
 	s.Sync(ctx) //nolint:errcheck // it was stopped
-	if seen.Outcome != string(rollout.Interrupted) || seen.Polled != "" {
+	if seen.Outcome != lifecycle.Interrupted || seen.Polled != "" {
 		t.Errorf("published: %+v", seen)
 	}
 }
@@ -428,10 +428,10 @@ func TestAFetchThatAStopEndedIsNoFailedPoll(t *testing.T) {
 func TestACommitWhoseRenderingWasBrokenOffIsNotCalledUnusable(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:3")
 	s.Render = func(ctx context.Context, _ fs.FS, _ []string, _ string) (render.Manifests, error) {
 		s.hold(at(first))
@@ -439,7 +439,7 @@ func TestACommitWhoseRenderingWasBrokenOffIsNotCalledUnusable(t *testing.T) {
 		<-ctx.Done()
 		return nil, context.Cause(ctx)
 	}
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if n := s.History.LastSync().Newest; n.Unusable != "" {
 		t.Errorf("Git names %+v", n)
 	}

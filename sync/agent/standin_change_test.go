@@ -17,6 +17,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
@@ -134,11 +135,11 @@ func TestStandIn_StartsAndStopsDuringAChange(t *testing.T) {
 				newRollout := func(n rollout.Node) *rollout.Rollout {
 					return &rollout.Rollout{Dir: manifestdir.New(node.dir), History: store, Log: log, Node: n, NormalPods: node.normalPods}
 				}
-				if outcome, err := newRollout(rollout.Unchecked{}).Apply(t.Context(), revisionWithStandIn(t, "a", "app:1"), rollout.Options{}); outcome != rollout.Confirmed {
+				if outcome, err := newRollout(rollout.Unchecked{}).Apply(t.Context(), revisionWithStandIn(t, "a", "app:1"), rollout.Options{}); outcome != lifecycle.Confirmed {
 					t.Fatal(outcome, err)
 				}
 				ctx, cut := context.WithCancel(t.Context())
-				if outcome, err := newRollout(interruptedNode{cut: cut}).Apply(ctx, revisionWithStandIn(t, "b", test.image), rollout.Options{}); outcome != rollout.Interrupted {
+				if outcome, err := newRollout(interruptedNode{cut: cut}).Apply(ctx, revisionWithStandIn(t, "b", test.image), rollout.Options{}); outcome != lifecycle.Interrupted {
 					t.Fatal(outcome, err)
 				}
 

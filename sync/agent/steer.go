@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -116,17 +117,17 @@ func (s *steering) setCancel(cancel context.CancelCauseFunc) {
 // obey carries out an operator's orders first: retries, and a rollback during a change. The operator's revision replaces a change that goes forward,
 // since a rollback first could take a whole deadline and restart Pods once more. If it cannot be begun, the change is rolled back, and the reason is
 // reported afterwards. For a change that is being rolled back, see pollForFix. obey reports whether it has begun the revision.
-func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollout.Outcome, err error) {
+func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome lifecycle.Outcome, err error) {
 	stored := a.History.State()
 	if err := a.tryAgain(q.retry); err != nil && stored.InProgress == nil { // else the change comes to its end first: it may be what has filled the disk
-		return true, rollout.Failed, err
+		return true, lifecycle.Failed, err
 	}
 	if stored.InProgress == nil {
-		return false, rollout.Unchanged, nil
+		return false, lifecycle.Unchanged, nil
 	}
 	hold := a.History.Holds().Node
 	if hold == nil || hold.Revision == "" || stored.InProgress.To.Digest == hold.Revision {
-		return false, rollout.Unchanged, nil
+		return false, lifecycle.Unchanged, nil
 	}
 	if !stored.InProgress.RolledBack() && !stored.ReturnsTo(hold.Revision) && hold.File == "" {
 		outcome, err := a.interruptible(ctx, q, a.applyHeld)
@@ -134,7 +135,7 @@ func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollou
 			return true, outcome, err
 		}
 		if a.heldAt() != hold.Revision { // the node was released meanwhile
-			return false, rollout.Unchanged, nil
+			return false, lifecycle.Unchanged, nil
 		}
 		if change := a.History.State().InProgress; change == nil || change.To.Digest == hold.Revision {
 			a.applyingHeld.report(ctx, a.Log, outcome, err)
@@ -142,8 +143,8 @@ func (a *Agent) obey(ctx context.Context, q request) (begun bool, outcome rollou
 		}
 	}
 	_, err = a.Rollout.RollBack(fmt.Sprintf("an operator wants revision %s", state.Origin{Digest: hold.Revision}.Short()))
-	a.rollingBack.report(ctx, a.Log, rollout.Failed, err)
-	return false, rollout.Unchanged, nil // a change that cannot be rolled back comes to its end
+	a.rollingBack.report(ctx, a.Log, lifecycle.Failed, err)
+	return false, lifecycle.Unchanged, nil // a change that cannot be rolled back comes to its end
 }
 
 // tryAgain unblocks the revisions that an operator wants retried. The request is removed last, so that a crash does not lose it. If it cannot be
@@ -173,7 +174,7 @@ func (a *Agent) toRetry() []string {
 }
 
 // resume finishes what was interrupted.
-func (a *Agent) resume(ctx context.Context, q request) (rollout.Outcome, error) {
+func (a *Agent) resume(ctx context.Context, q request) (lifecycle.Outcome, error) {
 	return a.Rollout.Resume(ctx, a.options(q))
 }
 
@@ -186,18 +187,18 @@ func (a *Agent) heldAt() string {
 }
 
 // applyHeld applies the revision that an operator holds the node at. Unchanged means that the node runs it, or that there is none.
-func (a *Agent) applyHeld(ctx context.Context, q request) (rollout.Outcome, error) {
+func (a *Agent) applyHeld(ctx context.Context, q request) (lifecycle.Outcome, error) {
 	hold := a.History.Holds().Node
 	confirmed := a.History.State().Confirmed
 	if hold == nil || hold.Revision == "" || confirmed != nil && confirmed.Digest == hold.Revision && a.History.State().InProgress == nil {
-		return rollout.Unchanged, nil
+		return lifecycle.Unchanged, nil
 	}
 	if tried, err := a.triedSince(*hold); tried || err != nil {
-		return rollout.Unchanged, err
+		return lifecycle.Unchanged, err
 	}
 	revision, err := a.History.Load(hold.Revision)
 	if err != nil {
-		return rollout.Failed, fmt.Errorf("%w; roll back to another revision, or `perch release`", err)
+		return lifecycle.Failed, fmt.Errorf("%w; roll back to another revision, or `perch release`", err)
 	}
 	revision.Overrides, a.last.Commit = hold.Overrides, revision.Commit
 	o := a.options(q)
@@ -260,17 +261,17 @@ func (a *Agent) overdue() bool {
 }
 
 // Obey finishes what was interrupted and brings the node to the revision that an operator holds it at, without a poll.
-func (a *Agent) Obey(ctx context.Context) (rollout.Outcome, error) {
+func (a *Agent) Obey(ctx context.Context) (lifecycle.Outcome, error) {
 	defer a.History.SaveProgress(state.Progress{}) //nolint:errcheck // status would show a step that is over
 	q := a.steering.take(request{})
 	if begun, outcome, err := a.obey(ctx, q); begun {
 		return outcome, err
 	}
 	resumed, err := a.resume(ctx, q)
-	if resumed == rollout.Interrupted && ctx.Err() != nil {
+	if resumed == lifecycle.Interrupted && ctx.Err() != nil {
 		return resumed, err
 	}
-	if stayed, stayErr := a.applyHeld(ctx, q); stayed != rollout.Unchanged {
+	if stayed, stayErr := a.applyHeld(ctx, q); stayed != lifecycle.Unchanged {
 		return stayed, stayErr
 	}
 	return resumed, err

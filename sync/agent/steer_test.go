@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -43,28 +44,28 @@ func release(h *state.Holds) { *h = state.Holds{} }
 func TestARollbackHoldsUntilItIsReleased(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.hold(at(first))
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if got := s.History.State().Confirmed.Digest; got != first {
 		t.Fatalf("the node runs %s", got)
 	}
 	for i := range 2 {
-		log := s.sync(rollout.Held)
+		log := s.sync(lifecycle.Held)
 		if strings.Contains(log, "rolled back") != (i == 0) {
 			t.Errorf("look %d logs %q", i, log)
 		}
 	}
 	s.push("etcd:3") // what is pushed meanwhile is known, and waits
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	if last := s.History.LastSync(); last.Wanted == nil || last.Wanted.Subject != "etcd:3" || last.Waits == nil || last.Waits.For != rollout.ForHold {
 		t.Errorf("the last sync is %+v", last)
 	}
 	s.hold(release)
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if got := s.History.State().Confirmed.Subject; got != "etcd:3" {
 		t.Errorf("released, the node runs %s", got)
 	}
@@ -74,7 +75,7 @@ func TestARollbackHoldsUntilItIsReleased(t *testing.T) {
 func TestARollbackEndsTheWaitForAChangeThatGoesForward(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	waiting := make(chan struct{}, 10)
 	s.node.wait = func(ctx context.Context, want health.Want) error {
@@ -95,7 +96,7 @@ func TestARollbackEndsTheWaitForAChangeThatGoesForward(t *testing.T) {
 		s.hold(at(first))
 		s.Steer()
 	}()
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	<-done
 	if began != 2 {
 		t.Errorf("who asked then has been told of %d beginnings", began)
@@ -113,7 +114,7 @@ func TestARollbackEndsTheWaitForAChangeThatGoesForward(t *testing.T) {
 func TestAnOperatorIsHeardAtAnyMoment(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.History.State().Confirmed.Digest
 	s.push("etcd:2")
 	steered := false
@@ -136,7 +137,7 @@ func TestAnOperatorIsHeardAtAnyMoment(t *testing.T) {
 		}
 		return nil
 	}
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	if got := s.History.State().Confirmed.Digest; got != first {
 		t.Errorf("the node runs %s", got)
 	}
@@ -145,19 +146,19 @@ func TestAnOperatorIsHeardAtAnyMoment(t *testing.T) {
 func TestABlockedRevisionIsTriedAgainWhenAnOperatorAsks(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = unhealthyWith("etcd:2")
 	s.push("etcd:2")
-	s.sync(rollout.RolledBack)
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.RolledBack)
+	s.sync(lifecycle.Refused)
 	s.retry("another")
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 	s.retry(s.History.State().Rejected[0].Digest)
-	s.sync(rollout.RolledBack)
-	s.sync(rollout.Refused) // it was tried once
+	s.sync(lifecycle.RolledBack)
+	s.sync(lifecycle.Refused) // it was tried once
 	s.judge = func(health.Want) error { return nil }
 	s.retry(s.History.State().Rejected[0].Digest)
-	if log := s.sync(rollout.Confirmed); !strings.Contains(log, "tried again, as asked") {
+	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "tried again, as asked") {
 		t.Error(log)
 	}
 }
@@ -166,7 +167,7 @@ func TestABlockedRevisionIsTriedAgainWhenAnOperatorAsks(t *testing.T) {
 func TestARetryIsNotAboutWhatIsRolledBackAfterIt(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(want health.Want) error {
 		if s.Rollout.Failing() != nil {
 			s.retry()
@@ -174,47 +175,47 @@ func TestARetryIsNotAboutWhatIsRolledBackAfterIt(t *testing.T) {
 		return unhealthyWith("etcd:2")(want)
 	}
 	s.push("etcd:2")
-	s.sync(rollout.RolledBack)
-	s.sync(rollout.Refused)
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.RolledBack)
+	s.sync(lifecycle.Refused)
+	s.sync(lifecycle.Refused)
 }
 
 // A disk that keeps the note of a retry must not have a bad revision tried at each sync.
 func TestARetryIsDoneOnceWhateverTheDiskDoes(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = unhealthyWith("etcd:2")
 	s.push("etcd:2")
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	lock := filepath.Join(s.state(), "holds.lock")
 	s.retry(s.History.State().Rejected[0].Digest)
 	if err := errors.Join(os.Remove(lock), os.Mkdir(lock, 0o700)); err != nil { // so that it cannot be removed
 		t.Fatal(err)
 	}
-	s.sync(rollout.RolledBack)
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.RolledBack)
+	s.sync(lifecycle.Refused)
 	if err := os.Remove(lock); err != nil {
 		t.Fatal(err)
 	}
-	s.sync(rollout.Refused)
+	s.sync(lifecycle.Refused)
 }
 
 // What a sync says last is what status shows: not to push a fix, which would wait.
 func TestADegradedNodeThatIsHeldSaysThatItIsLeftAlone(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "at work"} })
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	if said := s.History.LastSync().Error; !strings.Contains(said, "at work: perch leaves it alone") || strings.Contains(said, "push a fix") {
 		t.Error(said)
 	}
 	s.push("etcd:3")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	if last := s.History.LastSync(); !strings.Contains(last.Error, "perch leaves it alone") || last.Wanted.Subject != "etcd:3" {
 		t.Errorf("%+v", last)
 	}
@@ -223,34 +224,34 @@ func TestADegradedNodeThatIsHeldSaysThatItIsLeftAlone(t *testing.T) {
 func TestADegradedNodeTriesAgainWhenAnOperatorAsks(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
 	s.push("etcd:2")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.judge = func(want health.Want) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image == "etcd:1" {
 			return &health.UnhealthyError{Reason: "no disk"}
 		}
 		return nil
 	}
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.retry(s.History.LastSync().Wanted.Digest)
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 }
 
 // A bad revision may fill the disk of the state. What an operator wants to be tried again must not keep the node there.
 func TestARetryThatCannotBeRecordedDoesNotStopAWayBack(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = unhealthyWith("etcd:2")
 	s.push("etcd:2")
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	blocked := s.History.State().Rejected[0].Digest
 	s.push("etcd:3")
 	ctx, stop := context.WithCancel(t.Context())
 	s.node.wait = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
-	if outcome, err := s.Sync(ctx); outcome != rollout.Interrupted {
+	if outcome, err := s.Sync(ctx); outcome != lifecycle.Interrupted {
 		t.Fatal(outcome, err)
 	}
 	s.node.wait = func(_ context.Context, want health.Want) error { return unhealthyWith("etcd:3")(want) }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func TestAControlPlaneThatNobodyRecognisesIsSaid(t *testing.T) {
@@ -27,10 +27,10 @@ func TestAControlPlaneThatNobodyRecognisesIsSaid(t *testing.T) {
 			s.put("pods/kustomization.yaml", "resources: [pod.yaml]\n")
 			s.put("pods/pod.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: "+tt.pod+", namespace: kube-system}\nspec: {containers: [{name: a, image: \"r/k8s:1\", command: ["+tt.command+"]}]}\n")
 			s.push("1")
-			if log := s.sync(rollout.Confirmed); strings.Contains(log, said) != tt.want {
+			if log := s.sync(lifecycle.Confirmed); strings.Contains(log, said) != tt.want {
 				t.Errorf("log: %s", log)
 			}
-			if log := s.sync(rollout.Unchanged); strings.Contains(log, said) {
+			if log := s.sync(lifecycle.Unchanged); strings.Contains(log, said) {
 				t.Errorf("said again: %s", log)
 			}
 		})

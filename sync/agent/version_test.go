@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
@@ -11,7 +12,7 @@ import (
 func TestAnUpgradeOnTheNodeIsReportedAndLeftUntilSomebodyHasItPutBack(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:3.6.16")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.running(t, "@every 1h")
 	s.soon("the first sync is over", func() bool { return s.lastSync().Outcome == "Unchanged" })
 	s.edit("etcd.yaml", strings.Replace(s.file("etcd.yaml"), "etcd:3.6.16", "etcd:3.6.17", 1))
@@ -28,17 +29,17 @@ func TestWhatIsPutBackIsNoDriftAnyMore(t *testing.T) {
 	s := newSite(t)
 	s.ReportDrift = true
 	s.push("etcd:3.6.16")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.edit("etcd.yaml", strings.Replace(s.file("etcd.yaml"), "etcd:3.6.16", "etcd:3.6.17", 1))
-	s.sync(rollout.Unchanged)
-	if log := s.sync(rollout.Unchanged); log != "" || len(s.lastSync().Drift) != 1 {
+	s.sync(lifecycle.Unchanged)
+	if log := s.sync(lifecycle.Unchanged); log != "" || len(s.lastSync().Drift) != 1 {
 		t.Errorf("said again: %s; status has %v", log, s.lastSync().Drift)
 	}
 	s.PutBack()
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if drift := s.lastSync().Drift; len(drift) != 0 || !strings.Contains(s.file("etcd.yaml"), "etcd:3.6.16") {
 		t.Errorf("status has %v, in place is\n%s", drift, s.file("etcd.yaml"))
 	}
 	s.edit("etcd.yaml", strings.Replace(s.file("etcd.yaml"), "etcd:3.6.16", "etcd:3.6.17", 1))
-	s.sync(rollout.Unchanged) // it was for that once
+	s.sync(lifecycle.Unchanged) // it was for that once
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -24,7 +24,7 @@ func newTwoPodSite(t *testing.T) twoPodSite {
 	s.pushPod("proxy", "a:1", "proxy-1")
 	s.put("pods/kustomization.yaml", "resources: [etcd, proxy]\n")
 	s.pushReadme()
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	return s
 }
 
@@ -111,10 +111,10 @@ func TestVolumeDrift_SurvivesCommitThatChangesNothing(t *testing.T) {
 			protect(s)
 			s.edit("etcd")
 			s.pushReadme()
-			if log := s.sync(rollout.Unchanged); !strings.Contains(log, "an edit of mounted files stays") {
+			if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "an edit of mounted files stays") {
 				t.Errorf("the log does not mention the edit:\n%s", log)
 			}
-			if log := s.sync(rollout.Unchanged); log != "" {
+			if log := s.sync(lifecycle.Unchanged); log != "" {
 				t.Errorf("the second poll logs:\n%s", log)
 			}
 			s.wantFile("etcd", "edited")
@@ -122,7 +122,7 @@ func TestVolumeDrift_SurvivesCommitThatChangesNothing(t *testing.T) {
 
 			s.release()
 			s.ReportDrift = false
-			s.sync(rollout.Unchanged)
+			s.sync(lifecycle.Unchanged)
 			s.wantFile("etcd", "etcd-1")
 			s.wantDrift()
 		})
@@ -134,18 +134,18 @@ func TestVolumeDrift_PodHoldProtectsOnlyThatPod(t *testing.T) {
 	s.holdEtcd()
 	s.edit("etcd")
 	s.edit("proxy")
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.wantFile("proxy", "proxy-1")
 	s.wantFile("etcd", "edited")
 
 	s.pushPod("proxy", "a:2", "proxy-1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantFile("etcd", "edited")
 	s.wantDrift("etcd")
 
 	s.failImage("a:3")
 	s.pushPod("proxy", "a:3", "proxy-1")
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	s.wantFile("etcd", "edited")
 	s.wantDrift("etcd")
 }
@@ -153,11 +153,11 @@ func TestVolumeDrift_PodHoldProtectsOnlyThatPod(t *testing.T) {
 func TestVolumeDrift_PodHoldProtectsSharedVolume(t *testing.T) {
 	s := newTwoPodSite(t)
 	s.pushPod("proxy", "a:1", "etcd-1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/proxy": {}} })
 	s.edit("proxy")
 	s.pushPod("etcd", "a:2", "etcd-1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantFile("proxy", "edited")
 }
 
@@ -167,7 +167,7 @@ func TestVolumeDrift_ReportEndsWithNewRevision(t *testing.T) {
 		s.reportDrift()
 		s.edit("etcd")
 		s.pushPod("proxy", "a:2", "proxy-1")
-		s.sync(rollout.Confirmed)
+		s.sync(lifecycle.Confirmed)
 		s.wantFile("etcd", "etcd-1")
 		s.wantDrift()
 	})
@@ -177,7 +177,7 @@ func TestVolumeDrift_ReportEndsWithNewRevision(t *testing.T) {
 		s.edit("etcd")
 		s.failImage("a:2")
 		s.pushPod("etcd", "a:2", "etcd-2")
-		s.sync(rollout.RolledBack)
+		s.sync(lifecycle.RolledBack)
 		s.wantFile("etcd", "etcd-1")
 	})
 }
@@ -187,15 +187,15 @@ func TestVolumeDrift_OperatorRollbackRestoresFiles(t *testing.T) {
 	first := s.History.State().Confirmed.Digest
 	s.edit("etcd")
 	s.pushPod("etcd", "a:1", "etcd-2") // The edited directory is no longer mounted.
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.edit("proxy")
 	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: first} })
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantFile("etcd", "etcd-1")
 	s.wantFile("proxy", "proxy-1")
 
 	s.edit("etcd")
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	s.wantFile("etcd", "edited")
 }
 
@@ -204,7 +204,7 @@ func TestVolumeDrift_PushedFixIsNotUndoneFirst(t *testing.T) {
 	s.edit("etcd")
 	old := s.pathOf("etcd")
 	s.pushPod("etcd", "a:1", "edited")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.wantFile("etcd", "edited")
 	if got, err := os.ReadFile(old); string(got) != "edited" {
 		t.Errorf("the previous Pod's file = %q, %v; want the edit", got, err)
@@ -215,10 +215,10 @@ func TestVolumeDrift_PodHoldOnDegradedNode(t *testing.T) {
 	s := newTwoPodSite(t)
 	s.judge = unhealthy
 	s.pushPod("proxy", "a:2", "proxy-1")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.holdEtcd()
 	s.edit("etcd")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.wantFile("etcd", "edited")
 }
 
@@ -228,11 +228,11 @@ func TestVolumeDrift_PutBack(t *testing.T) {
 	s.holdEtcd()
 	s.edit("etcd")
 	s.edit("proxy")
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.wantDrift("etcd", "proxy")
 
 	s.PutBack()
-	s.sync(rollout.Held)
+	s.sync(lifecycle.Held)
 	s.wantFile("proxy", "proxy-1")
 	s.wantFile("etcd", "edited")
 	if got := s.History.LastSync().Error; !strings.Contains(got, "perch release --pod kube-system/etcd") {
@@ -241,7 +241,7 @@ func TestVolumeDrift_PutBack(t *testing.T) {
 
 	s.release()
 	s.PutBack()
-	s.sync(rollout.Unchanged)
+	s.sync(lifecycle.Unchanged)
 	s.wantFile("etcd", "etcd-1")
 	s.wantDrift()
 }
@@ -252,7 +252,7 @@ func TestVolumes_ModeIsRestoredAtEachPoll(t *testing.T) {
 	if err := os.Chmod(s.root, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, "restored mode 0700") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "restored mode 0700") {
 		t.Errorf("the log does not mention the mode:\n%s", log)
 	}
 	if info, err := os.Stat(s.root); err != nil || info.Mode().Perm() != 0o700 {

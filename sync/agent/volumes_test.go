@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -65,7 +66,7 @@ func (s *audited) policy() string {
 func TestFilesChangeAndReturnWithTheirPod(t *testing.T) {
 	s := newAudited(t)
 	s.push("good")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if got := s.policy(); got != "good" {
 		t.Errorf("etcd reads %q", got)
 	}
@@ -77,12 +78,12 @@ func TestFilesChangeAndReturnWithTheirPod(t *testing.T) {
 		return nil
 	}
 	s.push("bad")
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 	if s.mounted() != good || s.policy() != "good" {
 		t.Errorf("after the rollback etcd reads %q from %s", s.policy(), s.mounted())
 	}
 	s.push("better")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if got := s.policy(); got != "better" {
 		t.Errorf("etcd reads %q", got)
 	}
@@ -91,7 +92,7 @@ func TestFilesChangeAndReturnWithTheirPod(t *testing.T) {
 func TestNoPodIsChangedBeforeItsFilesAreOnTheDisk(t *testing.T) {
 	s := newAudited(t)
 	s.push("one")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	before := s.file("etcd.yaml")
 	s.push("two")
 	durable.Fault = func(path string) error {
@@ -101,11 +102,11 @@ func TestNoPodIsChangedBeforeItsFilesAreOnTheDisk(t *testing.T) {
 		return nil
 	}
 	defer func() { durable.Fault = nil }()
-	if s.sync(rollout.Failed); s.file("etcd.yaml") != before {
+	if s.sync(lifecycle.Failed); s.file("etcd.yaml") != before {
 		t.Error("the Pod was changed all the same")
 	}
 	durable.Fault = nil
-	if s.sync(rollout.Confirmed); s.policy() != "two" {
+	if s.sync(lifecycle.Confirmed); s.policy() != "two" {
 		t.Errorf("once there is room etcd reads %q", s.policy())
 	}
 }
@@ -113,7 +114,7 @@ func TestNoPodIsChangedBeforeItsFilesAreOnTheDisk(t *testing.T) {
 func TestFilesChangedByHandArePutRightWithoutARestart(t *testing.T) {
 	s := newAudited(t)
 	s.push("one")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	manifest := s.file("etcd.yaml")
 	edit := func() {
 		if err := os.WriteFile(filepath.Join(s.mounted(), "policy"), []byte("mine"), 0o644); err != nil {
@@ -121,21 +122,21 @@ func TestFilesChangedByHandArePutRightWithoutARestart(t *testing.T) {
 		}
 	}
 	edit()
-	if log := s.sync(rollout.Unchanged); !strings.Contains(log, `which Pod kube-system/etcd mounts: \"policy\" has another content`) || s.policy() != "one" {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, `which Pod kube-system/etcd mounts: \"policy\" has another content`) || s.policy() != "one" {
 		t.Errorf("etcd reads %q; the log has\n%s", s.policy(), log)
 	}
-	if log := s.sync(rollout.Unchanged); strings.Contains(log, "by hand") {
+	if log := s.sync(lifecycle.Unchanged); strings.Contains(log, "by hand") {
 		t.Errorf("it is said again:\n%s", log)
 	}
 	s.ReportDrift = true
 	edit()
-	if s.sync(rollout.Unchanged); s.policy() != "mine" || len(s.History.LastSync().Drift) != 1 {
+	if s.sync(lifecycle.Unchanged); s.policy() != "mine" || len(s.History.LastSync().Drift) != 1 {
 		t.Errorf("where drift is reported etcd reads %q; the drift is %q", s.policy(), s.History.LastSync().Drift)
 	}
 	if err := os.RemoveAll(s.mounted()); err != nil {
 		t.Fatal(err)
 	}
-	if s.sync(rollout.Unchanged); s.policy() != "one" {
+	if s.sync(lifecycle.Unchanged); s.policy() != "one" {
 		t.Errorf("a folder that is gone stays so: etcd reads %q", s.policy())
 	}
 	if s.file("etcd.yaml") != manifest {
@@ -146,7 +147,7 @@ func TestFilesChangedByHandArePutRightWithoutARestart(t *testing.T) {
 func TestFilesThatAreGoneAtBootComeBackWithoutGit(t *testing.T) {
 	s := newAudited(t)
 	s.push("one")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if err := os.RemoveAll(s.root); err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +162,7 @@ func TestFilesThatAreGoneAtBootComeBackWithoutGit(t *testing.T) {
 func TestFilesComeBackWithTheirCommitWhereTheStateIsLost(t *testing.T) {
 	s := newAudited(t)
 	s.push("one")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	if err := os.RemoveAll(s.root); err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +173,7 @@ func TestFilesComeBackWithTheirCommitWhereTheStateIsLost(t *testing.T) {
 	t.Cleanup(func() { store.Close() }) //nolint:errcheck // the test is over
 	s.History, s.Rollout.History = store, store
 	s.forget()
-	if s.sync(rollout.Unchanged); s.policy() != "one" {
+	if s.sync(lifecycle.Unchanged); s.policy() != "one" {
 		t.Errorf("etcd reads %q", s.policy())
 	}
 }
@@ -181,16 +182,16 @@ func TestFilesComeBackWithTheirCommitWhereTheStateIsLost(t *testing.T) {
 func TestFilesThatAreGoneComeBackAlsoWhereANodeIsLeftAlone(t *testing.T) {
 	s := newAudited(t)
 	s.push("one")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.judge = unhealthy
 	s.push("two")
-	s.sync(rollout.Degraded)
+	s.sync(lifecycle.Degraded)
 	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "by hand"} })
 	if err := os.RemoveAll(s.root); err != nil {
 		t.Fatal(err)
 	}
 	s.forget()
-	if s.sync(rollout.Degraded); s.policy() != "one" {
+	if s.sync(lifecycle.Degraded); s.policy() != "one" {
 		t.Errorf("etcd reads %q", s.policy())
 	}
 }
@@ -198,18 +199,18 @@ func TestFilesThatAreGoneComeBackAlsoWhereANodeIsLeftAlone(t *testing.T) {
 func TestAFolderIsRemovedOnceNobodyNamesIt(t *testing.T) {
 	s := newAudited(t)
 	s.push("first")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	first := s.mounted()
 	s.inUse = []string{filepath.Base(first)}
 	there := func() bool {
 		s.forget()
-		s.sync(rollout.Unchanged)
+		s.sync(lifecycle.Unchanged)
 		_, err := os.Stat(first)
 		return err == nil
 	}
 	for i := range 13 { // more than are kept
 		s.push(fmt.Sprint("next-", i))
-		s.sync(rollout.Confirmed)
+		s.sync(lifecycle.Confirmed)
 		if i == 0 {
 			s.inUse = nil
 			if !there() {

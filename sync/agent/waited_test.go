@@ -11,7 +11,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -20,7 +20,7 @@ func TestWhatHasWaitedIsNotBegunIfGitNamesAnotherCommit(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	var bad atomic.Bool
 	s.judge = func(want health.Want) error {
 		if image(want) == "etcd:bad" {
@@ -45,7 +45,7 @@ func TestThatGitIsAskedOnceMoreMayTakeLong(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	var promised time.Duration
 	s.LongestPoll, s.Alive = time.Hour, func(within time.Duration) { promised = within }
 	s.Source = asked{s.Source, func() {
@@ -77,7 +77,7 @@ func TestWhoSignedACommitIsSaidAlsoWhileThatWaits(t *testing.T) {
 	s.Source = signed{s.Source}
 	o := s.others()
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	o.answer = waitFor(100 * time.Millisecond)
 	s.running(t, "0 3 1 1 *")
@@ -93,7 +93,7 @@ func TestEachFixIsSeenWhileABadCommitIsRolledBack(t *testing.T) {
 	o := s.others()
 	s.RollbackPoll = 50 * time.Millisecond
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	fixes := []string{"etcd:bad-too", "etcd:fixed"}
 	s.node.wait = func(ctx context.Context, want health.Want) error {
 		switch image(want) {
@@ -119,7 +119,7 @@ func TestEachFixIsSeenWhileABadCommitIsRolledBack(t *testing.T) {
 func TestOthersAreToldAtOnceThatACommitIsRolledBack(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	o, told, tries := s.others(), make(chan status.Node, 10), 0
 	o.again = func() time.Duration {
 		if tries++; tries == 1 {
@@ -143,7 +143,7 @@ func TestOthersAreToldAtOnceThatACommitIsRolledBack(t *testing.T) {
 		return nil
 	}
 	s.push("etcd:bad")
-	s.sync(rollout.RolledBack)
+	s.sync(lifecycle.RolledBack)
 }
 
 func image(want health.Want) string { return want.Running[0].Pod.Spec.Containers[0].Image }
@@ -157,10 +157,10 @@ func TestNothingIsDueOnceTheCommitWithAMissingImageIsGone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			s.push("etcd:1")
-			s.sync(rollout.Confirmed)
+			s.sync(lifecycle.Confirmed)
 			s.node.pull = func(context.Context, render.Manifests) error { return errors.New("no such image") }
 			s.push("etcd:absent")
-			s.sync(rollout.Refused)
+			s.sync(lifecycle.Refused)
 			if wanted := s.Rollout.Wants(); wanted == "" {
 				t.Error("a missing image is not asked for again")
 			}
@@ -188,13 +188,13 @@ func (s stopping) Fetch(ctx context.Context, _ gitsrc.Accepted) (*gitsrc.Commit,
 func TestToBeStoppedWhileGitIsAskedIsNoFailure(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	s.sync(rollout.Confirmed)
+	s.sync(lifecycle.Confirmed)
 	ctx, stop := context.WithCancel(t.Context())
 	s.Source = stopping{s.Source, stop}
-	if outcome, err := s.Sync(ctx); outcome != rollout.Interrupted {
+	if outcome, err := s.Sync(ctx); outcome != lifecycle.Interrupted {
 		t.Error(outcome, err)
 	}
-	if last := s.History.LastSync(); last.Outcome != string(rollout.Confirmed) || last.Error != "" {
+	if last := s.History.LastSync(); last.Outcome != lifecycle.Confirmed || last.Error != "" {
 		t.Errorf("%+v", last)
 	}
 }

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -29,7 +30,7 @@ func blockedBy(now status.Node) *rule.Block {
 	var newest state.Tick
 	for _, revision := range now.Facts.Revisions {
 		change := revision.LastChange
-		if change.Tick <= newest || change.Outcome == state.Confirmed {
+		if change.Tick <= newest || change.Outcome == lifecycle.Confirmed {
 			continue
 		}
 		if r := now.Rejection(revision.Digest); r != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -24,7 +25,7 @@ func condemnedIn(stored state.State, wanted *state.Origin) *rule.Block {
 }
 
 func recordOf(outcome, commit, digest string) state.Record {
-	return state.Record{Origin: originOf(commit, digest), Outcome: outcome}
+	return state.Record{Origin: originOf(commit, digest), Outcome: lifecycle.Outcome(outcome)}
 }
 
 // factsOf returns the facts of a node that has made these changes.
@@ -142,7 +143,7 @@ func TestBlockedBy_OutlivesTheHistory(t *testing.T) {
 	stored := state.State{Rejected: []state.Rejection{rejectionOf("c2", "d2")}}
 	stored.Add(recordOf("RolledBack", "c2", "d2"))
 	for range 100 {
-		stored.Add(recordOf(state.Healed, "c1", "d1"))
+		stored.Add(recordOf(string(lifecycle.Healed), "c1", "d1"))
 	}
 	if block := condemnedIn(stored, new(originOf("c3", "d3"))); block == nil || block.Commit != "c2" || block.Replaced {
 		t.Errorf("after 100 drift repairs the block is %+v, want commit c2", block)

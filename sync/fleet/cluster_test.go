@@ -23,6 +23,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -278,7 +279,7 @@ func (s self) node(well bool) status.Node {
 		now.Rejected = []status.Rejection{{Digest: "d-" + v.Commit, Commit: v.Commit, Reason: v.Reason, Time: v.Time, Until: v.Until}}
 		now.Records = []state.Record{{Origin: *origin(v.Commit), Outcome: "RolledBack", Started: v.Time}}
 		if v.Replaced {
-			now.Records = append(now.Records, state.Record{Origin: *now.Confirmed, Outcome: state.Confirmed})
+			now.Records = append(now.Records, state.Record{Origin: *now.Confirmed, Outcome: lifecycle.Confirmed})
 		}
 		now.Facts = factsOf(now.Records...)
 	}

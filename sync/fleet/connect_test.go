@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // A kubeconfig appears when the kubelet has joined the cluster, and its credential changes: neither needs a restart.
@@ -28,7 +30,7 @@ func TestAKubeconfigIsReadAnew(t *testing.T) {
 		if err := os.Rename(server.kubeconfig(t, "tokenFile: "+token), path); err != nil {
 			t.Fatal(err)
 		}
-		s.Report(standing(secret))
+		s.Report(standing(lifecycle.Outcome(secret)))
 		eventually(t, "a request with the "+secret+" token", func() bool {
 			server.mutex.Lock()
 			defer server.mutex.Unlock()

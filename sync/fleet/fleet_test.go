@@ -12,6 +12,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func TestWhatTheClusterIsAsked(t *testing.T) {
@@ -128,7 +130,7 @@ func TestAServerThatFails(t *testing.T) {
 				s.pace.request = 2 * time.Second
 			}
 			for i := range 100 {
-				s.Report(standing(fmt.Sprint("old-", i)), event(fmt.Sprint("e-", i)))
+				s.Report(standing(lifecycle.Outcome(fmt.Sprint("old-", i))), event(fmt.Sprint("e-", i)))
 			}
 			tried := len(server.got()) // maybe before all was reported
 			eventually(t, "some tries", func() bool { return len(server.got()) >= tried+3 })
@@ -183,7 +185,7 @@ func TestItKeepsTheAgentNeitherFromWorkNorFromStopping(t *testing.T) {
 	go func() {
 		defer close(done)
 		for i := range 100 {
-			s.Report(standing(fmt.Sprint(i)), event(fmt.Sprint(i)))
+			s.Report(standing(lifecycle.Outcome(fmt.Sprint(i))), event(fmt.Sprint(i)))
 		}
 		s.stop()
 	}()

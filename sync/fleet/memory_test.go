@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -12,14 +13,14 @@ func TestASoakBeginsAnewOnceTheNodeHasChangedToItsCommitAgain(t *testing.T) {
 	first := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	now := first.Add(10 * time.Minute)
 	for name, c := range map[string]struct {
-		outcome string
+		outcome lifecycle.Outcome
 		ended   time.Time
 		want    time.Time
 	}{
-		"the change that brought it":  {state.Confirmed, first, first},
-		"another change to it":        {state.Confirmed, now.Add(-time.Second), now},
-		"an edit that was undone":     {state.Healed, now.Add(-time.Second), first},
-		"a clock that has been ahead": {state.Confirmed, now.Add(time.Hour), first},
+		"the change that brought it":  {lifecycle.Confirmed, first, first},
+		"another change to it":        {lifecycle.Confirmed, now.Add(-time.Second), now},
+		"an edit that was undone":     {lifecycle.Healed, now.Add(-time.Second), first},
+		"a clock that has been ahead": {lifecycle.Confirmed, now.Add(time.Hour), first},
 	} {
 		node := &Cluster{memory: readMemory(t.TempDir())}
 		node.runsSince("c1", state.Change{}, first)

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // What an agent writes to its own Node so that others can decide by it. What selects Nodes is a label.
@@ -54,12 +55,12 @@ type Place struct {
 
 // Change is what became of one change of a node.
 type Change struct {
-	Commit  string    `json:"commit"`
-	Outcome string    `json:"outcome"`
-	Started time.Time `json:"started"`
-	Ended   time.Time `json:"ended"`
-	Away    float64   `json:"away,omitempty"` // of the API server, in seconds
-	Reason  string    `json:"reason,omitempty"`
+	Commit  string            `json:"commit"`
+	Outcome lifecycle.Outcome `json:"outcome"`
+	Started time.Time         `json:"started"`
+	Ended   time.Time         `json:"ended"`
+	Away    float64           `json:"away,omitempty"` // of the API server, in seconds
+	Reason  string            `json:"reason,omitempty"`
 }
 
 // Member is a Node that an agent has written to.
@@ -125,7 +126,7 @@ func rolledBackOn(node metav1.ObjectMeta) []rule.RolledBack {
 func member(n *corev1.Node) Member {
 	said := n.Annotations
 	m := Member{Node: rule.Node{Name: n.Name, Group: n.Labels[LabelGroup], Commit: n.Labels[LabelCommit], Wanted: said[AnnotationWanted],
-		Waits: said[AnnotationWaits], Outcome: said[AnnotationOutcome], APIServer: said[AnnotationAPIServer]}, Message: said[AnnotationMessage]}
+		Waits: said[AnnotationWaits], Outcome: lifecycle.Outcome(said[AnnotationOutcome]), APIServer: said[AnnotationAPIServer]}, Message: said[AnnotationMessage]}
 	m.RunningSince, _ = time.Parse(time.RFC3339, said[AnnotationSoaking])
 	m.Since, _ = time.Parse(time.RFC3339, said[AnnotationSince])
 	_ = json.Unmarshal([]byte(said[AnnotationPlace]), &m.Place)

@@ -65,7 +65,7 @@ func forPeople(s status.Standing) map[string]string {
 	if s.Outcome == "" {
 		return map[string]string{}
 	}
-	return map[string]string{AnnotationOutcome: s.Outcome, AnnotationCommit: s.Confirmed.Commit, AnnotationDigest: s.Confirmed.Digest,
+	return map[string]string{AnnotationOutcome: string(s.Outcome), AnnotationCommit: s.Confirmed.Commit, AnnotationDigest: s.Confirmed.Digest,
 		AnnotationSince: s.Since.UTC().Format(time.RFC3339), AnnotationMessage: sanitize.Message(s.Message, mostMessage)}
 }
 

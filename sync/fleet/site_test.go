@@ -18,6 +18,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -152,8 +153,8 @@ func eventually(t *testing.T, what string, is func() bool) {
 
 var at = time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC)
 
-func standing(outcome string) status.Standing {
-	return status.Standing{Outcome: outcome, Confirmed: state.Origin{Commit: "c-" + outcome, Digest: "d"}, Since: at}
+func standing(outcome lifecycle.Outcome) status.Standing {
+	return status.Standing{Outcome: outcome, Confirmed: state.Origin{Commit: "c-" + string(outcome), Digest: "d"}, Since: at}
 }
 
 func event(reason string) Event {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // unhealthyImages makes Pods with these images unhealthy, for the judge and for the look before a change.
@@ -39,11 +39,11 @@ func (m *machine) unhealthyImages(images ...string) {
 
 func TestAPodThatWasUnhealthyBeforeAndDoesNotChangeIsNotHeldAgainstARevision(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "web=web:1", "unhealthy=unhealthy:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "web=web:1", "unhealthy=unhealthy:1"), lifecycle.Confirmed)
 	m.unhealthyImages("unhealthy:1", "web:bad")
-	m.apply(revision("c2", "etcd=etcd:1", "web=web:2", "unhealthy=unhealthy:1"), rollout.Confirmed)
+	m.apply(revision("c2", "etcd=etcd:1", "web=web:2", "unhealthy=unhealthy:1"), lifecycle.Confirmed)
 	bad := revision("c3", "etcd=etcd:1", "web=web:bad", "unhealthy=unhealthy:1")
-	m.apply(bad, rollout.RolledBack)
+	m.apply(bad, lifecycle.RolledBack)
 	if m.History.State().Rejection(bad.Digest) == nil {
 		t.Error("a revision that made one more Pod unhealthy is not blocked")
 	}
@@ -54,24 +54,24 @@ func TestAPodThatWasUnhealthyBeforeAndDoesNotChangeIsNotHeldAgainstARevision(t *
 
 func TestAPodThatTheRevisionChangesHasToGetHealthyHoweverItWasBefore(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
 	m.unhealthyImages("web:1", "web:2")
 	next := revision("c2", "etcd=etcd:1", "web=web:2")
-	m.apply(next, rollout.Degraded) // unhealthy before, unhealthy with it, unhealthy after: nobody is to blame
+	m.apply(next, lifecycle.Degraded) // unhealthy before, unhealthy with it, unhealthy after: nobody is to blame
 	if state := m.History.State(); len(state.Rejected) != 0 || state.InProgress.Before["web.yaml"] == "" {
 		t.Errorf("state %+v", state)
 	}
 	m.unhealthyImages("web:1", "web:2")
-	m.apply(revision("c3", "etcd=etcd:1", "web=web:3"), rollout.Confirmed)
+	m.apply(revision("c3", "etcd=etcd:1", "web=web:3"), lifecycle.Confirmed)
 }
 
 func TestAnOutageFromBeforeIsNotHeldAgainstARevisionThatChangesWhatItHit(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
 	m.unhealthyImages("web:1")
 	m.judge = unhealthyWith("web:2") // the outage is over once the old Pod is back
 	next := revision("c2", "etcd=etcd:1", "web=web:2")
-	m.apply(next, rollout.RolledBack)
+	m.apply(next, lifecycle.RolledBack)
 	if state := m.History.State(); state.Rejection(next.Digest) != nil || !state.Deferred.Has(next.Digest) {
 		t.Errorf("state %+v", state)
 	}
@@ -81,11 +81,11 @@ func TestAnOutageFromBeforeIsNotHeldAgainstARevisionThatChangesWhatItHit(t *test
 func TestAnOutageOfAllPodsIsNotHeldAgainstARevisionThatAddsOne(t *testing.T) {
 	for unhealthy, blocked := range map[string]bool{"etcd:1 web:1": false, "etcd:1": true} {
 		m := newMachine(t)
-		m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
 		m.unhealthyImages(strings.Fields(unhealthy)...)
 		m.judge = unhealthyWith("new:1") // the outage is over once that is gone
 		next := revision("c2", "etcd=etcd:1", "web=web:1", "new=new:1")
-		m.apply(next, rollout.RolledBack)
+		m.apply(next, lifecycle.RolledBack)
 		if state := m.History.State(); (state.Rejection(next.Digest) != nil) != blocked || state.Deferred.Has(next.Digest) == blocked {
 			t.Errorf("unhealthy were %s: state %+v", unhealthy, state)
 		}
@@ -94,7 +94,7 @@ func TestAnOutageOfAllPodsIsNotHeldAgainstARevisionThatAddsOne(t *testing.T) {
 
 func TestAPodThatARevisionMadeUnhealthyIsHeldAgainstIt(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "kube-apiserver=api:1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "kube-apiserver=api:1", "web=web:1"), lifecycle.Confirmed)
 	m.unhealthyImages()
 	m.judge = func(_ context.Context, want health.Want) error { // api:2 brings down web, which does not change
 		for _, manifest := range want.Running {
@@ -105,7 +105,7 @@ func TestAPodThatARevisionMadeUnhealthyIsHeldAgainstIt(t *testing.T) {
 		return nil
 	}
 	next := revision("c2", "kube-apiserver=api:2", "web=web:1")
-	m.apply(next, rollout.RolledBack)
+	m.apply(next, lifecycle.RolledBack)
 	if m.History.State().Rejection(next.Digest) == nil {
 		t.Error("not blocked")
 	}
@@ -114,7 +114,7 @@ func TestAPodThatARevisionMadeUnhealthyIsHeldAgainstIt(t *testing.T) {
 func TestARevisionThatLeftTheNodeDegradedIsTriedAgainWithBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachine(t)
-		m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 		m.unhealthyImages("etcd:1", "etcd:2") // the machine has no memory left
 		next := revision("c2", "etcd=etcd:2")
 		tries := 0
@@ -127,7 +127,7 @@ func TestARevisionThatLeftTheNodeDegradedIsTriedAgainWithBackOff(t *testing.T) {
 		}
 		for range 120 { // an hour
 			m.Resume(t.Context()) //nolint:errcheck // degraded
-			m.apply(next, rollout.Degraded)
+			m.apply(next, lifecycle.Degraded)
 			time.Sleep(30 * time.Second)
 		}
 		if tries != 3 { // at once, after 10 min, and after 20 more
@@ -137,7 +137,7 @@ func TestARevisionThatLeftTheNodeDegradedIsTriedAgainWithBackOff(t *testing.T) {
 		for range 120 {
 			time.Sleep(30 * time.Second)
 			m.Resume(t.Context()) //nolint:errcheck // degraded
-			if outcome, _ := m.Apply(t.Context(), next); outcome == rollout.Confirmed {
+			if outcome, _ := m.Apply(t.Context(), next); outcome == lifecycle.Confirmed {
 				return
 			}
 		}
@@ -149,15 +149,15 @@ func TestARevisionThatLeftTheNodeDegradedIsTriedAgainWithBackOff(t *testing.T) {
 func TestWithAnAPIServerThatWasUnhealthyBeforeGoThoseThatNeedIt(t *testing.T) {
 	for unhealthy, change := range map[string]struct {
 		to   string
-		want rollout.Outcome
+		want lifecycle.Outcome
 	}{
-		"api:1":  {"web=web:2", rollout.Confirmed},
-		"etcd:1": {"web=web:2", rollout.Confirmed},
-		"web:1":  {"other=other:2", rollout.Degraded}, // nobody needs web: a scheduler that is unhealthy too is not excused
+		"api:1":  {"web=web:2", lifecycle.Confirmed},
+		"etcd:1": {"web=web:2", lifecycle.Confirmed},
+		"web:1":  {"other=other:2", lifecycle.Degraded}, // nobody needs web: a scheduler that is unhealthy too is not excused
 	} {
 		m := newMachine(t)
 		pods := []string{"etcd=etcd:1", "kube-apiserver=api:1", "kube-scheduler=s:1", "web=web:1", "other=other:1"}
-		m.apply(revision("c1", pods...), rollout.Confirmed)
+		m.apply(revision("c1", pods...), lifecycle.Confirmed)
 		m.unhealthyImages(unhealthy, "s:1")
 		m.UnhealthyPods = func(_ context.Context, set render.Manifests) (map[string]string, error) {
 			for _, manifest := range set {
@@ -181,16 +181,16 @@ func TestWithAnAPIServerThatWasUnhealthyBeforeGoThoseThatNeedIt(t *testing.T) {
 
 func TestAnAPIServerIsNotExcusedIfItsEtcdChanges(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	m.unhealthyImages("api:1") // a blip before the change, and for good with it
-	if outcome, err := m.Apply(t.Context(), revision("c2", "etcd=etcd:2", "kube-apiserver=api:1")); outcome == rollout.Confirmed {
+	if outcome, err := m.Apply(t.Context(), revision("c2", "etcd=etcd:2", "kube-apiserver=api:1")); outcome == lifecycle.Confirmed {
 		t.Error("confirmed with an API server that is down", err)
 	}
 }
 
 func TestARevisionWhoseRegistryIsDownIsTriedAgain(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "web=web:1"), lifecycle.Confirmed)
 	m.judge = func(_ context.Context, want health.Want) error {
 		if image(want.Running[0]) == "web:2" {
 			return &health.UnhealthyError{Reason: "503 Service Unavailable", Outside: true}
@@ -198,7 +198,7 @@ func TestARevisionWhoseRegistryIsDownIsTriedAgain(t *testing.T) {
 		return nil
 	}
 	next := revision("c2", "web=web:2")
-	m.apply(next, rollout.RolledBack)
+	m.apply(next, lifecycle.RolledBack)
 	if state := m.History.State(); state.Rejection(next.Digest) != nil || !state.Deferred.Has(next.Digest) {
 		t.Errorf("rejected %v, backing off %v", state.Rejected, state.Deferred)
 	}

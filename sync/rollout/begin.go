@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -58,7 +59,7 @@ func (r *Rollout) trigger(p *plan) state.Trigger {
 	if hold := r.History.Holds().Node; hold != nil && hold.Revision == p.next.Digest {
 		return state.Trigger{Kind: state.ByRollback, By: hold.By, For: hold.Reason}
 	}
-	if r.History.State().Facts.Revision(p.next.Digest).LastChange.Outcome == string(RolledBack) {
+	if r.History.State().Facts.Revision(p.next.Digest).LastChange.Outcome == lifecycle.RolledBack {
 		return state.Trigger{Kind: state.ByRetry}
 	}
 	return state.Trigger{}
@@ -86,7 +87,7 @@ func (r *Rollout) replace(stored *state.State, replaced state.Transaction, t *tr
 	if was := (&transaction{Transaction: replaced}); t.Kept && replaced.RolledBack() && r.read(was) == nil && was.isToBlame(stored.Confirmed) {
 		t.Blames = append(t.Blames, replaced.To.Digest)
 	}
-	stored.Add((&transaction{Transaction: replaced}).record(state.Replaced))
+	stored.Add((&transaction{Transaction: replaced}).record(lifecycle.Replaced))
 }
 
 func (r *Rollout) logBeginning(p *plan) {
@@ -127,7 +128,7 @@ func (r *Rollout) note(p *plan) error {
 		}
 	}
 	if confirmed == nil || confirmed.Digest != next.Digest { // the new revision names Pods that were already in place
-		record := state.Record{Origin: next.Origin, Started: now(), Ended: now(), Outcome: state.Adopted, Trigger: r.trigger(p)}
+		record := state.Record{Origin: next.Origin, Started: now(), Ended: now(), Outcome: lifecycle.Adopted, Trigger: r.trigger(p)}
 		if confirmed != nil && len(p.adopted) == 0 { // else a rollback to the previous revision would end the adopted Pods
 			record.From = confirmed.Digest
 		}

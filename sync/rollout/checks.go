@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -21,11 +22,11 @@ type No struct {
 func (n *No) Error() string { return n.Reason }
 func (n *No) Unwrap() error { return n.Refuses }
 
-func (n *No) outcome() Outcome {
+func (n *No) outcome() lifecycle.Outcome {
 	if n.Refuses != nil {
-		return Refused
+		return lifecycle.Refused
 	}
-	return Held
+	return lifecycle.Held
 }
 
 // The names of the checks. The last four only refuse.
@@ -100,8 +101,8 @@ type Preview struct {
 	VolumeDrift []VolumeDrift
 	Warnings    []state.Warning
 
-	Outcome Outcome // what Apply would return without a change; empty: it would begin
-	Why     error   // as Apply says it
+	Outcome lifecycle.Outcome // what Apply would return without a change; empty: it would begin
+	Why     error             // as Apply says it
 }
 
 // Preview returns what Apply would do, without changing or recording anything.
@@ -127,7 +128,7 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (
 			}
 		case errors.Is(err, errNothingToDo):
 			if preview.Outcome == "" { // any remaining differences are edits by hand, which stay
-				preview.Outcome = Unchanged
+				preview.Outcome = lifecycle.Unchanged
 			}
 			return preview, nil
 		case err != nil:

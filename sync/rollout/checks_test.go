@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -13,7 +14,7 @@ import (
 func TestAPreviewSaysAllThatKeepsARevisionFromBeingBegun(t *testing.T) {
 	m := newMachine(t)
 	runs := revision("c1", "etcd="+etcd37)
-	m.apply(runs, rollout.Confirmed)
+	m.apply(runs, lifecycle.Confirmed)
 	next := opensIn(t, 5, revision("c2", "etcd="+etcd36))
 	stored := m.History.State()
 	stored.Reject(state.Rejection{Origin: next.Origin, Reason: "it crashes", RejectedAt: time.Now()})
@@ -39,7 +40,7 @@ func TestAPreviewSaysAllThatKeepsARevisionFromBeingBegun(t *testing.T) {
 	if got, want := against(next), []string{"blocked refuses", "hold waits", "window waits", "guard refuses"}; !slices.Equal(got, want) {
 		t.Errorf("against it are %q, want %q", got, want)
 	}
-	has(t, m.apply(next, rollout.Refused), "it crashes")
+	has(t, m.apply(next, lifecycle.Refused), "it crashes")
 	if got := against(runs); got != nil {
 		t.Errorf("against what runs are %q", got)
 	}

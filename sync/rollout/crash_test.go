@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // A stop at each observation, forward and back, is followed by a new process that finishes before anything else.
@@ -17,7 +17,7 @@ func TestAChangeThatWasStoppedAnywhereIsFinishedByTheNextStart(t *testing.T) {
 	for _, image := range []string{"api:2", "api:bad"} {
 		for stopAt := 1; ; stopAt++ {
 			m := newMachine(t)
-			m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1", "old=old:1"), rollout.Confirmed)
+			m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1", "old=old:1"), lifecycle.Confirmed)
 			next := revision("c2", "etcd=etcd:2", "kube-apiserver="+image, "web=web:1")
 			ctx, cancel := context.WithCancel(t.Context())
 			looks := 0
@@ -33,15 +33,15 @@ func TestAChangeThatWasStoppedAnywhereIsFinishedByTheNextStart(t *testing.T) {
 			if looks < stopAt {
 				break // the whole change needed fewer looks
 			}
-			if outcome != rollout.Interrupted {
+			if outcome != lifecycle.Interrupted {
 				t.Fatalf("%s, stopped at look %d: outcome %s", image, stopAt, outcome)
 			}
 			m.stop()
 			m.start()
 			m.judge = unhealthyWith("api:bad")
-			wantOutcome, wantFiles := rollout.Confirmed, "etcd.yaml=etcd:2 kube-apiserver.yaml=api:2 web.yaml=web:1"
+			wantOutcome, wantFiles := lifecycle.Confirmed, "etcd.yaml=etcd:2 kube-apiserver.yaml=api:2 web.yaml=web:1"
 			if image == "api:bad" {
-				wantOutcome, wantFiles = rollout.RolledBack, "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1 old.yaml=old:1"
+				wantOutcome, wantFiles = lifecycle.RolledBack, "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1 old.yaml=old:1"
 			}
 			if outcome, err := m.Resume(t.Context()); outcome != wantOutcome {
 				t.Fatalf("%s, stopped at look %d: then %s, %v", image, stopAt, outcome, err)
@@ -58,7 +58,7 @@ func TestAChangeThatWasStoppedAnywhereIsFinishedByTheNextStart(t *testing.T) {
 
 func TestAfterACrashBetweenTwoRenamesTheFirstPodIsSeenHealthyBeforeTheSecondIsChanged(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
 	m.judge = func(ctx context.Context, _ health.Want) error { cancel(); return context.Cause(ctx) }
 	m.Apply(ctx, revision("c2", "etcd=etcd:2", "kube-apiserver=api:2")) //nolint:errcheck // it is stopped
@@ -66,7 +66,7 @@ func TestAfterACrashBetweenTwoRenamesTheFirstPodIsSeenHealthyBeforeTheSecondIsCh
 	m.start()
 	var looks []string
 	m.judge = func(context.Context, health.Want) error { looks = append(looks, m.files()); return nil }
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 		t.Fatal(outcome, err)
 	}
 	if want := "etcd.yaml=etcd:2 kube-apiserver.yaml=api:1"; looks[0] != want {
@@ -76,7 +76,7 @@ func TestAfterACrashBetweenTwoRenamesTheFirstPodIsSeenHealthyBeforeTheSecondIsCh
 
 func TestAWayBackThatWasBegunIsNotForgotten(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
 	m.judge = func(_ context.Context, want health.Want) error {
 		if image(want.Running[0]) == "etcd:1" { // rolled back: now the process dies
@@ -89,7 +89,7 @@ func TestAWayBackThatWasBegunIsNotForgotten(t *testing.T) {
 	m.stop()
 	m.start()
 	m.judge = func(context.Context, health.Want) error { return nil } // etcd:2 would be found healthy now
-	if outcome, _ := m.Resume(t.Context()); outcome != rollout.RolledBack {
+	if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Errorf("outcome %s", outcome)
 	}
 	if got := m.files(); got != "etcd.yaml=etcd:1" {
@@ -99,7 +99,7 @@ func TestAWayBackThatWasBegunIsNotForgotten(t *testing.T) {
 
 func TestARevisionThatKeepsBringingTheAgentDownIsRolledBackWithoutBlame(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	next := revision("c2", "etcd=etcd:2")
 	crash := func(_ context.Context, want health.Want) error {
 		if image(want.Running[0]) == "etcd:2" {
@@ -125,15 +125,15 @@ func TestARevisionThatKeepsBringingTheAgentDownIsRolledBackWithoutBlame(t *testi
 	if state := m.History.State(); len(state.Rejected) != 0 || state.InProgress != nil {
 		t.Errorf("state %+v", state)
 	}
-	m.apply(next, rollout.Refused) // else the loop would begin anew
+	m.apply(next, lifecycle.Refused) // else the loop would begin anew
 }
 
 func TestLookingAgainAtADegradedNodeIsNoCrash(t *testing.T) {
 	m := newMachine(t)
 	m.judge = unhealthyWith("etcd:slow")
-	m.apply(revision("c1", "etcd=etcd:slow"), rollout.Degraded)
+	m.apply(revision("c1", "etcd=etcd:slow"), lifecycle.Degraded)
 	for range 20 {
-		if outcome, _ := m.Resume(t.Context()); outcome != rollout.Degraded {
+		if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 			t.Fatalf("outcome %s", outcome)
 		}
 	}
@@ -146,22 +146,22 @@ func TestLookingAgainAtADegradedNodeIsNoCrash(t *testing.T) {
 func TestToBootADegradedNodeIsNoCrash(t *testing.T) {
 	m := newMachine(t)
 	m.judge = unhealthyWith("etcd:slow")
-	m.apply(revision("c1", "etcd=etcd:slow"), rollout.Degraded)
+	m.apply(revision("c1", "etcd=etcd:slow"), lifecycle.Degraded)
 	for range 10 {
 		m.stop()
 		m.start()
-		if outcome, _ := m.Resume(t.Context()); outcome != rollout.Degraded {
+		if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 			t.Fatalf("outcome %s", outcome)
 		}
 	}
 	m.write("debug.yaml", pod("debug", "debug:1"))
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Degraded {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 		t.Errorf("with a Pod of his own there: %s: %v; in place is %s", outcome, err, m.files())
 	}
 	m.judge = func(context.Context, health.Want) error { return nil }
 	m.stop()
 	m.start()
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 		t.Errorf("%s: %v; in place is %s", outcome, err, m.files())
 	}
 }
@@ -169,7 +169,7 @@ func TestToBootADegradedNodeIsNoCrash(t *testing.T) {
 // After a boot the folder may be mounted later than perch starts.
 func TestAChangeGoesOnOnceTheFolderIsThere(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
 	m.judge = func(ctx context.Context, _ health.Want) error { cancel(); return context.Cause(ctx) }
 	m.Apply(ctx, revision("c2", "etcd=etcd:2")) //nolint:errcheck // it is stopped
@@ -179,20 +179,20 @@ func TestAChangeGoesOnOnceTheFolderIsThere(t *testing.T) {
 	}
 	m.start()
 	m.judge = func(context.Context, health.Want) error { return nil }
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Failed || !strings.Contains(err.Error(), "create the folder or mount it") {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Failed || !strings.Contains(err.Error(), "create the folder or mount it") {
 		t.Errorf("without the folder: %s, %v", outcome, err)
 	}
 	if err := os.Rename(m.dir+".away", m.dir); err != nil {
 		t.Fatal(err)
 	}
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 		t.Errorf("%s: %v; in place is %s", outcome, err, m.files())
 	}
 }
 
 func TestAWriteThatFailsRollsBackAndBlocksNothing(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	obstacle := filepath.Join(m.dir, "web.yaml")
 	m.judge = func(_ context.Context, want health.Want) error {
 		if image(want.Running[0]) == "etcd:2" { // between the two renames
@@ -200,7 +200,7 @@ func TestAWriteThatFailsRollsBackAndBlocksNothing(t *testing.T) {
 		}
 		return os.RemoveAll(obstacle)
 	}
-	err := m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), rollout.RolledBack)
+	err := m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), lifecycle.RolledBack)
 	if !strings.Contains(err.Error(), obstacle) {
 		t.Errorf("the error does not name the file: %v", err)
 	}
@@ -214,9 +214,9 @@ func TestAWriteThatFailsRollsBackAndBlocksNothing(t *testing.T) {
 
 func TestTemporaryFilesOfAKilledWriterAreSwept(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	m.write(".etcd.yaml123456", "half a mani")
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Confirmed)
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:2" {
 		t.Error(got)
 	}
@@ -224,12 +224,12 @@ func TestTemporaryFilesOfAKilledWriterAreSwept(t *testing.T) {
 
 func TestTheFolderIsNeverEmptyAndNoFileIsEverMissing(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	m.judge = func(ctx context.Context, want health.Want) error {
 		for _, file := range []string{"etcd.yaml", "kube-apiserver.yaml"} {
 			m.read(file)
 		}
 		return unhealthyWith("api:bad")(ctx, want)
 	}
-	m.apply(revision("c2", "etcd=etcd:2", "kube-apiserver=api:bad"), rollout.RolledBack)
+	m.apply(revision("c2", "etcd=etcd:2", "kube-apiserver=api:bad"), lifecycle.RolledBack)
 }

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file has the ways in which a change ends. Each is one durable write of the state.
 
 // confirm makes the revision the one to return to.
-func (r *Rollout) confirm(t *transaction) (Outcome, error) {
+func (r *Rollout) confirm(t *transaction) (lifecycle.Outcome, error) {
 	stored, own := r.History.State(), r.History.Own()
 	if heals := t.Kept && t.From.Digest == t.To.Digest && len(t.Adopted) == 0; !heals || stored.Confirmed == nil { // a heal may cover only a part of the confirmed revision
 		stored.Confirmed = &t.To
@@ -22,20 +23,20 @@ func (r *Rollout) confirm(t *transaction) (Outcome, error) {
 	stored.InProgress, stored.Evidence = nil, r.Node.Evidence()
 	stored.Forgive(t.To.Digest)
 	blockRevisions(&stored, t.Blames)
-	stored.Add(t.record(string(Confirmed)))
+	stored.Add(t.record(lifecycle.Confirmed))
 	if err := r.end(stored, own); err != nil {
-		return Interrupted, fmt.Errorf("the revision runs, but that could not be recorded; the next sync tries again: %w", err)
+		return lifecycle.Interrupted, fmt.Errorf("the revision runs, but that could not be recorded; the next sync tries again: %w", err)
 	}
 	r.log(t.To).Info("confirmed: the node runs this revision")
-	return Confirmed, r.History.Prune()
+	return lifecycle.Confirmed, r.History.Prune()
 }
 
 // close ends a successful rollback. The revision is blocked only if the rollback made the node healthy. If the old revision was unhealthy too, before
 // the change or for a while after it, something else was to blame. If no Pod was put back, nothing was compared. In both cases the revision only backs
 // off.
-func (r *Rollout) close(t *transaction) (Outcome, error) {
+func (r *Rollout) close(t *transaction) (lifecycle.Outcome, error) {
 	if err := r.stageEnds(t); err != nil {
-		return Interrupted, fmt.Errorf("the node is back where it came from, but that could not be recorded; the next sync tries again: %w", err)
+		return lifecycle.Interrupted, fmt.Errorf("the node is back where it came from, but that could not be recorded; the next sync tries again: %w", err)
 	}
 	stored := r.History.State()
 	blocks := t.isToBlame(stored.Confirmed)
@@ -56,14 +57,14 @@ func (r *Rollout) close(t *transaction) (Outcome, error) {
 		stored.Defer(rejection)
 	}
 	blockRevisions(&stored, t.Blames)
-	record := t.record(string(RolledBack))
+	record := t.record(lifecycle.RolledBack)
 	record.Blamed = blocks
 	stored.Add(record)
 	if err := r.end(stored, r.History.Own()); err != nil {
-		return Interrupted, fmt.Errorf("the node is back at its confirmed revision, but that could not be recorded; the next sync tries again: %w", err)
+		return lifecycle.Interrupted, fmt.Errorf("the node is back at its confirmed revision, but that could not be recorded; the next sync tries again: %w", err)
 	}
 	r.log(t.From).WithField("blocked", blocks).Info("rolled back: the node runs its confirmed revision again")
-	return RolledBack, errors.Join(fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Back.Reason),
+	return lifecycle.RolledBack, errors.Join(fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Back.Reason),
 		r.History.Prune())
 }
 
@@ -90,7 +91,7 @@ func blockRevisions(stored *state.State, digests []string) {
 
 // degraded records that the rollback did not help. The change stays open: each sync checks the confirmed revision again, and a newer commit may replace
 // the change.
-func (r *Rollout) degraded(t *transaction, unhealthy error) (Outcome, error) {
+func (r *Rollout) degraded(t *transaction, unhealthy error) (lifecycle.Outcome, error) {
 	first := t.Back.Degraded == ""
 	t.Away = t.away()
 	t.Back.Degraded = unhealthy.Error()
@@ -101,33 +102,33 @@ func (r *Rollout) degraded(t *transaction, unhealthy error) (Outcome, error) {
 		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Back.Reason, RejectedAt: now(), Unhealthy: t.Back.Blame})
 	}
 	err := r.History.Save(stored)
-	return Degraded, errors.Join(
+	return lifecycle.Degraded, errors.Join(
 		fmt.Errorf("degraded: the confirmed revision %s is back in place, but the node is unhealthy with it too; look at the node, or push a fix; "+
 			"revision %s, tried before, is not blocked for it, and is tried again later. What is wrong: %w\nWhy it was rolled back: %s",
 			t.From.Short(), t.To.Short(), unhealthy, t.Back.Reason), err)
 }
 
 // stuck leaves an unhealthy revision in place if there is none to return to. It may only be slow, so each sync checks it again.
-func (r *Rollout) stuck(t *transaction, unhealthy error) (Outcome, error) {
+func (r *Rollout) stuck(t *transaction, unhealthy error) (lifecycle.Outcome, error) {
 	t.Stuck, t.Away = unhealthy.Error(), t.away()
-	return Degraded, errors.Join(
+	return lifecycle.Degraded, errors.Join(
 		fmt.Errorf("degraded: revision %s does not get healthy, and there is no other one to return to, so it stays in place and perch keeps looking; "+
 			"look at the node, or push a fix. What is wrong: %w", t.To.Short(), unhealthy), r.save(t))
 }
 
 // leave gives up a heal, because somebody upgrades the node or etcd cannot spare its member. The next poll finds the remaining edits.
-func (r *Rollout) leave(t *transaction, why error) (Outcome, error) {
+func (r *Rollout) leave(t *transaction, why error) (lifecycle.Outcome, error) {
 	stored := r.History.State()
 	stored.InProgress = nil
-	stored.Add(t.record(state.Replaced))
-	return Held, errors.Join(why, r.end(stored, r.History.Own()))
+	stored.Add(t.record(lifecycle.Replaced))
+	return lifecycle.Held, errors.Join(why, r.end(stored, r.History.Own()))
 }
 
 // interrupted leaves the change for the next start. Being asked to stop is no fault, so this start does not count.
-func (r *Rollout) interrupted(t *transaction) (Outcome, error) {
+func (r *Rollout) interrupted(t *transaction) (lifecycle.Outcome, error) {
 	t.Starts, t.Away = 0, t.away()
 	err := errors.Join(fmt.Errorf("stopped in the middle of the change to revision %s; the next start goes on with it", t.To.Short()), r.save(t))
-	return Interrupted, err
+	return lifecycle.Interrupted, err
 }
 
 // save records the change in progress. This process keeps it in memory even if the write fails.
@@ -148,14 +149,14 @@ func (r *Rollout) end(stored state.State, own state.Own) error {
 }
 
 // record says what became of a change, for people.
-func (t *transaction) record(outcome string) state.Record {
+func (t *transaction) record(outcome lifecycle.Outcome) state.Record {
 	record := state.Record{Origin: t.To, From: t.From.Digest, Started: t.Started, Ended: now(), Outcome: outcome, Away: t.away(), Trigger: t.Trigger}
 	record.Resumed = t.Starts
 	if t.Back != nil {
 		record.Reason = t.Back.Reason
 	}
-	if outcome == string(Confirmed) && t.From.Digest == t.To.Digest {
-		record.Outcome = state.Healed
+	if outcome == lifecycle.Confirmed && t.From.Digest == t.To.Digest {
+		record.Outcome = lifecycle.Healed
 	}
 	return record
 }

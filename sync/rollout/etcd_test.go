@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -65,8 +66,8 @@ func withEtcd(t *testing.T) (*machine, *member) {
 	t.Helper()
 	m, etcd := newMachine(t), &member{}
 	m.Etcd = etcd.hooks()
-	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
-	etcd.said(t)                                                                        // nothing ran that could be asked
+	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
+	etcd.said(t)                                                                          // nothing ran that could be asked
 	return m, etcd
 }
 
@@ -76,12 +77,12 @@ func TestEtcdIsAskedBeforeAndAfterTheSlotIsAcquiredAndThenKept(t *testing.T) {
 		etcd.asked = append(etcd.asked, "slot")
 		return nil
 	}
-	m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-scheduler=s:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-scheduler=s:2"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	etcd.said(t, "slot")
-	m.apply(revision("c3", "etcd=etcd:3.6.2", "kube-scheduler=s:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c3", "etcd=etcd:3.6.2", "kube-scheduler=s:2"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	may := "may etcd:3.6.1 become etcd:3.6.2"
-	etcd.said(t, may, "slot", "snapshot of etcd:3.6.1", may, may)    // the last time as its manifest is replaced
-	m.apply(revision("c4", "kube-scheduler=s:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	etcd.said(t, may, "slot", "snapshot of etcd:3.6.1", may, may)      // the last time as its manifest is replaced
+	m.apply(revision("c4", "kube-scheduler=s:2"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	may = "may etcd:3.6.2 become nothing"
 	etcd.said(t, may, "slot", "snapshot of etcd:3.6.2", may, may)
 }
@@ -96,13 +97,13 @@ func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
 			m, etcd := withEtcd(t)
 			spoil(etcd)
 			next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
-			err := m.apply(next, rollout.Held)
+			err := m.apply(next, lifecycle.Held)
 			has(t, err, "waits, since it changes Pod kube-system/etcd", next.Short())
 			if m.files() != "etcd.yaml=etcd:3.6.1 kube-scheduler.yaml=s:1" || m.History.State().InProgress != nil {
 				t.Error(m.files())
 			}
 			*etcd = member{}
-			m.apply(next, rollout.Confirmed) //nolint:errcheck // the outcome tells
+			m.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 		})
 	}
 }
@@ -114,7 +115,7 @@ func TestEtcdIsAskedAgainOnceTheSlotIsThere(t *testing.T) {
 		etcd.objection = &guard.Objection{Reason: "member cp-2 has died meanwhile"}
 		return nil
 	}
-	has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), rollout.Held), "died meanwhile")
+	has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.Held), "died meanwhile")
 	if m.files() != "etcd.yaml=etcd:3.6.1 kube-scheduler.yaml=s:1" {
 		t.Error(m.files())
 	}
@@ -125,16 +126,16 @@ func TestAnEtcdOfTwoMembersIsChangedIfTheFleetFileSaysSo(t *testing.T) {
 	etcd.objection = &guard.Objection{Guard: nodeselect.EtcdQuorum, Of: "2 members", Reason: "both are a quorum"}
 	next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
 	next.ContentID = "3f2a9c1d0b7e"
-	has(t, m.apply(next, rollout.Held), "guard: EtcdQuorum", `of: "2 members for content 3f2a9c1d0b7e"`)
+	has(t, m.apply(next, lifecycle.Held), "guard: EtcdQuorum", `of: "2 members for content 3f2a9c1d0b7e"`)
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "2 members"}}
-	m.apply(next, rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 }
 
 func TestTheWayBackAsksNobody(t *testing.T) {
 	m, etcd := withEtcd(t)
 	m.judge = unhealthyWith("etcd:3.6.2")
 	m.Acquire = func(context.Context, state.Revision, bool) error { return nil }
-	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), rollout.RolledBack) //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.RolledBack) //nolint:errcheck // the outcome tells
 	may := "may etcd:3.6.1 become etcd:3.6.2"
 	etcd.said(t, may, "snapshot of etcd:3.6.1", may, may)
 }
@@ -143,9 +144,9 @@ func TestWhatSomebodyChangedByHandIsPutRightOnlyIfEtcdCanBearIt(t *testing.T) {
 	m, etcd := withEtcd(t)
 	m.write("etcd.yaml", pod("etcd", "edited:1"))
 	etcd.objection = &guard.Objection{Reason: "member cp-2 is down"}
-	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), rollout.Held) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), lifecycle.Held) //nolint:errcheck // the outcome tells
 	*etcd = member{}
-	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	may := "may edited:1 become etcd:3.6.1"
 	etcd.said(t, may, may, may) // the last time as its manifest is replaced
 }
@@ -164,11 +165,11 @@ func TestAnEditIsNotUndoneAtTheCostOfQuorum(t *testing.T) {
 		}
 		outcome, err := m.Heal(t.Context())
 		no, waits := errors.AsType[*rollout.No](err)
-		if outcome != rollout.Held || !waits || no.For != rollout.ForEtcd || image(m.read("etcd.yaml")) != "edited:1" || m.History.State().InProgress != nil {
+		if outcome != lifecycle.Held || !waits || no.For != rollout.ForEtcd || image(m.read("etcd.yaml")) != "edited:1" || m.History.State().InProgress != nil {
 			t.Fatalf("%s with %s: %v", outcome, m.files(), err)
 		}
 		m.Etcd.MayChange = healthy
-		if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed || image(m.read("etcd.yaml")) != "etcd:3.6.1" {
+		if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || image(m.read("etcd.yaml")) != "etcd:3.6.1" {
 			t.Errorf("%s with %s: %v", outcome, m.files(), err)
 		}
 	})
@@ -185,7 +186,7 @@ func TestEtcdIsAskedAgainAfterALateSnapshot(t *testing.T) {
 			return nil
 		}
 		before := m.read("etcd.yaml").Stamp
-		has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), rollout.RolledBack), "died meanwhile")
+		has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.RolledBack), "died meanwhile")
 		if m.read("etcd.yaml").Stamp != before {
 			t.Error("the member was restarted")
 		}
@@ -195,17 +196,17 @@ func TestEtcdIsAskedAgainAfterALateSnapshot(t *testing.T) {
 func TestAMemberThatComesBackMeanwhileIsKeptAsWell(t *testing.T) {
 	m, etcd := withEtcd(t)
 	etcd.down = true
-	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	may, snapshot := "may etcd:3.6.1 become etcd:3.6.2", "snapshot of etcd:3.6.1"
 	etcd.said(t, may, snapshot, may, may, snapshot, may)
 }
 
 func TestTheCureOfANodeDoesNotWaitForASnapshot(t *testing.T) {
 	m, etcd := withEtcd(t)
-	m.judge = unhealthyWith("s:1")                                                                  // by now: the change below is not to blame
-	m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-scheduler=s:1", "other=s:1"), rollout.Degraded) //nolint:errcheck // the outcome tells
+	m.judge = unhealthyWith("s:1")                                                                    // by now: the change below is not to blame
+	m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-scheduler=s:1", "other=s:1"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
 	etcd.asked, etcd.noRoom = nil, errors.New("no room")
-	m.apply(revision("c3", "etcd=etcd:3.6.2", "kube-scheduler=s:3"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c3", "etcd=etcd:3.6.2", "kube-scheduler=s:3"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	may := "may etcd:3.6.1 become etcd:3.6.2"
 	etcd.said(t, may, "snapshot of etcd:3.6.1", may, may)
 }
@@ -214,11 +215,11 @@ func TestTheCureOfANodeDoesNotWaitForASnapshot(t *testing.T) {
 func TestAMemberIsNotTakenDownInTheMiddleOfAChangeEither(t *testing.T) {
 	for name, c := range map[string]struct {
 		back    int // how often etcd says no before the other member is back
-		outcome rollout.Outcome
+		outcome lifecycle.Outcome
 		image   string
 	}{
-		"it waits until the other one is back": {2, rollout.Confirmed, "etcd:3.6.2"},
-		"it rolls back if that takes too long": {1000, rollout.RolledBack, "etcd:3.6.1"}, // and nothing stands against the revision
+		"it waits until the other one is back": {2, lifecycle.Confirmed, "etcd:3.6.2"},
+		"it rolls back if that takes too long": {1000, lifecycle.RolledBack, "etcd:3.6.1"}, // and nothing stands against the revision
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -254,7 +255,7 @@ func TestAnOverrideCoversNoObjectionThatCameLater(t *testing.T) {
 			}
 			return nil, nil
 		}
-		has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), rollout.RolledBack), "is left as it is", "both are a quorum")
+		has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.RolledBack), "is left as it is", "both are a quorum")
 	})
 }
 
@@ -291,7 +292,7 @@ func TestEtcdIsAskedLastAtAMembersOwnTime(t *testing.T) {
 					last = time.Since(told)
 					return ask(ctx, old, next)
 				}
-				m.apply(c.next, rollout.Confirmed) //nolint:errcheck // the outcome tells
+				m.apply(c.next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 				if waited := last >= etcd.notYet; waited != c.waits {
 					t.Errorf("etcd was asked last after %s", last)
 				}
@@ -303,15 +304,15 @@ func TestEtcdIsAskedLastAtAMembersOwnTime(t *testing.T) {
 // Its rollback would take the member down again, and waits for nobody.
 func TestASlotIsAboutEtcdAlsoWhereAMemberIsAdded(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	var ofEtcd []bool
 	m.Acquire = func(_ context.Context, _ state.Revision, etcd bool) error {
 		ofEtcd = append(ofEtcd, etcd)
 		return nil
 	}
-	m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
-	m.apply(revision("c3", "etcd=etcd:3.6.1", "kube-scheduler=s:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
-	m.apply(revision("c4", "kube-scheduler=s:2"), rollout.Confirmed)                    //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c3", "etcd=etcd:3.6.1", "kube-scheduler=s:2"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c4", "kube-scheduler=s:2"), lifecycle.Confirmed)                    //nolint:errcheck // the outcome tells
 	if want := []bool{true, false, true}; !slices.Equal(ofEtcd, want) {
 		t.Errorf("the slots were about etcd: %v, want %v", ofEtcd, want)
 	}
@@ -325,16 +326,16 @@ func TestAnEtcdDoesNotFoundAClusterOfItsOwnOnANodeOfAnotherOne(t *testing.T) {
 	m.Etcd = (&member{}).hooks()
 	m.Etcd.Founds = func(_ context.Context, next render.Manifest) bool { return belongs && next.Name == "etcd" }
 	next := revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1")
-	has(t, m.apply(next, rollout.Refused), "would found a cluster of its own", "--initial-cluster-state=existing", "EtcdQuorum", "a new cluster of kube-system/etcd")
+	has(t, m.apply(next, lifecycle.Refused), "would found a cluster of its own", "--initial-cluster-state=existing", "EtcdQuorum", "a new cluster of kube-system/etcd")
 	if m.files() != "" {
 		t.Error(m.files())
 	}
 	meant := next
 	meant.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "a new cluster of kube-system/etcd"}}
-	m.apply(meant, rollout.Confirmed)                                                   //nolint:errcheck // the outcome tells
-	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // it has data by now
+	m.apply(meant, lifecycle.Confirmed)                                                   //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // it has data by now
 
 	first := newMachine(t)
 	first.Etcd, belongs = m.Etcd, false
-	first.apply(next, rollout.Confirmed) //nolint:errcheck // the outcome tells
+	first.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 }

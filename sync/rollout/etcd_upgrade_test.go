@@ -12,7 +12,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -36,7 +36,7 @@ func newEtcdNode(t *testing.T) *etcdNode {
 	n := &etcdNode{machine: newMachine(t), dataDir: t.TempDir()}
 	n.setDataVersion("3.6.0")
 	n.judge = n.runEtcd
-	n.apply(n.revision("c1", etcd36, "--old", goodProbe), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	n.apply(n.revision("c1", etcd36, "--old", goodProbe), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	return n
 }
 
@@ -118,26 +118,26 @@ func TestRollback_KeepsAnEtcdThatHasMigratedItsData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := newEtcdNode(t)
 			bad := n.revision("c2", image, "--new", wrongProbe)
-			err := n.apply(bad, rollout.RolledBack)
+			err := n.apply(bad, lifecycle.RolledBack)
 			n.wantEtcd(image, "--new", goodProbe)
 			if !strings.Contains(err.Error(), "etcd keeps the image "+image) {
 				t.Errorf("the error does not say that etcd keeps its image: %v", err)
 			}
 
-			n.apply(bad, rollout.Refused) //nolint:errcheck // the outcome tells
+			n.apply(bad, lifecycle.Refused) //nolint:errcheck // the outcome tells
 			n.write("etcd.yaml", "edited")
-			if outcome, err := n.Heal(t.Context()); outcome != rollout.Confirmed {
+			if outcome, err := n.Heal(t.Context()); outcome != lifecycle.Confirmed {
 				t.Fatalf("drift repair: %s, %v", outcome, err)
 			}
 			n.wantEtcd(image, "--new", goodProbe)
-			n.apply(n.revision("c3", image, "--newer", goodProbe), rollout.Confirmed) //nolint:errcheck // the outcome tells
+			n.apply(n.revision("c3", image, "--newer", goodProbe), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 		})
 	}
 }
 
 func TestRollback_RestoresAnEtcdThatHasNotMigratedItsData(t *testing.T) {
 	n := newEtcdNode(t)
-	n.apply(n.revision("c2", etcd37, "--bad", goodProbe), rollout.RolledBack) //nolint:errcheck // the outcome tells
+	n.apply(n.revision("c2", etcd37, "--bad", goodProbe), lifecycle.RolledBack) //nolint:errcheck // the outcome tells
 	n.wantEtcd(etcd36, "--old", goodProbe)
 }
 
@@ -147,7 +147,7 @@ func TestRollback_KeepsAnUpgradedEtcdWithoutEvidence(t *testing.T) {
 		defer os.Remove(n.database()) //nolint:errcheck // the result shows if it stays
 		return n.runEtcd(ctx, want)
 	}
-	n.apply(n.revision("c2", etcd37, "--new", wrongProbe), rollout.RolledBack) //nolint:errcheck // the outcome tells
+	n.apply(n.revision("c2", etcd37, "--new", wrongProbe), lifecycle.RolledBack) //nolint:errcheck // the outcome tells
 	n.wantEtcd(etcd37, "--new", goodProbe)
 }
 
@@ -165,12 +165,12 @@ func TestRollback_KeepsAnUpgradedEtcdAfterACrash(t *testing.T) {
 				}
 				return err
 			}
-			if outcome, err := n.Apply(ctx, n.revision("c2", etcd37, "--new", wrongProbe)); outcome != rollout.Interrupted {
+			if outcome, err := n.Apply(ctx, n.revision("c2", etcd37, "--new", wrongProbe)); outcome != lifecycle.Interrupted {
 				t.Fatalf("Apply() = %s, %v", outcome, err)
 			}
 			n.stop()
 			n.start()
-			if outcome, err := n.Resume(t.Context()); outcome != rollout.RolledBack {
+			if outcome, err := n.Resume(t.Context()); outcome != lifecycle.RolledBack {
 				t.Fatalf("Resume() = %s, %v", outcome, err)
 			}
 			n.wantEtcd(etcd37, "--new", goodProbe)
@@ -188,7 +188,7 @@ func TestRollback_ReturnsToTheUpgradedEtcdIfTheDataWereMigratedAfterAll(t *testi
 		}
 		return n.runEtcd(ctx, want)
 	}
-	n.apply(n.revision("c2", etcd37, "--new", wrongProbe), rollout.RolledBack) //nolint:errcheck // the outcome tells
+	n.apply(n.revision("c2", etcd37, "--new", wrongProbe), lifecycle.RolledBack) //nolint:errcheck // the outcome tells
 	n.oldStartedOnNewData = false
 	n.wantEtcd(etcd37, "--new", goodProbe)
 }
@@ -200,11 +200,11 @@ func TestRollback_IsGivenUpIfOnlyTheUpgradedEtcdDiffers(t *testing.T) {
 		return &health.UnhealthyError{Reason: "etcd is slow"}
 	}
 	next := n.revision("c2", etcd37, "--new", goodProbe)
-	n.apply(next, rollout.Degraded) //nolint:errcheck // the outcome tells
+	n.apply(next, lifecycle.Degraded) //nolint:errcheck // the outcome tells
 	n.wantEtcd(etcd37, "--new", goodProbe)
 
 	n.judge = n.runEtcd
-	if outcome, err := n.Resume(t.Context()); outcome != rollout.Confirmed {
+	if outcome, err := n.Resume(t.Context()); outcome != lifecycle.Confirmed {
 		t.Fatalf("Resume() = %s, %v", outcome, err)
 	}
 	if stored := n.History.State(); stored.Confirmed.Commit != "c2" || stored.Rejection(next.Digest) != nil {
@@ -225,7 +225,7 @@ func TestRollback_ByAnOperatorKeepsAnEtcdThatHasMigratedItsData(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.judge = n.runEtcd
-	if outcome, err := n.Resume(t.Context()); outcome != rollout.RolledBack {
+	if outcome, err := n.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Fatalf("Resume() = %s, %v", outcome, err)
 	}
 	n.wantEtcd(etcd37, "--new", goodProbe)

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/durable"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -20,7 +20,7 @@ func (m *machine) repairDrift(times int) {
 	m.t.Helper()
 	for range times {
 		m.write("web.yaml", pod("web", "web:by-hand"))
-		if outcome, err := m.Heal(m.t.Context()); outcome != rollout.Confirmed {
+		if outcome, err := m.Heal(m.t.Context()); outcome != lifecycle.Confirmed {
 			m.t.Fatalf("drift repair: %s, %v", outcome, err)
 		}
 	}
@@ -58,11 +58,11 @@ func TestRollback_KeepsFoundPods(t *testing.T) {
 	// Git takes over vip, which was in place, and then adds dns.
 	start := func(m *machine) {
 		m.write("vip.yaml", pod("vip", "vip:1"))
-		m.apply(first, rollout.Confirmed)
+		m.apply(first, lifecycle.Confirmed)
 	}
 	takeOver := func(m *machine) {
-		m.apply(second, rollout.Unchanged)
-		m.apply(third, rollout.Confirmed)
+		m.apply(second, lifecycle.Unchanged)
+		m.apply(third, lifecycle.Confirmed)
 	}
 	const exact = "vip.yaml=vip:1 web.yaml=web:1"
 	const keepsAll = "dns.yaml=dns:3 " + exact
@@ -105,7 +105,7 @@ func TestRollback_KeepsFoundPods(t *testing.T) {
 			if got := m.History.State().Before(); got != c.previous {
 				t.Errorf("the default target is %.12q, want %.12q", got, c.previous)
 			}
-			m.rollsBackTo(first.Digest, rollout.Confirmed)
+			m.rollsBackTo(first.Digest, lifecycle.Confirmed)
 			if got := m.files(); got != c.want {
 				t.Errorf("the directory holds %s, want %s", got, c.want)
 			}
@@ -117,15 +117,15 @@ func TestRollback_KeepsFoundPods(t *testing.T) {
 func TestRollback_KeepsFoundPodsOnTheSecondTry(t *testing.T) {
 	m := newMachine(t)
 	m.write("vip.yaml", pod("vip", "vip:1"))
-	m.apply(revision("c1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "web=web:1"), lifecycle.Confirmed)
 	tried := revision("c2", "web=web:2")
 	m.judge = unhealthyWith("web:2")
-	m.apply(tried, rollout.RolledBack)
-	m.apply(revision("c3", "web=web:3", "vip=vip:1"), rollout.Confirmed)
+	m.apply(tried, lifecycle.RolledBack)
+	m.apply(revision("c3", "web=web:3", "vip=vip:1"), lifecycle.Confirmed)
 	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: tried.Digest} })
-	m.rollsBackTo(tried.Digest, rollout.RolledBack)
+	m.rollsBackTo(tried.Digest, lifecycle.RolledBack)
 	m.judge = unhealthyWith("none")
-	m.rollsBackTo(tried.Digest, rollout.Confirmed)
+	m.rollsBackTo(tried.Digest, lifecycle.Confirmed)
 	if got := m.files(); got != "vip.yaml=vip:1 web.yaml=web:2" {
 		t.Errorf("the directory holds %s", got)
 	}
@@ -134,10 +134,10 @@ func TestRollback_KeepsFoundPodsOnTheSecondTry(t *testing.T) {
 // Git takes over a Pod without changing the confirmed digest, and the agent dies after it has recorded the file as its own.
 func TestRollback_KeepsFoundPodsAfterACrashDuringTheTakeover(t *testing.T) {
 	m, found := withFoundAPIServer(t)
-	m.apply(found, rollout.Unchanged)
+	m.apply(found, lifecycle.Unchanged)
 	tried := revision("c3", "etcd=etcd:3")
 	m.judge = unhealthyWith("etcd:3")
-	m.apply(tried, rollout.RolledBack)
+	m.apply(tried, lifecycle.RolledBack)
 	m.judge = unhealthyWith("none")
 
 	takeover := revision("c4", "etcd=etcd:1", "kube-apiserver=api:1")
@@ -156,9 +156,9 @@ func TestRollback_KeepsFoundPodsAfterACrashDuringTheTakeover(t *testing.T) {
 	durable.Fault = nil
 	m.stop()
 	m.start()
-	m.apply(takeover, rollout.Unchanged)
+	m.apply(takeover, lifecycle.Unchanged)
 
-	m.rollsBackTo(tried.Digest, rollout.Confirmed)
+	m.rollsBackTo(tried.Digest, lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:3 kube-apiserver.yaml=api:1" {
 		t.Errorf("the directory holds %s", got)
 	}
@@ -166,16 +166,16 @@ func TestRollback_KeepsFoundPodsAfterACrashDuringTheTakeover(t *testing.T) {
 
 func TestTrigger_NamesARetryAfterTheHistoryIsFull(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "web=web:1"), lifecycle.Confirmed)
 	next := revision("c2", "web=web:2")
 	m.judge = unhealthyWith("web:2")
-	m.apply(next, rollout.RolledBack)
+	m.apply(next, lifecycle.RolledBack)
 	m.repairDrift(historyLength)
 	m.judge = unhealthyWith("none")
 	if _, err := m.Retry([]string{next.Digest}); err != nil {
 		t.Fatal(err)
 	}
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	records := m.History.State().Records
 	if got := records[len(records)-1].Kind; got != state.ByRetry {
 		t.Errorf("the trigger is %q, want %q", got, state.ByRetry)

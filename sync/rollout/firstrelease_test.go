@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -34,16 +34,16 @@ func TestWhatTheFirstReleaseRanGoesOnAndIsUpdatedInPlace(t *testing.T) {
 	}
 	before := m.read("web.yaml")
 
-	m.apply(runs, rollout.Unchanged)
+	m.apply(runs, lifecycle.Unchanged)
 	if after := m.read("web.yaml"); string(after.Data) != string(before.Data) {
 		t.Errorf("a manifest was written:\n%s\nit was\n%s", after.Data, before.Data)
 	}
-	m.apply(withImage(t, runs, "c1", "web:v2", "web:v3"), rollout.Confirmed)
+	m.apply(withImage(t, runs, "c1", "web:v2", "web:v3"), lifecycle.Confirmed)
 	if found := m.read("web.yaml"); found.Stamp.UID != "u1" || !strings.HasSuffix(image(found), "web:v3") {
 		t.Errorf("%s of Pod %q is in place", image(found), found.Stamp.UID)
 	}
 	m.judge = unhealthyWith("registry.example/web:v4")
-	m.apply(withImage(t, runs, "c2", "web:v2", "web:v4"), rollout.RolledBack)
+	m.apply(withImage(t, runs, "c2", "web:v2", "web:v4"), lifecycle.RolledBack)
 	if found := m.read("web.yaml"); found.Stamp.UID != "u1" || !strings.HasSuffix(image(found), "web:v3") || *ended != 0 {
 		t.Errorf("%s of Pod %q is in place; waited for the end of %d Pods", image(found), found.Stamp.UID, *ended)
 	}

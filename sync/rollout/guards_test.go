@@ -15,7 +15,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 const (
@@ -39,10 +39,10 @@ func TestWhatAGuardObjectsToIsRefusedUntilItsFleetFileNamesIt(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMachine(t)
 			m.Version = c.kubelet
-			m.apply(revision("c1", c.before), rollout.Confirmed)
+			m.apply(revision("c1", c.before), lifecycle.Confirmed)
 			next := revision("c2", c.after)
 			before := m.files()
-			refused := m.apply(next, rollout.Refused)
+			refused := m.apply(next, lifecycle.Refused)
 			if m.files() != before || m.History.State().InProgress != nil {
 				t.Errorf("the folder has %s, state %+v", m.files(), m.History.State())
 			}
@@ -54,9 +54,9 @@ func TestWhatAGuardObjectsToIsRefusedUntilItsFleetFileNamesIt(t *testing.T) {
 				t.Errorf("%v", refused)
 			}
 			next.Overrides = []nodeselect.Override{{Guard: c.override.Guard, Of: "something else"}}
-			m.apply(next, rollout.Refused)
+			m.apply(next, lifecycle.Refused)
 			next.Overrides = []nodeselect.Override{c.override}
-			m.apply(next, rollout.Confirmed)
+			m.apply(next, lifecycle.Confirmed)
 		})
 	}
 }
@@ -66,12 +66,12 @@ func TestAForeignFileThatShadowsAPodCanBeOverriddenByName(t *testing.T) {
 	m.write("etcd.yaml.bak", pod("etcd", "etcd:0"))
 	next := revision("c1", "etcd=etcd:1")
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "etcd.yaml.old"}}
-	m.apply(next, rollout.Refused)
-	if preview, err := m.Preview(t.Context(), next, m.Options); err != nil || preview.Outcome != rollout.Refused || len(preview.Against) != 1 {
+	m.apply(next, lifecycle.Refused)
+	if preview, err := m.Preview(t.Context(), next, m.Options); err != nil || preview.Outcome != lifecycle.Refused || len(preview.Against) != 1 {
 		t.Errorf("preview %+v: %v", preview, err)
 	}
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "etcd.yaml.bak"}}
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 etcd.yaml.bak=etcd:0" {
 		t.Error(got)
 	}
@@ -80,12 +80,12 @@ func TestAForeignFileThatShadowsAPodCanBeOverriddenByName(t *testing.T) {
 // A pull may take minutes, in which somebody keeps a copy of the manifest that works.
 func TestWhatIsPutIntoTheFolderDuringAPullIsSeen(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	m.Images = func(context.Context, render.Manifests) error {
 		m.write("etcd.yaml.bak", pod("etcd", "etcd:1"))
 		return nil
 	}
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Refused)
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Refused)
 	if got := m.files(); got != "etcd.yaml=etcd:1 etcd.yaml.bak=etcd:1" {
 		t.Error(got)
 	}
@@ -96,13 +96,13 @@ func TestAKubeletThatDoesNotAnswerCanBeOverridden(t *testing.T) {
 	m.answers = func(context.Context) error { return errors.New("the kubelet does not answer") }
 	next := revision("c1", "etcd=etcd:1")
 	next.ContentID = "3f2a9c1d0b7e"
-	err := m.apply(next, rollout.Refused)
+	err := m.apply(next, lifecycle.Refused)
 	has(t, err, "KubeletNotReady", "retried at each sync")
 	if strings.Contains(err.Error(), "override") || strings.Contains(err.Error(), "revert") {
 		t.Errorf("a refusal that clears by itself advises more than waiting: %v", err)
 	}
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.KubeletNotReady, Of: "kubelet"}}
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 }
 
 func TestNoOverrideLetsANodeChangeUnderAnotherName(t *testing.T) {
@@ -110,7 +110,7 @@ func TestNoOverrideLetsANodeChangeUnderAnotherName(t *testing.T) {
 	m.answers = func(context.Context) error { return fmt.Errorf("%w: cp-1, not n", health.ErrOtherName) }
 	next := revision("c1", "etcd=etcd:1")
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.KubeletNotReady, Of: "kubelet"}}
-	m.apply(next, rollout.Failed)
+	m.apply(next, lifecycle.Failed)
 	if got := m.files(); got != "" {
 		t.Error(got)
 	}
@@ -118,7 +118,7 @@ func TestNoOverrideLetsANodeChangeUnderAnotherName(t *testing.T) {
 
 func TestImagesAreThereBeforeAnythingIsWritten(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
 	m.Images = func(_ context.Context, set render.Manifests) error {
 		if got := m.files(); got != "etcd.yaml=etcd:1 web.yaml=web:1" || len(set) != 1 || image(set[0]) != "etcd:2" {
 			t.Errorf("asked for %v when the folder had %s", set, got)
@@ -128,20 +128,20 @@ func TestImagesAreThereBeforeAnythingIsWritten(t *testing.T) {
 		}
 		return nil
 	}
-	m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), lifecycle.Confirmed)
 }
 
 func TestAnImageThatCannotBeHadRefusesTheRevisionAndIsAskedForLessAndLessOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachine(t)
-		m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 		missing, asked := errors.New("the registry does not answer"), 0
 		m.Images = func(context.Context, render.Manifests) error { asked++; return missing }
 		next := revision("c2", "etcd=etcd:2")
-		said := m.apply(next, rollout.Refused)
+		said := m.apply(next, lifecycle.Refused)
 		for range 120 { // an hour of polls
 			time.Sleep(30 * time.Second)
-			if err := m.apply(next, rollout.Refused); err.Error() != said.Error() {
+			if err := m.apply(next, lifecycle.Refused); err.Error() != said.Error() {
 				t.Fatalf("it says now %v, said %v: each would be logged", err, said)
 			}
 		}
@@ -153,23 +153,23 @@ func TestAnImageThatCannotBeHadRefusesTheRevisionAndIsAskedForLessAndLessOften(t
 		}
 		missing = nil
 		time.Sleep(10 * time.Minute)
-		m.apply(next, rollout.Confirmed)
+		m.apply(next, lifecycle.Confirmed)
 	})
 }
 
 func TestAManifestThatIsGoneIsPutBackWithoutItsImage(t *testing.T) {
 	m := newMachine(t)
 	next := revision("c1", "etcd=etcd:1", "web=web:1")
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	m.Images = func(_ context.Context, set render.Manifests) error {
 		return errors.New("the registry does not answer")
 	}
 	if err := os.Remove(filepath.Join(m.dir, "etcd.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	m.write("web.yaml", pod("web", "web:by-hand")) // this one runs: it is not taken down for an image that is not there
-	m.apply(next, rollout.Refused)
+	m.apply(next, lifecycle.Refused)
 	if got := m.files(); got != "etcd.yaml=etcd:1 web.yaml=web:by-hand" {
 		t.Error(got)
 	}
@@ -177,11 +177,11 @@ func TestAManifestThatIsGoneIsPutBackWithoutItsImage(t *testing.T) {
 
 func TestWhileARevisionIsRefusedTheConfirmedOneIsKeptInPlace(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd="+etcd37, "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd="+etcd37, "web=web:1"), lifecycle.Confirmed)
 	if err := os.Remove(filepath.Join(m.dir, "web.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	err := m.apply(revision("c2", "etcd="+etcd36, "web=web:1"), rollout.Confirmed)
+	err := m.apply(revision("c2", "etcd="+etcd36, "web=web:1"), lifecycle.Confirmed)
 	if err == nil || !strings.Contains(err.Error(), "EtcdVersion") {
 		t.Errorf("the refusal is lost: %v", err)
 	}
@@ -194,7 +194,7 @@ func TestWhileARevisionIsRefusedTheConfirmedOneIsKeptInPlace(t *testing.T) {
 func TestAnEtcdThatRanWithANewMinorVersionKeepsIt(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		m := newMachine(t)
-		m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver=api:1"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver=api:1"), lifecycle.Confirmed)
 		m.judge = unhealthyWith("api:bad")
 		bad := revision("c2", "etcd="+etcd37, "kube-apiserver=api:bad")
 		if crash { // between the etcd that is healthy and the API server
@@ -210,11 +210,11 @@ func TestAnEtcdThatRanWithANewMinorVersionKeepsIt(t *testing.T) {
 			m.stop()
 			m.start()
 			m.judge = unhealthyWith("api:bad")
-			if outcome, err := m.Resume(t.Context()); outcome != rollout.RolledBack {
+			if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 				t.Fatal(outcome, err)
 			}
 		} else {
-			m.apply(bad, rollout.RolledBack)
+			m.apply(bad, lifecycle.RolledBack)
 		}
 		if got := m.files(); got != "etcd.yaml="+etcd37+" kube-apiserver.yaml=api:1" {
 			t.Fatalf("crash %v: the folder has %s", crash, got)
@@ -222,22 +222,22 @@ func TestAnEtcdThatRanWithANewMinorVersionKeepsIt(t *testing.T) {
 		if m.History.State().Rejection(bad.Digest) == nil {
 			t.Error("not blocked")
 		}
-		m.apply(bad, rollout.Refused)
+		m.apply(bad, lifecycle.Refused)
 		if got := m.files(); got != "etcd.yaml="+etcd37+" kube-apiserver.yaml=api:1" {
 			t.Errorf("keeping the confirmed revision in place made it %s", got)
 		}
-		m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver=api:1"), rollout.Refused) // the revert: etcd does not go back
-		m.apply(revision("c3", "etcd="+etcd37, "kube-apiserver=api:3"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver=api:1"), lifecycle.Refused) // the revert: etcd does not go back
+		m.apply(revision("c3", "etcd="+etcd37, "kube-apiserver=api:3"), lifecycle.Confirmed)
 	}
 }
 
 func TestAnEtcdThatWasOnlyFoundAndKeepsItsNewVersionIsNotOurs(t *testing.T) {
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", etcd36))
-	m.apply(revision("c0", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c0", "web=web:1"), lifecycle.Confirmed)
 	m.judge = unhealthyWith("web:bad")
-	m.apply(revision("c1", "etcd="+etcd37, "web=web:bad"), rollout.RolledBack)
-	m.apply(revision("c2", "web=web:2"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd="+etcd37, "web=web:bad"), lifecycle.RolledBack)
+	m.apply(revision("c2", "web=web:2"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml="+etcd37+" web.yaml=web:2" {
 		t.Error(got)
 	}
@@ -247,7 +247,7 @@ func TestAnEtcdThatWasOnlyFoundAndKeepsItsNewVersionIsNotOurs(t *testing.T) {
 func TestAnEtcdThatIsTheWholeChangeKeepsItsNewVersion(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		m := newMachine(t)
-		m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver=api:1"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver=api:1"), lifecycle.Confirmed)
 		next := revision("c2", "etcd="+etcd37, "kube-apiserver=api:1")
 		illWithIt := func(_ context.Context, want health.Want) error {
 			if len(want.Running) == 2 && image(m.read("etcd.yaml")) == etcd37 {
@@ -276,10 +276,10 @@ func TestAnEtcdThatIsTheWholeChangeKeepsItsNewVersion(t *testing.T) {
 // Somebody has put an old etcd in place by hand, and has it put back. That it would not be allowed to go up from there must not keep it there.
 func TestAnOldEtcdThatWasPutThereByHandIsReplaced(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=registry.k8s.io/etcd:3.6.16-0"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=registry.k8s.io/etcd:3.6.16-0"), lifecycle.Confirmed)
 	m.write("etcd.yaml", pod("etcd", "registry.k8s.io/etcd:3.5.21-0"))
 	m.PutsBack = true
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed || err != nil {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || err != nil {
 		t.Errorf("%s %v", outcome, err)
 	}
 }
@@ -288,12 +288,12 @@ func TestAPodThatTheKubeletHasFromAURLTooIsInTheWay(t *testing.T) {
 	m := newMachine(t)
 	m.FromURL = func(_ context.Context, set render.Manifests) (render.Manifests, error) { return set, nil }
 	next := revision("c1", "web=web:1")
-	err := m.apply(next, rollout.Refused)
+	err := m.apply(next, lifecycle.Refused)
 	if !strings.Contains(err.Error(), `of: "staticPodURL: kube-system/web"`) || m.files() != "" {
 		t.Errorf("%v; in place: %s", err, m.files())
 	}
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "staticPodURL: kube-system/web"}}
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 }
 
 func TestWhatAnOlderKubeletRefusesIsNotWritten(t *testing.T) {
@@ -307,10 +307,10 @@ func TestWhatAnOlderKubeletRefusesIsNotWritten(t *testing.T) {
 	}
 	next.Manifests = render.Manifests{manifest}
 	next.Digest = next.Manifests.Digest()
-	err = m.apply(next, rollout.Refused)
+	err = m.apply(next, lifecycle.Refused)
 	if !strings.Contains(err.Error(), `of: "kubelet 1.34 with kube-system/web spec.containers[0].restartPolicy"`) || m.files() != "" {
 		t.Errorf("%v; in place: %s", err, m.files())
 	}
 	m.Kubelet.Features["ContainerRestartRules"] = true
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -39,58 +39,58 @@ func has(t *testing.T, err error, words ...string) {
 func TestOnAHeldNodeNothingIsBegun(t *testing.T) {
 	m := newMachine(t)
 	first := revision("c1", "etcd=etcd:1")
-	m.apply(first, rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(first, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	m.hold(holdNode)
-	has(t, m.apply(revision("c2", "etcd=etcd:2"), rollout.Held), "disk is being swapped", "perch release")
+	has(t, m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Held), "disk is being swapped", "perch release")
 	m.write("etcd.yaml", pod("etcd", "edited:1"))
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Held {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Held {
 		t.Errorf("drift was met with %s, %v", outcome, err)
 	}
 	if got := m.files(); got != "etcd.yaml=edited:1" {
 		t.Errorf("the folder holds %s", got)
 	}
 	m.write("etcd.yaml", string(first.Manifests[0].Data))
-	m.apply(revision("c3", "etcd=etcd:1"), rollout.Unchanged) //nolint:errcheck // a commit that changes nothing here waits for nothing
+	m.apply(revision("c3", "etcd=etcd:1"), lifecycle.Unchanged) //nolint:errcheck // a commit that changes nothing here waits for nothing
 	m.hold(release)
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 }
 
 // What is put right is less than what is confirmed where perch has only found a part of that.
 func TestDriftOfAHeldNodeWaitsWhereAPartWasOnlyFound(t *testing.T) {
 	m := newMachine(t)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", "api:1"))
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	both := revision("c2", "etcd=etcd:1", "kube-apiserver=api:1")
 	both.Kept = true
-	m.apply(both, rollout.Unchanged) //nolint:errcheck // the outcome tells
+	m.apply(both, lifecycle.Unchanged) //nolint:errcheck // the outcome tells
 	m.hold(holdNode)
 	m.write("etcd.yaml", pod("etcd", "edited:1"))
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Held {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Held {
 		t.Errorf("drift was met with %s, %v", outcome, err)
 	}
 }
 
 func TestTheHoldFileHoldsTheNodeWhateverItSays(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	m.History.HoldFile = filepath.Join(t.TempDir(), "hold")
 	next := revision("c2", "etcd=etcd:2")
 	for _, content := range []string{"", "the rack is moved\nmore", "\x1b[2J\xff"} {
 		if err := os.WriteFile(m.History.HoldFile, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		err := m.apply(next, rollout.Held)
+		err := m.apply(next, lifecycle.Held)
 		has(t, err, m.History.HoldFile, "remove that file")
 		if strings.ContainsAny(err.Error(), "\x1b\n") || !utf8.ValidString(err.Error()) {
 			t.Errorf("%q", err)
 		}
 	}
 	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: next.Digest} })
-	m.apply(next, rollout.Held) //nolint:errcheck // not even what was asked for before
+	m.apply(next, lifecycle.Held) //nolint:errcheck // not even what was asked for before
 	if err := os.Remove(m.History.HoldFile); err != nil {
 		t.Fatal(err)
 	}
-	m.apply(next, rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 }
 
 func TestHoldsThatCannotBeReadHoldTheNode(t *testing.T) {
@@ -100,26 +100,26 @@ func TestHoldsThatCannotBeReadHoldTheNode(t *testing.T) {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		has(t, m.apply(revision("c1", "etcd=etcd:1"), rollout.Held), path, "cannot be read")
+		has(t, m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Held), path, "cannot be read")
 	}
 	m.hold(release)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 }
 
 func TestAChangeThatTouchesAHeldPodWaitsAsAWhole(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "scheduler=s:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1", "scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	m.hold(func(h *state.Holds) {
 		h.Pods = map[string]state.Hold{"kube-system/etcd": {Reason: "backup runs"}}
 	})
-	has(t, m.apply(revision("c2", "etcd=etcd:2", "scheduler=s:2"), rollout.Held), "kube-system/etcd", "backup runs", "perch release --pod kube-system/etcd")
-	has(t, m.apply(revision("c2", "scheduler=s:1"), rollout.Held), "kube-system/etcd") // its removal
+	has(t, m.apply(revision("c2", "etcd=etcd:2", "scheduler=s:2"), lifecycle.Held), "kube-system/etcd", "backup runs", "perch release --pod kube-system/etcd")
+	has(t, m.apply(revision("c2", "scheduler=s:1"), lifecycle.Held), "kube-system/etcd") // its removal
 	if got := m.files(); got != "etcd.yaml=etcd:1 scheduler.yaml=s:1" {
 		t.Errorf("the folder holds %s", got)
 	}
-	m.apply(revision("c3", "etcd=etcd:1", "scheduler=s:3"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c3", "etcd=etcd:1", "scheduler=s:3"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	m.hold(release)
-	m.apply(revision("c2", "etcd=etcd:2", "scheduler=s:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:2", "scheduler=s:2"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 }
 
 // A change is brought to its end, whoever holds the node meanwhile: half a change helps nobody.
@@ -127,18 +127,18 @@ func TestAChangeIsFinishedOnAHeldNodeToo(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		judge func(context.Context, health.Want) error
-		want  rollout.Outcome
+		want  lifecycle.Outcome
 		files string
 	}{
-		{"forward", func(context.Context, health.Want) error { return nil }, rollout.Confirmed, "etcd.yaml=etcd:2"},
-		{"back", unhealthyWith("etcd:2"), rollout.RolledBack, "etcd.yaml=etcd:1"},
+		{"forward", func(context.Context, health.Want) error { return nil }, lifecycle.Confirmed, "etcd.yaml=etcd:2"},
+		{"back", unhealthyWith("etcd:2"), lifecycle.RolledBack, "etcd.yaml=etcd:1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMachine(t)
-			m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+			m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 			ctx, stop := context.WithCancel(t.Context())
 			m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
-			if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != rollout.Interrupted {
+			if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != lifecycle.Interrupted {
 				t.Fatalf("%s, %v", outcome, err)
 			}
 			m.hold(holdNode)
@@ -155,13 +155,13 @@ func TestAChangeIsFinishedOnAHeldNodeToo(t *testing.T) {
 
 func TestADegradedNodeThatIsHeldIsLeftToTheOperator(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Degraded) //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
 	m.hold(holdNode)
 	m.write("etcd.yaml", pod("etcd", "by-hand:1"))
 	outcome, err := m.Resume(t.Context())
-	if outcome != rollout.Degraded {
+	if outcome != lifecycle.Degraded {
 		t.Errorf("%s", outcome)
 	}
 	has(t, err, "no disk", "disk is being swapped", "perch release")
@@ -170,18 +170,18 @@ func TestADegradedNodeThatIsHeldIsLeftToTheOperator(t *testing.T) {
 	}
 	m.hold(release)
 	m.judge = func(context.Context, health.Want) error { return nil }
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.RolledBack {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Errorf("%s, %v", outcome, err)
 	}
 }
 
 func TestAChangeThatAnOperatorRollsBackIsHeldAgainstNobody(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	ctx, stop := context.WithCancel(t.Context())
 	m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
 	next := revision("c2", "etcd=etcd:2")
-	if outcome, err := m.Apply(ctx, next); outcome != rollout.Interrupted {
+	if outcome, err := m.Apply(ctx, next); outcome != lifecycle.Interrupted {
 		t.Fatalf("%s, %v", outcome, err)
 	}
 	if back, err := m.RollBack("an operator wants so"); !back || err != nil {
@@ -190,7 +190,7 @@ func TestAChangeThatAnOperatorRollsBackIsHeldAgainstNobody(t *testing.T) {
 	m.stop() // and what he wants outlives the agent
 	m.start()
 	m.judge = func(context.Context, health.Want) error { return nil }
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.RolledBack {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Fatalf("%s, %v", outcome, err)
 	}
 	if got := m.files(); got != "etcd.yaml=etcd:1" {
@@ -199,13 +199,13 @@ func TestAChangeThatAnOperatorRollsBackIsHeldAgainstNobody(t *testing.T) {
 	if back, err := m.RollBack("again"); back || err != nil {
 		t.Errorf("without a change: %v, %v", back, err)
 	}
-	m.apply(next, rollout.Confirmed) //nolint:errcheck // nothing stands against it
+	m.apply(next, lifecycle.Confirmed) //nolint:errcheck // nothing stands against it
 }
 
 func TestWhereThereIsNothingToReturnToNobodyCanRollBack(t *testing.T) {
 	m := newMachine(t)
 	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "slow"} }
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Degraded) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
 	back, err := m.RollBack("an operator wants so")
 	if back {
 		t.Error("it rolled back")
@@ -221,19 +221,19 @@ func TestHistoryTellsWhatBecameOfEachChange(t *testing.T) {
 		}
 	}
 	good := revision("c1", "etcd=etcd:1")
-	m.apply(good, rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(good, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	m.judge = unhealthyWith("bad:1")
-	m.apply(revision("c2", "etcd=bad:1"), rollout.RolledBack) //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=bad:1"), lifecycle.RolledBack) //nolint:errcheck // the outcome tells
 	m.write("etcd.yaml", pod("etcd", "edited:1"))
-	m.apply(good, rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(good, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
-	m.apply(revision("c3", "etcd=etcd:3"), rollout.Degraded) //nolint:errcheck // the outcome tells
+	m.apply(revision("c3", "etcd=etcd:3"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
 	m.judge = func(context.Context, health.Want) error { return nil }
-	m.apply(revision("c4", "etcd=etcd:4"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c4", "etcd=etcd:4"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	var told []string
 	for _, r := range m.History.State().Records {
 		blamed := map[bool]string{true: " blamed"}[r.Blamed]
-		told = append(told, r.Commit+" "+r.Outcome+blamed)
+		told = append(told, r.Commit+" "+string(r.Outcome)+blamed)
 		if r.Away == nil || r.Away.Total < 2.5 || r.Away.Longest != 1.5 || r.Ended.Before(r.Started) {
 			t.Errorf("%+v, away %+v", r, r.Away)
 		}
@@ -249,9 +249,9 @@ func TestHistoryTellsWhatBecameOfEachChange(t *testing.T) {
 // Images may take an hour, and in that time an operator may hold the node.
 func TestAHoldThatComesWhileImagesArePulledCounts(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	m.Images = func(context.Context, render.Manifests) error { m.hold(holdNode); return nil }
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Held) //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Held) //nolint:errcheck // the outcome tells
 	if got := m.files(); got != "etcd.yaml=etcd:1" {
 		t.Errorf("the folder holds %s", got)
 	}
@@ -261,7 +261,7 @@ func TestAHoldThatComesWhileImagesArePulledCounts(t *testing.T) {
 func TestAChangeOfOtherPodsLeavesTheEditOfAHeldPod(t *testing.T) {
 	for _, stops := range []bool{false, true} {
 		m := newMachine(t)
-		m.apply(revision("c1", "api=a:1", "web=w:1"), rollout.Confirmed)
+		m.apply(revision("c1", "api=a:1", "web=w:1"), lifecycle.Confirmed)
 		m.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/api": {}} })
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
@@ -277,7 +277,7 @@ func TestAChangeOfOtherPodsLeavesTheEditOfAHeldPod(t *testing.T) {
 		if stops {
 			outcome, err = m.Resume(t.Context())
 		}
-		if got := m.files(); outcome != rollout.RolledBack || got != "api.yaml=edited:1 web.yaml=w:1" || len(m.History.State().Rejected) > 0 {
+		if got := m.files(); outcome != lifecycle.RolledBack || got != "api.yaml=edited:1 web.yaml=w:1" || len(m.History.State().Rejected) > 0 {
 			t.Errorf("the agent stops: %t; %s with %s: %v", stops, outcome, got, err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -32,7 +33,7 @@ func newUpdating(t *testing.T) (m *machine, ended *int) {
 	t.Helper()
 	m = newMachine(t)
 	ended = m.updates()
-	m.apply(revision("c1", "web=web:1", "dns=dns:1"), rollout.Confirmed)
+	m.apply(revision("c1", "web=web:1", "dns=dns:1"), lifecycle.Confirmed)
 	return m, ended
 }
 
@@ -55,12 +56,12 @@ func TestAnotherImageGoesInPlaceForwardAndBack(t *testing.T) {
 		asked = append(asked, image(inPlace)+" "+inPlace.Stamp.UID)
 		return "u1", nil
 	}}
-	m.apply(revision("c2", "web=web:2", "dns=dns:1"), rollout.Confirmed)
+	m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 	if stamp := m.read("web.yaml").Stamp; stamp.UID != "u1" || stamp.Digest != m.read("web.yaml").Digest {
 		t.Errorf("the kubelet is not told which Pod to update: %+v", stamp)
 	}
 	m.judge = unhealthyWith("web:3")
-	m.apply(revision("c3", "web=web:3", "dns=dns:1"), rollout.RolledBack)
+	m.apply(revision("c3", "web=web:3", "dns=dns:1"), lifecycle.RolledBack)
 	if found := m.read("web.yaml"); image(found) != "web:2" || found.Stamp.UID != "u1" {
 		t.Errorf("%s of Pod %q is in place", image(found), found.Stamp.UID)
 	}
@@ -87,14 +88,14 @@ func TestWhatDoesNotGoInPlaceGetsANewPod(t *testing.T) {
 		}, []string{"web=web:1", "dns=dns:1"}},
 		"an older manifest that somebody has put back": {func(m *machine) {
 			before := m.read("web.yaml")
-			m.apply(revision("c2", "web=web:2", "dns=dns:1"), rollout.Confirmed)
+			m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 			m.write("web.yaml", string(before.Bytes(90)))
 		}, []string{"web=web:2", "dns=dns:1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m, ended := newUpdating(t)
 			c.prepare(m)
-			m.apply(revision("c3", c.next...), rollout.Confirmed)
+			m.apply(revision("c3", c.next...), lifecycle.Confirmed)
 			if stamp := m.read("web.yaml").Stamp; stamp.UID != "" || *ended != 1 {
 				t.Errorf("stamp %+v, waited for the end of %d Pods", stamp, *ended)
 			}
@@ -108,14 +109,14 @@ func TestAnUpdateThatWasInterruptedIsSeenToItsEnd(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	judge := m.judge
 	m.judge = func(ctx context.Context, _ health.Want) error { cancel(); return context.Cause(ctx) }
-	if outcome, _ := m.Rollout.Apply(ctx, revision("c2", "web=web:2", "dns=dns:1"), m.Options); outcome != rollout.Interrupted {
+	if outcome, _ := m.Rollout.Apply(ctx, revision("c2", "web=web:2", "dns=dns:1"), m.Options); outcome != lifecycle.Interrupted {
 		t.Fatal(outcome)
 	}
 	before := m.read("web.yaml").Stamp
 	m.stop()
 	m.start()
 	m.judge, m.Mirrors = judge, rollout.NoMirrors{}
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed || m.read("web.yaml").Stamp != before || before.UID != "u1" {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed || m.read("web.yaml").Stamp != before || before.UID != "u1" {
 		t.Errorf("%s, %v; stamp %+v, was %+v", outcome, err, m.read("web.yaml").Stamp, before)
 	}
 }
@@ -165,7 +166,7 @@ func TestMirrorPodsAreRenewedAfterAnUpdate(t *testing.T) {
 		m, _ := newUpdating(t)
 		server := &mirrors{dir: m.dir, late: late, shown: map[string]string{"old": m.read("web.yaml").Digest}, away: errors.New("connection refused")}
 		m.Mirrors = server
-		m.apply(revision("c2", "web=web:2", "dns=dns:1"), rollout.Confirmed)
+		m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 		written := m.read("web.yaml")
 		m.renew() // in vain: the change does not wait for it
 		if m.read("web.yaml").Stamp != written.Stamp {
@@ -192,7 +193,7 @@ func TestTheMirrorOfAPodThatWasOnlyFoundIsRenewedToo(t *testing.T) {
 	m, _ := newUpdating(t)
 	server := &mirrors{dir: m.dir, shown: map[string]string{"old": m.read("web.yaml").Digest}}
 	m.Mirrors = server
-	m.apply(revision("c2", "web=web:2", "dns=dns:1"), rollout.Confirmed)
+	m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 	only := revision("c3", "dns=dns:1")
 	stored := m.History.State()
 	stored.Confirmed = &only.Origin
@@ -207,7 +208,7 @@ func TestTheMirrorOfAPodThatWasOnlyFoundIsRenewedToo(t *testing.T) {
 func TestAHoldEndsTheRenewalOfMirrors(t *testing.T) {
 	m, _ := newUpdating(t)
 	m.Mirrors = &mirrors{dir: m.dir, late: 100, shown: map[string]string{"old": m.read("web.yaml").Digest}}
-	m.apply(revision("c2", "web=web:2", "dns=dns:1"), rollout.Confirmed)
+	m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 	synctest.Test(t, func(t *testing.T) {
 		var renewal sync.WaitGroup
 		renewal.Go(func() { m.RenewMirrors(t.Context()) })

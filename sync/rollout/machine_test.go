@@ -13,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -68,15 +69,15 @@ func (n node) MeterAPIServer(ctx context.Context, wasReady bool, sets ...render.
 	return n.of.Meter(ctx, wasReady, sets...)
 }
 
-func (m *machine) Apply(ctx context.Context, next state.Revision) (rollout.Outcome, error) {
+func (m *machine) Apply(ctx context.Context, next state.Revision) (lifecycle.Outcome, error) {
 	return m.Rollout.Apply(ctx, next, m.Options)
 }
 
-func (m *machine) Heal(ctx context.Context) (rollout.Outcome, error) {
+func (m *machine) Heal(ctx context.Context) (lifecycle.Outcome, error) {
 	return m.Rollout.Heal(ctx, m.Options)
 }
 
-func (m *machine) Resume(ctx context.Context) (rollout.Outcome, error) {
+func (m *machine) Resume(ctx context.Context) (lifecycle.Outcome, error) {
 	return m.Rollout.Resume(ctx, m.Options)
 }
 
@@ -111,7 +112,7 @@ func (m *machine) stop() {
 	}
 }
 
-func (m *machine) apply(revision state.Revision, want rollout.Outcome) error {
+func (m *machine) apply(revision state.Revision, want lifecycle.Outcome) error {
 	m.t.Helper()
 	outcome, err := m.Apply(m.t.Context(), revision)
 	if outcome != want {

@@ -11,7 +11,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -62,29 +62,29 @@ func TestOneOfTwoPodsThatSwapPortsIsGoneBeforeTheOtherChanges(t *testing.T) {
 		m := newMachine(t)
 		before := listeners(t, "c1", "a=1", "b=2")
 		if adopted == 0 {
-			m.apply(before, rollout.Confirmed)
+			m.apply(before, lifecycle.Confirmed)
 		}
 		for _, manifest := range before.Manifests {
 			m.write(manifest.File, string(manifest.Data))
 		}
 		seen := m.looks()
-		m.apply(listeners(t, "c2", "a=2", "b=1"), rollout.Confirmed)
+		m.apply(listeners(t, "c2", "a=2", "b=1"), lifecycle.Confirmed)
 		m.saw(*seen, "a.yaml=v1: healthy [], gone [b]", "a.yaml=v2: healthy [a], gone [b]", "a.yaml=v2 b.yaml=v1: healthy [a b], gone []")
 	}
 }
 
 func TestAfterACrashWhoMadeWayHasToBeGoneStill(t *testing.T) {
 	m := newMachine(t)
-	m.apply(listeners(t, "c1", "a=1", "b=2"), rollout.Confirmed)
+	m.apply(listeners(t, "c1", "a=1", "b=2"), lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
 	m.judge = func(context.Context, health.Want) error { cancel(); return ctx.Err() }
-	if outcome, err := m.Apply(ctx, listeners(t, "c2", "a=2", "b=1")); outcome != rollout.Interrupted || m.files() != "a.yaml=v1" {
+	if outcome, err := m.Apply(ctx, listeners(t, "c2", "a=2", "b=1")); outcome != lifecycle.Interrupted || m.files() != "a.yaml=v1" {
 		t.Fatalf("%s (%v) with %s", outcome, err, m.files())
 	}
 	m.stop()
 	m.start()
 	seen := m.looks()
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 		t.Fatalf("%s (%v)", outcome, err)
 	}
 	m.saw(*seen, "a.yaml=v1: healthy [], gone [b]", "a.yaml=v2: healthy [a], gone [b]", "a.yaml=v2 b.yaml=v1: healthy [a b], gone []")
@@ -94,16 +94,16 @@ func TestAfterACrashWhoMadeWayHasToBeGoneStill(t *testing.T) {
 // API server that is yet to come.
 func TestWhoWasMovedForwardIsSeenHealthyAndItsWaveIsNot(t *testing.T) {
 	m := newMachine(t)
-	m.apply(listeners(t, "c1", "kube-apiserver=1", "kube-scheduler=3", "web=2"), rollout.Confirmed)
+	m.apply(listeners(t, "c1", "kube-apiserver=1", "kube-scheduler=3", "web=2"), lifecycle.Confirmed)
 	seen := m.looks()
-	m.apply(listeners(t, "c2", "kube-apiserver=2", "kube-scheduler=3", "web=4"), rollout.Confirmed)
+	m.apply(listeners(t, "c2", "kube-apiserver=2", "kube-scheduler=3", "web=4"), lifecycle.Confirmed)
 	const start, end = "kube-apiserver.yaml=", " kube-scheduler.yaml=v3 web.yaml=v4: healthy "
 	m.saw(*seen, start+"v1"+end+"[web], gone []", start+"v2"+end+"[kube-apiserver], gone []", start+"v2"+end+"[kube-apiserver kube-scheduler web], gone []")
 }
 
 func TestAnEarlyAdditionIsNotJudgedUntilItIsWrittenOnceMore(t *testing.T) {
 	m := newMachine(t)
-	m.apply(listeners(t, "c1", "old=1"), rollout.Confirmed)
+	m.apply(listeners(t, "c1", "old=1"), lifecycle.Confirmed)
 	m.judge = func(_ context.Context, want health.Want) error {
 		if entries, err := os.ReadDir(m.dir); err != nil || len(entries) == 0 {
 			t.Errorf("the folder is empty (%v)", err)
@@ -115,7 +115,7 @@ func TestAnEarlyAdditionIsNotJudgedUntilItIsWrittenOnceMore(t *testing.T) {
 		}
 		return nil
 	}
-	m.apply(listeners(t, "c2", "new=1"), rollout.Confirmed)
+	m.apply(listeners(t, "c2", "new=1"), lifecycle.Confirmed)
 	if got := m.files(); got != "new.yaml=v1" || m.read("new.yaml").Stamp.Attempt == 0 {
 		t.Errorf("the folder holds %s", got)
 	}
@@ -136,7 +136,7 @@ func TestAfterACrashBehindARemovalTheOldPodIsSeenGoneBeforeTheNewOneComes(t *tes
 		}
 	}
 	renamed.Digest = renamed.Manifests.Digest()
-	m.apply(old, rollout.Confirmed)
+	m.apply(old, lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
 	m.judge = func(ctx context.Context, want health.Want) error { cancel(); return context.Cause(ctx) }
 	m.Apply(ctx, renamed) //nolint:errcheck // it is stopped
@@ -155,7 +155,7 @@ func TestAfterACrashBehindARemovalTheOldPodIsSeenGoneBeforeTheNewOneComes(t *tes
 		}
 		return nil
 	}
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 		t.Fatal(outcome, err)
 	}
 	if first != "web.yaml=web:1" {
@@ -167,14 +167,14 @@ func TestAfterACrashBehindARemovalTheOldPodIsSeenGoneBeforeTheNewOneComes(t *tes
 func TestAPortOfAPodThatStaysIsNotTaken(t *testing.T) {
 	m := newMachine(t)
 	m.write("his.yaml", string(listeners(t, "", "his=80").Manifests[0].Data))
-	m.apply(listeners(t, "c1", "web=8080"), rollout.Confirmed)
+	m.apply(listeners(t, "c1", "web=8080"), lifecycle.Confirmed)
 	next := listeners(t, "c2", "web=80")
-	has(t, m.apply(next, rollout.Refused), "both want host port 80/TCP", filepath.Join(m.dir, "his.yaml"))
+	has(t, m.apply(next, lifecycle.Refused), "both want host port 80/TCP", filepath.Join(m.dir, "his.yaml"))
 	if got := m.files(); got != "his.yaml=v80 web.yaml=v8080" {
 		t.Error(got)
 	}
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "his.yaml"}}
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 
 	same := listeners(t, "c3", "web=80") // a Pod that has the port may keep it
 	manifest, err := render.Parse("web.yaml", []byte(strings.Replace(string(same.Manifests[0].Data), "v80", "v81", 1)))
@@ -183,7 +183,7 @@ func TestAPortOfAPodThatStaysIsNotTaken(t *testing.T) {
 	}
 	same.Manifests[0] = manifest
 	same.Digest = same.Manifests.Digest()
-	m.apply(same, rollout.Confirmed)
+	m.apply(same, lifecycle.Confirmed)
 }
 
 // The folder no longer shows that the Pod has the port, and the kubelet would refuse the next one for good.
@@ -193,7 +193,7 @@ func TestAPodThatWasEditedByHandHasEndedBeforeItsPortIsTaken(t *testing.T) {
 		": healthy [], gone [web]":            func(m *machine) { _ = os.Remove(filepath.Join(m.dir, "web.yaml")) },
 	} {
 		m := newMachine(t)
-		m.apply(listeners(t, "c1", "web=1"), rollout.Confirmed)
+		m.apply(listeners(t, "c1", "web=1"), lifecycle.Confirmed)
 		byHand(m)
 		seen := m.looks()
 		look := m.judge
@@ -203,7 +203,7 @@ func TestAPodThatWasEditedByHandHasEndedBeforeItsPortIsTaken(t *testing.T) {
 			}
 			return &health.UnhealthyError{Reason: "the edit is broken, which is not held against the revision"}
 		}
-		m.apply(listeners(t, "c2", "dns=1", "web=2"), rollout.Confirmed)
+		m.apply(listeners(t, "c2", "dns=1", "web=2"), lifecycle.Confirmed)
 		m.saw((*seen)[:1], first)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -32,25 +32,25 @@ func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
 			}
 			return mayChange(ctx, old, next)
 		}
-		if outcome, err := m.Apply(ctx, next); outcome != rollout.Interrupted || image(m.read("etcd.yaml")) != "etcd:3.6.1" {
+		if outcome, err := m.Apply(ctx, next); outcome != lifecycle.Interrupted || image(m.read("etcd.yaml")) != "etcd:3.6.1" {
 			t.Fatalf("%s, %v; in place: %s", outcome, err, m.files())
 		}
 		m.stop()
 		m.start()
 		m.Etcd = etcd.hooks()
-		if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed {
+		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 			t.Fatalf("%s, %v", outcome, err)
 		}
 
 		m.write("etcd.yaml", pod("etcd", "edited:1"))
-		if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed {
+		if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed {
 			t.Errorf("the override does not cover a drift repair of its own revision: %s, %v", outcome, err)
 		}
 
 		later := revision("c3", "etcd=etcd:3.6.3", "kube-scheduler=s:1")
 		later.ContentID = "0b7e3f2a9c1d"
 		later.Overrides = next.Overrides
-		has(t, m.apply(later, rollout.Held), `of: "2 members for content 0b7e3f2a9c1d"`)
+		has(t, m.apply(later, lifecycle.Held), `of: "2 members for content 0b7e3f2a9c1d"`)
 	})
 }
 
@@ -69,10 +69,10 @@ func TestRollout_GuardsEncryption(t *testing.T) {
 	const encrypted = "--encryption-provider-config=/etc/encryption.yaml"
 	t.Run("a drift repair keeps encryption that was enabled by hand", func(t *testing.T) {
 		m := newMachine(t)
-		m.apply(apiServerRevision(t, "c1", "--v=1"), rollout.Confirmed)
+		m.apply(apiServerRevision(t, "c1", "--v=1"), lifecycle.Confirmed)
 		m.write("kube-apiserver.yaml", string(apiServerRevision(t, "", encrypted).Manifests[0].Data))
 		outcome, err := m.Heal(t.Context())
-		if outcome != rollout.Refused || strings.Contains(err.Error(), "revert") {
+		if outcome != lifecycle.Refused || strings.Contains(err.Error(), "revert") {
 			t.Fatalf("%s, %v", outcome, err)
 		}
 		has(t, err, "manual edits stay in place", "perch init --into")
@@ -80,20 +80,20 @@ func TestRollout_GuardsEncryption(t *testing.T) {
 	t.Run("an automatic rollback is not refused", func(t *testing.T) {
 		m := newMachine(t)
 		good, bad := apiServerRevision(t, "c1", "--v=1"), apiServerRevision(t, "c2", encrypted)
-		m.apply(good, rollout.Confirmed)
+		m.apply(good, lifecycle.Confirmed)
 		m.judge = func(_ context.Context, want health.Want) error {
 			if want.Running[0].Digest == bad.Manifests[0].Digest {
 				return &health.UnhealthyError{Reason: "the file is missing"}
 			}
 			return nil
 		}
-		m.apply(bad, rollout.RolledBack)
+		m.apply(bad, lifecycle.RolledBack)
 	})
 	t.Run("a fix may drop a flag that only the failed change had", func(t *testing.T) {
 		m := newMachine(t)
 		m.judge = unhealthyWith(api37)
-		m.apply(apiServerRevision(t, "c1", encrypted), rollout.Degraded)
+		m.apply(apiServerRevision(t, "c1", encrypted), lifecycle.Degraded)
 		m.judge = unhealthyWith("")
-		m.apply(apiServerRevision(t, "c2", "--v=1"), rollout.Confirmed)
+		m.apply(apiServerRevision(t, "c2", "--v=1"), lifecycle.Confirmed)
 	})
 }

@@ -12,12 +12,13 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // ranBefore brings the node to the revision that `perch rollback` goes to, as the agent does.
-func (m *machine) ranBefore(want rollout.Outcome) {
+func (m *machine) ranBefore(want lifecycle.Outcome) {
 	m.t.Helper()
 	before := m.History.State().Before()
 	if confirmed := m.History.State().Confirmed; confirmed != nil && confirmed.Digest == before {
@@ -36,9 +37,9 @@ func withFoundAPIServer(t *testing.T) (*machine, state.Revision) {
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", "api:1"))
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Unchanged)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Unchanged)
 	m.judge = unhealthyWith("api:bad")
-	m.apply(revision("c2", "etcd=etcd:1", "kube-apiserver=api:bad"), rollout.RolledBack)
+	m.apply(revision("c2", "etcd=etcd:1", "kube-apiserver=api:bad"), lifecycle.RolledBack)
 	found, err := m.History.Load(revision("", "etcd=etcd:1", "kube-apiserver=api:1").Digest)
 	if err != nil {
 		t.Fatal(err)
@@ -51,10 +52,10 @@ func TestAnAPIServerThatWasOnlyFoundOutlivesARollback(t *testing.T) {
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", "api:1"))
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Unchanged)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Unchanged)
 	ctx, stop := context.WithCancel(t.Context())
 	m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
-	if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:1", "kube-apiserver=api:2")); outcome != rollout.Interrupted {
+	if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:1", "kube-apiserver=api:2")); outcome != lifecycle.Interrupted {
 		t.Fatalf("%s %v", outcome, err)
 	}
 	m.judge = unhealthyWith("none")
@@ -62,7 +63,7 @@ func TestAnAPIServerThatWasOnlyFoundOutlivesARollback(t *testing.T) {
 	if back, err := m.RollBack("an operator wants so"); !back || err != nil {
 		t.Fatal(back, err)
 	}
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.RolledBack {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Fatalf("%s %v", outcome, err)
 	}
 	if m.History.State().Confirmed.Digest != before { // where the operator holds the node
@@ -70,9 +71,9 @@ func TestAnAPIServerThatWasOnlyFoundOutlivesARollback(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.apply(kept, rollout.Unchanged)
+		m.apply(kept, lifecycle.Unchanged)
 	}
-	m.apply(revision("c3", "etcd=etcd:1"), rollout.Unchanged)
+	m.apply(revision("c3", "etcd=etcd:1"), lifecycle.Unchanged)
 	if got := m.files(); got != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Errorf("the folder holds %s", got)
 	}
@@ -83,7 +84,7 @@ func TestARevertThatComesEarlyPutsBackWhatWasFound(t *testing.T) {
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", "api:1"))
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Unchanged)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Unchanged)
 	ctx, newer := context.WithCancel(t.Context())
 	m.judge = func(ctx context.Context, want health.Want) error {
 		if err := unhealthyWith("api:bad")(ctx, want); err != nil {
@@ -94,20 +95,20 @@ func TestARevertThatComesEarlyPutsBackWhatWasFound(t *testing.T) {
 		}
 		return ctx.Err()
 	}
-	if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2", "kube-apiserver=api:bad")); outcome != rollout.Interrupted {
+	if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2", "kube-apiserver=api:bad")); outcome != lifecycle.Interrupted {
 		t.Fatalf("%s %v", outcome, err)
 	}
 	if got := m.files(); got != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:bad" {
 		t.Fatalf("the story is another one: the folder holds %s", got)
 	}
-	m.apply(revision("c3", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c3", "etcd=etcd:1"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Errorf("the folder holds %s", got)
 	}
 	if before := m.History.State().Before(); before != "" {
 		t.Errorf("a rollback would go to %.12s, which changes nothing", before)
 	}
-	m.apply(revision("c4", "etcd=etcd:4"), rollout.Confirmed)
+	m.apply(revision("c4", "etcd=etcd:4"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:4 kube-apiserver.yaml=api:1" {
 		t.Errorf("later the folder holds %s", got)
 	}
@@ -118,19 +119,19 @@ func TestAfterARollbackToWhatWasFoundGitStillDropsItsPods(t *testing.T) {
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
 	m.write("web.yaml", pod("web", "web:1"))
-	m.apply(revision("c1", "etcd=etcd:2", "web=web:2"), rollout.Confirmed)
-	m.ranBefore(rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:2", "web=web:2"), lifecycle.Confirmed)
+	m.ranBefore(lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 web.yaml=web:1" {
 		t.Fatalf("rolled back, the folder holds %s", got)
 	}
 	m.stop() // what is known of it outlives the process
 	m.start()
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Confirmed)
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:2" {
 		t.Errorf("the folder holds %s", got)
 	}
 	m.write("web.yaml", pod("web", "web:by-hand"))
-	m.apply(revision("c3", "etcd=etcd:3"), rollout.Confirmed)
+	m.apply(revision("c3", "etcd=etcd:3"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:3 web.yaml=web:by-hand" {
 		t.Errorf("what somebody has put there since is not perch's: the folder holds %s", got)
 	}
@@ -141,13 +142,13 @@ func TestARollbackDoesNotEndAPodThatGitHasOnlyTakenOver(t *testing.T) {
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
 	m.write("vip.yaml", pod("vip", "vip:1"))
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Unchanged)
-	m.apply(revision("c2", "etcd=etcd:1", "vip=vip:1"), rollout.Unchanged)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Unchanged)
+	m.apply(revision("c2", "etcd=etcd:1", "vip=vip:1"), lifecycle.Unchanged)
 	if before := m.History.State().Before(); before != "" {
 		t.Errorf("a rollback would go to %.12s, without the Pod", before)
 	}
-	m.apply(revision("c3", "etcd=etcd:3", "vip=vip:3"), rollout.Confirmed)
-	m.ranBefore(rollout.Confirmed)
+	m.apply(revision("c3", "etcd=etcd:3", "vip=vip:3"), lifecycle.Confirmed)
+	m.ranBefore(lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 vip.yaml=vip:1" {
 		t.Errorf("the folder holds %s", got)
 	}
@@ -164,18 +165,18 @@ func TestARollbackByDigestDoesNotEndAPodThatRanBesideThatRevision(t *testing.T) 
 			m.write("etcd.yaml", pod("etcd", "etcd:1"))
 			m.write("vip.yaml", pod("vip", "vip:1"))
 			first := revision("c1", "etcd=etcd:1")
-			m.apply(first, rollout.Unchanged)
+			m.apply(first, lifecycle.Unchanged)
 			m.Apply(t.Context(), revision("c2", takeover...)) //nolint:errcheck // what comes of it is the other half of the story
-			m.apply(revision("c3", "etcd=etcd:3", "vip=vip:3", "web=web:3"), rollout.Confirmed)
+			m.apply(revision("c3", "etcd=etcd:3", "vip=vip:3", "web=web:3"), lifecycle.Confirmed)
 			kept, err := m.History.Load(first.Digest)
 			if err != nil {
 				t.Fatal(err)
 			}
-			m.apply(kept, rollout.Confirmed)
+			m.apply(kept, lifecycle.Confirmed)
 			if got := m.files(); got != "etcd.yaml=etcd:1 vip.yaml=vip:3" {
 				t.Errorf("the folder holds %s", got)
 			}
-			m.apply(revision("c4", "etcd=etcd:4"), rollout.Confirmed)
+			m.apply(revision("c4", "etcd=etcd:4"), lifecycle.Confirmed)
 			if got := m.files(); got != "etcd.yaml=etcd:4 vip.yaml=vip:3" {
 				t.Errorf("perch had only found it then: the folder holds %s", got)
 			}
@@ -188,14 +189,14 @@ func TestRollback_NeedsNoRevisionInBetween(t *testing.T) {
 	m := newMachine(t)
 	m.write("vip.yaml", pod("vip", "vip:1"))
 	first, second := revision("c1", "etcd=etcd:1"), revision("c2", "etcd=etcd:2", "vip=vip:1", "dns=dns:2")
-	m.apply(first, rollout.Confirmed)
-	m.apply(second, rollout.Confirmed)
-	m.apply(revision("c3", "etcd=etcd:3", "vip=vip:1", "dns=dns:2", "web=web:3"), rollout.Confirmed)
+	m.apply(first, lifecycle.Confirmed)
+	m.apply(second, lifecycle.Confirmed)
+	m.apply(revision("c3", "etcd=etcd:3", "vip=vip:1", "dns=dns:2", "web=web:3"), lifecycle.Confirmed)
 	meta := filepath.Join(m.state, "revisions", second.Digest, "meta.json")
 	if err := errors.Join(os.Remove(meta), os.Mkdir(meta, 0o700)); err != nil { // which even root cannot read
 		t.Fatal(err)
 	}
-	m.rollsBackTo(first.Digest, rollout.Confirmed)
+	m.rollsBackTo(first.Digest, lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 vip.yaml=vip:1" {
 		t.Errorf("the directory holds %s", got)
 	}
@@ -204,16 +205,16 @@ func TestRollback_NeedsNoRevisionInBetween(t *testing.T) {
 // By its digest an operator may ask for the set as it was in place, with what was found in it.
 func TestASetWithWhatWasFoundDoesNotMakeThatPerchsOwn(t *testing.T) {
 	m, both := withFoundAPIServer(t)
-	m.apply(both, rollout.Unchanged)
+	m.apply(both, lifecycle.Unchanged)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", "api:by-hand"))
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Unchanged || err != nil {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Unchanged || err != nil {
 		t.Errorf("an edit of what is not perch's: %s %v", outcome, err)
 	}
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed || err != nil {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || err != nil {
 		t.Errorf("an edit of what is: %s %v", outcome, err)
 	}
-	m.apply(revision("c3", "etcd=etcd:3"), rollout.Confirmed)
+	m.apply(revision("c3", "etcd=etcd:3"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:3 kube-apiserver.yaml=api:by-hand" {
 		t.Errorf("the folder holds %s", got)
 	}
@@ -222,11 +223,11 @@ func TestASetWithWhatWasFoundDoesNotMakeThatPerchsOwn(t *testing.T) {
 func TestTheRevisionThatRanAMomentAgoIsKept(t *testing.T) {
 	m := newMachine(t)
 	for i := range 11 {
-		m.apply(revision(fmt.Sprintf("c%d", i), fmt.Sprintf("etcd=etcd:%d", i)), rollout.Confirmed)
+		m.apply(revision(fmt.Sprintf("c%d", i), fmt.Sprintf("etcd=etcd:%d", i)), lifecycle.Confirmed)
 	}
-	m.apply(revision("c11", "etcd=etcd:0"), rollout.Confirmed) // the first one again
-	m.apply(revision("c12", "etcd=etcd:12"), rollout.Confirmed)
-	m.ranBefore(rollout.Confirmed)
+	m.apply(revision("c11", "etcd=etcd:0"), lifecycle.Confirmed) // the first one again
+	m.apply(revision("c12", "etcd=etcd:12"), lifecycle.Confirmed)
+	m.ranBefore(lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:0" {
 		t.Errorf("the folder holds %s", got)
 	}
@@ -238,11 +239,11 @@ func TestAnOverrideHoldsForWhatIsPutRight(t *testing.T) {
 	m.write("a.yaml", pod("etcd", "etcd:0"))
 	next := revision("c1", "etcd=etcd:1", "web=web:1")
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "a.yaml"}}
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	m.stop()
 	m.start()
 	m.write("web.yaml", pod("web", "web:by-hand"))
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed || err != nil {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || err != nil {
 		t.Errorf("%s %v", outcome, err)
 	}
 	m.Acquire = func(context.Context, state.Revision, bool) error {
@@ -250,21 +251,21 @@ func TestAnOverrideHoldsForWhatIsPutRight(t *testing.T) {
 	}
 	later := revision("c2", "etcd=etcd:2", "web=web:1")
 	later.Overrides = next.Overrides
-	m.apply(later, rollout.Held)
+	m.apply(later, lifecycle.Held)
 }
 
 // Somebody mends a Pod by hand on a node that is unhealthy, and holds it for that.
 func TestAHeldPodIsLeftAloneOnADegradedNode(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
 	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
-	m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), rollout.Degraded)
+	m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), lifecycle.Degraded)
 	m.hold(func(h *state.Holds) {
 		h.Pods = map[string]state.Hold{"kube-system/etcd": {Reason: "I mend it by hand"}}
 	})
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
 	outcome, err := m.Resume(t.Context())
-	if outcome != rollout.Degraded || err == nil || !strings.Contains(err.Error(), "`perch release --pod kube-system/etcd`") {
+	if outcome != lifecycle.Degraded || err == nil || !strings.Contains(err.Error(), "`perch release --pod kube-system/etcd`") {
 		t.Errorf("%s %v", outcome, err)
 	}
 	if got := m.files(); got != "etcd.yaml=etcd:by-hand web.yaml=web:1" {
@@ -272,7 +273,7 @@ func TestAHeldPodIsLeftAloneOnADegradedNode(t *testing.T) {
 	}
 	m.hold(func(h *state.Holds) { h.Pods = nil })
 	m.judge = unhealthyWith("none")
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.RolledBack {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Errorf("released: %s %v", outcome, err)
 	}
 	if got := m.files(); got != "etcd.yaml=etcd:1 web.yaml=web:1" {
@@ -283,11 +284,11 @@ func TestAHeldPodIsLeftAloneOnADegradedNode(t *testing.T) {
 func TestARollbackDuringAHealGoesToTheRevisionBefore(t *testing.T) {
 	m := newMachine(t)
 	first := revision("c1", "etcd=etcd:1")
-	m.apply(first, rollout.Confirmed)
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Confirmed)
+	m.apply(first, lifecycle.Confirmed)
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Confirmed)
 	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Degraded {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Degraded {
 		t.Fatalf("%s %v", outcome, err)
 	}
 	if got := m.History.State().Before(); got != first.Digest {
@@ -299,8 +300,8 @@ func TestARollbackDuringAHealGoesToTheRevisionBefore(t *testing.T) {
 // must not make it another revision, which the next sync would bring back.
 func TestToLookForEditsMakesNoOtherRevisionOfWhatRuns(t *testing.T) {
 	m, found := withFoundAPIServer(t)
-	m.apply(found, rollout.Unchanged)
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Unchanged || err != nil {
+	m.apply(found, lifecycle.Unchanged)
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Unchanged || err != nil {
 		t.Fatal(outcome, err)
 	}
 	if runs := m.History.State().Confirmed; runs.Digest != found.Digest {
@@ -314,8 +315,8 @@ func TestANodeIsHeldAtASetWithWhatWasFound(t *testing.T) {
 	m.hold(func(h *state.Holds) {
 		h.Node = &state.Hold{By: "ann", Reason: "rolled back", Revision: found.Digest}
 	})
-	m.apply(found, rollout.Unchanged)
-	has(t, m.apply(revision("c3", "etcd=etcd:1"), rollout.Held), "ann", "perch release")
+	m.apply(found, lifecycle.Unchanged)
+	has(t, m.apply(revision("c3", "etcd=etcd:1"), lifecycle.Held), "ann", "perch release")
 	stored := m.History.State()
 	if stored.Confirmed.Digest != found.Digest {
 		t.Errorf("the node runs %s, and is held at %s", stored.Confirmed.Short(), found.Short())
@@ -324,7 +325,7 @@ func TestANodeIsHeldAtASetWithWhatWasFound(t *testing.T) {
 		t.Errorf("history tells %+v", last)
 	}
 	m.hold(release)
-	m.apply(revision("c3", "etcd=etcd:1"), rollout.Unchanged)
+	m.apply(revision("c3", "etcd=etcd:1"), lifecycle.Unchanged)
 	if commit := m.History.State().Confirmed.Commit; commit != "c3" {
 		t.Errorf("released, the node runs commit %s", commit)
 	}
@@ -333,10 +334,10 @@ func TestANodeIsHeldAtASetWithWhatWasFound(t *testing.T) {
 // Somebody puts right by hand what perch is about to put right.
 func TestWhatIsPutRightMeanwhileMakesNoOtherRevisionOfWhatRuns(t *testing.T) {
 	m, found := withFoundAPIServer(t)
-	m.apply(found, rollout.Unchanged)
+	m.apply(found, lifecycle.Unchanged)
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
 	m.Images = func(context.Context, render.Manifests) error { m.write("etcd.yaml", pod("etcd", "etcd:1")); return nil }
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Unchanged || err != nil {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Unchanged || err != nil {
 		t.Fatal(outcome, err)
 	}
 	if runs := m.History.State().Confirmed; runs.Digest != found.Digest {
@@ -349,24 +350,24 @@ func TestARollbackToASetWithWhatWasFoundUndoesAnEdit(t *testing.T) {
 	m, found := withFoundAPIServer(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
 	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: found.Digest} })
-	m.apply(found, rollout.Confirmed)
+	m.apply(found, lifecycle.Confirmed)
 	if runs := m.History.State().Confirmed; runs.Digest != found.Digest || m.files() != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Errorf("the node runs %s, not %s, and its folder holds %s", runs.Short(), found.Short(), m.files())
 	}
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
-	m.apply(found, rollout.Held)
+	m.apply(found, lifecycle.Held)
 }
 
 // A revision that was only tried has had nothing beside it: a Pod that it lacks is one that its commit drops.
 func TestARollbackToWhatWasOnlyTriedEndsThePodsThatItDrops(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "dns=dns:1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "dns=dns:1", "web=web:1"), lifecycle.Confirmed)
 	tried := revision("c2", "web=web:2")
 	m.judge = unhealthyWith("web:2")
-	m.apply(tried, rollout.RolledBack)
+	m.apply(tried, lifecycle.RolledBack)
 	m.judge = unhealthyWith("none")
-	m.apply(revision("c3", "dns=dns:1", "web=web:3"), rollout.Confirmed)
-	m.rollsBackTo(tried.Digest, rollout.Confirmed)
+	m.apply(revision("c3", "dns=dns:1", "web=web:3"), lifecycle.Confirmed)
+	m.rollsBackTo(tried.Digest, lifecycle.Confirmed)
 	if got := m.files(); got != "web.yaml=web:2" {
 		t.Errorf("the folder holds %s", got)
 	}
@@ -377,18 +378,18 @@ func TestASecondRollbackKnowsWhatWasFound(t *testing.T) {
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
 	first := revision("c1", "web=web:1")
-	m.apply(first, rollout.Confirmed)
-	m.apply(revision("c2", "dns=dns:1", "etcd=etcd:1", "web=web:2"), rollout.Confirmed)
+	m.apply(first, lifecycle.Confirmed)
+	m.apply(revision("c2", "dns=dns:1", "etcd=etcd:1", "web=web:2"), lifecycle.Confirmed)
 	m.judge = unhealthyWith("web:1")
-	m.rollsBackTo(first.Digest, rollout.RolledBack)
+	m.rollsBackTo(first.Digest, lifecycle.RolledBack)
 	m.judge = unhealthyWith("none")
-	m.rollsBackTo(first.Digest, rollout.Confirmed)
+	m.rollsBackTo(first.Digest, lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 web.yaml=web:1" {
 		t.Errorf("the folder holds %s", got)
 	}
 }
 
-func (m *machine) rollsBackTo(digest string, want rollout.Outcome) {
+func (m *machine) rollsBackTo(digest string, want lifecycle.Outcome) {
 	m.t.Helper()
 	kept, err := m.History.Load(digest)
 	if err == nil {

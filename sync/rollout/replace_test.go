@@ -7,7 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // A fix changes one Pod after the other. What the bad revision has done to a later one may keep the first from getting healthy.
@@ -19,7 +19,7 @@ func TestAFixIsNotBlockedForWhatItHasNotRepairedYet(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
-			m.apply(revision("c1", "etcd=etcd:1", "proxy=proxy:1"), rollout.Confirmed)
+			m.apply(revision("c1", "etcd=etcd:1", "proxy=proxy:1"), lifecycle.Confirmed)
 			ctx, stop := context.WithCancel(t.Context())
 			m.judge = func(context.Context, health.Want) error {
 				if stop(); !strings.HasSuffix(m.files(), "proxy:1") {
@@ -27,11 +27,11 @@ func TestAFixIsNotBlockedForWhatItHasNotRepairedYet(t *testing.T) {
 				}
 				return nil
 			}
-			if outcome, err := m.Apply(ctx, revision("c2", bad...)); outcome != rollout.Interrupted {
+			if outcome, err := m.Apply(ctx, revision("c2", bad...)); outcome != lifecycle.Interrupted {
 				t.Fatal(outcome, err)
 			}
 			fix := revision("c3", "etcd=etcd:2", "proxy=proxy:1")
-			has(t, m.apply(fix, rollout.RolledBack), "etcd reaches nobody", "as an earlier change had left it")
+			has(t, m.apply(fix, lifecycle.RolledBack), "etcd reaches nobody", "as an earlier change had left it")
 			if state := m.History.State(); state.Rejection(fix.Digest) != nil || !state.Deferred.Has(fix.Digest) {
 				t.Errorf("blocked are %+v, backing off %+v", state.Rejected, state.Deferred)
 			}
@@ -45,7 +45,7 @@ func TestWithoutAWayBackAFixReachesTheBrokenPod(t *testing.T) {
 		t.Run(broken, func(t *testing.T) {
 			m := newMachine(t)
 			m.judge = unhealthyWith("proxy:1")
-			m.apply(revision("c1", "etcd=etcd:1", "proxy=proxy:1"), rollout.Degraded)
+			m.apply(revision("c1", "etcd=etcd:1", "proxy=proxy:1"), lifecycle.Degraded)
 			m.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) {
 				return map[string]string{broken: "it crashes"}, nil
 			}
@@ -59,10 +59,10 @@ func TestWithoutAWayBackAFixReachesTheBrokenPod(t *testing.T) {
 			if got := m.files(); got != want {
 				t.Errorf("in place %s, want %s (%s: %v)", got, want, outcome, err)
 			}
-			if want := map[string]rollout.Outcome{"proxy.yaml": rollout.Confirmed, "etcd.yaml": rollout.Degraded}[broken]; outcome != want {
+			if want := map[string]lifecycle.Outcome{"proxy.yaml": lifecycle.Confirmed, "etcd.yaml": lifecycle.Degraded}[broken]; outcome != want {
 				t.Fatalf("outcome %s, want %s (%v)", outcome, want, err)
 			}
-			if outcome == rollout.Degraded {
+			if outcome == lifecycle.Degraded {
 				has(t, err, "the cause may be Pod kube-system/proxy")
 			}
 		})
@@ -74,19 +74,19 @@ func TestARevisionThatIsFoundInPlaceBacksOffNoMore(t *testing.T) {
 	for _, commit := range []string{"c1", "c3"} {
 		m := newMachine(t)
 		m.write("web.yaml", pod("web", "web:1"))
-		m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 		m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "the runtime hangs"} }
-		m.apply(revision("c2", "etcd=etcd:1", "web=web:2"), rollout.Degraded)
+		m.apply(revision("c2", "etcd=etcd:1", "web=web:2"), lifecycle.Degraded)
 		revert := revision(commit, "etcd=etcd:1")
-		m.apply(revert, rollout.Degraded)
+		m.apply(revert, lifecycle.Degraded)
 		m.judge = func(context.Context, health.Want) error { return nil }
-		if outcome, err := m.Resume(t.Context()); outcome != rollout.RolledBack || !m.History.State().Deferred.Has(revert.Digest) {
+		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack || !m.History.State().Deferred.Has(revert.Digest) {
 			t.Fatalf("%s (%v), and %+v back off", outcome, err, m.History.State().Deferred)
 		}
 		if _, err := m.Retry([]string{revert.Digest}); err != nil {
 			t.Fatal(err)
 		}
-		m.apply(revert, rollout.Unchanged)
+		m.apply(revert, lifecycle.Unchanged)
 		if state := m.History.State(); state.Deferred.Has(revert.Digest) || state.Confirmed.Commit != commit {
 			t.Errorf("the node runs %s, and %+v back off", state.Confirmed.Commit, state.Deferred)
 		}

@@ -9,13 +9,13 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // A power cut in the middle of a bad API server: the kubelet comes up with it, and would never end it.
 func TestAKubeletThatEndsNoPodIsRestartedOnceAllIsPutBack(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	found := filepath.Join(t.TempDir(), "manifests") // by a kubelet that is restarted
 	m.RestartKubelet = []string{"cp", "-r", m.dir, found}
 	m.judge = func(_ context.Context, want health.Want) error {
@@ -29,7 +29,7 @@ func TestAKubeletThatEndsNoPodIsRestartedOnceAllIsPutBack(t *testing.T) {
 		return nil
 	}
 	bad := revision("c2", "etcd=etcd:2", "kube-apiserver=api:bad")
-	m.apply(bad, rollout.RolledBack)
+	m.apply(bad, lifecycle.RolledBack)
 	m.dir = found // a second copy would lie inside of the first one
 	if got, want := m.files(), "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1"; got != want {
 		t.Errorf("restarted when the folder had %q, want once with %q", got, want)
@@ -41,19 +41,19 @@ func TestAKubeletThatEndsNoPodIsRestartedOnceAllIsPutBack(t *testing.T) {
 
 func TestAKubeletIsRestartedOnceAChange(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	restarts := filepath.Join(t.TempDir(), "restarts")
 	m.RestartKubelet = []string{"sh", "-c", "echo once >> " + restarts + "; exit 1"}
 	m.judge = func(context.Context, health.Want) error {
 		m.answers = func(context.Context) error { return health.ErrInitialising }
 		return &health.UnhealthyError{Reason: "it crashes"}
 	}
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Degraded)
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded)
 	for range 3 {
 		m.stop()
 		m.start()
 		m.RestartKubelet = []string{"sh", "-c", "echo again >> " + restarts}
-		if outcome, _ := m.Resume(t.Context()); outcome != rollout.Degraded {
+		if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 			t.Fatal(outcome)
 		}
 	}
@@ -65,7 +65,7 @@ func TestAKubeletIsRestartedOnceAChange(t *testing.T) {
 // The agent is stopped while it puts the manifests back. The next one has to restart the kubelet: nothing else ends the bad API server.
 func TestAnAgentThatIsStoppedLeavesTheKubeletToTheNextOne(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "kube-apiserver=api:1"), rollout.Confirmed)
+	m.apply(revision("c1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	restarted := filepath.Join(t.TempDir(), "restarted")
 	m.RestartKubelet = []string{"touch", restarted}
 	ctx, stop := context.WithCancel(t.Context())
@@ -77,7 +77,7 @@ func TestAnAgentThatIsStoppedLeavesTheKubeletToTheNextOne(t *testing.T) {
 		}
 		return &health.UnhealthyError{Reason: "it crashes"}
 	}
-	if outcome, err := m.Apply(ctx, revision("c2", "kube-apiserver=api:bad")); outcome != rollout.Interrupted {
+	if outcome, err := m.Apply(ctx, revision("c2", "kube-apiserver=api:bad")); outcome != lifecycle.Interrupted {
 		t.Fatal(outcome, err)
 	}
 	m.stop()
@@ -92,7 +92,7 @@ func TestAnAgentThatIsStoppedLeavesTheKubeletToTheNextOne(t *testing.T) {
 // A machine that boots: all manifests are back before the kubelet is there to read them.
 func TestWhileTheKubeletIsDownAllIsPutBackAtOnce(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	back, looks := false, 0
 	m.judge = func(context.Context, health.Want) error {
 		if image(m.read("kube-apiserver.yaml")) == "api:bad" {
@@ -108,7 +108,7 @@ func TestWhileTheKubeletIsDownAllIsPutBackAtOnce(t *testing.T) {
 		}
 		return nil
 	}
-	m.apply(revision("c2", "etcd=etcd:2", "kube-apiserver=api:bad"), rollout.RolledBack)
+	m.apply(revision("c2", "etcd=etcd:2", "kube-apiserver=api:bad"), lifecycle.RolledBack)
 	if looks != 1 {
 		t.Errorf("%d looks on the way back, want one of the whole", looks)
 	}

@@ -17,25 +17,11 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/peers"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
-)
-
-// Outcome is what became of a revision.
-type Outcome string
-
-// The outcomes, as they are printed.
-const (
-	Unchanged   Outcome = "Unchanged"   // the node runs it already
-	Confirmed   Outcome = "Confirmed"   // the node runs it now
-	RolledBack  Outcome = "RolledBack"  // it did not get healthy; the node runs the confirmed revision again
-	Refused     Outcome = "Refused"     // it was rolled back before, here or on another node, a guard speaks against it, or an image cannot be had; nothing was done
-	Degraded    Outcome = "Degraded"    // the node is unhealthy, also with the confirmed revision
-	Held        Outcome = "Held"        // it may run here and has to wait, for an operator, a maintenance window or other nodes; nothing was done
-	Failed      Outcome = "Failed"      // something kept it from being tried; the node is as it was
-	Interrupted Outcome = "Interrupted" // the agent was asked to stop on the way; the next start goes on
 )
 
 // Rollout changes one node. Not safe for concurrent use, but for Failing.
@@ -91,10 +77,10 @@ type Options struct {
 }
 
 // Apply makes the node run a revision. An error says why it does not; the outcome says what the node runs instead.
-func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (Outcome, error) {
+func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (lifecycle.Outcome, error) {
 	defer r.useStandInCheck(o)()
 	if err := r.restage(next); err != nil {
-		return Failed, err
+		return lifecycle.Failed, err
 	}
 	if outcome, err := r.stillOpen(next); err != nil {
 		return outcome, err
@@ -111,26 +97,26 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (Ou
 }
 
 // instead returns the outcome for a revision that is not begun. While that one is refused or waits, edits by hand to the confirmed one are still undone.
-func (r *Rollout) instead(ctx context.Context, p *plan, why error) (Outcome, error) {
+func (r *Rollout) instead(ctx context.Context, p *plan, why error) (lifecycle.Outcome, error) {
 	var no *No
 	switch {
 	case errors.Is(why, errMoved):
 		return r.Apply(ctx, p.next, p.Options)
 	case errors.Is(why, errNothingToDo):
 		if p.restores && len(p.undoes()) > 0 {
-			if outcome, err := r.Heal(ctx, p.Options); outcome != Unchanged {
+			if outcome, err := r.Heal(ctx, p.Options); outcome != lifecycle.Unchanged {
 				return outcome, err
 			}
 		}
-		return Unchanged, r.note(p)
+		return lifecycle.Unchanged, r.note(p)
 	case !errors.As(why, &no):
-		return Failed, why
+		return lifecycle.Failed, why
 	}
 	outcome, confirmed := no.outcome(), r.History.State().Confirmed
 	if p.next.Kept || p.restores || p.replaces != nil || confirmed == nil || confirmed.Digest == p.next.Digest || r.blocked(confirmed.Digest) != nil {
 		return outcome, why // there is no other revision to heal, or this was the heal
 	}
-	if healed, err := r.Heal(ctx, p.Options); healed != Unchanged && healed != Held {
+	if healed, err := r.Heal(ctx, p.Options); healed != lifecycle.Unchanged && healed != lifecycle.Held {
 		return healed, errors.Join(why, err)
 	}
 	return outcome, why
@@ -138,42 +124,42 @@ func (r *Rollout) instead(ctx context.Context, p *plan, why error) (Outcome, err
 
 // Heal undoes edits by hand to the confirmed revision, in the same kind of transaction as any other change. Unchanged means that there was nothing to
 // do, or that the edits are to stay.
-func (r *Rollout) Heal(ctx context.Context, o Options) (Outcome, error) {
+func (r *Rollout) Heal(ctx context.Context, o Options) (lifecycle.Outcome, error) {
 	if r.inProgress() != nil || o.LeaveDrift {
-		return Unchanged, nil
+		return lifecycle.Unchanged, nil
 	}
 	own, err := r.own()
 	if err != nil {
-		return Failed, err
+		return lifecycle.Failed, err
 	}
 	if !o.PutsBack {
 		scan, err := r.Dir.Scan()
 		if err != nil {
-			return Failed, err
+			return lifecycle.Failed, err
 		}
 		own.Manifests = besideVersions(own.Manifests, changedVersions(scan, own.Manifests))
 		own.Digest = own.Manifests.Digest()
 	}
 	if len(own.Manifests) == 0 {
-		return Unchanged, nil
+		return lifecycle.Unchanged, nil
 	}
 	if p := r.plan(own, o); p.obstacle == nil && len(p.changes) == 0 {
-		return Unchanged, nil // and nothing to note: what is perch's own may be a part of what is confirmed
+		return lifecycle.Unchanged, nil // and nothing to note: what is perch's own may be a part of what is confirmed
 	}
 	return r.Apply(ctx, own, o)
 }
 
 // Resume finishes what a crash or a stop interrupted. It is called before each poll.
-func (r *Rollout) Resume(ctx context.Context, o Options) (Outcome, error) {
+func (r *Rollout) Resume(ctx context.Context, o Options) (lifecycle.Outcome, error) {
 	change := r.inProgress()
 	if change == nil {
-		return Unchanged, nil
+		return lifecycle.Unchanged, nil
 	}
 	if err := r.leftAlone(*change); err != nil {
-		return Degraded, err
+		return lifecycle.Degraded, err
 	}
 	if err := r.Dir.Check(); err != nil { // it may be mounted late, and that is no fault of the revision
-		return Failed, err
+		return lifecycle.Failed, err
 	}
 	defer r.useStandInCheck(o)()
 	t := &transaction{Transaction: *change, resumed: true}
@@ -188,9 +174,9 @@ func (r *Rollout) Resume(ctx context.Context, o Options) (Outcome, error) {
 }
 
 // finish brings a change to its end: forward, else back.
-func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcome, error) {
+func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (lifecycle.Outcome, error) {
 	if err := r.read(t); err != nil {
-		return Degraded, err
+		return lifecycle.Degraded, err
 	}
 	r.writeVolumesOfChange(t)
 	t.options = o
@@ -225,7 +211,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (Outcom
 }
 
 // finishRollback brings a rollback to its end. It returns errEtcdPinned if there is nothing to roll back after all.
-func (r *Rollout) finishRollback(ctx context.Context, t *transaction) (Outcome, error) {
+func (r *Rollout) finishRollback(ctx context.Context, t *transaction) (lifecycle.Outcome, error) {
 	if t.options.RollsBack != nil {
 		defer t.options.RollsBack(ctx)()
 	}
@@ -234,7 +220,7 @@ func (r *Rollout) finishRollback(ctx context.Context, t *transaction) (Outcome, 
 	unhealthy := r.restore(ctx, t)
 	switch {
 	case !t.RolledBack():
-		return Degraded, errEtcdPinned
+		return lifecycle.Degraded, errEtcdPinned
 	case unhealthy == nil:
 		return r.close(t)
 	case ctx.Err() != nil:

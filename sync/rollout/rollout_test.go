@@ -11,13 +11,13 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func TestAGoodRevisionIsConfirmedAndStamped(t *testing.T) {
 	m := newMachine(t)
 	next := revision("c1", "etcd=etcd:1", "kube-apiserver=api:1")
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Error(got)
 	}
@@ -27,12 +27,12 @@ func TestAGoodRevisionIsConfirmedAndStamped(t *testing.T) {
 	if state := m.History.State(); state.Confirmed.Commit != "c1" || state.InProgress != nil {
 		t.Errorf("state %+v", state)
 	}
-	m.apply(next, rollout.Unchanged)
+	m.apply(next, lifecycle.Unchanged)
 }
 
 func TestPodsChangeOneAtATimeInTheOrderOfTheirWaves(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "web=web:1", "old=old:1"), rollout.Confirmed)
+	m.apply(revision("c1", "web=web:1", "old=old:1"), lifecycle.Confirmed)
 	var looks []string
 	m.judge = func(_ context.Context, want health.Want) error {
 		var gone []string
@@ -42,7 +42,7 @@ func TestPodsChangeOneAtATimeInTheOrderOfTheirWaves(t *testing.T) {
 		looks = append(looks, fmt.Sprintf("%s / %d wanted, gone %v", m.files(), len(want.Running), gone))
 		return nil
 	}
-	m.apply(revision("c2", "web=web:1", "kube-scheduler=s:1", "kube-apiserver=api:1", "etcd=etcd:1", "a=a:1"), rollout.Confirmed)
+	m.apply(revision("c2", "web=web:1", "kube-scheduler=s:1", "kube-apiserver=api:1", "etcd=etcd:1", "a=a:1"), lifecycle.Confirmed)
 	want := []string{
 		"etcd.yaml=etcd:1 old.yaml=old:1 web.yaml=web:1 / 1 wanted, gone []",
 		"etcd.yaml=etcd:1 kube-apiserver.yaml=api:1 old.yaml=old:1 web.yaml=web:1 / 2 wanted, gone []",
@@ -57,13 +57,13 @@ func TestPodsChangeOneAtATimeInTheOrderOfTheirWaves(t *testing.T) {
 
 func TestPodsOfLaterWavesAreNotJudgedBeforeTheirTime(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "kube-apiserver=api:1", "kube-scheduler=s:1"), rollout.Confirmed)
+	m.apply(revision("c1", "kube-apiserver=api:1", "kube-scheduler=s:1"), lifecycle.Confirmed)
 	var looks []int
 	m.judge = func(_ context.Context, want health.Want) error {
 		looks = append(looks, len(want.Running))
 		return nil
 	}
-	m.apply(revision("c2", "kube-apiserver=api:2", "kube-scheduler=s:1"), rollout.Confirmed)
+	m.apply(revision("c2", "kube-apiserver=api:2", "kube-scheduler=s:1"), lifecycle.Confirmed)
 	if !slices.Equal(looks, []int{1, 2}) { // the scheduler exits while the API server is away, and must not be blamed on it
 		t.Errorf("looked at %v Pods", looks)
 	}
@@ -71,62 +71,62 @@ func TestPodsOfLaterWavesAreNotJudgedBeforeTheirTime(t *testing.T) {
 
 func TestABadRevisionIsRolledBackAndNotTriedAgain(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	before := m.read("kube-apiserver.yaml").Stamp.Attempt
 	m.judge = unhealthyWith("api:bad")
 	bad := revision("c2", "etcd=etcd:2", "kube-apiserver=api:bad", "new=new:1")
-	m.apply(bad, rollout.RolledBack)
+	m.apply(bad, lifecycle.RolledBack)
 	if got := m.files(); got != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Error(got)
 	}
 	if after := m.read("kube-apiserver.yaml").Stamp.Attempt; after <= before {
 		t.Errorf("attempt %d after %d: the kubelet would see a UID that it has seen before", after, before)
 	}
-	err := m.apply(bad, rollout.Refused)
+	err := m.apply(bad, lifecycle.Refused)
 	if !strings.Contains(err.Error(), "api:bad does not start") {
 		t.Errorf("the refusal does not give the reason: %v", err)
 	}
 	if got := m.History.State().Confirmed.Commit; got != "c1" {
 		t.Errorf("confirmed %s", got)
 	}
-	m.apply(revision("c3", "etcd=etcd:2", "kube-apiserver=api:2"), rollout.Confirmed)
+	m.apply(revision("c3", "etcd=etcd:2", "kube-apiserver=api:2"), lifecycle.Confirmed)
 }
 
 func TestIfTheOldRevisionIsUnhealthyTooTheNewOneIsNotBlamed(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	unhealthy := &health.UnhealthyError{Reason: "the disk is slow"}
 	m.judge = func(context.Context, health.Want) error { return unhealthy }
 	next := revision("c2", "etcd=etcd:2")
-	m.apply(next, rollout.Degraded)
+	m.apply(next, lifecycle.Degraded)
 	if got := m.files(); got != "etcd.yaml=etcd:1" {
 		t.Error(got)
 	}
 	if state := m.History.State(); state.Phase() != "Degraded" || len(state.Rejected) != 0 {
 		t.Errorf("state %+v", state)
 	}
-	m.apply(next, rollout.Degraded) // nothing new to try
+	m.apply(next, lifecycle.Degraded) // nothing new to try
 	m.judge = func(context.Context, health.Want) error { return nil }
-	if outcome, _ := m.Resume(t.Context()); outcome != rollout.RolledBack {
+	if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Errorf("outcome %s once the node is healthy again", outcome)
 	}
 	if state := m.History.State(); len(state.Rejected) != 0 || state.InProgress != nil {
 		t.Errorf("state %+v", state)
 	}
-	m.apply(next, rollout.Refused) // not at once: each try is an outage
+	m.apply(next, lifecycle.Refused) // not at once: each try is an outage
 }
 
 func TestAFixReplacesAChangeThatLeftTheNodeDegraded(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	m.judge = func(_ context.Context, want health.Want) error {
 		if image(want.Running[0]) == "etcd:3" {
 			return nil
 		}
 		return errors.New("unhealthy")
 	}
-	m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), rollout.Degraded)
-	m.apply(revision("c3", "etcd=etcd:3"), rollout.Confirmed)
+	m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), lifecycle.Degraded)
+	m.apply(revision("c3", "etcd=etcd:3"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:3" {
 		t.Error(got)
 	}
@@ -136,19 +136,19 @@ func TestTheFirstRevisionOfAnEmptyNodeStaysAndAFixCleansUpAfterIt(t *testing.T) 
 	m := newMachine(t)
 	m.judge = unhealthyWith("etcd:bad")
 	first := revision("c1", "etcd=etcd:bad", "web=web:1")
-	m.apply(first, rollout.Degraded)
+	m.apply(first, lifecycle.Degraded)
 	if got := m.files(); got != "etcd.yaml=etcd:bad" {
 		t.Errorf("the folder has %q: nothing should be removed, and web comes after etcd", got)
 	}
 	m.judge = unhealthyWith("no image")
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed || err != nil {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed || err != nil {
 		t.Errorf("%s, %v once it is healthy", outcome, err)
 	}
 
 	m = newMachine(t)
 	m.judge = unhealthyWith("web:bad")
-	m.apply(revision("c1", "etcd=etcd:1", "web=web:bad"), rollout.Degraded)
-	m.apply(revision("c2", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "web=web:bad"), lifecycle.Degraded)
+	m.apply(revision("c2", "etcd=etcd:1"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1" {
 		t.Errorf("the folder has %q, also what the replaced revision left", got)
 	}
@@ -161,15 +161,15 @@ func TestManifestsThatWereInPlaceAreAdoptedAndLeftAloneIfEqual(t *testing.T) {
 	m.write("haproxy.yaml", pod("haproxy", "haproxy:1"))
 	before := m.stat("etcd.yaml")
 	m.judge = unhealthyWith("api:bad")
-	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:bad"), rollout.RolledBack)
+	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:bad"), lifecycle.RolledBack)
 	if got := m.files(); got != "etcd.yaml=etcd:1 haproxy.yaml=haproxy:1 kube-apiserver.yaml=api:1" {
 		t.Error(got)
 	}
-	m.apply(revision("c2", "etcd=etcd:1", "kube-apiserver=api:2"), rollout.Confirmed)
+	m.apply(revision("c2", "etcd=etcd:1", "kube-apiserver=api:2"), lifecycle.Confirmed)
 	if !os.SameFile(before, m.stat("etcd.yaml")) {
 		t.Error("an equal Pod was written again, so it restarted")
 	}
-	m.apply(revision("c3", "kube-apiserver=api:2"), rollout.Confirmed) // what was adopted is ours by now; the rest never is
+	m.apply(revision("c3", "kube-apiserver=api:2"), lifecycle.Confirmed) // what was adopted is ours by now; the rest never is
 	if got := m.files(); got != "haproxy.yaml=haproxy:1 kube-apiserver.yaml=api:2" {
 		t.Error(got)
 	}
@@ -189,7 +189,7 @@ func TestAForeignFileThatDefinesAPodOfOursStopsTheSync(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			m.write(file, pod("etcd", "etcd:0"))
-			err := m.apply(revision("c1", "etcd=etcd:1"), rollout.Refused)
+			err := m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Refused)
 			if !strings.Contains(err.Error(), filepath.Join(m.dir, file)) || m.files() != file+"=etcd:0" {
 				t.Errorf("%v; the folder has %s", err, m.files())
 			}
@@ -199,12 +199,12 @@ func TestAForeignFileThatDefinesAPodOfOursStopsTheSync(t *testing.T) {
 
 func TestNothingIsBegunWhileHealthCannotBeChecked(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	m.answers = func(context.Context) error { return errors.New("the kubelet does not answer") }
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Refused)
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Refused)
 	m.answers = func(context.Context) error { return fmt.Errorf("ask: %w", health.ErrInitialising) }
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Refused) // the kubelet would not stop the old Pod
-	m.apply(revision("c3", "etcd=etcd:1", "kube-apiserver=api:1"), rollout.Confirmed)
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Refused) // the kubelet would not stop the old Pod
+	m.apply(revision("c3", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Error(got)
 	}
@@ -212,8 +212,8 @@ func TestNothingIsBegunWhileHealthCannotBeChecked(t *testing.T) {
 
 func TestACommitThatChangesNothingHereIsNoted(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
-	m.apply(revision("c2", "etcd=etcd:1"), rollout.Unchanged)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
+	m.apply(revision("c2", "etcd=etcd:1"), lifecycle.Unchanged)
 	if got := m.History.State().Confirmed.Commit; got != "c2" {
 		t.Errorf("confirmed commit %s", got)
 	}
@@ -222,12 +222,12 @@ func TestACommitThatChangesNothingHereIsNoted(t *testing.T) {
 func TestAnEditByHandIsPutRight(t *testing.T) {
 	m := newMachine(t)
 	next := revision("c1", "etcd=etcd:1", "web=web:1")
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	m.write("etcd.yaml", "not yaml: [")
 	if err := os.Remove(filepath.Join(m.dir, "web.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 web.yaml=web:1" {
 		t.Error(got)
 	}

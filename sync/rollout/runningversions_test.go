@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
@@ -22,20 +23,20 @@ func (n versionedNode) APIServerVersion(context.Context, render.Manifest) (strin
 func TestRollout_AsksPinnedComponentsForTheirVersions(t *testing.T) {
 	t.Run("etcd", func(t *testing.T) {
 		m := newMachine(t)
-		m.apply(revision("c1", "etcd=etcd@sha256:01"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd=etcd@sha256:01"), lifecycle.Confirmed)
 		m.Etcd = (&member{}).hooks()
 		m.Etcd.RunningVersion = func(context.Context, render.Manifest) (string, error) { return "3.7.3", nil }
 		next := revision("c2", "etcd="+etcd36)
-		has(t, m.apply(next, rollout.Refused), "EtcdVersion: kube-system/etcd 3.7.3 -> 3.6.16")
+		has(t, m.apply(next, lifecycle.Refused), "EtcdVersion: kube-system/etcd 3.7.3 -> 3.6.16")
 
 		m.Etcd.RunningVersion = func(context.Context, render.Manifest) (string, error) { return "", errors.New("connection refused") }
-		m.apply(next, rollout.Confirmed)
+		m.apply(next, lifecycle.Confirmed)
 	})
 	t.Run("the API server", func(t *testing.T) {
 		m := newMachine(t)
 		m.Node = versionedNode{m.Node, "v1.36.5"}
-		m.apply(revision("c1", "kube-apiserver=api@sha256:01"), rollout.Confirmed)
-		has(t, m.apply(revision("c2", "kube-apiserver="+api38), rollout.Refused), "VersionSkew: kube-system/kube-apiserver 1.36.5 -> 1.38.0")
-		m.apply(revision("c3", "kube-apiserver=api@sha256:02"), rollout.Confirmed)
+		m.apply(revision("c1", "kube-apiserver=api@sha256:01"), lifecycle.Confirmed)
+		has(t, m.apply(revision("c2", "kube-apiserver="+api38), lifecycle.Refused), "VersionSkew: kube-system/kube-apiserver 1.36.5 -> 1.38.0")
+		m.apply(revision("c3", "kube-apiserver=api@sha256:02"), lifecycle.Confirmed)
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -42,7 +43,7 @@ var notNow = &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: "node 
 func TestANodeThatHasToWaitForItsSlotIsLeftAsItIs(t *testing.T) {
 	m := newMachine(t)
 	o := m.among()
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	next := revision("c2", "etcd=etcd:2")
 	state := func() string {
 		data, err := os.ReadFile(filepath.Join(m.state, "state.json"))
@@ -53,9 +54,9 @@ func TestANodeThatHasToWaitForItsSlotIsLeftAsItIs(t *testing.T) {
 	}
 	before := state()
 	for _, c := range []struct {
-		outcome rollout.Outcome
+		outcome lifecycle.Outcome
 		answer  error
-	}{{rollout.Held, notNow}, {rollout.Refused, errors.New("node b has blocked it")}} {
+	}{{lifecycle.Held, notNow}, {lifecycle.Refused, errors.New("node b has blocked it")}} {
 		o.answer = c.answer
 		if err := m.apply(next, c.outcome); !errors.Is(err, c.answer) {
 			t.Errorf("the reason is not told: %v", err)
@@ -65,7 +66,7 @@ func TestANodeThatHasToWaitForItsSlotIsLeftAsItIs(t *testing.T) {
 			t.Errorf("%s, and something is written", c.outcome)
 		}
 	}
-	if err := m.apply(next, rollout.Refused); !errors.Is(err, o.answer) {
+	if err := m.apply(next, lifecycle.Refused); !errors.Is(err, o.answer) {
 		t.Errorf("the reason is not told again: %v", err)
 	}
 	o.were(t, "") // a refusal stands for a while
@@ -73,13 +74,13 @@ func TestANodeThatHasToWaitForItsSlotIsLeftAsItIs(t *testing.T) {
 	if _, err := m.Retry(nil); err != nil {
 		t.Fatal(err)
 	}
-	m.apply(next, rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	o.were(t, "c2")
 }
 
 func TestWhatNeedsNoSlot(t *testing.T) {
 	running := func(m *machine) *others {
-		m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 		o := m.among()
 		o.answer = notNow
 		return o
@@ -88,7 +89,7 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		m := newMachine(t)
 		o := m.among()
 		o.answer = notNow
-		m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 		o.were(t, "")
 	})
 	t.Run("but one on which manifests were found is", func(t *testing.T) {
@@ -96,11 +97,11 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		o := m.among()
 		o.answer = notNow
 		m.write("etcd.yaml", pod("etcd", "found:1"))
-		m.apply(revision("c1", "etcd=etcd:1"), rollout.Held) //nolint:errcheck // the outcome tells
+		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Held) //nolint:errcheck // the outcome tells
 		o.were(t, "c1")
 	})
 	t.Run("and so is one that has an API server, whatever the revision names", func(t *testing.T) {
-		for found, outcome := range map[string]rollout.Outcome{"kube-apiserver": rollout.Held, "kube-vip": rollout.Confirmed} {
+		for found, outcome := range map[string]lifecycle.Outcome{"kube-apiserver": lifecycle.Held, "kube-vip": lifecycle.Confirmed} {
 			m := newMachine(t)
 			m.among().answer = notNow
 			m.write(found+".yaml", pod(found, found+":1"))
@@ -110,18 +111,18 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 	t.Run("a commit that changes nothing here", func(t *testing.T) {
 		m := newMachine(t)
 		o := running(m)
-		m.apply(revision("c2", "etcd=etcd:1"), rollout.Unchanged) //nolint:errcheck // the outcome tells
+		m.apply(revision("c2", "etcd=etcd:1"), lifecycle.Unchanged) //nolint:errcheck // the outcome tells
 		o.were(t, "")
 	})
 	t.Run("a change by hand", func(t *testing.T) {
 		m := newMachine(t)
 		o := running(m)
-		for _, heal := range []func() (rollout.Outcome, error){
-			func() (rollout.Outcome, error) { return m.Heal(t.Context()) },
-			func() (rollout.Outcome, error) { return m.Apply(t.Context(), revision("c1", "etcd=etcd:1")) },
+		for _, heal := range []func() (lifecycle.Outcome, error){
+			func() (lifecycle.Outcome, error) { return m.Heal(t.Context()) },
+			func() (lifecycle.Outcome, error) { return m.Apply(t.Context(), revision("c1", "etcd=etcd:1")) },
 		} {
 			m.write("etcd.yaml", pod("etcd", "edited:1"))
-			if outcome, err := heal(); outcome != rollout.Confirmed || m.files() != "etcd.yaml=etcd:1" {
+			if outcome, err := heal(); outcome != lifecycle.Confirmed || m.files() != "etcd.yaml=etcd:1" {
 				t.Errorf("%s, %v: %s", outcome, err, m.files())
 			}
 		}
@@ -132,7 +133,7 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		o := running(m)
 		o.answer = nil
 		m.judge = unhealthyWith("etcd:2")
-		m.apply(revision("c2", "etcd=etcd:2"), rollout.RolledBack) //nolint:errcheck // the outcome tells
+		m.apply(revision("c2", "etcd=etcd:2"), lifecycle.RolledBack) //nolint:errcheck // the outcome tells
 		o.were(t, "c2")
 	})
 	t.Run("what an earlier start began", func(t *testing.T) {
@@ -141,7 +142,7 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		o.answer = nil
 		ctx, cancel := context.WithCancel(t.Context())
 		m.judge = func(context.Context, health.Want) error { cancel(); return context.Canceled }
-		if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != rollout.Interrupted {
+		if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != lifecycle.Interrupted {
 			t.Fatal(outcome, err)
 		}
 		m.stop()
@@ -149,7 +150,7 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		m.start()
 		o = m.among()
 		o.answer = notNow
-		if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed {
+		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 			t.Error(outcome, err)
 		}
 		o.were(t, "")
@@ -159,11 +160,11 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		o := running(m)
 		o.answer = nil
 		m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
-		m.apply(revision("c2", "etcd=etcd:2"), rollout.Degraded) //nolint:errcheck // the outcome tells
+		m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
 		o.were(t, "c2")
 		o.answer = notNow
 		m.judge = func(context.Context, health.Want) error { return nil }
-		m.apply(revision("c3", "etcd=etcd:3"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+		m.apply(revision("c3", "etcd=etcd:3"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 		o.were(t, "")
 	})
 	t.Run("an operator's rollback", func(t *testing.T) {
@@ -171,15 +172,15 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		o := running(m)
 		next := revision("c2", "etcd=etcd:2")
 		m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: next.Digest} })
-		m.apply(next, rollout.Confirmed) //nolint:errcheck // the outcome tells
+		m.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 		o.were(t, "")
 	})
 	t.Run("one that waits for something else", func(t *testing.T) {
 		m := newMachine(t)
 		o := running(m)
-		m.apply(opensIn(t, 5, revision("c2", "etcd=etcd:2")), rollout.Held) //nolint:errcheck // the outcome tells
+		m.apply(opensIn(t, 5, revision("c2", "etcd=etcd:2")), lifecycle.Held) //nolint:errcheck // the outcome tells
 		m.hold(holdNode)
-		m.apply(revision("c2", "etcd=etcd:2"), rollout.Held) //nolint:errcheck // the outcome tells
+		m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Held) //nolint:errcheck // the outcome tells
 		o.were(t, "")
 	})
 }
@@ -187,7 +188,7 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 // While images are pulled, which may take an hour, others are not to wait; and once the slot is acquired nothing may come between.
 func TestASlotIsAskedForWhenAllElseIsThere(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	var steps []string
 	m.Images = func(context.Context, render.Manifests) error { steps = append(steps, "pull"); return nil }
 	m.Acquire = func(context.Context, state.Revision, bool) error {
@@ -198,12 +199,12 @@ func TestASlotIsAskedForWhenAllElseIsThere(t *testing.T) {
 		return nil
 	}
 	m.judge = func(context.Context, health.Want) error { steps = append(steps, "observe"); return nil }
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	if got := strings.Join(steps, " "); !strings.HasPrefix(got, "pull slot observe") {
 		t.Error(got)
 	}
 	steps, m.Images = nil, func(context.Context, render.Manifests) error { return errors.New("no such image") }
-	m.apply(revision("c3", "etcd=etcd:3"), rollout.Refused) //nolint:errcheck // the outcome tells
+	m.apply(revision("c3", "etcd=etcd:3"), lifecycle.Refused) //nolint:errcheck // the outcome tells
 	if len(steps) > 0 {
 		t.Errorf("a slot is acquired for what cannot be run: %v", steps)
 	}
@@ -213,10 +214,10 @@ func TestAnAgentThatIsStoppedWhileItAsksForASlotBeginsNothing(t *testing.T) {
 	for name, answer := range map[string]error{"it was given": nil, "it was not given": notNow, "there was no answer": context.Canceled} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
-			m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed) //nolint:errcheck // the outcome tells
+			m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 			ctx, cancel := context.WithCancel(t.Context())
 			m.Acquire = func(context.Context, state.Revision, bool) error { cancel(); return answer }
-			if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != rollout.Failed || !errors.Is(err, context.Canceled) {
+			if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != lifecycle.Failed || !errors.Is(err, context.Canceled) {
 				t.Errorf("%s, %v", outcome, err)
 			}
 			if m.files() != "etcd.yaml=etcd:1" || m.History.State().InProgress != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
@@ -76,16 +77,16 @@ func TestAStandInIsReadyAndNotInPlace(t *testing.T) {
 		return nil
 	}
 	next := withDNS(t, "c1", "dns:1", standsIn)
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	if got := m.files(); got != "other.yaml=o:1" || strings.Join(pulled, " ") != "o:1 dns:1" || slices.Contains(judged, "dns") {
 		t.Errorf("in place %s, pulled %v, judged %v", got, pulled, judged)
 	}
-	m.apply(next, rollout.Unchanged)
+	m.apply(next, lifecycle.Unchanged)
 	if drift, err := m.Drift(t.Context()); err != nil || len(drift.Changes) > 0 {
 		t.Errorf("drift %v, %v", drift, err)
 	}
 	pulled = nil
-	m.apply(withDNS(t, "c2", "dns:2", standsIn), rollout.Confirmed)
+	m.apply(withDNS(t, "c2", "dns:2", standsIn), lifecycle.Confirmed)
 	if got := m.files(); got != "other.yaml=o:1" || strings.Join(pulled, " ") != "dns:2" {
 		t.Errorf("in place %s, pulled %v", got, pulled)
 	}
@@ -101,7 +102,7 @@ func TestAStandInStartsWithItsFiles(t *testing.T) {
 		file := filepath.Join(root, folder.Digest(), "Corefile")
 		next := withDNS(t, "c1", "dns:1", fmt.Sprintf("  annotations: {perch/stands-in-for: app=dns, %s: %q}\n# %s\n", configmap.Annotation, folder.Digest(), folder.Path()))
 		next.Manifests[0].Volumes = []configmap.Folder{folder}
-		m.apply(next, rollout.Confirmed)
+		m.apply(next, lifecycle.Confirmed)
 		if _, err := os.Stat(file); err != nil {
 			t.Error(err)
 		}
@@ -134,7 +135,7 @@ func (m *machine) look(want string) []state.StandIn {
 func TestAStandInDoesNotWaitForAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, facts := standsInFor(t)
-		m.apply(withDNS(t, "c1", "dns:1", standsIn), rollout.Confirmed)
+		m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Confirmed)
 		defer func() { durable.Fault = nil }()
 		m.judge = func(context.Context, health.Want) error {
 			durable.Fault = func(path string) error {
@@ -148,7 +149,7 @@ func TestAStandInDoesNotWaitForAFullDisk(t *testing.T) {
 		next := withDNS(t, "c2", "dns:1", standsIn)
 		next.Manifests[1] = manifestOf(t, "other.yaml", pod("other", "o:2"))
 		next.Digest = next.Manifests.Digest()
-		m.apply(next, rollout.Interrupted)
+		m.apply(next, lifecycle.Interrupted)
 		facts.Away = true
 		for range 3 {
 			m.look("other.yaml=o:2")
@@ -162,7 +163,7 @@ func TestAStandInRunsWhileTheNormalPodCannot(t *testing.T) {
 		const rests, runs = "other.yaml=o:1", "dns.yaml=dns:1 other.yaml=o:1"
 		m, facts := standsInFor(t)
 		next := withDNS(t, "c1", "dns:1", standsIn)
-		m.apply(next, rollout.Confirmed)
+		m.apply(next, lifecycle.Confirmed)
 		facts.Kept = true
 		m.look(rests)
 		*facts = standin.Facts{Away: true}
@@ -179,7 +180,7 @@ func TestAStandInRunsWhileTheNormalPodCannot(t *testing.T) {
 		if drift, err := m.Drift(t.Context()); err != nil || len(drift.Changes) > 0 || len(drift.Foreign) > 0 {
 			t.Errorf("drift %v, %v", drift, err)
 		}
-		m.apply(next, rollout.Unchanged)
+		m.apply(next, lifecycle.Unchanged)
 		facts.Away = false // what answers may be the stand-in
 		m.look(runs)
 		facts.Kept = true
@@ -191,9 +192,9 @@ func TestAStandInRunsWhileTheNormalPodCannot(t *testing.T) {
 		if second := m.read("dns.yaml").Stamp.Attempt; second <= first {
 			t.Errorf("attempt %d after %d: the kubelet would know the Pod's UID", second, first)
 		}
-		m.apply(withDNS(t, "c2", "dns:2", standsIn), rollout.Confirmed) // it is mended while it runs
+		m.apply(withDNS(t, "c2", "dns:2", standsIn), lifecycle.Confirmed) // it is mended while it runs
 		m.look("dns.yaml=dns:2 other.yaml=o:1")
-		m.apply(revision("c3", "other=o:1"), rollout.Confirmed)
+		m.apply(revision("c3", "other=o:1"), lifecycle.Confirmed)
 		if now := m.look(rests); len(now) != 0 {
 			t.Errorf("%+v", now)
 		}
@@ -212,23 +213,23 @@ func TestAStaticPodBecomesAStandInAndBack(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			m, facts := standsInFor(t)
 			static, standIn := withDNS(t, "c1", "dns:1", ""), withDNS(t, "c2", "dns:1", c.annotations)
-			m.apply(static, rollout.Confirmed)
+			m.apply(static, lifecycle.Confirmed)
 			before := m.read("dns.yaml").Stamp
 			*facts = c.missing
 			var no *rollout.No
-			if err := m.apply(standIn, rollout.Held); !errors.As(err, &no) || no.For != rollout.ForStandIn || no.Again.IsZero() || m.read("dns.yaml").Stamp != before {
+			if err := m.apply(standIn, lifecycle.Held); !errors.As(err, &no) || no.For != rollout.ForStandIn || no.Again.IsZero() || m.read("dns.yaml").Stamp != before {
 				t.Errorf("it did not wait, or something has happened: %v", err)
 			}
 			*facts = c.there
-			m.apply(standIn, rollout.Confirmed)
+			m.apply(standIn, lifecycle.Confirmed)
 			if got := m.files(); got != "other.yaml=o:1" {
 				t.Error(got)
 			}
 			if !c.backBeside {
-				m.apply(static, rollout.Held)
+				m.apply(static, lifecycle.Held)
 				*facts = standin.Facts{}
 			}
-			m.apply(static, rollout.Confirmed)
+			m.apply(static, lifecycle.Confirmed)
 			if got := m.files(); got != "dns.yaml=dns:1 other.yaml=o:1" {
 				t.Error(got)
 			}
@@ -239,14 +240,14 @@ func TestAStaticPodBecomesAStandInAndBack(t *testing.T) {
 // The stand-in may have another name than the static Pod: its labels say which one it is for.
 func TestAStaticPodWaitsForTheNormalOneWhateverItsStandInIsCalled(t *testing.T) {
 	m, facts := standsInFor(t)
-	m.apply(withDNS(t, "c1", "dns:1", ""), rollout.Confirmed)
+	m.apply(withDNS(t, "c1", "dns:1", ""), lifecycle.Confirmed)
 	next := revision("c2", "other=o:1")
 	next.Manifests = append(next.Manifests, manifestOf(t, "dns-standin.yaml", strings.Replace(dns("dns:1", standsIn), "name: dns\n", "name: dns-standin\n", 1)))
 	next.Manifests.Sort()
 	next.Digest = next.Manifests.Digest()
-	m.apply(next, rollout.Held)
+	m.apply(next, lifecycle.Held)
 	facts.Kept = true
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	if got := m.files(); got != "other.yaml=o:1" {
 		t.Error(got)
 	}
@@ -255,9 +256,9 @@ func TestAStaticPodWaitsForTheNormalOneWhateverItsStandInIsCalled(t *testing.T) 
 // Nobody knows at that moment whether the normal Pod is there.
 func TestOnTheWayBackAStandInServesUntilTheNextLook(t *testing.T) {
 	m, facts := standsInFor(t)
-	m.apply(withDNS(t, "c1", "dns:1", standsIn), rollout.Confirmed)
+	m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Confirmed)
 	m.judge = unhealthyWith("dns:bad")
-	m.apply(withDNS(t, "c2", "dns:bad", ""), rollout.RolledBack)
+	m.apply(withDNS(t, "c2", "dns:bad", ""), lifecycle.RolledBack)
 	if got := m.files(); got != "dns.yaml=dns:1 other.yaml=o:1" {
 		t.Error(got)
 	}
@@ -272,16 +273,16 @@ func TestWhatPerchHasOnlyFoundIsNoStandInAtOnce(t *testing.T) {
 	m, facts := standsInFor(t)
 	facts.Kept = true
 	m.write("dns.yaml", dns("dns:1", ""))
-	if err := m.apply(withDNS(t, "c1", "dns:1", standsIn), rollout.Refused); !strings.Contains(err.Error(), "has only found") {
+	if err := m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Refused); !strings.Contains(err.Error(), "has only found") {
 		t.Error(err)
 	}
-	m.apply(withDNS(t, "c2", "dns:1", ""), rollout.Confirmed)
-	m.apply(withDNS(t, "c3", "dns:1", standsIn), rollout.Confirmed)
+	m.apply(withDNS(t, "c2", "dns:1", ""), lifecycle.Confirmed)
+	m.apply(withDNS(t, "c3", "dns:1", standsIn), lifecycle.Confirmed)
 }
 
 func TestWhereNobodyLooksThereAreNoStandIns(t *testing.T) {
 	m := newMachine(t)
-	if err := m.apply(withDNS(t, "c1", "dns:1", standsIn), rollout.Refused); !strings.Contains(err.Error(), "health.mode") {
+	if err := m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Refused); !strings.Contains(err.Error(), "health.mode") {
 		t.Error(err)
 	}
 }
@@ -300,7 +301,7 @@ func TestNoStandInStartsWhereAnOperatorWorksByHand(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, facts := standsInFor(t)
-				m.apply(withDNS(t, "c1", "dns:1", standsIn), rollout.Confirmed)
+				m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Confirmed)
 				m.hold(func(holds *state.Holds) { *holds = c.holds })
 				facts.Away = true
 				for range 5 {
@@ -324,11 +325,11 @@ func TestAStandInAndTheNormalPodDoNotWriteToOneFolder(t *testing.T) {
 	next.Manifests.Sort()
 	next.Digest = next.Manifests.Digest()
 	facts.Kept, facts.Shares = true, "/var/lib/dns"
-	if err := m.apply(next, rollout.Refused); !strings.Contains(err.Error(), "writes to /var/lib/dns") {
+	if err := m.apply(next, lifecycle.Refused); !strings.Contains(err.Error(), "writes to /var/lib/dns") {
 		t.Error(err)
 	}
 	facts.Shares = ""
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	facts.Shares = "/var/lib/dns" // the normal Pod has changed
 	if now := m.StandIn(t.Context()); len(now) != 1 || !strings.Contains(now[0].Problem, "writes to /var/lib/dns") {
 		t.Errorf("%+v", now)
@@ -344,7 +345,7 @@ func TestAStopOnTheWayToAStandInIsFinishedByTheNextStart(t *testing.T) {
 				return standin.Facts{Kept: true}, nil
 			}
 			m.NormalPods = there
-			m.apply(withDNS(t, "c1", "dns:1", ""), rollout.Confirmed)
+			m.apply(withDNS(t, "c1", "dns:1", ""), lifecycle.Confirmed)
 			next := revision("c2", "other="+image)
 			next.Manifests = append(next.Manifests, manifestOf(t, "dns.yaml", dns("dns:1", standsIn)))
 			next.Manifests.Sort()
@@ -366,9 +367,9 @@ func TestAStopOnTheWayToAStandInIsFinishedByTheNextStart(t *testing.T) {
 			m.stop()
 			m.start()
 			m.NormalPods, m.judge = there, unhealthyWith("o:bad")
-			wantOutcome, wantFiles := rollout.Confirmed, "other.yaml=o:2"
+			wantOutcome, wantFiles := lifecycle.Confirmed, "other.yaml=o:2"
 			if image == "o:bad" {
-				wantOutcome, wantFiles = rollout.RolledBack, "dns.yaml=dns:1 other.yaml=o:1"
+				wantOutcome, wantFiles = lifecycle.RolledBack, "dns.yaml=dns:1 other.yaml=o:1"
 			}
 			if outcome, err := m.Resume(t.Context()); outcome != wantOutcome || m.files() != wantFiles {
 				t.Fatalf("%s, stopped at look %d: %s, %v; in place %s", image, stopAt, outcome, err, m.files())

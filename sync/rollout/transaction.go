@@ -6,6 +6,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -110,7 +111,7 @@ func (r *Rollout) restage(next state.Revision) error {
 
 // stillOpen returns why a revision cannot replace the change in progress. Any revision can but the two ends of that change. Its target can after the
 // back-off, since it is not known to be to blame.
-func (r *Rollout) stillOpen(next state.Revision) (Outcome, error) {
+func (r *Rollout) stillOpen(next state.Revision) (lifecycle.Outcome, error) {
 	stored, change := r.History.State(), r.inProgress()
 	if change == nil {
 		return "", nil
@@ -119,17 +120,17 @@ func (r *Rollout) stillOpen(next state.Revision) (Outcome, error) {
 	mayAgain := stored.Deferred.Has(next.Digest) && stored.Deferral(next.Digest, now()) == nil // it has backed off for long enough
 	switch {
 	case change.Problem() == "" && tried && change.RolledBack(): // the disk has kept it from being finished
-		return Failed, fmt.Errorf("revision %s is still being rolled back, and the next sync goes on with that. What was wrong: %s", change.To.Short(), change.Back.Reason)
+		return lifecycle.Failed, fmt.Errorf("revision %s is still being rolled back, and the next sync goes on with that. What was wrong: %s", change.To.Short(), change.Back.Reason)
 	case change.Problem() == "", !tried && !returned, tried && change.RolledBack() && mayAgain:
 		return "", nil
 	}
 	if err := r.leftAlone(*change); err != nil { // a fix would wait, too
-		return Degraded, err
+		return lifecycle.Degraded, err
 	}
 	if tried {
-		return Degraded, fmt.Errorf("revision %s was tried and the node is still unhealthy; push a fix. What is wrong: %s", change.To.Short(), change.Problem())
+		return lifecycle.Degraded, fmt.Errorf("revision %s was tried and the node is still unhealthy; push a fix. What is wrong: %s", change.To.Short(), change.Problem())
 	}
-	return Degraded, fmt.Errorf("revision %s is back in place and the node is still unhealthy; push a fix. What is wrong: %s", change.From.Short(), change.Problem())
+	return lifecycle.Degraded, fmt.Errorf("revision %s is back in place and the node is still unhealthy; push a fix. What is wrong: %s", change.From.Short(), change.Problem())
 }
 
 // leftAlone returns why perch does not touch a degraded node, or nil. While the node is held, an operator repairs it by hand, and writing files would

@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -39,26 +40,26 @@ func TestAVersionThatSomebodyHasChangedStays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			next := revision("c1", c.pod+"="+c.from)
-			m.apply(next, rollout.Confirmed)
+			m.apply(next, lifecycle.Confirmed)
 			m.write(c.pod+".yaml", pod(c.pod, c.to))
 			if found, err := m.Drift(t.Context()); err != nil || len(found.Changes) != 1 || len(found.Versions) == 1 == c.healed {
 				t.Errorf("reported is %+v, %v", found, err)
 			}
 			if c.healed {
-				if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed || m.files() != c.pod+".yaml="+c.from {
+				if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || m.files() != c.pod+".yaml="+c.from {
 					t.Errorf("%s, %v: the folder holds %s", outcome, err, m.files())
 				}
 				return
 			}
 			for _, look := range []func(){
-				func() { m.apply(next, rollout.Unchanged) },
+				func() { m.apply(next, lifecycle.Unchanged) },
 				func() { m.stop(); m.start() },
-				func() { m.apply(next, rollout.Unchanged) },
-				func() { m.apply(revision("c2", c.pod+"="+c.from), rollout.Unchanged) }, // a commit that changes nothing here
+				func() { m.apply(next, lifecycle.Unchanged) },
+				func() { m.apply(revision("c2", c.pod+"="+c.from), lifecycle.Unchanged) }, // a commit that changes nothing here
 			} {
 				look()
 				outcome, err := m.Heal(t.Context())
-				if outcome != rollout.Unchanged || err != nil || m.files() != c.pod+".yaml="+c.to {
+				if outcome != lifecycle.Unchanged || err != nil || m.files() != c.pod+".yaml="+c.to {
 					t.Fatalf("%s, %v: the folder holds %s", outcome, err, m.files())
 				}
 			}
@@ -71,7 +72,7 @@ func TestAVersionThatSomebodyHasChangedStays(t *testing.T) {
 
 func TestAllElseIsPutRightBesideAVersion(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36, "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36, "web=web:1"), lifecycle.Confirmed)
 	upgraded := func() {
 		m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 		m.write("etcd.yaml", pod("etcd", etcd36)+"  priority: 1\n")
@@ -84,15 +85,15 @@ func TestAllElseIsPutRightBesideAVersion(t *testing.T) {
 		}
 	}
 	upgraded()
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed || err != nil {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || err != nil {
 		t.Errorf("%s %v", outcome, err)
 	}
 	want("healed,")
 	upgraded()
-	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36, "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36, "web=web:1"), lifecycle.Confirmed)
 	want("synced,")
 	upgraded()
-	m.apply(revision("c2", "etcd="+etcd36, "kube-apiserver="+api36, "web=web:3"), rollout.Confirmed)
+	m.apply(revision("c2", "etcd="+etcd36, "kube-apiserver="+api36, "web=web:3"), lifecycle.Confirmed)
 	want("while a commit waits,")
 }
 
@@ -110,17 +111,17 @@ func TestACommitGoesOnOnceItNamesWhatWasUpgraded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
-			m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36), rollout.Confirmed)
+			m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36), lifecycle.Confirmed)
 			m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 			next := revision("c2", "etcd="+etcd36, "kube-apiserver="+c.next, "web=web:1")
 			if !c.waits {
-				m.apply(next, rollout.Confirmed)
+				m.apply(next, lifecycle.Confirmed)
 				if got := image(m.read("kube-apiserver.yaml")); got != c.next {
 					t.Errorf("in place is %s", got)
 				}
 				return
 			}
-			err := m.apply(next, rollout.Held)
+			err := m.apply(next, lifecycle.Held)
 			var waits *rollout.No
 			if !errors.As(err, &waits) || waits.For != rollout.ForVersion || !strings.Contains(err.Error(), "version 1.37.2 now, not version 1.36.3") ||
 				!strings.Contains(err.Error(), "perch init --into") || !strings.Contains(err.Error(), "perch sync --put-back") {
@@ -130,7 +131,7 @@ func TestACommitGoesOnOnceItNamesWhatWasUpgraded(t *testing.T) {
 				t.Errorf("the folder holds %s", got)
 			}
 			m.PutsBack = true
-			m.apply(next, rollout.Confirmed)
+			m.apply(next, lifecycle.Confirmed)
 			if got := image(m.read("kube-apiserver.yaml")); got != c.next {
 				t.Errorf("put back, in place is %s", got)
 			}
@@ -141,15 +142,15 @@ func TestACommitGoesOnOnceItNamesWhatWasUpgraded(t *testing.T) {
 // A commit that does not get healthy returns to what was upgraded, and not to what ran before that.
 func TestABadCommitReturnsToWhatWasUpgraded(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "kube-apiserver="+api36), rollout.Confirmed)
+	m.apply(revision("c1", "kube-apiserver="+api36), lifecycle.Confirmed)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 	const bad = "r/kube-apiserver:v1.37.3"
 	m.judge = unhealthyWith(bad)
-	m.apply(revision("c2", "kube-apiserver="+bad), rollout.RolledBack)
+	m.apply(revision("c2", "kube-apiserver="+bad), lifecycle.RolledBack)
 	if got := image(m.read("kube-apiserver.yaml")); got != api37 {
 		t.Errorf("in place is %s", got)
 	}
-	m.apply(revision("c1", "kube-apiserver="+api36), rollout.Unchanged)
+	m.apply(revision("c1", "kube-apiserver="+api36), lifecycle.Unchanged)
 	if got := image(m.read("kube-apiserver.yaml")); got != api37 {
 		t.Errorf("after a revert, in place is %s", got)
 	}
@@ -158,14 +159,14 @@ func TestABadCommitReturnsToWhatWasUpgraded(t *testing.T) {
 func TestAnOperatorCanHaveAnUpgradeUndone(t *testing.T) {
 	m := newMachine(t)
 	next := revision("c1", "etcd="+etcd36, "kube-apiserver="+api36)
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 	m.PutsBack, m.LeaveDrift = true, false
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Confirmed || err != nil || image(m.read("kube-apiserver.yaml")) != api36 { // Git may be away
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || err != nil || image(m.read("kube-apiserver.yaml")) != api36 { // Git may be away
 		t.Errorf("%s, %v: the folder holds %s", outcome, err, m.files())
 	}
 	m.write("etcd.yaml", pod("etcd", etcd37))
-	if err := m.apply(next, rollout.Refused); !strings.Contains(err.Error(), "EtcdVersion") || image(m.read("etcd.yaml")) != etcd37 {
+	if err := m.apply(next, lifecycle.Refused); !strings.Contains(err.Error(), "EtcdVersion") || image(m.read("etcd.yaml")) != etcd37 {
 		t.Errorf("an etcd on newer data: %v", err)
 	}
 }
@@ -189,7 +190,7 @@ func TestAChangeUnderWayReturnsToWhatWasUpgraded(t *testing.T) {
 	for _, when := range []string{"forward", "back", "degraded", "after a crash"} {
 		t.Run(when, func(t *testing.T) {
 			m := newMachine(t)
-			m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36, "kube-scheduler="+scheduler[""]), rollout.Confirmed)
+			m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36, "kube-scheduler="+scheduler[""]), lifecycle.Confirmed)
 			upgrade := func(context.Context, health.Want) error {
 				return m.upgrades("kube-apiserver="+api37, "kube-scheduler="+scheduler["upgraded"])
 			}
@@ -197,7 +198,7 @@ func TestAChangeUnderWayReturnsToWhatWasUpgraded(t *testing.T) {
 			switch when {
 			case "forward":
 				m.judge = upgrade
-				m.apply(next, rollout.RolledBack)
+				m.apply(next, lifecycle.RolledBack)
 			case "back":
 				m.judge = func(ctx context.Context, want health.Want) error {
 					if m.Failing() == nil {
@@ -205,14 +206,14 @@ func TestAChangeUnderWayReturnsToWhatWasUpgraded(t *testing.T) {
 					}
 					return upgrade(ctx, want)
 				}
-				m.apply(next, rollout.RolledBack)
+				m.apply(next, lifecycle.RolledBack)
 			case "degraded":
 				m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
-				m.apply(next, rollout.Degraded)
+				m.apply(next, lifecycle.Degraded)
 			case "after a crash":
 				ctx, stop := context.WithCancel(t.Context())
 				m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
-				if outcome, err := m.Apply(ctx, next); outcome != rollout.Interrupted {
+				if outcome, err := m.Apply(ctx, next); outcome != lifecycle.Interrupted {
 					t.Fatalf("%s, %v", outcome, err)
 				}
 				m.stop()
@@ -233,9 +234,9 @@ func TestAChangeUnderWayReturnsToWhatWasUpgraded(t *testing.T) {
 				t.Errorf("reported is %+v, %v", found, err)
 			}
 			if when == "forward" || when == "after a crash" {
-				m.apply(next, rollout.Held)
+				m.apply(next, lifecycle.Held)
 			}
-			m.apply(revision("c3", "etcd="+etcd36, "kube-apiserver="+api37, "kube-scheduler="+scheduler["upgraded"]), rollout.Unchanged)
+			m.apply(revision("c3", "etcd="+etcd36, "kube-apiserver="+api37, "kube-scheduler="+scheduler["upgraded"]), lifecycle.Unchanged)
 			if runs := m.History.State().Confirmed.Commit; runs != "c3" {
 				t.Errorf("confirmed is %s", runs)
 			}
@@ -251,7 +252,7 @@ func TestAtWhicheverMomentAnUpgradeComesItStays(t *testing.T) {
 		for moment := 1; ; moment++ {
 			m := newMachine(t)
 			first := revision("c1", "etcd="+etcd36, "kube-apiserver="+api36)
-			m.apply(first, rollout.Confirmed)
+			m.apply(first, lifecycle.Confirmed)
 			passed, upgraded := 0, false
 			comes := func(path string) {
 				if passed++; passed >= moment && !upgraded && filepath.Base(path) != "kube-apiserver.yaml" {
@@ -262,11 +263,11 @@ func TestAtWhicheverMomentAnUpgradeComesItStays(t *testing.T) {
 			durable.Fault = func(path string) error { comes(path); return nil }
 			m.judge = func(ctx context.Context, want health.Want) error { comes(""); return unhealthyWith(bad)(ctx, want) }
 			runs, next := first, revision("c2", "etcd="+etcd, "kube-apiserver="+newer)
-			var outcome rollout.Outcome
+			var outcome lifecycle.Outcome
 			if etcd == etcd36 {
 				m.write("etcd.yaml", pod("etcd", etcd36)+"  priority: 1\n")
 				outcome, _ = m.Heal(t.Context())
-			} else if outcome, _ = m.Apply(t.Context(), next); outcome == rollout.Confirmed {
+			} else if outcome, _ = m.Apply(t.Context(), next); outcome == lifecycle.Confirmed {
 				runs = next
 			}
 			durable.Fault = nil
@@ -276,7 +277,7 @@ func TestAtWhicheverMomentAnUpgradeComesItStays(t *testing.T) {
 				}
 				break
 			}
-			if outcome == rollout.Unchanged || outcome == rollout.Failed || outcome == rollout.Degraded || m.History.State().InProgress != nil {
+			if outcome == lifecycle.Unchanged || outcome == lifecycle.Failed || outcome == lifecycle.Degraded || m.History.State().InProgress != nil {
 				t.Errorf("%s, moment %d: %s, in progress is %+v", etcd, moment, outcome, m.History.State().InProgress)
 			}
 			again, err := m.Apply(t.Context(), runs) // which puts right what is left of an edit
@@ -291,12 +292,12 @@ func TestAtWhicheverMomentAnUpgradeComesItStays(t *testing.T) {
 func TestWhatWasMendedByHandWithAnotherVersionIsConfirmedOncePushed(t *testing.T) {
 	m := newMachine(t)
 	m.judge = unhealthyWith(api36)
-	m.apply(revision("c1", "kube-apiserver="+api36), rollout.Degraded)
+	m.apply(revision("c1", "kube-apiserver="+api36), lifecycle.Degraded)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Degraded || !strings.Contains(err.Error(), "version 1.37.2 now") {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded || !strings.Contains(err.Error(), "version 1.37.2 now") {
 		t.Errorf("%s %v", outcome, err)
 	}
-	m.apply(revision("c2", "kube-apiserver="+api37), rollout.Confirmed)
+	m.apply(revision("c2", "kube-apiserver="+api37), lifecycle.Confirmed)
 	if stored := m.History.State(); stored.InProgress != nil || stored.Confirmed.Commit != "c2" {
 		t.Errorf("the state is %+v", stored)
 	}
@@ -305,13 +306,13 @@ func TestWhatWasMendedByHandWithAnotherVersionIsConfirmedOncePushed(t *testing.T
 // A manifest is written once more when the old Pod has ended, which takes half a minute.
 func TestWhatWasUpgradedWhileAPodEndsIsNotWrittenOver(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "kube-apiserver="+api36), rollout.Confirmed)
+	m.apply(revision("c1", "kube-apiserver="+api36), lifecycle.Confirmed)
 	m.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
 		err := write()
 		m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 		return true, err
 	}
-	m.apply(revision("c2", "kube-apiserver=r/kube-apiserver:v1.36.4"), rollout.RolledBack)
+	m.apply(revision("c2", "kube-apiserver=r/kube-apiserver:v1.36.4"), lifecycle.RolledBack)
 	if got := image(m.read("kube-apiserver.yaml")); got != api37 {
 		t.Errorf("in place is %s", got)
 	}
@@ -321,12 +322,12 @@ func TestWhatWasUpgradedWhileAPodEndsIsNotWrittenOver(t *testing.T) {
 func TestNothingIsPutRightBesideAVersionWhereDriftIsToBeLeft(t *testing.T) {
 	m := newMachine(t)
 	next := revision("c1", "kube-apiserver="+api36, "web=web:1")
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 	m.write("web.yaml", pod("web", "web:2"))
 	m.LeaveDrift = true
-	m.apply(next, rollout.Unchanged)
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Unchanged || err != nil {
+	m.apply(next, lifecycle.Unchanged)
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Unchanged || err != nil {
 		t.Errorf("%s %v", outcome, err)
 	}
 	if got := m.files(); got != "kube-apiserver.yaml="+api37+" web.yaml=web:2" {
@@ -341,13 +342,13 @@ func TestNothingIsPutRightBesideAVersionWhereDriftIsToBeLeft(t *testing.T) {
 func TestWhatIsPutBackWaitsForItsSlotOnlyWithANewCommit(t *testing.T) {
 	m := newMachine(t)
 	first := revision("c1", "kube-apiserver="+api36)
-	m.apply(first, rollout.Confirmed)
+	m.apply(first, lifecycle.Confirmed)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 	m.PutsBack = true
 	m.Acquire = func(context.Context, state.Revision, bool) error {
 		return &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: "node b changes"}}
 	}
-	m.apply(revision("c2", "kube-apiserver="+api36, "web=web:1"), rollout.Confirmed) // it waits, and what is confirmed is put right meanwhile
+	m.apply(revision("c2", "kube-apiserver="+api36, "web=web:1"), lifecycle.Confirmed) // it waits, and what is confirmed is put right meanwhile
 	if got := m.files(); got != "kube-apiserver.yaml="+api36 {
 		t.Errorf("the folder holds %s", got)
 	}
@@ -356,7 +357,7 @@ func TestWhatIsPutBackWaitsForItsSlotOnlyWithANewCommit(t *testing.T) {
 // An upgrade rewrites etcd without a flag that only Git has. While that is put right, the API server's turn comes.
 func TestWhatIsPutRightEndsForAnUpgrade(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36), rollout.Confirmed)
+	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36), lifecycle.Confirmed)
 	m.write("etcd.yaml", pod("etcd", etcd36)+"  priority: 1\n")
 	m.judge = func(context.Context, health.Want) error {
 		if image(m.read("kube-apiserver.yaml")) != api37 {
@@ -364,10 +365,10 @@ func TestWhatIsPutRightEndsForAnUpgrade(t *testing.T) {
 		}
 		return nil
 	}
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Held || m.History.State().InProgress != nil {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Held || m.History.State().InProgress != nil {
 		t.Errorf("%s %v, in progress is %v", outcome, err, m.History.State().InProgress)
 	}
-	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36), rollout.Unchanged)
+	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36), lifecycle.Unchanged)
 	if got := m.files(); got != "etcd.yaml="+etcd36+" kube-apiserver.yaml="+api37 || m.read("etcd.yaml").Pod.Spec.Priority != nil {
 		t.Errorf("the folder holds %s", got)
 	}
@@ -377,16 +378,16 @@ func TestWhatIsPutRightEndsForAnUpgrade(t *testing.T) {
 func TestDriftOfAHeldNodeWaitsBesideAVersion(t *testing.T) {
 	m := newMachine(t)
 	next := revision("c1", "kube-apiserver="+api36, "web=web:1")
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 	m.write("web.yaml", pod("web", "web:2"))
 	m.hold(holdNode)
-	if outcome, err := m.Heal(t.Context()); outcome != rollout.Held {
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Held {
 		t.Errorf("%s, %v", outcome, err)
 	}
-	m.apply(next, rollout.Held)
+	m.apply(next, lifecycle.Held)
 	m.hold(release)
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	if got := m.files(); got != "kube-apiserver.yaml="+api37+" web.yaml=web:1" {
 		t.Errorf("the folder holds %s", got)
 	}

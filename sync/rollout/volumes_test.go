@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -28,7 +29,7 @@ func TestStandIn_StartFollowsDriftPolicy(t *testing.T) {
 				folder := configmap.Folder{Files: []configmap.File{{Path: "Corefile", Mode: 0o644, Data: []byte(".:53 {}")}}}
 				next := withDNS(t, "c1", "dns:1", fmt.Sprintf("  annotations: {perch/stands-in-for: app=dns, %s: %q}\n# %s\n", configmap.Annotation, folder.Digest(), folder.Path()))
 				next.Manifests[0].Volumes = []configmap.Folder{folder}
-				m.apply(next, rollout.Confirmed)
+				m.apply(next, lifecycle.Confirmed)
 				file := filepath.Join(root, folder.Digest(), "Corefile")
 				if err := os.WriteFile(file, []byte("edited"), 0o644); err != nil {
 					t.Fatal(err)

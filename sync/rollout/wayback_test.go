@@ -13,14 +13,14 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // An early Pod that is put back may need a later one to get healthy: the result is about all of them.
 func TestTheHealthCheckOfTheWayBackIsAboutTheWholeSet(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
 	m.judge = func(_ context.Context, want health.Want) error {
 		if image(m.read("web.yaml")) == "web:bad" { // it takes etcd's disk
 			return &health.UnhealthyError{Reason: "etcd is slow"}
@@ -28,7 +28,7 @@ func TestTheHealthCheckOfTheWayBackIsAboutTheWholeSet(t *testing.T) {
 		return nil
 	}
 	next := revision("c2", "etcd=etcd:2", "web=web:bad")
-	m.apply(next, rollout.RolledBack)
+	m.apply(next, lifecycle.RolledBack)
 	if stored := m.History.State(); stored.Rejection(next.Digest) == nil || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
 		t.Errorf("state %+v, files %s", stored, m.files())
 	}
@@ -37,7 +37,7 @@ func TestTheHealthCheckOfTheWayBackIsAboutTheWholeSet(t *testing.T) {
 func TestWhatIsRolledBackWithoutBlameBacksOffLongerEachTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachine(t)
-		m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 		m.judge = func(_ context.Context, want health.Want) error {
 			if image(want.Running[0]) == "etcd:2" {
 				return errors.New("the kubelet does not answer")
@@ -46,13 +46,13 @@ func TestWhatIsRolledBackWithoutBlameBacksOffLongerEachTime(t *testing.T) {
 		}
 		next := revision("c2", "etcd=etcd:2")
 		for _, wait := range []time.Duration{10 * time.Minute, 20 * time.Minute, 40 * time.Minute} {
-			m.apply(next, rollout.RolledBack)
+			m.apply(next, lifecycle.RolledBack)
 			time.Sleep(wait - time.Minute)
-			m.apply(next, rollout.Refused)
+			m.apply(next, lifecycle.Refused)
 			time.Sleep(2 * time.Minute)
 		}
 		m.judge = unhealthyWith("none")
-		m.apply(next, rollout.Confirmed)
+		m.apply(next, lifecycle.Confirmed)
 		if stored := m.History.State(); len(stored.Rejected)+len(stored.Deferred) != 0 {
 			t.Errorf("state %+v", stored)
 		}
@@ -62,7 +62,7 @@ func TestWhatIsRolledBackWithoutBlameBacksOffLongerEachTime(t *testing.T) {
 // What filled the disk may be the bad revision: the way back must not wait for room in the state folder.
 func TestAStateThatCannotBeWrittenDoesNotKeepTheBadRevisionInPlace(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	file := filepath.Join(m.state, "state.json")
 	kept := filepath.Join(t.TempDir(), "state.json")
 	m.judge = func(_ context.Context, want health.Want) error {
@@ -79,7 +79,7 @@ func TestAStateThatCannotBeWrittenDoesNotKeepTheBadRevisionInPlace(t *testing.T)
 	}
 	next := revision("c2", "etcd=etcd:bad")
 	outcome, err := m.Apply(t.Context(), next)
-	if outcome != rollout.Interrupted || m.files() != "etcd.yaml=etcd:1" {
+	if outcome != lifecycle.Interrupted || m.files() != "etcd.yaml=etcd:1" {
 		t.Fatalf("%s, %v; the folder has %s", outcome, err, m.files())
 	}
 	if err := os.RemoveAll(file); err != nil {
@@ -89,22 +89,22 @@ func TestAStateThatCannotBeWrittenDoesNotKeepTheBadRevisionInPlace(t *testing.T)
 		t.Fatal(err)
 	}
 	m.judge = unhealthyWith("none")
-	if outcome, _ := m.Resume(t.Context()); outcome != rollout.RolledBack { // the same process knows what it did
+	if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.RolledBack { // the same process knows what it did
 		t.Errorf("outcome %s", outcome)
 	}
-	m.apply(next, rollout.Refused)
+	m.apply(next, lifecycle.Refused)
 }
 
 func TestAFileThatVanishesDuringAChangeIsNoSuccess(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	m.judge = func(_ context.Context, want health.Want) error {
 		if image(want.Running[0]) == "etcd:2" {
 			return os.Remove(filepath.Join(m.dir, "etcd.yaml"))
 		}
 		return nil
 	}
-	err := m.apply(revision("c2", "etcd=etcd:2"), rollout.RolledBack)
+	err := m.apply(revision("c2", "etcd=etcd:2"), lifecycle.RolledBack)
 	if !strings.Contains(err.Error(), "somebody else has removed or edited etcd.yaml") || m.files() != "etcd.yaml=etcd:1" {
 		t.Errorf("%v; the folder has %s", err, m.files())
 	}
@@ -116,7 +116,7 @@ func TestAFileThatVanishesDuringAChangeIsNoSuccess(t *testing.T) {
 // A node does not get healthy whose etcd somebody has removed, whatever revision it is changing to.
 func TestWhatSomebodyElseRemovesDuringAChangeIsNotHeldAgainstTheRevision(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
 	next := revision("c2", "etcd=etcd:1", "web=web:2")
 	var remove sync.Once
 	m.judge = func(context.Context, health.Want) error {
@@ -126,7 +126,7 @@ func TestWhatSomebodyElseRemovesDuringAChangeIsNotHeldAgainstTheRevision(t *test
 		remove.Do(func() { os.Remove(filepath.Join(m.dir, "etcd.yaml")) }) //nolint:errcheck // the files are looked at below
 		return &health.UnhealthyError{Reason: "etcd does not answer"}
 	}
-	m.apply(next, rollout.RolledBack)
+	m.apply(next, lifecycle.RolledBack)
 	if stored := m.History.State(); stored.Rejection(next.Digest) != nil || !stored.Deferred.Has(next.Digest) || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
 		t.Errorf("state %+v, files %s", stored, m.files())
 	}
@@ -137,16 +137,16 @@ func TestAPullThatIsStoppedRefusesNothing(t *testing.T) {
 	m := newMachine(t)
 	ctx, stop := context.WithCancel(t.Context())
 	m.Images = func(ctx context.Context, _ render.Manifests) error { stop(); return ctx.Err() }
-	if outcome, err := m.Apply(ctx, revision("c1", "etcd=etcd:1")); outcome != rollout.Failed || !errors.Is(err, context.Canceled) {
+	if outcome, err := m.Apply(ctx, revision("c1", "etcd=etcd:1")); outcome != lifecycle.Failed || !errors.Is(err, context.Canceled) {
 		t.Errorf("outcome %s: %v", outcome, err)
 	}
 }
 
 func TestNoTwoWritesHaveTheSameAttempt(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	m.judge = func(context.Context, health.Want) error { return errors.New("unhealthy") }
-	m.apply(revision("c2", "etcd=etcd:2"), rollout.Degraded)
+	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded)
 	seen := map[int]bool{m.read("etcd.yaml").Stamp.Attempt: true}
 	for range 3 {
 		m.write("etcd.yaml", pod("etcd", "edited")) // by somebody who tries to help
@@ -161,37 +161,37 @@ func TestNoTwoWritesHaveTheSameAttempt(t *testing.T) {
 func TestARepairThatDoesNotHelpIsNotCalledRolledBack(t *testing.T) {
 	m := newMachine(t)
 	next := revision("c1", "etcd=etcd:1")
-	m.apply(next, rollout.Confirmed)
+	m.apply(next, lifecycle.Confirmed)
 	m.write("etcd.yaml", pod("etcd", "edited"))
 	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "unhealthy"} }
-	m.apply(next, rollout.Degraded)
+	m.apply(next, lifecycle.Degraded)
 	m.judge = unhealthyWith("none")
-	if outcome, err := m.Resume(t.Context()); outcome != rollout.Confirmed || err != nil {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed || err != nil {
 		t.Errorf("%s, %v", outcome, err)
 	}
 }
 
 func TestAnEditIsPutRightAlsoWhileGitNamesABlockedRevision(t *testing.T) {
 	m := newMachine(t)
-	m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	m.judge = unhealthyWith("etcd:bad")
 	bad := revision("c2", "etcd=etcd:bad")
-	m.apply(bad, rollout.RolledBack)
+	m.apply(bad, lifecycle.RolledBack)
 	if err := os.Remove(filepath.Join(m.dir, "etcd.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	m.apply(bad, rollout.Confirmed) // the confirmed revision, that is
+	m.apply(bad, lifecycle.Confirmed) // the confirmed revision, that is
 	if m.files() != "etcd.yaml=etcd:1" || m.History.State().Confirmed.Commit != "c1" {
 		t.Errorf("the folder has %q, confirmed is %s", m.files(), m.History.State().Confirmed.Commit)
 	}
-	m.apply(bad, rollout.Refused)
+	m.apply(bad, lifecycle.Refused)
 }
 
 func TestAChangeWhoseRevisionTheDiskLostIsMendedOrReplaced(t *testing.T) {
 	for name, commit := range map[string]string{"the same commit comes again": "etcd:bad", "a fix comes": "etcd:3"} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
-			m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+			m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 			bad := revision("c2", "etcd=etcd:bad")
 			ctx, cancel := context.WithCancel(t.Context())
 			m.judge = func(context.Context, health.Want) error { cancel(); return context.Cause(ctx) }
@@ -202,12 +202,12 @@ func TestAChangeWhoseRevisionTheDiskLostIsMendedOrReplaced(t *testing.T) {
 			}
 			m.start()
 			m.judge = unhealthyWith("etcd:bad")
-			if outcome, err := m.Resume(t.Context()); outcome != rollout.Degraded || !strings.Contains(err.Error(), "push it again") {
+			if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded || !strings.Contains(err.Error(), "push it again") {
 				t.Fatalf("%s, %v", outcome, err)
 			}
-			want := rollout.Confirmed
+			want := lifecycle.Confirmed
 			if commit == "etcd:bad" {
-				want = rollout.RolledBack
+				want = lifecycle.RolledBack
 			}
 			m.apply(revision("c3", "etcd="+commit), want)
 		})
@@ -217,7 +217,7 @@ func TestAChangeWhoseRevisionTheDiskLostIsMendedOrReplaced(t *testing.T) {
 func TestAfterTheStateWasLostNoAttemptIsHandedOutAgain(t *testing.T) {
 	m := newMachine(t)
 	for _, image := range []string{"etcd:1", "etcd:2", "etcd:3"} {
-		m.apply(revision(image, "etcd="+image), rollout.Confirmed)
+		m.apply(revision(image, "etcd="+image), lifecycle.Confirmed)
 	}
 	before := m.read("etcd.yaml").Stamp.Attempt
 	m.stop()
@@ -225,7 +225,7 @@ func TestAfterTheStateWasLostNoAttemptIsHandedOutAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.start()
-	m.apply(revision("c4", "etcd=etcd:4"), rollout.Confirmed)
+	m.apply(revision("c4", "etcd=etcd:4"), lifecycle.Confirmed)
 	if after := m.read("etcd.yaml").Stamp.Attempt; after <= before {
 		t.Errorf("attempt %d after %d", after, before)
 	}
@@ -235,9 +235,9 @@ func TestTheConfirmedRevisionIsNeverBlocked(t *testing.T) {
 	m := newMachine(t)
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
 	good := revision("c0", "haproxy=haproxy:1")
-	m.apply(good, rollout.Confirmed)
+	m.apply(good, lifecycle.Confirmed)
 	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
-	m.apply(revision("c1", "haproxy=haproxy:1", "etcd=etcd:2"), rollout.Degraded)
+	m.apply(revision("c1", "haproxy=haproxy:1", "etcd=etcd:2"), lifecycle.Degraded)
 	slow := true
 	m.judge = func(context.Context, health.Want) error {
 		if slow {
@@ -271,7 +271,7 @@ func TestARemovalThatFreesAPortBelongsToTheWaveOfWhoTakesIt(t *testing.T) {
 		r.Digest = r.Manifests.Digest()
 		return r
 	}
-	m.apply(set("c1", "apiserver-old"), rollout.Confirmed)
+	m.apply(set("c1", "apiserver-old"), lifecycle.Confirmed)
 	m.judge = func(_ context.Context, want health.Want) error {
 		for _, manifest := range want.Running {
 			if _, err := os.Stat(filepath.Join(m.dir, "kube-apiserver.yaml")); manifest.Name == "kube-scheduler" && err != nil {
@@ -280,13 +280,13 @@ func TestARemovalThatFreesAPortBelongsToTheWaveOfWhoTakesIt(t *testing.T) {
 		}
 		return nil
 	}
-	m.apply(set("c2", "kube-apiserver"), rollout.Confirmed)
+	m.apply(set("c2", "kube-apiserver"), lifecycle.Confirmed)
 }
 
 func TestAManifestIsWrittenOnceMoreWhenTheOldPodHasEnded(t *testing.T) {
 	for ended, more := range map[bool]int{true: 1, false: 0} {
 		m := newMachine(t)
-		m.apply(revision("c1", "etcd=etcd:1"), rollout.Confirmed)
+		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 		before, first := m.read("etcd.yaml").Stamp.Attempt, 0
 		m.Ending = func(_ context.Context, old render.Manifest, write func() error) (bool, error) {
 			if image(old) != "etcd:1" || image(m.read("etcd.yaml")) != "etcd:1" {
@@ -302,7 +302,7 @@ func TestAManifestIsWrittenOnceMoreWhenTheOldPodHasEnded(t *testing.T) {
 			}
 			return nil
 		}
-		m.apply(revision("c2", "etcd=etcd:2", "new=new:1"), rollout.Confirmed)
+		m.apply(revision("c2", "etcd=etcd:2", "new=new:1"), lifecycle.Confirmed)
 		if image(m.read("etcd.yaml")) != "etcd:2" {
 			t.Error("not written")
 		}

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // These limits bound the size of Facts.
@@ -56,12 +58,12 @@ type RevisionFacts struct {
 
 // Change describes a change that has ended.
 type Change struct {
-	Tick       Tick      `json:"tick"`
-	Commit     string    `json:"commit,omitempty"`
-	CommitTime time.Time `json:"commitTime,omitzero"`
-	Outcome    string    `json:"outcome"`
-	Started    time.Time `json:"started,omitzero"`
-	Ended      time.Time `json:"ended,omitzero"`
+	Tick       Tick              `json:"tick"`
+	Commit     string            `json:"commit,omitempty"`
+	CommitTime time.Time         `json:"commitTime,omitzero"`
+	Outcome    lifecycle.Outcome `json:"outcome"`
+	Started    time.Time         `json:"started,omitzero"`
+	Ended      time.Time         `json:"ended,omitzero"`
 }
 
 // Revision returns the facts about a revision. They are empty if it is unknown.
@@ -130,7 +132,7 @@ func (f *Facts) applyChange(record Record) {
 	case !isRepair && record.Kind != ByRollback:
 		to.Tried = now
 	}
-	if record.Outcome == Confirmed {
+	if record.Outcome == lifecycle.Confirmed {
 		f.LastConfirmed = to.LastChange
 	}
 	f.putRevision(to)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -26,8 +27,8 @@ func TestFacts_OutliveTheHistory(t *testing.T) {
 
 	stored := store.State()
 	stored.Confirmed = &current.Origin
-	stored.Add(state.Record{Origin: reverted, Outcome: state.Confirmed})
-	stored.Add(state.Record{Origin: current.Origin, From: previous.Digest, Outcome: state.Confirmed})
+	stored.Add(state.Record{Origin: reverted, Outcome: lifecycle.Confirmed})
+	stored.Add(state.Record{Origin: current.Origin, From: previous.Digest, Outcome: lifecycle.Confirmed})
 	for i := range 200 {
 		failed := revision(t, fmt.Sprintf("etcd:bad-%d", i))
 		if i < 12 {
@@ -59,12 +60,12 @@ func TestFacts_OutliveTheHistory(t *testing.T) {
 
 func TestFacts_AreBounded(t *testing.T) {
 	var stored state.State
-	stored.Add(state.Record{Origin: state.Origin{Digest: "oldest"}, Outcome: state.Confirmed})
+	stored.Add(state.Record{Origin: state.Origin{Digest: "oldest"}, Outcome: lifecycle.Confirmed})
 	for i := range 1000 {
 		name := fmt.Sprint(i)
 		stored.Facts.MarkFound([]string{name + ".yaml"})
-		stored.Add(state.Record{Origin: state.Origin{Digest: name}, Outcome: state.Confirmed})
-		stored.Add(state.Record{Origin: state.Origin{Digest: "frequent", Commit: name}, Outcome: state.Confirmed})
+		stored.Add(state.Record{Origin: state.Origin{Digest: name}, Outcome: lifecycle.Confirmed})
+		stored.Add(state.Record{Origin: state.Origin{Digest: "frequent", Commit: name}, Outcome: lifecycle.Confirmed})
 	}
 	facts := stored.Facts
 	if revisions, files, commits := len(facts.Revisions), len(facts.Found), len(facts.Revision("frequent").Commits); revisions != 64 || files != 256 || commits != 50 {
@@ -82,14 +83,14 @@ func TestFacts_AreNotSharedWithTheStore(t *testing.T) {
 	store := open(t, t.TempDir())
 	stored := store.State()
 	stored.Facts.MarkFound([]string{"a.yaml"})
-	stored.Add(state.Record{Origin: state.Origin{Digest: "d1", Commit: "c1"}, Outcome: state.Confirmed})
+	stored.Add(state.Record{Origin: state.Origin{Digest: "d1", Commit: "c1"}, Outcome: lifecycle.Confirmed})
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	want := fmt.Sprint(store.State().Facts)
 	unsaved := store.State()
 	unsaved.Facts.MarkFound([]string{"a.yaml", "b.yaml"})
-	unsaved.Add(state.Record{Origin: state.Origin{Digest: "d1", Commit: "c2"}, Outcome: state.Healed})
+	unsaved.Add(state.Record{Origin: state.Origin{Digest: "d1", Commit: "c2"}, Outcome: lifecycle.Healed})
 	if got := fmt.Sprint(store.State().Facts); got != want {
 		t.Errorf("an unsaved state has changed the store's facts to\n%s\nfrom\n%s", got, want)
 	}

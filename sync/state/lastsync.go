@@ -10,22 +10,23 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 const lastSyncFile = "last-sync.json"
 
 // LastSync is what the last poll of Git came to.
 type LastSync struct {
-	Time    time.Time `json:"time"`
-	Outcome string    `json:"outcome"`
-	Commit  string    `json:"commit"`
-	Error   string    `json:"error"`
-	Newest  *Newest   `json:"newest,omitempty"`  // the commit that Git names
-	Wanted  *Origin   `json:"wanted,omitempty"`  // the newest revision that this node accepts, whether it may run or not
-	Waits   *Waits    `json:"waits,omitempty"`   // what it has to wait for
-	Drift   []string  `json:"drift,omitempty"`   // what somebody has changed in staticPodPath, and perch was told to leave
-	Polled  string    `json:"polled,omitempty"`  // what came of asking Git: unchanged, new, refused or failed; empty: it was not asked
-	Refused *Refusal  `json:"refused,omitempty"` // why the commit is not run
+	Time    time.Time         `json:"time"`
+	Outcome lifecycle.Outcome `json:"outcome"`
+	Commit  string            `json:"commit"`
+	Error   string            `json:"error"`
+	Newest  *Newest           `json:"newest,omitempty"`  // the commit that Git names
+	Wanted  *Origin           `json:"wanted,omitempty"`  // the newest revision that this node accepts, whether it may run or not
+	Waits   *Waits            `json:"waits,omitempty"`   // what it has to wait for
+	Drift   []string          `json:"drift,omitempty"`   // what somebody has changed in staticPodPath, and perch was told to leave
+	Polled  string            `json:"polled,omitempty"`  // what came of asking Git: unchanged, new, refused or failed; empty: it was not asked
+	Refused *Refusal          `json:"refused,omitempty"` // why the commit is not run
 
 	Verified time.Time `json:"verified,omitzero"` // when the first place of the repository last named a commit that this node accepts
 	Missed   int       `json:"missed,omitempty"`  // polls since then in which it did not

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -124,7 +125,7 @@ func TestOfOneCommitTheRevisionIsMeantThatRanLast(t *testing.T) {
 		stage(t, store, r)
 	}
 	stored := store.State()
-	stored.Add(state.Record{Origin: alone.Origin, Outcome: state.Adopted})
+	stored.Add(state.Record{Origin: alone.Origin, Outcome: lifecycle.Adopted})
 	stored.Add(state.Record{Origin: later.Origin, From: withFound.Digest, Outcome: "Confirmed"})
 	stored.Confirmed = &later.Origin
 	if err := store.Save(stored); err != nil {
@@ -146,7 +147,7 @@ func TestAWholeCommitIsNeverAmbiguous(t *testing.T) {
 	stage(t, store, alone)
 	stage(t, store, withFound)
 	stored := store.State()
-	stored.Add(state.Record{Origin: alone.Origin, Outcome: state.Adopted})
+	stored.Add(state.Record{Origin: alone.Origin, Outcome: lifecycle.Adopted})
 	stored.Confirmed = &state.Origin{Digest: alone.Digest, Commit: "beef2"}
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)

@@ -3,6 +3,8 @@ package state
 import (
 	"strings"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // maxRecords is the length of the history.
@@ -11,18 +13,18 @@ const maxRecords = 50
 // Record is what became of one change. It is saved with the state that the change led to, so none is lost and none is made up.
 type Record struct {
 	Origin
-	From    string    `json:"from,omitempty"` // the digest that the node ran before
-	Started time.Time `json:"started"`
-	Ended   time.Time `json:"ended"`
-	Outcome string    `json:"outcome"`          // Confirmed, RolledBack, Replaced, Healed or Adopted
-	Reason  string    `json:"reason,omitempty"` // why it was rolled back
-	Blamed  bool      `json:"blamed,omitempty"` // and is not tried again
-	Away    *Away     `json:"away,omitempty"`   // nil: not known
+	From    string            `json:"from,omitempty"` // the digest that the node ran before
+	Started time.Time         `json:"started"`
+	Ended   time.Time         `json:"ended"`
+	Outcome lifecycle.Outcome `json:"outcome"`          // Confirmed, RolledBack, Replaced, Healed or Adopted
+	Reason  string            `json:"reason,omitempty"` // why it was rolled back
+	Blamed  bool              `json:"blamed,omitempty"` // and is not tried again
+	Away    *Away             `json:"away,omitempty"`   // nil: not known
 	Trigger
 }
 
 // ran reports whether the node was confirmed to run the revision.
-func (r Record) ran() bool { return r.Outcome == Confirmed || r.Outcome == Adopted }
+func (r Record) ran() bool { return r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Adopted }
 
 // isSameChange compares only the fields that every release of perch stores.
 func (r Record) isSameChange(other Record) bool {
@@ -59,14 +61,6 @@ func (t Trigger) Text() string {
 	}
 	return text
 }
-
-// The outcomes of a record, besides RolledBack.
-const (
-	Confirmed = "Confirmed" // it ran
-	Replaced  = "Replaced"  // by a newer commit, while it was being rolled back or was unhealthy; also a repair of an edit that had to stop
-	Healed    = "Healed"    // what somebody had changed by hand was put right
-	Adopted   = "Adopted"   // it was in place already
-)
 
 // Away is for how long the API server did not say that it was ready.
 type Away struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Revision is one node's whole set of manifests, and where it came from.
@@ -133,18 +134,18 @@ func copied[T any](what *T) *T {
 func (f Transaction) RolledBack() bool { return f.Back != nil }
 
 // Phase says in one word where the node stands.
-func (s State) Phase() string {
+func (s State) Phase() lifecycle.Phase {
 	switch {
 	case s.InProgress != nil && s.InProgress.Problem() != "":
-		return "Degraded"
+		return lifecycle.PhaseDegraded
 	case s.InProgress != nil && s.InProgress.RolledBack():
-		return "TurningBack"
+		return lifecycle.PhaseRollingBack
 	case s.InProgress != nil:
-		return "Changing"
+		return lifecycle.PhaseChanging
 	case s.Confirmed != nil:
-		return "Confirmed"
+		return lifecycle.PhaseConfirmed
 	default:
-		return "Waiting"
+		return lifecycle.PhaseWaiting
 	}
 }
 

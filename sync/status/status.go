@@ -11,13 +11,14 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Node is where a node stands at one moment. Its JSON is released: fields are added, and none changes.
 type Node struct {
 	Name       string                `json:"node"`
-	State      string                `json:"state"`            // Waiting, Confirmed, Changing, TurningBack, Degraded
+	State      lifecycle.Phase       `json:"state"`
 	Agent      bool                  `json:"agent"`            // one runs, and has answered
 	Newest     *state.Newest         `json:"newest,omitempty"` // the commit that Git names, also where this node cannot use it
 	Wanted     *state.Origin         `json:"wanted"`           // the newest revision that it can
@@ -45,11 +46,11 @@ type Node struct {
 
 // Standing is the result of the last sync that said anything about the node. Notifications and annotations show it. Most syncs do not change it.
 type Standing struct {
-	Outcome   string       `json:"outcome"` // Waiting, Confirmed, RolledBack, Refused, Degraded, or that a change is in progress; empty: not known yet
-	Reason    string       `json:"reason,omitempty"`
-	Message   string       `json:"message,omitempty"`
-	Since     time.Time    `json:"since"`
-	Confirmed state.Origin `json:"confirmed"` // the commit and digest that it runs, or is to run
+	Outcome   lifecycle.Outcome `json:"outcome"` // Waiting, Confirmed, RolledBack, Refused, Degraded, or that a change is in progress; empty: not known yet
+	Reason    string            `json:"reason,omitempty"`
+	Message   string            `json:"message,omitempty"`
+	Since     time.Time         `json:"since"`
+	Confirmed state.Origin      `json:"confirmed"` // the commit and digest that it runs, or is to run
 }
 
 // Rejection is a revision that was rolled back here.
@@ -110,12 +111,12 @@ func (n Node) Changes() bool { return n.InProgress != nil && n.InProgress.Proble
 
 // AtRest reports whether no change is open on the node: it is not changing, degraded or interrupted.
 func (n Node) AtRest() bool {
-	return n.InProgress == nil && (n.LastSync == nil || n.LastSync.Outcome != "Interrupted")
+	return n.InProgress == nil && (n.LastSync == nil || n.LastSync.Outcome != lifecycle.Interrupted)
 }
 
 // NeedsFix reports whether the newest commit was refused or has failed, which takes a person to end.
 func (n Node) NeedsFix() bool {
-	return !n.Changes() && n.LastSync != nil && (n.LastSync.Outcome == "Refused" || n.LastSync.Outcome == "Failed")
+	return !n.Changes() && n.LastSync != nil && (n.LastSync.Outcome == lifecycle.Refused || n.LastSync.Outcome == lifecycle.Failed)
 }
 
 // Runs reports whether the node is confirmed to run the newest revision that it can use.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/test/apiserver"
@@ -99,8 +100,8 @@ func (s *site) join(t *testing.T, name string, group int) {
 func (a *agent) became(commit, outcome string, away state.Seconds, reason string) {
 	ended := time.Now()
 	about := state.Origin{Commit: commit}
-	a.Report(status.Standing{Outcome: outcome, Confirmed: about, Since: ended, Message: reason})
-	a.now.Records = append(a.now.Records, state.Record{Origin: about, Outcome: outcome, Started: ended.Add(-42 * time.Second), Ended: ended, Reason: reason, Away: &state.Away{Total: away}})
+	a.Report(status.Standing{Outcome: lifecycle.Outcome(outcome), Confirmed: about, Since: ended, Message: reason})
+	a.now.Records = append(a.now.Records, state.Record{Origin: about, Outcome: lifecycle.Outcome(outcome), Started: ended.Add(-42 * time.Second), Ended: ended, Reason: reason, Away: &state.Away{Total: away}})
 }
 
 // settle makes known where an agent stands, and releases its slot if its node is healthy.

@@ -32,6 +32,7 @@ var floor = map[string]int{
 	"sync/status":                            3,
 	"sync/manifestdir":                       2,
 	"sync/state":                             2,
+	"sync/lifecycle":                         0,
 	"sync/health":                            2,
 	"sync/images":                            2,
 	"sync/guard":                             2,

@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -153,12 +154,12 @@ func (n *node) change(ctx context.Context, cluster *fleet.Cluster, now *status.N
 	}
 	n.running.Store(&now.Wanted.Commit)
 	ended := time.Now().UTC().Truncate(time.Second) // as an agent records it; a later one would count as another change, after which the node soaks anew
-	n.past.Add(state.Record{Origin: *now.Wanted, Outcome: state.Confirmed, Started: began.UTC(), Ended: ended})
+	n.past.Add(state.Record{Origin: *now.Wanted, Outcome: lifecycle.Confirmed, Started: began.UTC(), Ended: ended})
 	n.changing.Store(false)
 	now.Confirmed, now.Records, now.Facts = now.Wanted, n.past.Records, n.past.Facts
 	commit := now.Wanted.Commit
-	cluster.Report(status.Standing{Outcome: state.Confirmed, Confirmed: *now.Wanted, Since: time.Now()},
-		fleet.Event{ID: n.name + commit, Reason: state.Confirmed, Message: "commit " + commit[:12] + " runs", Time: time.Now()})
+	cluster.Report(status.Standing{Outcome: lifecycle.Confirmed, Confirmed: *now.Wanted, Since: time.Now()},
+		fleet.Event{ID: n.name + commit, Reason: string(lifecycle.Confirmed), Message: "commit " + commit[:12] + " runs", Time: time.Now()})
 	return 0
 }
 

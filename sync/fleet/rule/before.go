@@ -73,7 +73,7 @@ func because(node *Node, commit string) string {
 	case node.Waits != "":
 		return " (it waits for: " + node.Waits + ")"
 	case node.Outcome != "":
-		return " (" + node.Outcome + ")"
+		return " (" + string(node.Outcome) + ")"
 	}
 	return ""
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // line is the queue of a group's nodes that could take a commit. It caches what is the same for all of them.
@@ -70,7 +72,7 @@ func order(a, b Node, asked map[string]int) int {
 }
 
 func health(n Node) int {
-	if !n.Ready || n.Outcome == "Degraded" {
+	if !n.Ready || n.Outcome == lifecycle.Degraded {
 		return 0
 	}
 	return 1

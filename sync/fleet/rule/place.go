@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // place checks the node's own group: the node has to be a member, and a slot has to be free.
@@ -146,7 +148,7 @@ func (l *line) problem(slot Slot) string {
 		return ""
 	case !node.Ready:
 		return " and is not ready (bring it back, or see `perch fleet unlock --help`)"
-	case node.Outcome == "Degraded":
+	case node.Outcome == lifecycle.Degraded:
 		return " and is degraded (mend it, or see `perch fleet unlock --help`)"
 	case slot.Overdue(l.fleet.Now):
 		return ", which is long (if perch does not run there any more, start it, or see `perch fleet unlock --help`)"

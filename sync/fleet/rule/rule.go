@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Want is what a node asks for.
@@ -35,12 +36,12 @@ type Node struct {
 	Ready        bool     // the condition
 	Addresses    []string // of status.addresses
 	Group        string
-	Commit       string    // that it is confirmed to run
-	RunningSince time.Time // since when
-	Wanted       string    // the newest commit that it has looked at
-	Waits        string    // for what that one waits on it; empty: for nothing
-	Outcome      string    // of its last sync
-	APIServer    string    // host:port of the API server that its agent asks
+	Commit       string            // that it is confirmed to run
+	RunningSince time.Time         // since when
+	Wanted       string            // the newest commit that it has looked at
+	Waits        string            // for what that one waits on it; empty: for nothing
+	Outcome      lifecycle.Outcome // of its last sync
+	APIServer    string            // host:port of the API server that its agent asks
 	Blocked      *Block
 	RolledBack   []RolledBack // before that
 }

@@ -1,6 +1,8 @@
 package cli
 
-import "github.com/perch-gitops/perch/sync/rollout"
+import (
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
 
 // The exit codes. Scripts decide by them, so they never change.
 const (
@@ -39,15 +41,15 @@ func Exit(code int, err error) error {
 }
 
 // ExitCode returns the exit code for an outcome.
-func ExitCode(outcome rollout.Outcome) int {
+func ExitCode(outcome lifecycle.Outcome) int {
 	switch outcome {
-	case rollout.Unchanged, rollout.Confirmed:
+	case lifecycle.Unchanged, lifecycle.Confirmed:
 		return ExitOK
-	case rollout.RolledBack:
+	case lifecycle.RolledBack:
 		return exitRolledBack
-	case rollout.Refused, rollout.Held:
+	case lifecycle.Refused, lifecycle.Held:
 		return ExitRefused
-	case rollout.Degraded:
+	case lifecycle.Degraded:
 		return ExitDegraded
 	default:
 		return ExitFailed

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -153,7 +154,7 @@ func (w *world) arrive(commit string) {
 // hasBlocked reports whether a node does not try the newest commit any more, or is refused it by others. That they had a reason to is seen as they do so.
 func (n *simNode) hasBlocked() bool {
 	stored, err := n.stores()
-	if seen, err := state.ReadLastSync(n.state()); err == nil && seen != nil && seen.Outcome == string(rollout.Refused) {
+	if seen, err := state.ReadLastSync(n.state()); err == nil && seen != nil && seen.Outcome == lifecycle.Refused {
 		return true
 	}
 	return err == nil && slices.ContainsFunc(stored.Rejected, func(r state.Rejection) bool {
@@ -167,7 +168,7 @@ func (n *simNode) arrived(commit string) string {
 	case err != nil:
 		return err.Error()
 	case stored.InProgress != nil:
-		return "a change is under way: " + stored.Phase()
+		return "a change is under way: " + string(stored.Phase())
 	case stored.Confirmed == nil || stored.Confirmed.Commit != commit:
 		return "it runs another one"
 	}

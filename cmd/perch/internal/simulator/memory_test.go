@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -83,13 +83,13 @@ func (n *simNode) learns(stored state.State) {
 		n.runs = append(n.runs, stored.Confirmed.Digest)
 		changed := n.manifests.Load()
 		n.moved, n.began = changed != n.began, changed
-		if n.last.Trigger.Kind == state.ByRollback && n.last.Outcome == state.Confirmed {
+		if n.last.Trigger.Kind == state.ByRollback && n.last.Outcome == lifecycle.Confirmed {
 			n.findsAgain(stored.Confirmed.Digest)
 		}
 	}
 	asked := false // by an operator, who makes nothing perch's that was not
 	for _, r := range slices.Backward(stored.Records) {
-		if r.Outcome == state.Confirmed {
+		if r.Outcome == lifecycle.Confirmed {
 			asked = r.Commit == stored.Confirmed.Commit && r.Trigger.Kind == state.ByRollback
 			break
 		}
@@ -153,7 +153,7 @@ func (n *simNode) recalls(stored state.State) {
 		n.flew = *stored.InProgress
 	}
 	runs := func(digest string) bool {
-		return stored.Confirmed != nil && stored.Confirmed.Digest == digest || n.last.Digest == digest && (n.last.Outcome == state.Confirmed || n.last.Outcome == state.Healed)
+		return stored.Confirmed != nil && stored.Confirmed.Digest == digest || n.last.Digest == digest && (n.last.Outcome == lifecycle.Confirmed || n.last.Outcome == lifecycle.Healed)
 	}
 	for digest := range n.failed {
 		if stored.Rejection(digest) != nil {
@@ -178,7 +178,7 @@ func (n *simNode) recalls(stored state.State) {
 
 // proves sees that a revision which is confirmed runs, with all that it has changed.
 func (n *simNode) proves(change state.Record) {
-	if change.Outcome != state.Confirmed || !change.Started.Equal(n.flew.Started) {
+	if change.Outcome != lifecycle.Confirmed || !change.Started.Equal(n.flew.Started) {
 		return
 	}
 	for _, pod := range pods {
@@ -215,7 +215,7 @@ func (n *simNode) again(stored state.State) {
 			continue
 		}
 		pardoned := !n.pardoned[""].IsZero() || !n.pardoned[r.Digest].IsZero() || n.called[r.Digest+r.Started.String()]
-		if r.Outcome == string(rollout.RolledBack) && !pardoned && next.Started.Sub(r.Ended) < 9*time.Minute {
+		if r.Outcome == lifecycle.RolledBack && !pardoned && next.Started.Sub(r.Ended) < 9*time.Minute {
 			n.world.fault("again: node %s begins revision %s, which it has rolled back %s ago", n.name, r.Short(), next.Started.Sub(r.Ended))
 		}
 		return

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // replaces reports whether a change takes the place of one that has failed: what repairs a node goes on, whoever pauses the fleet.
 func replaces(stored state.State, inProgress state.Transaction) bool {
 	last := len(stored.Records) - 1
-	return last >= 0 && stored.Records[last].Outcome == state.Replaced && !stored.Records[last].Ended.Before(inProgress.Started)
+	return last >= 0 && stored.Records[last].Outcome == lifecycle.Replaced && !stored.Records[last].Ended.Before(inProgress.Started)
 }
 
 // begins is called before an agent changes a manifest. What a change has to hold when it is begun is looked at with the first one.

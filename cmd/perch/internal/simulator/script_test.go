@@ -31,7 +31,7 @@ func TestASimulatedNodeFaresAsARealOne(t *testing.T) {
 			n.play(step)
 			newest = n.outcome(newest)
 			runs, _ := n.kubelet.Runs("web.yaml")
-			if got := versionOf(runs); newest.Outcome != outcome || got != version {
+			if got := versionOf(runs); string(newest.Outcome) != outcome || got != version {
 				t.Fatalf("%s: %s, and version %s runs; want %s and %s\n%s", step, newest.Outcome, got, outcome, version, w.told())
 			}
 		}

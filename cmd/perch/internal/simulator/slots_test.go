@@ -7,7 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -52,7 +52,7 @@ func (n *simNode) besides(inProgress state.Transaction, other *simNode, theirs s
 		w.fault("at once: node %s begins while %s changes", n.name, other.name)
 	}
 	for _, r := range theirs.Rejected {
-		runs := func(c state.Record) bool { return c.Outcome == state.Confirmed && c.Ended.After(r.RejectedAt) }
+		runs := func(c state.Record) bool { return c.Outcome == lifecycle.Confirmed && c.Ended.After(r.RejectedAt) }
 		reverted := theirs.Confirmed != nil && theirs.Confirmed.Time.After(r.Time)                         // which changes nothing there, and leaves no record
 		looks := !w.lost(other.name) && !reverted && !slices.ContainsFunc(theirs.Records, runs)            // at another commit first
 		compares := len(inProgress.Left) > 0 || other.getsTheSame(r.Commit, w.names(inProgress.To.Commit)) // only a repair goes by its own digest
@@ -101,13 +101,13 @@ func (n *simNode) spreads(inProgress state.Transaction, other *simNode, theirs s
 
 // rolledBack finds a record that says that a node has returned from a commit.
 func rolledBack(commit string) func(state.Record) bool {
-	return func(r state.Record) bool { return r.Commit == commit && r.Outcome == string(rollout.RolledBack) }
+	return func(r state.Record) bool { return r.Commit == commit && r.Outcome == lifecycle.RolledBack }
 }
 
 // wasHopeless reports whether a node is in the middle of a change that has replaced one which left it degraded.
 func (n *simNode) wasHopeless(stored state.State) bool {
 	last := len(stored.Records) - 1
-	if last < 0 || stored.Records[last].Outcome != state.Replaced {
+	if last < 0 || stored.Records[last].Outcome != lifecycle.Replaced {
 		return false
 	}
 	n.mutex.Lock()
@@ -119,7 +119,7 @@ func (n *simNode) wasHopeless(stored state.State) bool {
 func (n *simNode) ranSince(commit string, since time.Time) bool {
 	stored, err := n.stores()
 	for _, r := range slices.Backward(stored.Records) {
-		if r.Commit == commit && r.Outcome == state.Confirmed {
+		if r.Commit == commit && r.Outcome == lifecycle.Confirmed {
 			return !r.Ended.Before(since)
 		}
 	}
@@ -152,7 +152,7 @@ func (n *simNode) comes(inProgress state.Transaction) {
 		return
 	}
 	tried := func(r state.Record) bool { // by this or another commit that makes the same of the node
-		return r.Digest == inProgress.To.Digest && (r.Outcome == string(rollout.RolledBack) || r.Outcome == state.Replaced)
+		return r.Digest == inProgress.To.Digest && (r.Outcome == lifecycle.RolledBack || r.Outcome == lifecycle.Replaced)
 	}
 	if own, err := n.stores(); err != nil || slices.ContainsFunc(own.Records, rolledBack(inProgress.To.Commit)) || slices.ContainsFunc(own.Records, tried) {
 		return

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -103,7 +104,7 @@ func (n *simNode) soaks(inProgress state.Transaction) {
 		n.world.fault("order: node %s begins commit %s, which %s has begun and does not run yet", n.name, inProgress.To.ShortCommit(), canary.name)
 	}
 	for _, r := range stored.Records {
-		if r.Commit == inProgress.To.Commit && r.Outcome == state.Confirmed && inProgress.Started.Sub(r.Ended) < 10*time.Minute-time.Second && !gone {
+		if r.Commit == inProgress.To.Commit && r.Outcome == lifecycle.Confirmed && inProgress.Started.Sub(r.Ended) < 10*time.Minute-time.Second && !gone {
 			n.world.fault("soaks: node %s begins commit %s, which has run on %s for %s", n.name, inProgress.To.ShortCommit(), canary.name, inProgress.Started.Sub(r.Ended))
 		}
 	}

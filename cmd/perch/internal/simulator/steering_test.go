@@ -9,7 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/control"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -57,7 +57,7 @@ func (n *simNode) heeds(p *process, target state.Origin, late bool) {
 		time.AfterFunc(patience+aside, func() { n.heeds(p, target, false) }) // what is on its way back comes to its end
 		return
 	}
-	if err != nil || !same || n.world.ctx.Err() != nil || hold == nil || hold.Revision != target.Digest || stored.Reaches(target.Digest) || stored.Phase() == string(rollout.Degraded) {
+	if err != nil || !same || n.world.ctx.Err() != nil || hold == nil || hold.Revision != target.Digest || stored.Reaches(target.Digest) || stored.Phase() == lifecycle.PhaseDegraded {
 		return // where somebody has worked on a degraded node by hand it is left to him
 	}
 	tried := func(r state.Rejection) bool { return r.Digest == target.Digest && !r.RejectedAt.Before(hold.Since) } // it was under way as he wanted it, or just given up

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -110,7 +111,7 @@ func (n *simNode) unsaid(stored state.State) string {
 			continue // one sync has brought both, and what runs now is the news
 		}
 		said := func(p notices.Payload) bool { return p.Kind == notices.Confirmed && p.Revision.Digest == r.Digest }
-		if r.Outcome == state.Confirmed && r.Commit != "" && r.Started.After(n.world.began) && !slices.ContainsFunc(n.news, said) && n.pardoned[""].Before(time.Now()) {
+		if r.Outcome == lifecycle.Confirmed && r.Commit != "" && r.Started.After(n.world.began) && !slices.ContainsFunc(n.news, said) && n.pardoned[""].Before(time.Now()) {
 			return fmt.Sprintf("nobody was told that it runs %s of commit %s since %s", r.Short(), r.ShortCommit(), r.Ended)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -39,7 +40,7 @@ func run(folder, stateDir string, random *rand.Rand) error {
 		if err := expected(outcome, err); err != nil {
 			return fmt.Errorf("resume: %w", err)
 		}
-		if outcome != rollout.Unchanged {
+		if outcome != lifecycle.Unchanged {
 			fmt.Println("Resumed", outcome)
 		}
 		next, err := revision(random, store)
@@ -73,9 +74,9 @@ func (node) Wait(_ context.Context, want health.Want) error {
 }
 
 // expected is nil for what may become of a revision here: the node answers, the disk works, and the old revision is healthy.
-func expected(outcome rollout.Outcome, err error) error {
+func expected(outcome lifecycle.Outcome, err error) error {
 	switch outcome {
-	case rollout.Unchanged, rollout.Confirmed, rollout.RolledBack, rollout.Refused:
+	case lifecycle.Unchanged, lifecycle.Confirmed, lifecycle.RolledBack, lifecycle.Refused:
 		return nil
 	}
 	return fmt.Errorf("outcome %s: %w", outcome, err)

@@ -18,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func newFleetStatus(o *cli.Options, at *Cluster) *cobra.Command {
@@ -165,7 +166,7 @@ func (s Status) table(w *terminal.Sheet, p terminal.Paint) {
 			if waits == rule.ForSlot {
 				waits = "slot" // as the column is headed
 			}
-			rows = append(rows, []string{cell(g.Name), cell(n.Name), yes(n.Ready), cell(shortest(n.Target)), cell(shortest(n.Running)), cell(n.Outcome), s.age(n.Since), slot, cell(waits)})
+			rows = append(rows, []string{cell(g.Name), cell(n.Name), yes(n.Ready), cell(shortest(n.Target)), cell(shortest(n.Running)), cell(string(n.Outcome)), s.age(n.Since), slot, cell(waits)})
 		}
 	}
 	w.Printf("\n")
@@ -173,10 +174,10 @@ func (s Status) table(w *terminal.Sheet, p terminal.Paint) {
 }
 
 func colourOutcome(p terminal.Paint, cell string) string {
-	switch strings.TrimSpace(cell) {
-	case "Confirmed":
+	switch lifecycle.Outcome(strings.TrimSpace(cell)) {
+	case lifecycle.Confirmed:
 		return p.Green(cell)
-	case degraded, "RolledBack":
+	case lifecycle.Degraded, lifecycle.RolledBack:
 		return p.Red(cell)
 	default:
 		return p.Yellow(cell)

@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // aFleet is a rollout in progress on three control-plane nodes, with two other nodes that wait. A test changes the part that it is
@@ -57,7 +58,7 @@ var fleets = map[string]fleet.Fleet{
 			f.Members[i].Blocked = &block
 		}
 		degradedNode := &f.Members[3]
-		degradedNode.Outcome, degradedNode.Message, degradedNode.Ready = degraded, "kube-system/etcd does not get healthy: \x1b[2Jcontainer etcd waits: CrashLoopBackOff", false
+		degradedNode.Outcome, degradedNode.Message, degradedNode.Ready = lifecycle.Degraded, "kube-system/etcd does not get healthy: \x1b[2Jcontainer etcd waits: CrashLoopBackOff", false
 		f.Members[4].Wanted, f.Members[4].Waits = "", ""
 	}),
 }
@@ -121,7 +122,7 @@ func TestWhetherAHolderWillReleaseItsSlot(t *testing.T) {
 	}{
 		"in the middle of a change": {f, "cp-2", true, "Ready, Changing"},
 		"about to begin":            {set(func(m *fleet.Member) { m.Outcome = "Confirmed" }), "cp-2", true, "Ready, Confirmed"},
-		"degraded":                  {set(func(m *fleet.Member) { m.Outcome = degraded }), "cp-2", false, "degraded"},
+		"degraded":                  {set(func(m *fleet.Member) { m.Outcome = lifecycle.Degraded }), "cp-2", false, "degraded"},
 		"not ready":                 {set(func(m *fleet.Member) { m.Ready = false }), "cp-2", false, "unavailable all the same"},
 		"no Node any more":          {fleets["trouble"], "w-9", false, "no Node"},
 		"in no group":               {f, "cp-9", true, "in no group"},

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func newFleetUnlock(o *cli.Options, at *Cluster) *cobra.Command {
@@ -179,12 +180,10 @@ func holderState(f fleet.Fleet, holder string) (alive bool, state string) {
 	}
 	m := f.Members[i]
 	switch {
-	case m.Outcome == degraded:
+	case m.Outcome == lifecycle.Degraded:
 		return false, "degraded: " + m.Message
 	case !m.Ready:
 		return false, "not Ready, and so unavailable all the same"
 	}
-	return true, "Ready, " + cmp.Or(m.Outcome, "no outcome known")
+	return true, "Ready, " + cmp.Or(string(m.Outcome), "no outcome known")
 }
-
-const degraded = "Degraded"

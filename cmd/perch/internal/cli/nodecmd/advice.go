@@ -7,19 +7,20 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 func (v view) meaning() string {
 	switch v.State {
-	case "Waiting":
+	case lifecycle.PhaseWaiting:
 		return "nothing from Git runs on this node yet"
-	case "Changing":
+	case lifecycle.PhaseChanging:
 		return "a change is in progress, for " + v.since(v.InProgress.Started)
-	case "TurningBack":
+	case lifecycle.PhaseRollingBack:
 		return "the node goes back to its last good revision, for " + v.since(v.InProgress.Back.Time)
-	case "Degraded":
+	case lifecycle.PhaseDegraded:
 		if v.Confirmed == nil && v.InProgress.Back == nil {
 			return "the node is unhealthy with its first revision, and there is no other one to return to"
 		}
@@ -83,7 +84,7 @@ const keepOrUndo = "to keep that: `perch init --into CLONE` (copy mounted files 
 
 // advice says what an operator should do next; empty if waiting is enough.
 func (v view) advice() string {
-	degraded := v.State == "Degraded"
+	degraded := v.State == lifecycle.PhaseDegraded
 	switch {
 	case degraded && v.Held != nil:
 		return "perch leaves the node to you while it is held: mend it, then `" + v.release() + "`"

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -22,7 +23,7 @@ import (
 )
 
 func TestWhatHistoryPrints(t *testing.T) {
-	record := func(o state.Origin, hours int, outcome string, change func(*state.Record)) state.Record {
+	record := func(o state.Origin, hours int, outcome lifecycle.Outcome, change func(*state.Record)) state.Record {
 		r := state.Record{Origin: o, From: golden.OldRevision.Digest, Started: golden.Ago(time.Duration(hours) * time.Hour), Ended: golden.Ago(time.Duration(hours)*time.Hour - 95*time.Second), Outcome: outcome}
 		change(&r)
 		return r
@@ -38,8 +39,8 @@ func TestWhatHistoryPrints(t *testing.T) {
 			r.Reason, r.Blamed, r.Away = golden.EtcdUnhealthy, true, &state.Away{Total: 130, Longest: 95.5, Partly: true}
 		})), Running: false, Kept: true},
 		{Record: record(long, 50, "Replaced", as(func(r *state.Record) { r.Reason = "kube-system/etcd: not healthy within 5m0s" })), Running: false, Kept: false},
-		{Record: record(golden.OldRevision, 80, state.Healed, as(func(r *state.Record) {})), Running: false, Kept: true},
-		{Record: record(state.Origin{Digest: long.Digest, Subject: "found on this node"}, 90, state.Adopted, as(func(r *state.Record) { r.Ended = r.Started })), Running: false, Kept: false},
+		{Record: record(golden.OldRevision, 80, lifecycle.Healed, as(func(r *state.Record) {})), Running: false, Kept: true},
+		{Record: record(state.Origin{Digest: long.Digest, Subject: "found on this node"}, 90, lifecycle.Adopted, as(func(r *state.Record) { r.Ended = r.Started })), Running: false, Kept: false},
 	}, Kept: []state.PastChange{{Record: state.Record{Origin: golden.Revision("e", "never run")}, Running: false, Kept: true}}}
 	golden.Answer(t, "history", h, historyText(h))
 	for _, width := range []int{80, 160} {
@@ -93,7 +94,7 @@ func planned(change func(*Preview)) Preview {
 }
 
 // notBegun is a plan that a sync would not begin, as newPreview makes it.
-func notBegun(outcome rollout.Outcome, why string, reason func(*Preview) *string) Preview {
+func notBegun(outcome lifecycle.Outcome, why string, reason func(*Preview) *string) Preview {
 	return planned(func(p *Preview) {
 		p.Outcome, p.Error = outcome, why
 		if reason != nil {
@@ -114,7 +115,7 @@ var plans = map[string]Preview{
 			ShortenedBy: "--shutdown-watch-termination-grace-period=2s", ShortenedTo: 2}}
 	}),
 	"nothing": planned(func(p *Preview) {
-		p.Outcome, p.Changes, p.Upgrade = rollout.Unchanged, []explain.Change{}, "kube-system/etcd 3.6.8 is too old to go to 3.7"
+		p.Outcome, p.Changes, p.Upgrade = lifecycle.Unchanged, []explain.Change{}, "kube-system/etcd 3.6.8 is too old to go to 3.7"
 	}),
 	"starts": planned(func(p *Preview) {
 		p.Changes = []explain.Change{
@@ -125,17 +126,17 @@ var plans = map[string]Preview{
 			{Pod: "kube-system/proxy", File: "proxy.yaml", Action: manifestdir.Add, Wave: 30, Why: "comes back after it has made way", Diff: "--- a/proxy.yaml\n"},
 		}
 	}),
-	"held":   notBegun(rollout.Held, held, waiting),
-	"window": notBegun(rollout.Held, "revision bbbbbbbbbbbb of commit b0b0b0b0b0b0 waits for a maintenance window, which opens at 2026-03-07 02:00 CET", waiting),
-	"blocked": notBegun(rollout.Refused, "revision bbbbbbbbbbbb is blocked on this node since 2026-03-01 02:40:00Z, and is tried again only when its content changes, or after `perch retry`. What was wrong: "+golden.EtcdUnhealthy,
+	"held":   notBegun(lifecycle.Held, held, waiting),
+	"window": notBegun(lifecycle.Held, "revision bbbbbbbbbbbb of commit b0b0b0b0b0b0 waits for a maintenance window, which opens at 2026-03-07 02:00 CET", waiting),
+	"blocked": notBegun(lifecycle.Refused, "revision bbbbbbbbbbbb is blocked on this node since 2026-03-01 02:40:00Z, and is tried again only when its content changes, or after `perch retry`. What was wrong: "+golden.EtcdUnhealthy,
 		func(p *Preview) *string { return &p.Rejected }),
-	"refused": notBegun(rollout.Refused, guard.Refusal([]guard.Objection{{Guard: nodeselect.EtcdVersion, Of: "kube-system/etcd 3.7.3 -> 3.6.16",
+	"refused": notBegun(lifecycle.Refused, guard.Refusal([]guard.Objection{{Guard: nodeselect.EtcdVersion, Of: "kube-system/etcd 3.7.3 -> 3.6.16",
 		Reason: "an older etcd does not start on data that a newer one has written; first enable the downgrade on the cluster (etcdctl downgrade enable 3.6), then override this"}}).Error(), refusing),
 	"held-and-refused": planned(func(p *Preview) {
-		p.Outcome, p.Error, p.Waits, p.Refused = rollout.Held, held, held, "this change is refused, nothing was changed: …"
+		p.Outcome, p.Error, p.Waits, p.Refused = lifecycle.Held, held, held, "this change is refused, nothing was changed: …"
 	}),
-	"degraded": notBegun(rollout.Degraded, "revision bbbbbbbbbbbb was tried and the node is still unhealthy; push a fix. What is wrong: "+golden.EtcdUnhealthy, nil),
-	"by-hand":  planned(func(p *Preview) { p.Outcome = rollout.Unchanged }),
+	"degraded": notBegun(lifecycle.Degraded, "revision bbbbbbbbbbbb was tried and the node is still unhealthy; push a fix. What is wrong: "+golden.EtcdUnhealthy, nil),
+	"by-hand":  planned(func(p *Preview) { p.Outcome = lifecycle.Unchanged }),
 }
 
 func TestWhatPlanPrints(t *testing.T) {
@@ -177,12 +178,12 @@ func TestAPlanIncludesWhatTheAgentWaitsFor(t *testing.T) {
 		name    string
 		plan    Preview
 		now     status.Node
-		outcome rollout.Outcome
+		outcome lifecycle.Outcome
 		why     string
 	}{
-		{"its fleet lets it wait", plans["changes"], told(func(*status.Node) {}), rollout.Held, "waits for a rollout slot"},
-		{"another node has rolled it back", plans["changes"], told(elsewhere), rollout.Refused, "was rolled back on node cp-2"},
-		{"the hold comes first", plans["held"], told(elsewhere), rollout.Held, held},
+		{"its fleet lets it wait", plans["changes"], told(func(*status.Node) {}), lifecycle.Held, "waits for a rollout slot"},
+		{"another node has rolled it back", plans["changes"], told(elsewhere), lifecycle.Refused, "was rolled back on node cp-2"},
+		{"the hold comes first", plans["held"], told(elsewhere), lifecycle.Held, held},
 		{"the window that it waited for is open by now", plans["changes"], told(func(s *status.Node) { s.LastSync.Waits.For = rollout.ForWindow }), "", ""},
 		{"the agent has not seen this commit yet", plans["changes"], told(func(s *status.Node) { s.LastSync = polled("Held", golden.OldRevision, "waits for a rollout slot") }), "", ""},
 		{"a change is in progress", plans["changes"], told(func(s *status.Node) { s.InProgress = transaction(func(*state.Transaction) {}) }), "", ""},

@@ -64,7 +64,7 @@ func historyWithin(h state.Past, width int, out io.Writer) error {
 	for _, past := range slices.Concat(h.Revisions, h.Kept) {
 		c := pastChange(past)
 		all = append(all, c)
-		rows = append(rows, []string{c.mark(), c.Short(), c.ShortCommit(), when(c.Started), cmp.Or(c.Outcome, "-"), c.took(), c.away(), c.author(), c.Subject})
+		rows = append(rows, []string{c.mark(), c.Short(), c.ShortCommit(), when(c.Started), cmp.Or(string(c.Outcome), "-"), c.took(), c.away(), c.author(), c.Subject})
 	}
 	if width > 0 && width < wideHistory { // the subject matters more than the author; JSON has both
 		for i, row := range rows {

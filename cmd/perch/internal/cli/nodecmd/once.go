@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/internal/sanitize"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -83,8 +83,8 @@ With --alone it waits for no slot; see perch sync --help for what that means, an
 
 func (s SyncResult) text(out io.Writer) error {
 	text := "the last good revision of this node is " + sanitize.Hash(s.Digest)
-	switch rollout.Outcome(s.Outcome) {
-	case rollout.Confirmed, rollout.Unchanged:
+	switch s.Outcome {
+	case lifecycle.Confirmed, lifecycle.Unchanged:
 		text = "this node runs revision " + sanitize.Hash(s.Digest)
 		switch s.Health {
 		case status.Healthy:
@@ -92,7 +92,7 @@ func (s SyncResult) text(out io.Writer) error {
 		case status.NotChecked:
 			text += "; its health is not checked (health.mode: none)"
 		}
-	case rollout.RolledBack:
+	case lifecycle.RolledBack:
 		text = "this node runs its last good revision again, " + sanitize.Hash(s.Digest)
 	}
 	if s.Digest == "" {

@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -145,8 +146,8 @@ func (p *Preview) addAgentState(now status.Node) {
 	}
 	switch {
 	case now.Waits != nil && rollout.DependsOnOtherNodes(*now.Waits):
-		p.Outcome, p.Error, p.Waits = rollout.Held, last.Error, now.Waits.Reason
+		p.Outcome, p.Error, p.Waits = lifecycle.Held, last.Error, now.Waits.Reason
 	case last.Refused != nil && (last.Refused.Reason == state.ReasonElsewhere || last.Refused.Reason == state.ReasonImage):
-		p.Outcome, p.Error, p.Refused = rollout.Refused, last.Error, last.Error
+		p.Outcome, p.Error, p.Refused = lifecycle.Refused, last.Error, last.Error
 	}
 }

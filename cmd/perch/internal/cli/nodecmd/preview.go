@@ -10,24 +10,24 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Preview is what plan prints.
 type Preview struct {
-	Node     string           `json:"node"`
-	Commit   string           `json:"commit"`
-	Subject  string           `json:"subject"`
-	Digest   string           `json:"digest"`
-	Rejected string           `json:"rejected,omitempty"` // why the agent would refuse it
-	Refused  string           `json:"refused,omitempty"`  // why a guard, or another node, refuses it
-	Changes  []explain.Change `json:"changes"`
-	Waits    string           `json:"waits,omitempty"`         // what the agent would wait for
-	Outcome  rollout.Outcome  `json:"outcome,omitempty"`       // of a sync that begins none of the changes; empty: it begins them
-	Error    string           `json:"error,omitempty"`         // why, as sync --wait says it
-	Upgrade  string           `json:"beforeUpgrade,omitempty"` // what to do before an upgrade that is not perch's, such as kubeadm's
+	Node     string            `json:"node"`
+	Commit   string            `json:"commit"`
+	Subject  string            `json:"subject"`
+	Digest   string            `json:"digest"`
+	Rejected string            `json:"rejected,omitempty"` // why the agent would refuse it
+	Refused  string            `json:"refused,omitempty"`  // why a guard, or another node, refuses it
+	Changes  []explain.Change  `json:"changes"`
+	Waits    string            `json:"waits,omitempty"`         // what the agent would wait for
+	Outcome  lifecycle.Outcome `json:"outcome,omitempty"`       // of a sync that begins none of the changes; empty: it begins them
+	Error    string            `json:"error,omitempty"`         // why, as sync --wait says it
+	Upgrade  string            `json:"beforeUpgrade,omitempty"` // what to do before an upgrade that is not perch's, such as kubeadm's
 
 	VolumeDrift []VolumeDrift `json:"volumeDrift,omitempty"`
 
@@ -101,7 +101,7 @@ func (p Preview) within(width int, out io.Writer) error {
 		say("\n%s: %s", begins, why)
 		begins = "Nor would it then"
 	}
-	if p.Outcome == rollout.Unchanged && len(p.Changes) > 0 {
+	if p.Outcome == lifecycle.Unchanged && len(p.Changes) > 0 {
 		say("\nSomebody has changed this by hand, and the agent leaves it so; %s.", keepOrUndo)
 	}
 	if p.Upgrade != "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/control"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -102,7 +102,7 @@ func rollbackHere(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 	}
 	outcome, err := n.Agent.Obey(cmd.Context())
 	now := n.Agent.Status()
-	now.LastSync = &state.LastSync{Outcome: string(outcome)}
+	now.LastSync = &state.LastSync{Outcome: outcome}
 	if err != nil {
 		now.LastSync.Error = err.Error()
 	}
@@ -112,7 +112,7 @@ func rollbackHere(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 // printRollback exits with 0 if the node runs the requested revision, whatever else the sync found.
 func printRollback(o *cli.Options, cmd *cobra.Command, a Answer) error {
 	r := a.Result
-	if r != nil && a.Target != nil && r.Outcome == string(rollout.Refused) && r.Digest != a.Target.Digest {
+	if r != nil && a.Target != nil && r.Outcome == lifecycle.Refused && r.Digest != a.Target.Digest {
 		a.Message = fmt.Sprintf("the rollback to revision %s of commit %s is refused; the node stays held, and retries it until `perch release`",
 			a.Target.Short(), a.Target.ShortCommit())
 	}
@@ -120,7 +120,7 @@ func printRollback(o *cli.Options, cmd *cobra.Command, a Answer) error {
 	if err != nil || r == nil {
 		return cli.Failed(err)
 	}
-	onItsWay := r.Outcome == string(rollout.Degraded) || r.Outcome == string(rollout.Interrupted) // what is confirmed may be what it only returns to
+	onItsWay := r.Outcome == lifecycle.Degraded || r.Outcome == lifecycle.Interrupted // what is confirmed may be what it only returns to
 	if a.Target != nil && r.Digest == a.Target.Digest && !onItsWay {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -28,7 +29,7 @@ func screenOf(node status.Node) func(io.Writer) error {
 func screen(out io.Writer, node status.Node, now time.Time, width int) error {
 	v := view{Node: node, Sheet: terminal.NewSheet(out, width, "perch status -o json"), now: now, paint: terminal.NewPaint(out)}
 	v.Row("Node", v.Name)
-	v.Painted("State", v.State+": "+v.meaning()+v.asMirrored(), v.stateColour())
+	v.Painted("State", string(v.State)+": "+v.meaning()+v.asMirrored(), v.stateColour())
 	v.Painted("Health", v.health(), v.healthColour())
 	v.revisions()
 	v.held()
@@ -55,7 +56,7 @@ type view struct {
 
 // asMirrored qualifies the state if it is known from a mirror only.
 func (v view) asMirrored() string {
-	if v.State == "Confirmed" && v.LastSync != nil && v.LastSync.Fallback != "" {
+	if v.State == lifecycle.PhaseConfirmed && v.LastSync != nil && v.LastSync.Fallback != "" {
 		return ", as far as a mirror knows"
 	}
 	return ""
@@ -63,9 +64,9 @@ func (v view) asMirrored() string {
 
 func (v view) stateColour() func(string) string {
 	switch {
-	case v.State == "Degraded", v.State == "TurningBack":
+	case v.State == lifecycle.PhaseDegraded, v.State == lifecycle.PhaseRollingBack:
 		return v.paint.Red
-	case v.State == "Confirmed" && v.Agent && v.Unusable() == "" && (v.Wanted == nil || v.Runs()) && (v.LastSync == nil || v.LastSync.Fallback == ""):
+	case v.State == lifecycle.PhaseConfirmed && v.Agent && v.Unusable() == "" && (v.Wanted == nil || v.Runs()) && (v.LastSync == nil || v.LastSync.Fallback == ""):
 		return v.paint.Green
 	default:
 		return v.paint.Yellow
@@ -202,7 +203,7 @@ func (v view) lastSync() {
 		v.Row("Last sync", "never")
 		return
 	}
-	text := v.at(last.Time) + "  " + last.Outcome + "  commit " + sanitize.Hash(last.Commit)
+	text := v.at(last.Time) + "  " + string(last.Outcome) + "  commit " + sanitize.Hash(last.Commit)
 	if last.Signer != "" {
 		text += "  signed by " + last.Signer
 	}

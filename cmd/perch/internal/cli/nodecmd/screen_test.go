@@ -8,12 +8,13 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/golden"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 // polled is a sync that could poll Git.
-func polled(outcome string, wanted state.Origin, err string) *state.LastSync {
+func polled(outcome lifecycle.Outcome, wanted state.Origin, err string) *state.LastSync {
 	return &state.LastSync{Time: golden.Ago(12 * time.Second), Outcome: outcome, Commit: wanted.Commit, Error: err, Wanted: &wanted, Verified: golden.Ago(12 * time.Second)}
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/sync/rollout"
 )
 
 // SyncAccepted is what sync prints when it does not wait.
@@ -99,7 +98,7 @@ const putBackUsage = "undo what somebody has changed by hand on this node, anoth
 
 // codeOf returns the exit code of a result, with its error: only the agent's log has that otherwise.
 func codeOf(result SyncResult) error {
-	code := cli.ExitCode(rollout.Outcome(result.Outcome))
+	code := cli.ExitCode(result.Outcome)
 	if code == cli.ExitOK {
 		return nil
 	}

@@ -4,16 +4,17 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 // Result is the result of a sync.
 type Result struct {
-	Outcome string `json:"outcome"` // a rollout.Outcome
-	Commit  string `json:"commit,omitempty"`
-	Digest  string `json:"digest,omitempty"`
-	Error   string `json:"error,omitempty"`
+	Outcome lifecycle.Outcome `json:"outcome"`
+	Commit  string            `json:"commit,omitempty"`
+	Digest  string            `json:"digest,omitempty"`
+	Error   string            `json:"error,omitempty"`
 	// Health is the health of the running revision.
 	Health status.Health `json:"health,omitempty"`
 	// Newest is the commit that Git names, even if it cannot be used.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -31,7 +31,7 @@ func (c *changes) ended(now status.Node, at time.Time) []change {
 		if !c.initialized || same(r, c.newest) {
 			break
 		}
-		if r.Outcome != state.Adopted && !c.wasCounted(r.Digest, r.Started) {
+		if r.Outcome != lifecycle.Adopted && !c.wasCounted(r.Digest, r.Started) {
 			found = append(found, change{outcomeOf(r), r.Ended.Sub(r.Started), r.Away})
 		}
 	}
@@ -41,7 +41,7 @@ func (c *changes) ended(now status.Node, at time.Time) []change {
 	}
 	if inProgress := now.InProgress; inProgress != nil && !now.Changes() && !c.wasCounted(inProgress.To.Digest, inProgress.Started) {
 		if c.initialized {
-			found, c.last = append(found, change{string(rollout.Degraded), at.Sub(inProgress.Started), inProgress.Away}), at
+			found, c.last = append(found, change{string(lifecycle.Degraded), at.Sub(inProgress.Started), inProgress.Away}), at
 		}
 		c.degraded = inProgress
 	}
@@ -60,14 +60,14 @@ func same(a, b state.Record) bool {
 
 // outcomeOf returns how a change ended, as one of Changes.
 func outcomeOf(r state.Record) string {
-	if r.Outcome == state.Confirmed || r.Outcome == state.Healed {
-		return string(rollout.Confirmed)
+	if r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Healed {
+		return string(lifecycle.Confirmed)
 	}
-	return string(rollout.RolledBack) // or replaced by a newer commit during the rollback
+	return string(lifecycle.RolledBack) // or replaced by a newer commit during the rollback
 }
 
 // Changes are the ways in which a change ends.
-var Changes = []string{string(rollout.Confirmed), string(rollout.RolledBack), string(rollout.Degraded)}
+var Changes = []string{string(lifecycle.Confirmed), string(lifecycle.RolledBack), string(lifecycle.Degraded)}
 
 // In seconds. A change of one Pod takes at least its soak of 30 s, a control plane some minutes, and a rollback as long again. An
 // API server that is replaced is down for a minute, one that is interrupted for seconds.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -23,7 +23,7 @@ func changing(to, degraded string) state.State {
 func ended(changes ...string) state.State {
 	var s state.State
 	for i := 0; i < len(changes); i += 2 {
-		s.Add(state.Record{Origin: state.Origin{Digest: changes[i]}, Outcome: changes[i+1], Started: noon, Ended: minute(i/2 + 1)})
+		s.Add(state.Record{Origin: state.Origin{Digest: changes[i]}, Outcome: lifecycle.Outcome(changes[i+1]), Started: noon, Ended: minute(i/2 + 1)})
 	}
 	return s
 }
@@ -39,10 +39,10 @@ func TestEachChangeIsCountedOnceItHasEnded(t *testing.T) {
 		{"nothing new happens", []state.State{ended("a", "Confirmed"), ended("a", "Confirmed")}, nil, minute(1)},
 		{"one is in progress", []state.State{{}, changing("b", "")}, nil, time.Time{}},
 		{"confirmed", []state.State{changing("b", ""), ended("b", "Confirmed"), ended("b", "Confirmed")}, []change{{"Confirmed", time.Minute, nil}}, minute(1)},
-		{"manifests are put right", []state.State{{}, ended("a", state.Healed)}, []change{{"Confirmed", time.Minute, nil}}, minute(1)},
-		{"manifests are found", []state.State{{}, ended("a", state.Adopted)}, nil, minute(1)},
+		{"manifests are put right", []state.State{{}, ended("a", string(lifecycle.Healed))}, []change{{"Confirmed", time.Minute, nil}}, minute(1)},
+		{"manifests are found", []state.State{{}, ended("a", string(lifecycle.Adopted))}, nil, minute(1)},
 		{"rolled back", []state.State{changing("b", ""), ended("b", "RolledBack")}, []change{{"RolledBack", time.Minute, nil}}, minute(1)},
-		{"replaced by a fix", []state.State{changing("b", ""), ended("b", state.Replaced, "c", "Confirmed")},
+		{"replaced by a fix", []state.State{changing("b", ""), ended("b", string(lifecycle.Replaced), "c", "Confirmed")},
 			[]change{{"RolledBack", time.Minute, nil}, {"Confirmed", 2 * time.Minute, nil}}, minute(2)},
 		{"degraded, and healthy later", []state.State{changing("b", ""), changing("b", "no disk"), changing("b", "no disk still"), ended("b", "RolledBack")},
 			[]change{{"Degraded", time.Minute, nil}}, minute(1)},
@@ -65,7 +65,7 @@ func TestEachChangeIsCountedOnceItHasEnded(t *testing.T) {
 }
 
 func TestEveryEndOfAChangeHasItsHistogram(t *testing.T) {
-	for _, outcome := range []rollout.Outcome{rollout.Confirmed, rollout.RolledBack, rollout.Degraded} {
+	for _, outcome := range []lifecycle.Outcome{lifecycle.Confirmed, lifecycle.RolledBack, lifecycle.Degraded} {
 		if !slices.Contains(Changes, string(outcome)) {
 			t.Errorf("%s has none", outcome)
 		}
@@ -75,7 +75,7 @@ func TestEveryEndOfAChangeHasItsHistogram(t *testing.T) {
 func TestEveryPhaseHasItsGauge(t *testing.T) {
 	back := changing("b", "")
 	back.InProgress.Back = &state.Rollback{}
-	phases := []string{state.State{}.Phase(), state.State{Confirmed: &state.Origin{}}.Phase(), changing("b", "").Phase(), back.Phase(), changing("b", "no disk").Phase()}
+	phases := []string{string(state.State{}.Phase()), string(state.State{Confirmed: &state.Origin{}}.Phase()), string(changing("b", "").Phase()), string(back.Phase()), string(changing("b", "no disk").Phase())}
 	if !slices.Equal(phases, Phases) {
 		t.Errorf("a node is in %v, shown are %v", phases, Phases)
 	}

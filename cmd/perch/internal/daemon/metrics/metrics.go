@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/perch-gitops/perch/sync/certificates"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -28,8 +28,8 @@ const Other = "other"
 // The values of the labels.
 var (
 	// Outcomes are of one sync.
-	Outcomes = []string{string(rollout.Unchanged), string(rollout.Confirmed), string(rollout.RolledBack), string(rollout.Refused),
-		string(rollout.Degraded), string(rollout.Held), string(rollout.Failed), string(rollout.Interrupted)}
+	Outcomes = []string{string(lifecycle.Unchanged), string(lifecycle.Confirmed), string(lifecycle.RolledBack), string(lifecycle.Refused),
+		string(lifecycle.Degraded), string(lifecycle.Held), string(lifecycle.Failed), string(lifecycle.Interrupted)}
 	// Reasons say why this node does not use what Git names: its signature (the first nine), its history, or what it is.
 	Reasons = []string{"unsigned", "unknown-key", "expired", "revoked", "not-yet-valid", "broken", "not-allowed", "unsupported", "keys",
 		"rewind", "diverged", "tag-moved", "tag-name", "below-minimum", "not-a-commit",
@@ -115,7 +115,7 @@ func (m *Metrics) Publish(now status.Node, synced bool) {
 }
 
 func (m *Metrics) count(last state.LastSync) {
-	m.syncs.add(last.Outcome, 1)
+	m.syncs.add(string(last.Outcome), 1)
 	m.refused(last.Refused)
 	if last.Polled == "" {
 		return

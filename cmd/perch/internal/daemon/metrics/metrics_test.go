@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -136,7 +137,7 @@ func TestALabelsValuesAreBounded(t *testing.T) {
 	for i := range 100 {
 		text := fmt.Sprint(i)
 		m.Publish(after(text, func(n *status.Node) {
-			n.State, n.Confirmed, n.Waits = text, &state.Origin{Commit: text, Digest: text}, &state.Waits{For: text}
+			n.State, n.Confirmed, n.Waits = lifecycle.Phase(text), &state.Origin{Commit: text, Digest: text}, &state.Waits{For: text}
 			n.LastSync.Polled, n.LastSync.Refused = text, &state.Refusal{Reason: text}
 		}), true)
 		m.Webhook(text)

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/perch-gitops/perch/sync/certificates"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -17,7 +18,8 @@ import (
 // The values of the gauges' labels.
 var (
 	// Phases are the states of a node, as state.State.Phase returns them.
-	Phases = []string{"Waiting", "Confirmed", "Changing", "TurningBack", "Degraded"}
+	Phases = []string{string(lifecycle.PhaseWaiting), string(lifecycle.PhaseConfirmed), string(lifecycle.PhaseChanging),
+		string(lifecycle.PhaseRollingBack), string(lifecycle.PhaseDegraded)}
 	// Waits are the reasons for which a valid revision waits.
 	Waits = []string{rollout.ForWindow, rollout.ForHold, rollout.ForPodHold, rollout.ForSlot, rollout.ForEtcd, rollout.ForPeers, rollout.ForVersion, rollout.ForStandIn, "deferral"}
 )
@@ -76,8 +78,8 @@ func (s *current) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCo
 func (s *current) Collect(to chan<- prometheus.Metric) {
 	now := s.get()
 	n, last, first, runs := now.node, now.last(), now.certificate, valueOf(now.node.Confirmed)
-	series(to, Phases, n.State, "perch_node_state", "Where this node stands: 1 for its state, 0 for the others.", "state")
-	series(to, Outcomes, last.Outcome, "perch_last_sync_outcome",
+	series(to, Phases, string(n.State), "perch_node_state", "Where this node stands: 1 for its state, 0 for the others.", "state")
+	series(to, Outcomes, string(last.Outcome), "perch_last_sync_outcome",
 		"What came of the last sync: 1 for that, 0 for the others; all 0: none has ended since this agent started.", "outcome")
 	series(to, Waits, now.waits(), "perch_waiting", "1 for what a new revision waits for, 0 for the others.", "for")
 	series(to, Fallbacks, fallbackOf(last), "perch_source_fallback",

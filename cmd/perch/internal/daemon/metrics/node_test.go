@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -72,7 +73,7 @@ func TestThereIsAlwaysOneStateAndOneRevision(t *testing.T) {
 			case <-done:
 				return
 			default:
-				m.Publish(status.Node{State: metrics.Phases[i%len(metrics.Phases)], Confirmed: &state.Origin{Commit: strings.Repeat("c", 1+i%9), Digest: "d"}}, false)
+				m.Publish(status.Node{State: lifecycle.Phase(metrics.Phases[i%len(metrics.Phases)]), Confirmed: &state.Origin{Commit: strings.Repeat("c", 1+i%9), Digest: "d"}}, false)
 			}
 		}
 	})

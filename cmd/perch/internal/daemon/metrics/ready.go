@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // StalledAfter is how long the agent's loop may be silent before it counts as hung, beyond the time that it asked for.
@@ -24,16 +24,16 @@ type reason struct {
 }
 
 // unsuccessful maps outcomes that leave the node at another revision than Git names to their messages.
-var unsuccessful = map[string]string{
-	string(rollout.Failed):     "the last sync failed: see the last error in perch status",
-	string(rollout.Refused):    "what Git names is refused on this node: see the last error in perch status",
-	string(rollout.RolledBack): "what Git names was rolled back on this node: see perch status, and push a fix",
-	string(rollout.Degraded):   "the node is unhealthy, also with its last good revision: see perch status, and look at the node",
+var unsuccessful = map[lifecycle.Outcome]string{
+	lifecycle.Failed:     "the last sync failed: see the last error in perch status",
+	lifecycle.Refused:    "what Git names is refused on this node: see the last error in perch status",
+	lifecycle.RolledBack: "what Git names was rolled back on this node: see perch status, and push a fix",
+	lifecycle.Degraded:   "the node is unhealthy, also with its last good revision: see perch status, and look at the node",
 }
 
 // succeeded reports whether the node runs what Git names, or only waits for an operator or a window.
-func succeeded(outcome string) bool {
-	return unsuccessful[outcome] == "" && outcome != string(rollout.Interrupted)
+func succeeded(outcome lifecycle.Outcome) bool {
+	return unsuccessful[outcome] == "" && outcome != lifecycle.Interrupted
 }
 
 // Ready responds with 200 if the last sync succeeded and the loop runs; else with 503 and the reasons. A node that is held,
@@ -54,20 +54,20 @@ func (m *Metrics) Ready() http.Handler {
 func (s snapshot) unready(now time.Time) []reason {
 	found, last := []reason{}, s.last()
 	why := unsuccessful[last.Outcome]
-	if last.Outcome == string(rollout.Failed) && last.Refused != nil {
+	if last.Outcome == lifecycle.Failed && last.Refused != nil {
 		why = "what Git names cannot be used on this node: see perch status, and push a fix"
 	}
-	say := func(is bool, name, message string) {
+	say := func(is bool, name lifecycle.Outcome, message string) {
 		if is {
-			found = append(found, reason{name, message})
+			found = append(found, reason{string(name), message})
 		}
 	}
-	degraded := string(rollout.Degraded)
+	degraded := lifecycle.Degraded
 	say(!s.alive.IsZero() && now.Sub(s.alive) > StalledAfter, "Stalled", "the agent's loop has not been seen for "+StalledAfter.String()+": restart the agent, and report it with its log")
-	say(s.node.State == degraded || last.Outcome == degraded, degraded, unsuccessful[degraded])
+	say(s.node.State == lifecycle.PhaseDegraded || last.Outcome == degraded, degraded, unsuccessful[degraded])
 	say(last.Outcome == "", "NotSynced", "no sync has ended since this agent started")
 	say(last.Outcome != degraded && why != "", last.Outcome, why)
-	say(fallbackOf(last) == "refused" && last.Outcome != string(rollout.Refused), string(rollout.Refused),
+	say(fallbackOf(last) == "refused" && last.Outcome != lifecycle.Refused, lifecycle.Refused,
 		"the Git server names what is refused on this node, which follows a mirror: see the mirror in perch status")
 	say(last.Alarm != "", "Stale", "no commit that this node accepts has been seen for too long, or the newest is too old: see the alarm in perch status")
 	return found

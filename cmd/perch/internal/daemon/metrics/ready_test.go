@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -33,7 +34,7 @@ func value(t *testing.T, text, name string) float64 {
 
 // after is a node after a sync with this outcome.
 func after(outcome string, changes ...func(*status.Node)) status.Node {
-	now := status.Node{State: "Confirmed", LastSync: &state.LastSync{Time: time.Now(), Outcome: outcome}}
+	now := status.Node{State: "Confirmed", LastSync: &state.LastSync{Time: time.Now(), Outcome: lifecycle.Outcome(outcome)}}
 	for _, change := range changes {
 		change(&now)
 	}

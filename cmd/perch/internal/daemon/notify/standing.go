@@ -1,7 +1,7 @@
 package notify
 
 import (
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -31,23 +31,23 @@ func (w *Watcher) standing(before status.Standing) status.Standing {
 	last := w.now.LastSync
 	back := w.emitted(RolledBack)
 	refuses := func(r *state.Refusal, message string) status.Standing {
-		return status.Standing{Outcome: string(Refused), Reason: r.Reason + " " + r.Commit, Message: message}
+		return status.Standing{Outcome: lifecycle.Refused, Reason: r.Reason + " " + r.Commit, Message: message}
 	}
 	switch {
 	case w.isDegraded():
-		return status.Standing{Outcome: string(Degraded), Message: w.degradedReason()}
+		return status.Standing{Outcome: lifecycle.Degraded, Message: w.degradedReason()}
 	case w.now.InProgress != nil:
-		return status.Standing{Outcome: w.now.State, Reason: w.now.InProgress.To.Digest}
+		return status.Standing{Outcome: lifecycle.Outcome(w.now.State), Reason: w.now.InProgress.To.Digest}
 	case back != nil && w.emitted(Confirmed) == nil:
-		return status.Standing{Outcome: string(RolledBack), Reason: back.Revision.Commit, Message: back.Message}
+		return status.Standing{Outcome: lifecycle.RolledBack, Reason: back.Revision.Commit, Message: back.Message}
 	case last.Refused != nil && last.Refused.Reason == state.ReasonRolledBack:
-		return status.Standing{Outcome: string(RolledBack), Reason: last.Refused.Commit, Message: last.Error}
+		return status.Standing{Outcome: lifecycle.RolledBack, Reason: last.Refused.Commit, Message: last.Error}
 	case last.Refused != nil:
 		return refuses(last.Refused, last.Error)
 	case last.FallbackRefused != nil:
 		return refuses(last.FallbackRefused, last.Fallback)
-	case last.Outcome == string(rollout.Failed) && (before.Outcome == string(RolledBack) || before.Outcome == string(Refused)):
+	case last.Outcome == lifecycle.Failed && (before.Outcome == lifecycle.RolledBack || before.Outcome == lifecycle.Refused):
 		return before // Git does not answer; what it named before still counts
 	}
-	return status.Standing{Outcome: w.now.State, Message: w.unchecked()}
+	return status.Standing{Outcome: lifecycle.Outcome(w.now.State), Message: w.unchecked()}
 }

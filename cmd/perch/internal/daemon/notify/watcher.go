@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -69,7 +69,7 @@ func (w *Watcher) Memory() Memory { return w.memory }
 
 // Next returns the events since the last call, in their order. An interrupted sync says nothing about the node.
 func (w *Watcher) Next(now status.Node) []Event {
-	if now.LastSync.Outcome == string(rollout.Interrupted) {
+	if now.LastSync.Outcome == lifecycle.Interrupted {
 		return nil
 	}
 	w.now, w.events = now, nil
@@ -132,7 +132,7 @@ func (w *Watcher) confirmed() {
 // since returns when the node last came to run a revision. The remembered time stands in once that record has left the history.
 func (w *Watcher) since() time.Time {
 	for _, r := range slices.Backward(w.now.Records) {
-		if r.Outcome == state.Confirmed || r.Outcome == state.Adopted {
+		if r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Adopted {
 			return r.Ended
 		}
 	}
@@ -147,7 +147,7 @@ func (w *Watcher) missed(reported string, since time.Time) (missed []Event) {
 		return w.roundTrip(runs, since)
 	}
 	for _, r := range slices.Backward(w.now.Records) {
-		if r.Outcome == state.Confirmed && r.Digest != reported && (r.Digest != runs || w.emitted(Confirmed) == nil) {
+		if r.Outcome == lifecycle.Confirmed && r.Digest != reported && (r.Digest != runs || w.emitted(Confirmed) == nil) {
 			missed = slices.Insert(missed, 0, w.eventOf(r))
 		}
 		if r.Digest == reported || r.From == reported {
@@ -165,11 +165,11 @@ func (w *Watcher) roundTrip(runs string, since time.Time) (missed []Event) {
 	at := slices.IndexFunc(w.now.Records, func(r state.Record) bool { return r.Digest == runs && r.Ended.Equal(since) })
 	later := w.now.Records[at+1:]
 	isKnown := at >= 0 || w.historyStartsAfter(since)
-	if !isKnown || !slices.ContainsFunc(later, func(r state.Record) bool { return r.Outcome == state.Confirmed && r.Digest != runs }) {
+	if !isKnown || !slices.ContainsFunc(later, func(r state.Record) bool { return r.Outcome == lifecycle.Confirmed && r.Digest != runs }) {
 		return nil
 	}
 	for _, r := range later {
-		if r.Outcome == state.Confirmed && (r.Digest != runs || w.emitted(Confirmed) == nil) {
+		if r.Outcome == lifecycle.Confirmed && (r.Digest != runs || w.emitted(Confirmed) == nil) {
 			missed = append(missed, w.eventOf(r))
 		}
 	}
@@ -192,7 +192,7 @@ func (w *Watcher) wentForward() bool {
 		return false
 	}
 	last := w.now.Records[len(w.now.Records)-1]
-	return last.Outcome == state.Confirmed && last.Digest == w.now.Confirmed.Digest
+	return last.Outcome == lifecycle.Confirmed && last.Digest == w.now.Confirmed.Digest
 }
 
 func (w *Watcher) unchecked() string {
@@ -203,11 +203,11 @@ func (w *Watcher) unchecked() string {
 }
 
 func (w *Watcher) isDegraded() bool {
-	return w.now.LastSync.Outcome == string(rollout.Degraded) || w.now.State == string(rollout.Degraded)
+	return w.now.LastSync.Outcome == lifecycle.Degraded || w.now.State == lifecycle.PhaseDegraded
 }
 
 func (w *Watcher) degradedReason() string {
-	if w.now.LastSync.Outcome == string(rollout.Degraded) {
+	if w.now.LastSync.Outcome == lifecycle.Degraded {
 		return w.now.LastSync.Error
 	}
 	return w.now.InProgress.Problem()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -58,14 +59,14 @@ func (s Seen) mirrored(reason, commit string) Seen {
 }
 
 func (s Seen) arrived() Seen {
-	s.Records = []state.Record{{Origin: state.Origin{Digest: "d-before"}, Outcome: state.Replaced}, {Origin: *s.Confirmed, Outcome: state.Confirmed}}
+	s.Records = []state.Record{{Origin: state.Origin{Digest: "d-before"}, Outcome: lifecycle.Replaced}, {Origin: *s.Confirmed, Outcome: lifecycle.Confirmed}}
 	return s
 }
 
 // went adds the record of a change, which has ended a minute after the one before.
 func (s Seen) went(from, to, outcome string) Seen {
 	ended := start.Add(time.Duration(len(s.Records)) * time.Minute)
-	s.Records = append(slices.Clone(s.Records), state.Record{Origin: *origin(to), From: origin(from).Digest, Outcome: outcome, Ended: ended})
+	s.Records = append(slices.Clone(s.Records), state.Record{Origin: *origin(to), From: origin(from).Digest, Outcome: lifecycle.Outcome(outcome), Ended: ended})
 	return s
 }
 
@@ -86,7 +87,7 @@ func (s Seen) unhealthy(change string) Seen {
 }
 
 func (s Seen) changes(name, phase string) Seen {
-	s.InProgress, s.State = &state.Transaction{To: *origin(name)}, phase
+	s.InProgress, s.State = &state.Transaction{To: *origin(name)}, lifecycle.Phase(phase)
 	return s
 }
 
@@ -223,7 +224,7 @@ func TestEvents(t *testing.T) {
 					if step.standing != "" {
 						standing = step.standing
 					}
-					if got := w.Standing().Outcome + " " + w.Standing().Confirmed.Digest; standing != "" && got != standing {
+					if got := string(w.Standing().Outcome) + " " + w.Standing().Confirmed.Digest; standing != "" && got != standing {
 						t.Errorf("after sync %d the node stands at %q, want %q", i+1, got, standing)
 					}
 					if restart == -2 || restart == i {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Of makes a report of what was read of a fleet.
@@ -69,7 +70,7 @@ func (v *view) node(m fleet.Member) Node {
 
 func (v *view) state(n Node, refuses bool) string {
 	switch {
-	case n.Outcome == "Degraded":
+	case n.Outcome == lifecycle.Degraded:
 		return StateDegraded
 	case n.Holds != nil:
 		return StateHoldsSlot

@@ -6,12 +6,13 @@ import (
 
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // refuses reports whether a node cannot run the commit that Git names. If that does not render or is not trusted, the node keeps its target
 // from before, and may run it: then nothing else shows that there was a push.
 func refuses(m fleet.Member) bool {
-	return m.Waits == rule.ForFix && (m.Outcome == "Refused" || m.Outcome == "Failed")
+	return m.Waits == rule.ForFix && (m.Outcome == lifecycle.Refused || m.Outcome == lifecycle.Failed)
 }
 
 func (v *view) refusing() []fleet.Member {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Report is a fleet at one time.
@@ -54,21 +55,21 @@ const (
 
 // Node is one node of a group.
 type Node struct {
-	Name         string         `json:"name"`
-	State        string         `json:"state"`
-	Ready        bool           `json:"ready"`
-	Target       string         `json:"wanted,omitempty"`  // its target: the newest commit that it has fetched
-	Running      string         `json:"running,omitempty"` // the commit that it is confirmed to run
-	RunningSince time.Time      `json:"runningSince,omitzero"`
-	Outcome      string         `json:"outcome,omitempty"`
-	Since        time.Time      `json:"since,omitzero"`    // when Outcome last changed
-	Message      string         `json:"message,omitempty"` // why, if it is not Confirmed
-	Holds        *HeldSlot      `json:"turn,omitempty"`
-	Waits        string         `json:"waits,omitempty"` // for what: turn, etcd, window, hold, …, or fix
-	Why          string         `json:"why,omitempty"`   // it does not run Report.Commit
-	Blocked      *rule.Block    `json:"condemned,omitempty"`
-	APIServer    string         `json:"apiServer,omitempty"` // host:port that its agent uses
-	History      []fleet.Change `json:"history,omitempty"`   // the newest last
+	Name         string            `json:"name"`
+	State        string            `json:"state"`
+	Ready        bool              `json:"ready"`
+	Target       string            `json:"wanted,omitempty"`  // its target: the newest commit that it has fetched
+	Running      string            `json:"running,omitempty"` // the commit that it is confirmed to run
+	RunningSince time.Time         `json:"runningSince,omitzero"`
+	Outcome      lifecycle.Outcome `json:"outcome,omitempty"`
+	Since        time.Time         `json:"since,omitzero"`    // when Outcome last changed
+	Message      string            `json:"message,omitempty"` // why, if it is not Confirmed
+	Holds        *HeldSlot         `json:"turn,omitempty"`
+	Waits        string            `json:"waits,omitempty"` // for what: turn, etcd, window, hold, …, or fix
+	Why          string            `json:"why,omitempty"`   // it does not run Report.Commit
+	Blocked      *rule.Block       `json:"condemned,omitempty"`
+	APIServer    string            `json:"apiServer,omitempty"` // host:port that its agent uses
+	History      []fleet.Change    `json:"history,omitempty"`   // the newest last
 }
 
 // HeldSlot is a rollout slot that a node holds.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func (v *view) summary(r Report) string {
@@ -100,9 +101,9 @@ func (v *view) problems(r Report) []string {
 func (v *view) nodeProblems(n Node) []string {
 	var found []string
 	switch {
-	case n.Outcome == "Degraded" && n.Holds != nil:
+	case n.Outcome == lifecycle.Degraded && n.Holds != nil:
 		found = append(found, fmt.Sprintf("node %s is degraded, and keeps its rollout slot until it is healthy: %s", n.Name, n.Message))
-	case n.Outcome == "Degraded":
+	case n.Outcome == lifecycle.Degraded:
 		found = append(found, fmt.Sprintf("node %s is degraded: %s", n.Name, n.Message))
 	case !n.Ready && n.Holds != nil:
 		found = append(found, fmt.Sprintf("node %s holds slot %s and is not ready", n.Name, n.Holds.Slot))

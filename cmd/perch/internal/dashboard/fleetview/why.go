@@ -9,12 +9,13 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // why says why a node does not run the newest commit; empty if it is about to.
 func (v *view) why(m fleet.Member) string {
 	switch {
-	case m.Waits == rule.ForFix && m.Message != "" && m.Outcome != "Confirmed" && (m.Wanted == "" || m.Wanted != v.commit):
+	case m.Waits == rule.ForFix && m.Message != "" && m.Outcome != lifecycle.Confirmed && (m.Wanted == "" || m.Wanted != v.commit):
 		return "it cannot run the newest commit that it has seen: " + m.Message
 	case m.Wanted == "":
 		return "its agent has not fetched any commit yet; if it does not run, start it"
@@ -43,7 +44,7 @@ func (v *view) why(m fleet.Member) string {
 			return refused.Error()
 		}
 	}
-	if m.Message != "" && m.Outcome != "Confirmed" {
+	if m.Message != "" && m.Outcome != lifecycle.Confirmed {
 		return m.Message
 	}
 	return waitReasons[m.Waits]
