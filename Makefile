@@ -37,7 +37,7 @@ test-program: # they run what is built from the other module, which the test cac
 	cd test && $(GO) test -count=1 -timeout 25m -short ./...
 
 test-parity: # podcheck against the kubelet's own file source
-	cd test/parity && $(GO) test -count=1 .
+	cd test/conformance/parity && $(GO) test -count=1 .
 
 race: build ## the unit tests of what has goroutines under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -timeout 25m $$(test/concurrent.sh)
@@ -49,12 +49,12 @@ e2e-fleet: needs-e2e build ## the proofs on three real control-plane nodes behin
 	test/e2e-fleet.sh $(E2E_FLEET)
 
 e2e-kubeadm: needs-e2e build ## upgrades and a join by the real kubeadm, on real nodes of Kubernetes 1.36 that perch looks after; needs root and Linux, and builds 1.36 the first time
-	test/components/build.sh kubernetes-1.36 >/dev/null
-	cd test && $(GO) test -tags e2ekubeadm -count=1 -timeout 60m -v ./e2ekubeadm
+	test/framework/components/build.sh kubernetes-1.36 >/dev/null
+	cd test && $(GO) test -tags e2ekubeadm -count=1 -timeout 60m -v ./e2e/kubeadm
 
 e2e-package: needs-package ## the packages' life on a booted Debian with a real kubelet, from installation to purge; needs root, debootstrap and systemd-nspawn
-	test/components/build.sh >/dev/null
-	cd test && $(GO) test -tags package -count=1 -timeout 20m -v -run "Guest|Package|RPM" ./node ./package
+	test/framework/components/build.sh >/dev/null
+	cd test && $(GO) test -tags package -count=1 -timeout 20m -v -run "Guest|Package|RPM" ./framework/node ./e2e/packages
 
 SEED ?= 0
 RUNS ?= 2000
@@ -62,28 +62,28 @@ simulate: ## play random sequences of events on simulated nodes and fleets; RUNS
 	$(GO) test -count=1 -v -timeout 720m -run TestEveryOrderOfEvents ./cmd/perch/internal/simulator -simulate.seed $(SEED) -simulate.runs $(RUNS)
 
 crash: ## kill, refuse and cut perch off at every system call by which it changes a disk (Linux on amd64, ptrace); less with CRASH='-every 4'
-	cd test && $(GO) test -tags crash -count=1 ./crash/tracer ./crash/powercut # what it looks with
-	cd test && $(GO) test -tags crash -count=1 -v -timeout 80m ./crash $(CRASH)
+	cd test && $(GO) test -tags crash -count=1 ./integration/crash/tracer ./integration/crash/powercut # what it looks with
+	cd test && $(GO) test -tags crash -count=1 -v -timeout 80m ./integration/crash $(CRASH)
 
 watcher: ## watch a folder as the kubelet does, through ten thousand changes and kills; less with WATCHER='-applies 2000'
-	cd test/parity && $(GO) test -count=1 -v -timeout 30m ./watcher $(WATCHER)
+	cd test/conformance/parity && $(GO) test -count=1 -v -timeout 30m ./watcher $(WATCHER)
 
 soak: ## 100,000 polls and 1,000 commits: no growth in memory, files, goroutines or disk; flags for less in SOAK
-	cd test && $(GO) test -tags soak -count=1 -v -timeout 180m ./soak $(SOAK)
+	cd test && $(GO) test -tags soak -count=1 -v -timeout 180m ./perf/soak $(SOAK)
 
 scale: ## a thousand agents change one after the other at a real API server, some die, and so does the server; less with SCALE='-nodes 300'
-	test/components/build.sh >/dev/null
-	cd test && $(GO) test -tags scale -count=1 -v -timeout 60m ./scale $(SCALE)
+	test/framework/components/build.sh >/dev/null
+	cd test && $(GO) test -tags scale -count=1 -v -timeout 60m ./perf/scale $(SCALE)
 
 release-check: needs-ci ## what a release has to pass besides .ci/run, all of it: some ten hours on two cores
 	$(MAKE) e2e
-	cd test && $(GO) test -tags e2e -count=1 -timeout 30m -v ./sops
-	cd test && $(GO) test -tags e2e -count=1 -timeout 30m -v -run TestAKilledEtcd ./etcdmembers -kills 50
-	cd test && $(GO) test -tags e2e -count=1 -timeout 30m -v -run 'TestUpdatesInPlace$$/(Bootstrap|MirrorPods)' ./e2e -updates 50
+	cd test && $(GO) test -tags e2e -count=1 -timeout 30m -v ./conformance/sops
+	cd test && $(GO) test -tags e2e -count=1 -timeout 30m -v -run TestAKilledEtcd ./integration/etcdmembers -kills 50
+	cd test && $(GO) test -tags e2e -count=1 -timeout 30m -v -run 'TestUpdatesInPlace$$/(Bootstrap|MirrorPods)' ./e2e/singlenode -updates 50
 	$(MAKE) e2e-fleet
 	$(MAKE) e2e-kubeadm
 	$(MAKE) packages-check
-	cd test && $(GO) test -count=1 -v ./attack
+	cd test && $(GO) test -count=1 -v ./integration/attack
 	$(MAKE) crash
 	$(MAKE) watcher
 	$(MAKE) soak
@@ -103,13 +103,13 @@ demo: needs-demo ## see it work in seconds, without root and without a kubelet
 	@test/demo.sh
 
 bench: build ## the figures of docs/performance.md, measured on this machine
-	cd test && $(GO) test -tags bench -run '^$$' -bench . -benchtime 1x -timeout 90m -v ./bench
+	cd test && $(GO) test -tags bench -run '^$$' -bench . -benchtime 1x -timeout 90m -v ./perf/bench
 
 lint: ## vet and staticcheck, both modules
 	$(GO) vet -tags man ./...
-	$(GO) tool -modfile=test/lint/go.mod staticcheck -tags man ./...
-	cd test && $(GO) vet -tags $(TAGS) ./... && $(GO) tool -modfile=lint/go.mod staticcheck -tags $(TAGS) ./...
-	cd test/parity && $(GO) vet ./... && $(GO) tool -modfile=../lint/go.mod staticcheck ./...
+	$(GO) tool -modfile=test/framework/lint/go.mod staticcheck -tags man ./...
+	cd test && $(GO) vet -tags $(TAGS) ./... && $(GO) tool -modfile=framework/lint/go.mod staticcheck -tags $(TAGS) ./...
+	cd test/conformance/parity && $(GO) vet ./... && $(GO) tool -modfile=../../framework/lint/go.mod staticcheck ./...
 
 fmt: ## format all Go files
 	gofmt -w $(FOLDERS)
@@ -118,12 +118,12 @@ verify: lint ## lint, and nothing unformatted, untidy or unbuilt
 	@test -z "$$(gofmt -l $(FOLDERS))" || { gofmt -l $(FOLDERS); echo 'not formatted: run make fmt'; exit 1; }
 	$(GO) mod tidy -diff
 	cd test && $(GO) mod tidy -diff
-	cd test/parity && $(GO) mod tidy -diff
+	cd test/conformance/parity && $(GO) mod tidy -diff
 	$(GO) mod verify
-	bash -n test/*.sh test/*/*.sh packaging/*.sh packaging/maintainer/* .ci/run
+	bash -n test/*.sh test/*/*/*.sh packaging/*.sh packaging/maintainer/* .ci/run
 
 components: ## build what the real node consists of into the user's cache folder, once on a machine
-	test/components/build.sh
+	test/framework/components/build.sh
 
 install: build ## install perch with its systemd unit, configuration, man pages and completions on this machine
 	packaging/install.sh "$(DESTDIR)" '$(LDFLAGS)'

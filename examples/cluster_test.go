@@ -39,7 +39,7 @@ func documents(t *testing.T, path string) [][]byte {
 	}
 }
 
-// The proof that they do what they should needs an API server: test/clusterpolicy.
+// The proof that they do what they should needs an API server: test/integration/clusterpolicy.
 func TestTheClusterManifestsAreWhatTheyLookLike(t *testing.T) {
 	var kustomization types.Kustomization
 	data, err := os.ReadFile("cluster/kustomization.yaml")

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the packages of a folder: packaging/check.sh [DIST]. They are built once more, from a copy of the sources at another place,
 # under other circumstances and without what Go keeps of earlier builds, and have to be the same to the last bit; lintian and
-# rpmlint have to be content; and test/contents opens them. ONCE_MORE=cached takes Go's cache for the second build.
+# rpmlint have to be content; and test/integration/contents opens them. ONCE_MORE=cached takes Go's cache for the second build.
 set -euo pipefail
 dist=$(cd "${1:-dist}" && pwd)
 cd "$(dirname "$0")/.."

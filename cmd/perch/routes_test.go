@@ -31,7 +31,7 @@ func TestEveryReleasedRouteIsAnswered(t *testing.T) {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", path)
 	}}}
-	routes := strings.Split(strings.TrimSpace(textOf(t, "test/surface/routes.txt")), "\n")
+	routes := strings.Split(strings.TrimSpace(textOf(t, "test/conformance/surface/routes.txt")), "\n")
 	if len(routes) < 10 {
 		t.Errorf("only %d are recorded", len(routes))
 	}

@@ -24,15 +24,15 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// The files of test/surface hold what commit 477bb69 has shown to the world, by names and types: each line has to be true of every later release. Who adds
+// The files of test/conformance/surface hold what commit 477bb69 has shown to the world, by names and types: each line has to be true of every later release. Who adds
 // something changes none of them. They were written by this test, laid beside the program of that commit:
 //
 //	git worktree add ../released 477bb69
-//	cp cmd/perch/surface*_test.go ../released/cmd/perch && mkdir ../released/test/surface
-//	cd ../released && go test ./cmd/perch -run TestReleasedInterfacesStay -record && cp test/surface/* ../perch/test/surface
+//	cp cmd/perch/surface*_test.go ../released/cmd/perch && mkdir ../released/test/conformance/surface
+//	cd ../released && go test ./cmd/perch -run TestReleasedInterfacesStay -record && cp test/conformance/surface/* ../perch/test/conformance/surface
 //
 // What was added since is recorded in the same way once a release has it.
-var record = flag.Bool("record", false, "write test/surface anew, as this program has it")
+var record = flag.Bool("record", false, "write test/conformance/surface anew, as this program has it")
 
 // Where the types that are named here go another way, the new one takes the old one's place in these tables.
 var (
@@ -68,7 +68,7 @@ func TestReleasedInterfacesStay(t *testing.T) {
 		"cluster.txt":  matches(textOf(t, "sync", "render"), `(Label|Annotation|ControlLease)\w*\s*= "((?:perch/|fleet)[^"]*)"`),
 		"packages.txt": matches(textOf(t, "packaging/nfpm.yaml"), `(?m)^(name: \S+)|(dst: [^,}]+)`),
 	} {
-		t.Run(file, func(t *testing.T) { stays(t, "../../test/surface/"+file, lines) })
+		t.Run(file, func(t *testing.T) { stays(t, "../../test/conformance/surface/"+file, lines) })
 	}
 }
 

@@ -32,7 +32,7 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// encrypted are the files that the real sops has written (test/sops with -update).
+// encrypted are the files that the real sops has written (test/conformance/sops with -update).
 func encrypted(t testing.TB) map[string][]byte {
 	t.Helper()
 	files := map[string][]byte{}

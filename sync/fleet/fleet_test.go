@@ -63,7 +63,7 @@ func TestWhatTheClusterIsAsked(t *testing.T) {
 	}
 }
 
-// Before Kubernetes 1.35 a kubelet's credential could create Events of the core group alone; test/fleetreport has the rules and an API server
+// Before Kubernetes 1.35 a kubelet's credential could create Events of the core group alone; test/integration/fleetreport has the rules and an API server
 // that holds to them.
 func TestAnOlderClusterGetsItsEventsToo(t *testing.T) {
 	server := newServer(t)

@@ -26,7 +26,7 @@ import (
 var quick = pace{first: 20 * time.Millisecond, longest: 50 * time.Millisecond, request: time.Minute, goodbye: 100 * time.Millisecond}
 
 // server is no API server: it answers as it is told to, and keeps what it was asked. Those that concern a real one are in
-// test/fleetreport.
+// test/integration/fleetreport.
 type server struct {
 	*httptest.Server
 	mutex    sync.Mutex

@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// What the kubelet says of static Pods when the machine is told to shut down; test/package has a real one say it.
+// What the kubelet says of static Pods when the machine is told to shut down; test/e2e/packages has a real one say it.
 func endedPod() *corev1.Pod {
 	pod := podOf("u2", "d2", "2", false)
 	pod.Annotations[annotationSource] = "file"

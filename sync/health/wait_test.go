@@ -25,7 +25,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// kubelet and runtime answer over real sockets what a test tells them to. What the real ones say, test/experiments shows.
+// kubelet and runtime answer over real sockets what a test tells them to. What the real ones say, test/e2e/experiments shows.
 type kubelet struct {
 	podsv1alpha1.UnimplementedPodsServer
 	shut   bool // as before it has reached its API server

@@ -20,7 +20,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// runtime answers over a real socket what a test tells it to. What containerd says, test/e2e shows.
+// runtime answers over a real socket what a test tells it to. What containerd says, test/e2e/singlenode shows.
 type runtime struct {
 	criv1.UnimplementedImageServiceServer
 	server *grpc.Server

@@ -1,0 +1,168 @@
+// Package repository checks the repository itself: the order of imports, and that the manual agrees with the code.
+package repository
+
+import (
+	"encoding/json"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/perch-gitops/perch/"
+
+// floor is how high a package lies. A package may import only packages of lower floors, and those named as helpers.
+var floor = map[string]int{
+	"cmd/perch":                              12,
+	"examples":                               12,
+	"cmd/perch/internal/simulator":           11,
+	"cmd/perch/internal/cli/nodecmd":         11,
+	"cmd/perch/internal/cli/fleetcmd":        10,
+	"cmd/perch/internal/cli/repocmd":         10,
+	"cmd/perch/internal/cli/configcmd":       10,
+	"cmd/perch/internal/cli/golden":          9,
+	"cmd/perch/internal/daemon/assembly":     9,
+	"cmd/perch/internal/cli":                 8,
+	"cmd/perch/internal/config":              7,
+	"cmd/perch/internal/cli/explain":         3,
+	"cmd/perch/internal/cli/terminal":        0,
+	"sync/agent":                             6,
+	"sync/rollout":                           5,
+	"sync/peers":                             4,
+	"sync/status":                            3,
+	"sync/manifestdir":                       2,
+	"sync/state":                             2,
+	"sync/lifecycle":                         0,
+	"sync/health":                            2,
+	"sync/images":                            2,
+	"sync/guard":                             2,
+	"sync/certificates":                      2,
+	"sync/volumes":                           2,
+	"sync/etcd":                              3,
+	"sync/health/probe":                      1,
+	"sync/standin":                           1,
+	"render":                                 1,
+	"gitsrc":                                 1,
+	"nodeselect":                             0,
+	"render/podcheck":                        0,
+	"render/configmap":                       0,
+	"nodeselect/window":                      -1,
+	"gitsrc/signature":                       0,
+	"gitsrc/pack":                            0,
+	"gitsrc/access":                          -1,
+	"gitsrc/remote":                          0,
+	"gitsrc/limit":                           -1,
+	"internal/secretfile":                    -2,
+	"internal/strictyaml":                    -2,
+	"internal/sops":                          -1,
+	"internal/controlplane":                  -1,
+	"packaging":                              -1,
+	"internal/durable":                       -1,
+	"internal/sanitize":                      -3,
+	"internal/wait":                          -2,
+	"internal/testing/gittest":               -1,
+	"internal/testing/testutil":              -1,
+	"internal/testing/fakes":                 3,
+	"cmd/perch/internal/daemon/metrics":      6,
+	"cmd/perch/internal/daemon/webhook":      3,
+	"cmd/perch/internal/daemon/api":          6,
+	"sync/control":                           3,
+	"internal/httpserver":                    -1,
+	"cmd/perch/internal/repo/scaffold":       6,
+	"cmd/perch/internal/daemon/monitor":      3,
+	"sync/fleet/rule":                        2,
+	"sync/fleet":                             6,
+	"cmd/perch/internal/daemon/notify":       6,
+	"cmd/perch/internal/dashboard/fleetview": 7,
+	"cmd/perch/internal/dashboard/fleetpage": 3,
+	"cmd/perch/internal/repo/inventory":      6,
+}
+
+type listed struct {
+	ImportPath string
+	Imports    []string
+	Deps       []string
+}
+
+func list(t *testing.T) []listed {
+	t.Helper()
+	command := exec.Command("go", "list", "-deps", "-json=ImportPath,Imports,Deps", "./...")
+	command.Dir = "../../.."
+	out, err := command.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var packages []listed
+	for decoder := json.NewDecoder(strings.NewReader(string(out))); decoder.More(); {
+		var p listed
+		if err := decoder.Decode(&p); err != nil {
+			t.Fatal(err)
+		}
+		if strings.HasPrefix(p.ImportPath, module) {
+			packages = append(packages, p)
+		}
+	}
+	return packages
+}
+
+func TestImportsPointDownOnly(t *testing.T) {
+	packages := list(t)
+	if len(packages) != len(floor) {
+		t.Errorf("%d packages, the plan has %d", len(packages), len(floor))
+	}
+	for _, p := range packages {
+		importer := strings.TrimPrefix(p.ImportPath, module)
+		height, known := floor[importer]
+		if !known {
+			t.Errorf("%s is not in the plan", importer)
+		}
+		for _, imported := range p.Imports {
+			below, ours := strings.CutPrefix(imported, module)
+			if ours && floor[below] >= height {
+				t.Errorf("%s imports %s, which is not below it", importer, below)
+			}
+		}
+	}
+}
+
+// The kubelet's internals are unsupported as a library: two packages may need mending when they change, one for its rules and
+// one for how it finds a registry's credentials.
+func TestOnlyTwoPackagesKnowTheKubeletsInternals(t *testing.T) {
+	knows := []string{module + "render/podcheck", module + "sync/images"}
+	for _, p := range list(t) {
+		for _, imported := range p.Imports {
+			if strings.HasPrefix(imported, "k8s.io/kubernetes/") && !slices.Contains(knows, p.ImportPath) {
+				t.Errorf("%s imports %s", p.ImportPath, imported)
+			}
+		}
+	}
+}
+
+// What brings the API server up cannot wait for it. So one package speaks to it, and but for the command that wires it to the rest, and
+// what shows a fleet to operators, nothing has it among its dependencies, however far away. client-go's features are gates that the
+// kubelet's validation asks.
+func TestNothingNeedsAnAPIClient(t *testing.T) {
+	const client, gates, speaks = "k8s.io/client-go/", "k8s.io/client-go/features", module + "sync/fleet"
+	within := module + "cmd/perch"
+	shows := []string{within, within + "/internal/daemon/assembly", within + "/internal/cli/nodecmd", within + "/internal/cli/fleetcmd", within + "/internal/dashboard/fleetview"}
+	found := false
+	for _, p := range list(t) {
+		for _, imported := range p.Imports {
+			if strings.HasPrefix(imported, client) && p.ImportPath != speaks {
+				t.Errorf("%s imports %s", p.ImportPath, imported)
+			}
+		}
+		for _, dependency := range p.Deps {
+			if dependency != speaks && (!strings.HasPrefix(dependency, client) || dependency == gates) {
+				continue
+			}
+			found = true
+			if p.ImportPath != speaks && !slices.Contains(shows, p.ImportPath) {
+				t.Errorf("%s depends on %s", p.ImportPath, dependency)
+			}
+		}
+	}
+	if !found {
+		t.Errorf("nothing depends on %s: is it still what speaks to the API server?", speaks)
+	}
+}

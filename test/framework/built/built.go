@@ -1,0 +1,54 @@
+// Package built says where the programs are that the tests run: perch itself, and what a real node consists of.
+package built
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// Perch returns the program under test: the one that PERCH names, which make has built, else one that is built now into a folder.
+func Perch(dir string) (string, error) {
+	if program := os.Getenv("PERCH"); program != "" {
+		return program, nil
+	}
+	program := filepath.Join(dir, "perch")
+	build := exec.Command("go", "build", "-trimpath", "-o", program, "github.com/perch-gitops/perch/cmd/perch")
+	build.Dir = "../../.." // Each test runs in its package's directory, three levels below the product's module.
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build perch: %w\n%s", err, out)
+	}
+	return program, nil
+}
+
+// Sops is the real sops. It is built when it is first asked for: that takes minutes, and few tests need it.
+func Sops() (string, error) {
+	dir, err := onDemand("sops")
+	return filepath.Join(dir, "sops"), err
+}
+
+// Haproxy is the folder with Debian's, and the libraries that it needs.
+func Haproxy() (string, error) { return onDemand("haproxy") }
+
+func onDemand(component string) (string, error) {
+	build := exec.Command("../../framework/components/build.sh", component)
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("get %s: %w\n%s", component, err, out)
+	}
+	dir, err := Components()
+	return filepath.Join(dir, component), err
+}
+
+// Components is the folder of the real node's programs, as components/build.sh has it. It lies outside the checkout, so that each of them is built once on a machine.
+func Components() (string, error) {
+	if dir := os.Getenv("PERCH_TEST_CACHE"); dir != "" {
+		return dir, nil
+	}
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("find the real node's programs: %w; set PERCH_TEST_CACHE", err)
+	}
+	return filepath.Join(dir, "perch-test"), nil
+}

@@ -1,0 +1,75 @@
+package scripts
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// Each fixture is a node that a released commit of perch has managed: testdata/released has its configuration, manifests and
+// repository, and package state has its state directory. The age key in it was made for the fixture and protects nothing.
+//
+// The node found web.yaml and foreign.yaml, and ran the commits "first", "web two" and "proxy two". An operator then rolled back to
+// "web two" and held the Pod proxy. The newest commit is broken.
+func TestUpgrade_FromReleasedState(t *testing.T) {
+	t.Parallel()
+	bin := buildPerch(t)
+	for release, state := range map[string]string{"477bb69": "format-1", "2796997": "format-1-2796997"} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			work := t.TempDir()
+			if err := os.CopyFS(work, os.DirFS(filepath.Join("testdata/released", release))); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.CopyFS(filepath.Join(work, "node/state"), os.DirFS(filepath.Join("../../../sync/state/testdata", state))); err != nil {
+				t.Fatal(err)
+			}
+			env := append(os.Environ(), "HOME="+work, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+			onNodes(t, work, releasedPrelude, env)("", upgradeFromRelease)
+		})
+	}
+}
+
+const releasedPrelude = `
+set -x
+perch() { command perch --config "$PWD/node/agent.yaml" "$@"; }
+manifests() { stat -c '%n %i %y' node/manifests/*; cat node/manifests/*; }
+git init -q -b main fleet
+git -C fleet fast-import --quiet < fleet.export
+git -C fleet reset -q --hard
+sed -i "s,/tmp/perch-fixture,$PWD," node/agent.yaml
+chmod -R go-w node
+find node -name age.txt -exec chmod 600 {} +
+manifests > before
+`
+
+const upgradeFromRelease = `
+# The upgrade changes neither the history nor a manifest.
+perch history -o json | diff history.json -
+perch status > out || true
+grep 'latency since the push' out
+grep 'somebody works on it' out
+perch once > out 2>&1 && exit 1
+grep 'invalid YAML' out
+perch history -o json | diff history.json -
+manifests | diff before -
+
+# The commit that the node runs still renders to the same manifests.
+git -C fleet checkout -q HEAD~2 -- .
+git -C fleet -c user.name=tester -c user.email=tester@example.com commit -q -m 'back to web two'
+perch release --pod kube-system/proxy
+perch release
+perch once
+manifests | diff before -
+
+# Rollbacks reach the revisions that the released perch has kept.
+perch rollback
+grep proxy:v2 node/manifests/proxy.yaml
+perch rollback "$(git -C fleet rev-list --max-parents=0 HEAD)"
+grep web:v1 node/manifests/web.yaml
+grep proxy:v1 node/manifests/proxy.yaml
+perch release
+perch once
+grep web:v2 node/manifests/web.yaml
+grep foreign:v1 node/manifests/foreign.yaml
+`

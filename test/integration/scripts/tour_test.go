@@ -1,0 +1,203 @@
+package scripts
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// toured are the sections of the documents with commands of perch, by page, and the tests that run them as they are written there.
+var toured = map[string]map[string]string{
+	"README.md":               {"Install": "TestInstallingAsItIsWritten"},
+	"docs/install.md":         {"First start": "TestInstallingAsItIsWritten"},
+	"docs/getting-started.md": {"Write a fleet repository": "TestGettingStartedAsItIsWritten", "Run it on a node": "TestGettingStartedAsItIsWritten"},
+	"docs/ci.md":              {"Check a change": "TestCheckingARepositoryAsItIsWritten"},
+	"docs/adopt-kubeadm.md": {
+		"Make the repository": "TestAdoptingKubeadmAsItIsWritten",
+		"Start the agents":    "TestAdoptingKubeadmAsItIsWritten",
+		"Shorten restarts":    "TestAdoptingKubeadmAsItIsWritten",
+
+		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver", // which needs a kubelet, and so is in test/e2e/singlenode
+	},
+	"docs/stand-ins.md": {"Write one": "TestAStandIn"}, // which needs a kubelet, and so is in test/e2e/singlenode
+	"docs/trust.md":     {"Try it without any change": "TestATrialAsItIsWrittenChangesNothing"},
+	"docs/operations.md": {
+		"See where a node stands":          "TestOperationsAsTheyAreWritten",
+		"Roll back":                        "TestOperationsAsTheyAreWritten",
+		"Hold a node":                      "TestOperationsAsTheyAreWritten",
+		"Retry a revision":                 "TestOperationsAsTheyAreWritten",
+		"Change the agent's configuration": "TestOperationsAsTheyAreWritten",
+
+		"Upgrade Kubernetes by a minor version": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
+	},
+	"docs/rollouts.md": {"Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
+	"docs/disaster.md": { // which needs three nodes, and so is in test/e2e/multinode
+		"Quorum is lost":     "TestDisasterRecoveryAsItIsWritten",
+		"Restore a snapshot": "TestDisasterRecoveryAsItIsWritten",
+	},
+}
+
+// section returns the blocks of commands below a heading of a page, which has to have so many.
+func section(t *testing.T, page, heading string, blocks int) []string {
+	t.Helper()
+	_, text, found := strings.Cut(read(t, page), "\n## "+heading+"\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	all := commands(text)
+	if !found || len(all) != blocks {
+		t.Fatalf("%s has %d blocks of commands below %q, want %d", page, len(all), heading, blocks)
+	}
+	return all
+}
+
+// read returns a file of the project.
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("../../..", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func commands(text string) (blocks []string) {
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
+		blocks = append(blocks, block[1])
+	}
+	return blocks
+}
+
+// A command that no test runs says what was true once.
+func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
+	ci, tests := read(t, ".ci/run"), ""
+	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/kubeadm", "e2e/singlenode"} {
+		files, _ := filepath.Glob("../../" + folder + "/*_test.go") //nolint:errcheck // the pattern is good
+		for _, file := range files {
+			tests += read(t, filepath.Join("test/integration/scripts", file))
+		}
+	}
+	pages, err := filepath.Glob("../../../docs/*.md")
+	if err != nil || len(pages) < 15 {
+		t.Fatalf("%d pages, %v", len(pages), err)
+	}
+	for _, page := range append(pages, "../../../README.md") {
+		page = strings.TrimPrefix(page, "../../../")
+		for _, part := range strings.Split(read(t, page), "\n## ") {
+			heading, text, _ := strings.Cut(part, "\n")
+			for _, line := range strings.Split(strings.Join(commands(text), "\n"), "\n") {
+				test, words := toured[page][heading], strings.Fields(line)
+				switch {
+				case len(words) < 2:
+				case words[0] == "perch" && (test == "" || !strings.Contains(tests, "func "+test+"(")):
+					t.Errorf("%s, %s: %q is run by no test", page, heading, line)
+				case words[0] == "make" && !regexp.MustCompile(`(?m)^ *(free \w+ && )?step make `+words[1]+`\b`).MatchString(ci):
+					t.Errorf("%s, %s: %q is not run by .ci/run", page, heading, line)
+				}
+			}
+		}
+	}
+}
+
+// fleetSite is a site whose repository is examples/fleet, and whose commands go to its node.
+func fleetSite(t *testing.T) *site {
+	t.Helper()
+	s := newSite(t, buildPerch(t))
+	examples, err := filepath.Abs("../../../examples")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.sh("rm -r fleet/pods; mkdir examples; cp -r " + examples + "/fleet examples; cp -r examples/fleet/. fleet; cd fleet; git add -A; git commit -q -m one; git push -q origin HEAD:main")
+	s.configure("perch.yaml", "main", "state", "")
+	s.write("perch.yaml", strings.Replace(s.read("perch.yaml"), "{name: cp-1}", `{name: cp-1, labels: {node-role.kubernetes.io/control-plane: ""}}`, 1))
+	return s
+}
+
+// tour runs a block of a page on the site's node: only where configuration, services and terminal are is the test's.
+func (s *site) tour(block string) string {
+	s.t.Helper()
+	s.t.Log(block)
+	return s.sh(`
+perch() {
+  case $1 in validate|render) command perch "$@"; return;; diff) command perch "$@" || [ $? = 6 ]; return;; run) echo "perch run"; return;; esac
+  command perch "$@" --config perch.yaml 2>> tour.log || { code=$?; echo "[exit code $code]"; [ $1 = plan ] && [ $code -ge 4 ]; }
+}
+systemctl() {
+  case "$*" in "reload perch") kill -HUP "$(cat agent.pid)";; "enable --now perch") echo "perch is enabled";; *) return 1;; esac
+}
+` + strings.ReplaceAll(block, "/etc/perch/", s.work+"/"))
+}
+
+func says(t *testing.T, out string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(out, text) {
+			t.Errorf("%q is not said in\n%s", text, out)
+		}
+	}
+}
+
+func TestGettingStartedAsItIsWritten(t *testing.T) {
+	const page = "docs/getting-started.md"
+	s, node := fleetSite(t), section(t, page, "Run it on a node", 1)[0]
+	says(t, s.tour(section(t, page, "Write a fleet repository", 1)[0]), "valid, 4 Pods", "# kube-apiserver.yaml")
+	before, after, found := strings.Cut(node, "perch run")
+	_, after, _ = strings.Cut(after, "\n")
+	if !found {
+		t.Fatal("no perch run")
+	}
+	says(t, s.tour(before), "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "[exit code 6]", "Confirmed: this node runs")
+	agent := s.run("perch.yaml")
+	agent.says("perch runs", 1)
+	s.answers("state.sock")
+	says(t, s.tour(after), "accepted: the agent polls Git now", "the node runs what Git names")
+}
+
+func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
+	s := fleetSite(t)
+	s.sh("cd fleet; sed -i 's/cpu: 100m/cpu: 200m/' base/kube-scheduler.yaml; git checkout -q -b more; git commit -q -a -m more")
+	says(t, s.tour("cd fleet\n"+section(t, "docs/ci.md", "Check a change", 1)[0]), "kube-system/kube-scheduler restarts")
+}
+
+// Of the installation, what needs neither a package manager nor a service manager; make e2e-package does all of it.
+func TestInstallingAsItIsWritten(t *testing.T) {
+	s := fleetSite(t)
+	for _, block := range []string{section(t, "docs/install.md", "First start", 1)[0], section(t, "README.md", "Install", 2)[1]} {
+		says(t, s.tour(block), "perch.yaml: good", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "[exit code 6]", "perch is enabled")
+	}
+}
+
+func TestATrialAsItIsWrittenChangesNothing(t *testing.T) {
+	s, blocks := fleetSite(t), section(t, "docs/trust.md", "Try it without any change", 3)
+	says(t, s.tour(blocks[0]), "perch is enabled")
+	agent := s.run("perch.yaml")
+	agent.says("waits: this node is", 1)
+	s.answers("state.sock")
+	says(t, s.tour(blocks[1]), "a trial", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "would not begin this revision", "[exit code 4]")
+	if found := s.sh("ls -A manifests"); found != "" {
+		t.Errorf("on a node that is held there is now\n%s", found)
+	}
+	s.tour(blocks[2])
+	s.sh("perch sync --wait --config perch.yaml")
+	says(t, s.sh("ls manifests"), "etcd.yaml")
+}
+
+func TestOperationsAsTheyAreWritten(t *testing.T) {
+	s := fleetSite(t)
+	block := func(heading string) string { return section(t, "docs/operations.md", heading, 1)[0] }
+	agent := s.run("perch.yaml")
+	agent.says("confirmed: the node runs", 1)
+	s.write("agent.pid", strconv.Itoa(agent.command.Process.Pid))
+	s.sh("cd fleet; sed -i 's/- kube-scheduler$/&\\n    - --v=3/' base/kube-scheduler.yaml; git commit -q -a -m 'scheduler: say more'; git push -q origin HEAD:main")
+	s.sh("perch sync --wait --config perch.yaml")
+	s.answers("state.sock")
+	says(t, s.tour(block("See where a node stands")), "the node runs what Git names", "scheduler: say more", "Confirmed")
+	says(t, s.tour(block("Roll back")), "is held there until", "released: the node follows Git again", "Confirmed: this node runs")
+	says(t, s.tour(block("Hold a node")), "held: nothing is begun", "released: ", "held: no change that touches Pod kube-system/etcd", "released Pod kube-system/etcd")
+	says(t, s.tour(block("Retry a revision")), "nothing was rolled back on this node", "Unchanged: this node runs")
+	says(t, s.tour(block("Change the agent's configuration")), "perch.yaml: good: node cp-1 follows")
+	agent.says("the configuration was read again", 1)
+	agent.says("perch runs", 2)
+	s.answers("state.sock")
+}

@@ -1,0 +1,76 @@
+package scripts
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// What the README of a repository that perch init made says of kubeadm upgrade, as it is written there, on three nodes one after the other. The manifests are kubeadm's; that it
+// writes them so is proved on a real node.
+func TestTheWayOfAnUpgradeInARepositorysOwnREADME(t *testing.T) {
+	t.Parallel()
+	work := t.TempDir()
+	kubeadms, err := filepath.Abs("../../../cmd/perch/internal/repo/scaffold/testdata/kubeadm")
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := append(os.Environ(), "HOME="+work, "WORK="+work, "KUBEADM="+kubeadms, "PATH="+buildPerch(t)+string(os.PathListSeparator)+os.Getenv("PATH"),
+		"GIT_CONFIG_COUNT=2", "GIT_CONFIG_KEY_0=user.name", "GIT_CONFIG_VALUE_0=tester", "GIT_CONFIG_KEY_1=user.email", "GIT_CONFIG_VALUE_1=tester@example.com")
+	run := onNodes(t, work, upgradePrelude, env)
+	nodes := []string{"cp-1", "cp-2", "cp-3"}
+	run("", "git init -q --bare -b main fleet.git; mkdir cp-1 cp-2 cp-3")
+	for _, node := range nodes {
+		run(node, `cp -r "$KUBEADM/1.36/$NODE" manifests; git clone -q ../fleet.git fleet; cd fleet; perch init $([ $NODE = cp-1 ] || echo --into) .; git add -A; git commit -q -m "$NODE"; git push -q origin HEAD:main`)
+	}
+	readme, err := os.ReadFile(filepath.Join(work, "cp-1", "fleet", "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(readme), "\n## `kubeadm upgrade`\n")
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
+	if len(blocks) != 2 {
+		t.Fatalf("the section has %d blocks of commands, want 2", len(blocks))
+	}
+	here := strings.NewReplacer("NODE", "$NODE", "VERSION", "v1.37.2")
+	run("cp-1", "cd fleet\n"+here.Replace(blocks[0][1]))
+	for _, node := range nodes {
+		run(node, "perch once")
+	}
+	for _, node := range nodes {
+		if out := run(node, "cd fleet\n"+here.Replace(blocks[1][1])); !strings.Contains(out, "3.6.8 is too old to go to 3.7") || !strings.Contains(out, "no Pod of any node restarts") {
+			t.Errorf("on %s they say\n%s", node, out)
+		}
+	}
+	for _, node := range nodes { // that none changes on the way is a test of package scaffold
+		if out := run(node, "perch plan"); !strings.Contains(out, "No changes.") {
+			t.Errorf("all are upgraded, and on %s perch plan says\n%s", node, out)
+		}
+	}
+}
+
+// upgradePrelude stands for the node: kubeadm has written its manifests before, and there is no cluster to be told.
+const upgradePrelude = `
+perch() {
+  case $1 in
+    render) command perch "$@"; return;;
+    init) command perch "$@" --node "$NODE" --manifests "$WORK/$NODE/manifests"; return;;
+  esac
+  cat > "$WORK/$NODE.yaml" <<EOF
+apiVersion: perch/v1alpha1
+kind: AgentConfiguration
+source: {url: $WORK/fleet.git}
+node: {name: $NODE}
+kubelet: {staticPodPath: $WORK/$NODE/manifests}
+runtime: {pullImages: false}
+etcd: {mode: none}
+health: {mode: none}
+state: {dir: $WORK/state-$NODE}
+EOF
+  command perch "$@" --config "$WORK/$NODE.yaml"
+}
+kubeadm() { cp "$KUBEADM/1.37/$NODE/"*.yaml "$WORK/$NODE/manifests"; }
+kubectl() { :; }
+`
