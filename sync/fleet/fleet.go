@@ -33,6 +33,7 @@ type Config struct {
 
 	Transport http.RoundTripper // reaches the API server without a kubeconfig; nil: the kubeconfig says how
 	Random    *rand.Rand        // for jitter, not shared with others; nil: the global source
+	Limits    Limits
 }
 
 // Cluster is an agent's client of its cluster. Report, Acquire and Settle are safe for concurrent use, and run one at a time. Serve is called once.

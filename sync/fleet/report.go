@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -33,7 +34,7 @@ func (t *Cluster) Report(standing status.Standing, events ...Event) {
 	defer t.mutex.Unlock()
 	t.standing = standing
 	t.events = append(t.events, events...)
-	t.events = slices.Clone(t.events[max(0, len(t.events)-mostEvents):])
+	t.events = slices.Clone(t.events[max(0, len(t.events)-cmp.Or(t.config.Limits.QueuedEvents, mostEvents)):])
 	wait.End(t.wake)
 }
 

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -57,7 +58,7 @@ func (t *Cluster) rolledBack(running string, block *rule.Block, now time.Time) [
 		}
 	}
 	next = slices.DeleteFunc(next, func(r rule.RolledBack) bool { return now.Sub(r.Time) > keepRolledBack })
-	next = next[:min(len(next), mostRolledBack)]
+	next = next[:min(len(next), cmp.Or(t.config.Limits.Rollbacks, mostRolledBack))]
 	if text(next) != text(t.memory.RolledBack) {
 		t.memory.RolledBack = next
 		if err := t.memory.save(); err != nil {

@@ -23,6 +23,9 @@ func (c *client) addBlock(l *coordinationv1.Lease, block *rule.Block) bool {
 		return false
 	}
 	before, said := without(allBlocked(l), block.Commit), l.Annotations[AnnotationBlocked]
+	if limit := c.Limits.SlotBlocks; limit > 0 {
+		before = before[:min(len(before), limit-1)]
+	}
 	writeBlocked(l, slices.Insert(before, 0, rule.BlockedBy{Node: c.Node, Block: brief(*block)}))
 	if l.Annotations[AnnotationBlocked] == said {
 		return false

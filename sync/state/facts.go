@@ -98,7 +98,14 @@ func (f *Facts) MarkFound(files []string) {
 	for _, file := range files {
 		found[file] = now
 	}
-	for len(found) > maxFoundFiles {
+	f.Found = found
+	f.trimFound(maxFoundFiles)
+}
+
+// trimFound forgets the files that were found longest ago, until at most limit remain.
+func (f *Facts) trimFound(limit int) {
+	found := maps.Clone(f.Found)
+	for len(found) > limit {
 		oldest := slices.Min(slices.Collect(maps.Values(found)))
 		maps.DeleteFunc(found, func(_ string, tick Tick) bool { return tick == oldest })
 		f.FoundUnknown = max(f.FoundUnknown, oldest)
@@ -151,12 +158,12 @@ func (f *Facts) putRevision(revision RevisionFacts) {
 
 // trimRevisions forgets the least recently used revisions beyond the limit. The confirmed revision and its predecessor stay on disk
 // however many changes fail, so their facts stay too.
-func (f *Facts) trimRevisions(confirmed *Origin) {
+func (f *Facts) trimRevisions(confirmed *Origin, limit int) {
 	var pinned []string
 	if confirmed != nil {
 		pinned = []string{confirmed.Digest, f.Revision(confirmed.Digest).Previous}
 	}
-	excess := len(f.Revisions) - maxRevisionFacts
+	excess := len(f.Revisions) - limit
 	var remaining []RevisionFacts
 	for _, revision := range f.Revisions {
 		if excess > 0 && !slices.Contains(pinned, revision.Digest) {

@@ -45,7 +45,7 @@ func migrateFacts(dir string, state State) Facts {
 	if state.InProgress != nil {
 		m.facts.MarkFound(state.InProgress.Adopted)
 	}
-	m.facts.trimRevisions(state.Confirmed)
+	m.facts.trimRevisions(state.Confirmed, maxRevisionFacts)
 	return m.facts
 }
 

@@ -81,7 +81,7 @@ func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * fl
 // Add updates the facts for a change that has ended, and appends its record to the history.
 func (s *State) Add(record Record) {
 	s.Facts.applyChange(record)
-	s.Facts.trimRevisions(s.Confirmed)
+	s.Facts.trimRevisions(s.Confirmed, maxRevisionFacts)
 	s.Records = newestRecords(append(s.Records, record), maxRecords)
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -118,7 +119,7 @@ func (s *Store) Prune() error {
 		}
 	}
 	slices.SortFunc(old, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
-	for _, revision := range old[min(len(old), keepRevisions):] {
+	for _, revision := range old[min(len(old), cmp.Or(s.Limits.Revisions, keepRevisions)):] {
 		if err := os.RemoveAll(filepath.Join(root, revision.Name())); err != nil {
 			return fmt.Errorf("prune revisions: %w", err)
 		}

@@ -29,8 +29,8 @@ type Store struct {
 	HoldFile string // that it exists holds the node; empty: there is none
 	// Parse reads a manifest. It is render.Parse; the simulator replaces it with a cache.
 	Parse func(file string, data []byte) (render.Manifest, error)
-	// MaxRecords shortens the history if it is positive. The simulator uses it to prove that no decision depends on the history.
-	MaxRecords int
+	// Limits is set only by the simulator.
+	Limits Limits
 
 	dir   string
 	lock  *flock.Flock
@@ -114,9 +114,7 @@ func (s *Store) Save(state State) error {
 
 func (s *Store) write(state State) error {
 	state.APIVersion, state.Kind = apiVersion, stateKind
-	if s.MaxRecords > 0 {
-		state.Records = newestRecords(state.Records, s.MaxRecords)
-	}
+	s.Limits.trim(&state)
 	if err := durable.WriteJSON(filepath.Join(s.dir, stateFile), state); err != nil {
 		return fmt.Errorf("save state: %w", err)
 	}

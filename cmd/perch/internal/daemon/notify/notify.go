@@ -6,6 +6,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -44,6 +45,7 @@ type Options struct {
 	Log           logrus.FieldLogger
 	Result        func(result string) // gets the result of each attempt: Delivered, Retried or Dropped
 	Transport     http.RoundTripper   // sends the events; nil: over the network
+	Limits        Limits
 }
 
 // Notifier delivers events. Publish may be called at any time; Serve runs once.
@@ -76,7 +78,7 @@ func New(targets []Config, o Options) *Notifier {
 	for i, c := range targets {
 		t := &target{Config: c, wake: make(chan struct{}, 1), log: o.Log.WithField("notification", i)}
 		t.waiting = slices.Clone(waiting[c.id()])
-		t.waiting = t.waiting[max(0, len(t.waiting)-maxQueued):]
+		t.waiting = t.waiting[max(0, len(t.waiting)-cmp.Or(o.Limits.QueuedEvents, maxQueued)):]
 		if _, err := c.request(context.Background(), o.Node, o.Version, Event{}); err != nil {
 			t.log.WithError(err).Warn("nobody can be notified there")
 		}

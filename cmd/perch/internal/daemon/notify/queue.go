@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"time"
@@ -28,7 +29,7 @@ func (n *Notifier) Publish(memory Memory, events []Event) {
 
 // enqueue drops an older event if the queue is full: the newest of a kind says more.
 func (n *Notifier) enqueue(t *target, e Event) {
-	if len(t.waiting) >= maxQueued {
+	if len(t.waiting) >= cmp.Or(n.options.Limits.QueuedEvents, maxQueued) {
 		i := superseded(t.waiting, e.Kind)
 		t.log.WithField("event", t.waiting[i].Kind).Warn("too many notifications wait there: an older one is dropped for a newer one")
 		n.options.Result(Dropped)

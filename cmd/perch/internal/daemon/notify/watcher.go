@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -44,6 +45,8 @@ var repeatable = []string{"rewind", "diverged", "tag-moved"}
 // Watcher derives events from the node's status after each sync. It is pure: it has no clock and no side effects. Not safe for concurrent
 // use.
 type Watcher struct {
+	Limits Limits
+
 	memory Memory
 	now    status.Node
 	events []Event
@@ -261,7 +264,7 @@ func (w *Watcher) isKnown(this refused) bool {
 func (w *Watcher) remember(this refused) {
 	if !w.isKnown(this) {
 		all := append(slices.Clone(w.memory.Refused), this)
-		w.memory.Refused = all[max(0, len(all)-maxRefused):]
+		w.memory.Refused = all[max(0, len(all)-cmp.Or(w.Limits.Refusals, maxRefused)):]
 	}
 }
 
