@@ -14,26 +14,32 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// certificatesOf returns the certificates that this node's Pods, its kubelet and perch need.
-func certificatesOf(c config.AgentConfiguration, pods render.Manifests) []certificates.Certificate {
-	own, _ := secretfile.Locate(c.Kubernetes.Kubeconfig) // an error: there is none
+// certificateCheckInterval is how often certificates are read, and so how long an alert may outlast a renewal.
+const certificateCheckInterval = 10 * time.Minute
+
+// listCertificates returns the certificates that this node's Pods, its kubelet and perch use.
+func listCertificates(c config.AgentConfiguration, pods render.Manifests) []certificates.Certificate {
+	kubeconfig, _ := secretfile.Locate(c.Kubernetes.Kubeconfig) // An error means that there is no kubeconfig.
+	// The kubelet rotates its client certificate in this file.
+	kubeletCertificate := filepath.Join(c.Kubelet.RootDir, "pki", "kubelet-client-current.pem")
 	return certificates.Of(pods,
-		certificates.Use{By: "kubelet", File: filepath.Join(c.Kubelet.RootDir, "pki", "kubelet-client-current.pem")}, // where it renews it by itself
-		certificates.Use{By: "perch", File: own})
+		certificates.Use{By: "kubelet", File: kubeletCertificate},
+		certificates.Use{By: "perch", File: kubeconfig})
 }
 
-// certificateInterval is how long an alert may outlast the renewal.
-const certificateInterval = 10 * time.Minute
-
-// watchCertificates sets the metric of the certificate that has to be renewed first, until the context ends. It has a goroutine of its own,
-// so that no poll waits for these files.
+// watchCertificates updates the metrics of the certificate that must be renewed first, until the context is canceled.
+// It runs in its own goroutine, so that reading these files never delays a poll.
 func watchCertificates(ctx context.Context, c config.AgentConfiguration, m *metrics.Metrics) {
-	folder := manifestdir.New(c.Kubelet.StaticPodPath)
+	dir := manifestdir.New(c.Kubelet.StaticPodPath)
 	for {
-		if scan, err := folder.Scan(); err == nil {
-			m.Certificate(append(certificatesOf(c, scan.Pods()), certificates.Certificate{})[0])
+		if scan, err := dir.Scan(); err == nil {
+			var first certificates.Certificate
+			if all := listCertificates(c, scan.Pods()); len(all) > 0 {
+				first = all[0]
+			}
+			m.Certificate(first)
 		}
-		if !wait.For(ctx, certificateInterval) {
+		if !wait.For(ctx, certificateCheckInterval) {
 			return
 		}
 	}

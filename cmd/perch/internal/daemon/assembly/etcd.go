@@ -8,7 +8,6 @@ import (
 	"github.com/sirupsen/logrus"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -17,25 +16,29 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// wireEtcd makes a rollout ask etcd before it changes a member, and wait for that member afterwards.
-func wireEtcd(c config.AgentConfiguration, r *rollout.Rollout, log logrus.FieldLogger, progress *progress, hooks Hooks) {
-	if members := c.NewEtcd(log); members != nil {
-		UseEtcd(r, members, c.Health.Deadline.Duration, log, progress.say, hooks)
-	}
+// newEtcdClient returns the client for this node's etcd member, or nil if the agent configuration disables it. The log
+// may be nil.
+func (n *Node) newEtcdClient(log logrus.FieldLogger) *etcd.Etcd {
+	dependencies := n.options.Dependencies
+	return n.config.NewEtcd(etcd.Config{Log: log, Dial: dependencies.DialEtcd, Connect: dependencies.ConnectEtcd})
 }
 
-// UseEtcd makes a rollout ask these members of etcd what may change and when, and whether a member is back.
-func UseEtcd(r *rollout.Rollout, members *etcd.Etcd, deadline time.Duration, log logrus.FieldLogger, progress func(step string), hooks Hooks) {
-	alive := func() { hooks.alive(0) }
+// wireEtcd makes a rollout check the etcd cluster before it changes a member, and wait for that member afterward.
+func (n *Node) wireEtcd(r *rollout.Rollout) {
+	log := n.options.Log
+	members := n.newEtcdClient(log)
+	if members == nil {
+		return
+	}
 	r.Etcd = &rollout.Etcd{
 		Stagger: func(ctx context.Context, old render.Manifest) time.Duration {
-			alive()
-			wait := members.Stagger(ctx, old.Pod)
-			hooks.alive(wait)
-			return wait
+			n.heartbeat()
+			delay := members.Stagger(ctx, old.Pod)
+			n.heartbeatWithin(delay)
+			return delay
 		},
 		MayChange: func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
-			alive()
+			n.heartbeat()
 			var pod *corev1.Pod
 			if next != nil {
 				pod = next.Pod
@@ -43,34 +46,38 @@ func UseEtcd(r *rollout.Rollout, members *etcd.Etcd, deadline time.Duration, log
 			return members.MayChange(ctx, old.Pod, pod)
 		},
 		RunningVersion: func(ctx context.Context, member render.Manifest) (string, error) {
-			alive()
+			n.heartbeat()
 			return members.RunningVersion(ctx, member.Pod)
 		},
 		Baseline: func(ctx context.Context, old render.Manifest) state.EtcdBaseline {
-			alive()
+			n.heartbeat()
 			return members.Baseline(ctx, old.Pod)
 		},
 		CheckMigration: members.CheckMigration,
 		Saved:          func(old render.Manifest) time.Time { return members.Saved(old.Pod) },
 		Snapshot: func(ctx context.Context, old render.Manifest) error {
 			_, err := members.Snapshot(ctx, old.Pod, func(step string) {
-				alive()
-				progress(step)
+				n.heartbeat()
+				n.progress.recordStep(step)
 			})
-			if errors.Is(err, etcd.ErrDown) { // the change may repair it
-				log.WithError(err).Warn("there is no snapshot of etcd from before this change")
+			if errors.Is(err, etcd.ErrDown) { // The change may repair the member.
+				log.WithError(err).Warn("continuing the change without an etcd snapshot")
 				return nil
 			}
 			return err
 		},
 	}
-	r.Node = WithHealth{r.Node, members.SeenBack(r.Node.Wait, deadline, alive)}
+	r.Node = HealthCheckNode{
+		Node:  r.Node,
+		Check: members.SeenBack(r.Node.Wait, n.config.Health.Deadline.Duration, n.heartbeat),
+	}
 }
 
-// WithHealth is a node with another health check.
-type WithHealth struct {
+// HealthCheckNode is a rollout.Node whose health check is replaced.
+type HealthCheckNode struct {
 	rollout.Node
-	Judge func(context.Context, health.Want) error
+	Check func(context.Context, health.Want) error
 }
 
-func (n WithHealth) Wait(ctx context.Context, want health.Want) error { return n.Judge(ctx, want) }
+// Wait implements rollout.Node.
+func (n HealthCheckNode) Wait(ctx context.Context, want health.Want) error { return n.Check(ctx, want) }

@@ -4,12 +4,13 @@ package assembly
 
 import "os"
 
-// This build is for the test of the watchdog alone. Its loop hangs in the middle of a change while the file that PERCH_TEST_HANG
-// names exists. Its watchdog is faster, so that the test does not take minutes.
+// This build exists only for the watchdog test. Its loop hangs in the middle of a change if the file that
+// PERCH_TEST_HANG names exists.
 
-const hurry = 12
+// watchdogSpeedup divides the watchdog's timeouts, so that the test does not take minutes.
+const watchdogSpeedup = 12
 
-func mayHang() {
+func hangIfRequested() {
 	if _, err := os.Stat(os.Getenv("PERCH_TEST_HANG")); err == nil {
 		select {}
 	}

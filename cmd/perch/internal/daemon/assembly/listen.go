@@ -7,7 +7,6 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/webhook"
@@ -17,39 +16,60 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Listen opens the agent's socket and, if configured, the webhook, and connects them to the agent's syncs. They end with the
-// context; the returned function waits for that, once the agent has ended. If one cannot be opened, that is logged and the polls go on: the agent has
-// to bring the control plane up.
-func Listen(ctx context.Context, c config.AgentConfiguration, n Node, counts *metrics.Metrics, polls chan<- struct{}, log logrus.FieldLogger) func() {
-	a, syncs := n.Agent, &api.Syncs{}
-	a.Began = syncs.Began
-	var running sync.WaitGroup
-	textfileChanged := show(ctx, c.Metrics, c.State.Dir, counts, log, &running)
-	running.Go(func() { watchCertificates(ctx, c, counts) })
-	notifyOf, notifiers := startNotifying(ctx, c, a.Status(), n.cluster, counts.Notified, log)
-	ended := func() { notifiers(); running.Wait() }
-	a.Publish = func(now status.Node, synced bool) {
-		counts.Publish(now, synced)
+// Listen starts the metrics, the notifications, the webhook and the socket, and connects them to the agent. If one
+// cannot be started, the error is logged and polling continues, because the agent must bring up the control plane.
+//
+// The servers stop when the context is canceled. Call the returned function after the agent has stopped to wait for
+// them.
+func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan<- struct{}) (waitForShutdown func()) {
+	c, log := n.config, n.options.Log
+	var servers sync.WaitGroup
+	updateTextfile := serveMetrics(ctx, c.Metrics, c.State.Dir, m, log, &servers)
+	servers.Go(func() { watchCertificates(ctx, c, m) })
+	n.Subscribe(func(now status.Node, synced bool) {
+		m.Publish(now, synced)
 		if synced {
-			textfileChanged()
-			notifyOf(now)
-			syncs.Ended(ResultOf(now))
+			updateTextfile()
 		}
+	})
+
+	stopNotifications := n.StartNotifications(ctx, m.Notified)
+	waitForShutdown = func() {
+		stopNotifications()
+		servers.Wait()
 	}
-	wake := func() { wait.End(polls) }
+
+	requestSync := func() { wait.End(syncRequests) }
 	if c.Webhook.Enabled() {
-		running.Go(func() {
-			answerWebhook(ctx, c.Webhook, webhook.Options{
+		servers.Go(func() {
+			serveWebhook(ctx, c.Webhook, webhook.Options{
 				Secret: func() ([]byte, error) { return secretfile.Read(c.Webhook.SecretFile) },
-				Poll:   wake,
-				Result: counts.Webhook,
+				Poll:   requestSync,
+				Result: m.Webhook,
 				Log:    log,
 			})
 		})
 	}
+
+	syncs := &api.Syncs{}
+	n.Agent.Began = syncs.Began
+	n.Subscribe(func(now status.Node, synced bool) {
+		if synced {
+			syncs.Ended(ResultOf(now))
+		}
+	})
 	socket, err := api.Listen(api.Options{
-		Path: c.Socket, RequestSync: wake, Syncs: syncs, Metrics: counts.Handler(), Ready: counts.Ready(), Log: log,
-		Node: SteerNode(c), RecheckHolds: a.Steer, RetryImages: a.Retry, SkipSlot: a.GoAlone, UndoDrift: a.PutBack,
+		Path:         c.Socket,
+		RequestSync:  requestSync,
+		Syncs:        syncs,
+		Metrics:      m.Handler(),
+		Ready:        m.Ready(),
+		Log:          log,
+		Node:         SteerNode(c),
+		RecheckHolds: n.Agent.Steer,
+		RetryImages:  n.Agent.Retry,
+		SkipSlot:     n.Agent.GoAlone,
+		UndoDrift:    n.Agent.PutBack,
 		Status: func(ctx context.Context) (any, error) {
 			now, err := ReadStatus(ctx, c, n.Report)
 			now.Agent = true
@@ -58,38 +78,39 @@ func Listen(ctx context.Context, c config.AgentConfiguration, n Node, counts *me
 		History: func() (any, error) { return state.ReadPast(c.State.Dir, c.Node.Name) },
 	})
 	if err != nil {
-		log.WithError(err).Warn("no command can reach this agent: perch hold and release work all the same")
-		return ended
+		log.WithError(err).Warn("failed to listen on the socket; commands cannot reach this agent, but perch hold and perch release still work")
+		return waitForShutdown
 	}
-	running.Go(func() { report(log, socket.Serve(ctx)) })
-	return ended
+	servers.Go(func() { logServeError(log, socket.Serve(ctx)) })
+	return waitForShutdown
 }
 
-// webhookRetry is how soon a webhook is opened again that could not be. The agent does not wait for the network when the machine starts, so the
-// webhook's address may come later than the agent.
-var webhookRetry = 10 * time.Second
+// webhookRetryInterval is the time between attempts to start the webhook server. The agent does not wait for the
+// network at boot, so the webhook's address may not exist yet.
+var webhookRetryInterval = 10 * time.Second
 
-// answerWebhook answers until the context ends.
-func answerWebhook(ctx context.Context, c webhook.Config, o webhook.Options) {
-	for said := ""; ; {
-		hook, err := webhook.Listen(c, o)
+// serveWebhook serves the webhook until the context is canceled.
+func serveWebhook(ctx context.Context, c webhook.Config, o webhook.Options) {
+	var loggedError string
+	for {
+		server, err := webhook.Listen(c, o)
 		if err == nil {
-			o.Log.WithField("webhook", hook.Addr().String()).Info("a webhook is answered")
-			report(o.Log, hook.Serve(ctx))
+			o.Log.WithField("webhook", server.Addr().String()).Info("serving the webhook")
+			logServeError(o.Log, server.Serve(ctx))
 			return
 		}
-		if err.Error() != said {
-			o.Log.WithError(err).Error("no webhook is answered yet; perch goes on trying, and polls Git as scheduled")
-			said = err.Error()
+		if err.Error() != loggedError {
+			o.Log.WithError(err).Error("failed to start the webhook server; retrying, and polling Git as scheduled")
+			loggedError = err.Error()
 		}
-		if !wait.For(ctx, webhookRetry) {
+		if !wait.For(ctx, webhookRetryInterval) {
 			return
 		}
 	}
 }
 
-func report(log logrus.FieldLogger, err error) {
+func logServeError(log logrus.FieldLogger, err error) {
 	if err != nil {
-		log.WithError(err).Error("nobody is answered there until the agent is started again")
+		log.WithError(err).Error("server failed; it is unavailable until the agent restarts")
 	}
 }

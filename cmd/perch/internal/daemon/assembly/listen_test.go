@@ -13,14 +13,14 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 )
 
 // After a boot the agent may start before its address is there, or the file of the secret.
 func TestAWebhookThatCannotBeOpenedYetIsOpenedLater(t *testing.T) {
-	defer func(before time.Duration) { webhookRetry = before }(webhookRetry)
-	webhookRetry = 10 * time.Millisecond
+	defer func(before time.Duration) { webhookRetryInterval = before }(webhookRetryInterval)
+	webhookRetryInterval = 10 * time.Millisecond
 	repository, push := fleetWithPod(t)
 	push("a:1")
 	dir := t.TempDir()
@@ -29,26 +29,26 @@ func TestAWebhookThatCannotBeOpenedYetIsOpenedLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	secret := filepath.Join(dir, "secret")
-	o := cli.Options{Config: filepath.Join(dir, "perch.yaml")}
+	file := filepath.Join(dir, "perch.yaml")
 	text := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q}\nhealth: {mode: none}\nstate: {dir: %q}\n"+
 		"webhook: {listen: %q, provider: plain, secretFile: %q}\n", repository, t.TempDir(), filepath.Join(dir, "state"), taken.Addr(), secret)
-	if err := os.WriteFile(o.Config, []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, err := o.Load()
+	c, err := config.Load(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	n, err := Assemble(c, log, io.Discard, Hooks{})
+	n, err := Assemble(c, Options{Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer n.Close() //nolint:errcheck // the test is over
 	ctx, cancel := context.WithCancel(t.Context())
 	polls := make(chan struct{}, 1)
-	ended := Listen(ctx, c, n, metrics.New("v1"), polls, log)
+	ended := n.Listen(ctx, metrics.New("v1"), polls)
 	defer func() { cancel(); ended() }()
 
 	if err := os.WriteFile(secret, []byte("s"), 0o600); err != nil {

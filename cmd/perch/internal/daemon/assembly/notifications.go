@@ -6,71 +6,99 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/sirupsen/logrus"
-
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/internal/sanitize"
-
-	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// startNotifying reports this node's state to the notifications' targets, and to the cluster if there is one. Neither ever blocks the
-// agent. Call the first returned func after each sync, and the second once the agent has ended, which waits until all is said: a sync that is told to stop may have
-// come to something all the same.
-func startNotifying(ctx context.Context, c config.AgentConfiguration, now status.Node, cluster *fleet.Cluster, result func(string), log logrus.FieldLogger) (func(status.Node), func()) {
-	options := notices.Options{Node: c.Node.Name, Version: cli.Version, Dir: c.State.Dir, Log: log, Result: result}
-	if len(c.Notifications) == 0 && cluster == nil {
-		notices.Drop(options)
-		return func(status.Node) {}, func() {}
-	}
-	return NotifyWith(ctx, now, notices.New(c.Notifications, options), cluster)
+// StartNotifications reports the result of each sync to the notification targets, and to the cluster if there is a
+// kubeconfig. Reporting never blocks the agent. The function onResult receives the result of each delivery attempt.
+//
+// Canceling the context does not stop the reports, because a canceled sync may still produce a result. Call the
+// returned function after the agent has stopped; it waits for the last reports.
+func (n *Node) StartNotifications(ctx context.Context, onResult func(result string)) (stop func()) {
+	report, stop := n.startNotifier(ctx, n.Agent.Status(), onResult)
+	n.Subscribe(func(now status.Node, synced bool) {
+		if synced {
+			report(now)
+		}
+	})
+	return stop
 }
 
-// NotifyWith is startNotifying with these receivers.
-func NotifyWith(ctx context.Context, now status.Node, notifier *notices.Notifier, cluster *fleet.Cluster) (func(status.Node), func()) {
-	var running sync.WaitGroup
-	ctx, end := context.WithCancel(context.WithoutCancel(ctx))
-	running.Go(func() { notifier.Serve(ctx) })
-	watcher := notices.NewWatcher(notifier.Memory(), now)
-	notifier.Publish(watcher.Memory(), nil) // else, after a crash, the next agent would take unreported events for reported ones
-	if cluster != nil {
-		cluster.Report(watcher.Standing()) // usually it is unchanged: then there is nothing to write after the first sync
-		running.Go(func() { cluster.Serve(ctx) })
+// startNotifier starts delivering the events that follow the initial status. Call report after each sync.
+func (n *Node) startNotifier(ctx context.Context, initial status.Node, onResult func(string)) (report func(status.Node), stop func()) {
+	c, cluster := n.config, n.cluster
+	options := notify.Options{
+		Node:      c.Node.Name,
+		Version:   n.options.Version,
+		Dir:       c.State.Dir,
+		Log:       n.options.Log,
+		Result:    onResult,
+		Transport: n.options.Dependencies.NotificationTransport,
+		Limits:    n.options.Limits.Notifications,
 	}
-	return func(now status.Node) {
+	if len(c.Notifications) == 0 && cluster == nil {
+		notify.Drop(options)
+		return func(status.Node) {}, func() {}
+	}
+
+	var senders sync.WaitGroup
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	notifier := notify.New(c.Notifications, options)
+	senders.Go(func() { notifier.Serve(ctx) })
+	watcher := notify.NewWatcher(notifier.Memory(), initial)
+	watcher.Limits = options.Limits
+	// Without this initial record, the agent that starts after a crash would treat unreported events as reported.
+	notifier.Publish(watcher.Memory(), nil)
+	if cluster != nil {
+		// The status is usually unchanged, in which case the first sync has nothing to write.
+		cluster.Report(watcher.Standing())
+		senders.Go(func() { cluster.Serve(ctx) })
+	}
+	report = func(now status.Node) {
 		events := watcher.Next(now)
 		notifier.Publish(watcher.Memory(), events)
 		if cluster != nil {
-			cluster.Report(watcher.Standing(), clusterEvents(events)...)
+			cluster.Report(watcher.Standing(), toClusterEvents(events)...)
 		}
-	}, func() { end(); running.Wait() }
+	}
+	stop = func() {
+		cancel()
+		senders.Wait()
+	}
+	return report, stop
 }
 
-// clusterEvents returns the events about the node. There is a metric for a silent Git server.
-func clusterEvents(events []notices.Event) []fleet.Event {
-	var all []fleet.Event
-	for _, e := range events {
-		if e.Kind == notices.Stale {
+// toClusterEvents converts notification events to Kubernetes Events. It omits Stale events, which are about the Git
+// server rather than the node, and which a metric covers.
+func toClusterEvents(events []notify.Event) []fleet.Event {
+	var converted []fleet.Event
+	for _, event := range events {
+		if event.Kind == notify.Stale {
 			continue
 		}
-		all = append(all, fleet.Event{ID: e.ID, Reason: string(e.Kind), Warning: e.Kind != notices.Confirmed && e.Kind != notices.Recovered,
-			Message: messageOf(e), Time: e.Time})
+		converted = append(converted, fleet.Event{
+			ID:      event.ID,
+			Reason:  string(event.Kind),
+			Warning: event.Kind != notify.Confirmed && event.Kind != notify.Recovered,
+			Message: formatEventMessage(event),
+			Time:    event.Time,
+		})
 	}
-	return all
+	return converted
 }
 
-func messageOf(e notices.Event) string {
+func formatEventMessage(event notify.Event) string {
 	var parts []string
-	if e.Revision != nil && e.Revision.Commit != "" {
-		parts = append(parts, strings.TrimSpace("commit "+sanitize.Hash(e.Revision.Commit)+" "+e.Revision.Subject))
+	if revision := event.Revision; revision != nil && revision.Commit != "" {
+		parts = append(parts, strings.TrimSpace("commit "+sanitize.Hash(revision.Commit)+" "+revision.Subject))
 	}
-	for _, part := range []string{e.Reason, e.Message} {
+	for _, part := range []string{event.Reason, event.Message} {
 		if part != "" {
 			parts = append(parts, part)
 		}
 	}
-	return cmp.Or(strings.Join(parts, ": "), string(e.Kind))
+	return cmp.Or(strings.Join(parts, ": "), string(event.Kind))
 }

@@ -20,6 +20,11 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
+// unassembledNode returns a Node without an agent, which is enough for startNotifier.
+func unassembledNode(c config.AgentConfiguration, log logrus.FieldLogger) *Node {
+	return &Node{config: c, options: Options{Log: log}}
+}
+
 // An agent dies just after a rollback, perhaps in its first run. The next one reports it, once.
 func TestEventsBeforeACrashAreDelivered(t *testing.T) {
 	t.Run("the first agent dies", func(t *testing.T) { dies(t) })
@@ -45,7 +50,7 @@ func dies(t *testing.T, syncs ...state.LastSync) {
 		}
 		defer store.Close() //nolint:errcheck // of a test
 		ctx, cancel := context.WithCancel(context.Background())
-		told, ended := startNotifying(ctx, c, status.Of(store.State(), state.Holds{}, nil), nil, func(string) {}, log)
+		told, ended := unassembledNode(c, log).startNotifier(ctx, status.Of(store.State(), state.Holds{}, nil), func(string) {})
 		for _, last := range syncs {
 			last.Time = time.Now()
 			told(status.Of(store.State(), state.Holds{}, &last))
@@ -77,7 +82,7 @@ func dies(t *testing.T, syncs ...state.LastSync) {
 
 func TestWithoutReceiversNothingIsWritten(t *testing.T) {
 	dir := t.TempDir()
-	told, ended := startNotifying(context.Background(), config.AgentConfiguration{State: config.State{Dir: dir}}, status.Node{}, nil, nil, logrus.New())
+	told, ended := unassembledNode(config.AgentConfiguration{State: config.State{Dir: dir}}, logrus.New()).startNotifier(context.Background(), status.Node{}, nil)
 	told(status.Node{LastSync: &state.LastSync{Outcome: "Degraded", Error: "x"}})
 	ended() // and waits for nobody
 	if _, err := os.Stat(dir + "/notifications.json"); err == nil {
@@ -93,11 +98,11 @@ func TestWhatWaitsForTheLastReceiverIsDroppedWithIt(t *testing.T) {
 	logger.SetOutput(&log)
 	start := func(receivers ...notices.Config) (func(status.Node), func()) {
 		c := config.AgentConfiguration{Node: nodeselect.Node{Name: "n"}, State: config.State{Dir: dir}, Notifications: receivers}
-		return startNotifying(t.Context(), c, status.Node{}, nil, func(result string) {
+		return unassembledNode(c, logger).startNotifier(t.Context(), status.Node{}, func(result string) {
 			if result == notices.Dropped {
 				dropped++
 			}
-		}, logger)
+		})
 	}
 	server := httptest.NewServer(nil)
 	server.Close()
@@ -128,7 +133,7 @@ func TestWhatAStoppingAgentComesToIsTold(t *testing.T) {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
 	ctx, cancel := context.WithCancel(t.Context())
-	told, ended := startNotifying(ctx, c, status.Node{}, nil, func(string) {}, log)
+	told, ended := unassembledNode(c, log).startNotifier(ctx, status.Node{}, func(string) {})
 	cancel()
 	time.Sleep(100 * time.Millisecond) // in which those would end that go by the context
 	told(status.Node{Confirmed: &state.Origin{Digest: "a", Commit: "c-a"}, LastSync: &state.LastSync{Outcome: "Confirmed", Time: time.Now()}})

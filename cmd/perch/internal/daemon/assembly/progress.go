@@ -2,73 +2,72 @@ package assembly
 
 import (
 	"fmt"
-	"io"
 	"sync"
 	"time"
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// progress shows the current step of a change: in the status at any time, and on a terminal as it happens.
-type progress struct {
-	store    *state.Store
-	log      logrus.FieldLogger
-	terminal bool
-
-	mutex sync.Mutex // one step is recorded at a time
-
-	nextFetchLine time.Time // when the download is shown next
-	fetchShown    bool      // it was
-}
-
-// Shorter downloads are not shown, and longer ones this often.
 const (
-	fetchFirst = time.Second
-	fetchEvery = 2 * time.Second
+	// fetchProgressDelay is how long a fetch must take before its progress is reported.
+	fetchProgressDelay = time.Second
+	// fetchProgressInterval is the time between further reports.
+	fetchProgressInterval = 2 * time.Second
 )
 
-func newProgress(store *state.Store, log logrus.FieldLogger, out io.Writer) *progress {
-	return &progress{store: store, log: log, terminal: terminal.IsTerminal(out)}
+// progressReporter records the current step of a change for the status, and logs progress if the log is a terminal.
+type progressReporter struct {
+	store      *state.Store
+	log        logrus.FieldLogger
+	isTerminal bool
+
+	mutex sync.Mutex // The mutex serializes the writes of recordStep.
+
+	nextFetchReport  time.Time
+	hasReportedFetch bool
 }
 
-// say records a step. An error of the disk does not stop the change.
-func (p *progress) say(step string) {
+// recordStep saves the current step. A disk error does not stop the change.
+func (p *progressReporter) recordStep(step string) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	record := state.Progress{Step: step, Since: time.Now().UTC().Truncate(time.Second)}
-	p.store.SaveProgress(record) //nolint:errcheck // the log has what matters
-	mayHang()
+	p.store.SaveProgress(record) //nolint:errcheck // The important steps are also logged.
+	hangIfRequested()
 }
 
-// fetch shows how far a long download of the repository has come, usually the first one.
-func (p *progress) fetch(received, all int) {
+// reportFetch reports the progress of a slow fetch, which is usually the first one.
+func (p *progressReporter) reportFetch(received, total int) {
 	var step string
 	switch now := time.Now(); {
 	case received == 0:
-		p.nextFetchLine, p.fetchShown = now.Add(fetchFirst), false
+		p.nextFetchReport = now.Add(fetchProgressDelay)
+		p.hasReportedFetch = false
 		return
-	case received == all && p.fetchShown:
-		step = fmt.Sprintf("fetched the %d objects of the repository; checking them", all)
-	case now.Before(p.nextFetchLine):
+	case received == total && p.hasReportedFetch:
+		step = fmt.Sprintf("fetched %d objects; verifying them", total)
+	case now.Before(p.nextFetchReport):
 		return
 	default:
-		step = fmt.Sprintf("fetching the repository: %d of %d objects, %d %%", received, all, 100*received/all)
-		p.nextFetchLine, p.fetchShown = now.Add(fetchEvery), true
+		step = fmt.Sprintf("fetching the repository: %d of %d objects (%d%%)", received, total, 100*received/total)
+		p.nextFetchReport = now.Add(fetchProgressInterval)
+		p.hasReportedFetch = true
 	}
-	p.say(step)
-	if p.terminal {
+	p.recordStep(step)
+	if p.isTerminal {
 		p.log.Info(step)
 	}
 }
 
-// image shows a pull: its beginning and its end in the log, its progress on a terminal.
-func (p *progress) image(pull images.Progress) {
-	p.say(pull.String())
-	if pull.Done || pull.Since < time.Second || p.terminal {
+// reportPull reports the progress of an image pull. Its start and end are always logged, and the steps in between only
+// to a terminal.
+func (p *progressReporter) reportPull(pull images.Progress) {
+	p.recordStep(pull.String())
+	isStartOrEnd := pull.Done || pull.Since < time.Second
+	if isStartOrEnd || p.isTerminal {
 		p.log.WithField("pod", pull.Pod).Info(pull.String())
 	}
 }

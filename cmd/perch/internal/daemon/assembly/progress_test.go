@@ -22,8 +22,8 @@ func TestALongDownloadShowsItsProgress(t *testing.T) {
 	}{
 		{"a short one is not worth a word", time.Millisecond, true, nil, ""},
 		{"a long one is told to a terminal", 700 * time.Millisecond, true,
-			[]string{"fetching the repository: 2 of 4 objects, 50 %", "fetched the 4 objects of the repository; checking them"}, "fetched the 4 objects of the repository; checking them"},
-		{"a log stays as it is", 700 * time.Millisecond, false, nil, "fetched the 4 objects of the repository; checking them"},
+			[]string{"fetching the repository: 2 of 4 objects (50%)", "fetched 4 objects; verifying them"}, "fetched 4 objects; verifying them"},
+		{"a log stays as it is", 700 * time.Millisecond, false, nil, "fetched 4 objects; verifying them"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -36,10 +36,9 @@ func TestALongDownloadShowsItsProgress(t *testing.T) {
 				var out bytes.Buffer
 				log := logrus.New()
 				log.SetOutput(&out)
-				p := newProgress(store, log, &out)
-				p.terminal = c.terminal
+				p := &progressReporter{store: store, log: log, isTerminal: c.terminal}
 				for received := range 5 {
-					p.fetch(received, 4)
+					p.reportFetch(received, 4)
 					time.Sleep(c.object)
 				}
 				for _, line := range c.logged {

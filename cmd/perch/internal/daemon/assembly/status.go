@@ -9,21 +9,22 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// ReadStatus combines the state on the disk with what runs.
+// ReadStatus combines the stored state with the current health and certificates of the node's Pods.
 func ReadStatus(ctx context.Context, c config.AgentConfiguration, report status.Reporter) (status.Node, error) {
 	now, err := status.Read(c.State.Dir, c.HoldFile)
 	now.Name = c.Node.Name
 	if err == nil {
-		now.Certificates = certificatesOf(c, now.Look(ctx, c.Kubelet.StaticPodPath, report))
+		now.Certificates = listCertificates(c, now.Look(ctx, c.Kubelet.StaticPodPath, report))
 	}
 	return now, err
 }
 
+// NewControlNode returns the handle through which the current operator holds, releases or rolls back this node.
 func SteerNode(c config.AgentConfiguration) control.Node {
 	return control.Node{Dir: c.State.Dir, HoldFile: c.HoldFile, By: control.Operator()}
 }
 
-// ResultOf returns the result of the last sync, and what the node runs after it.
+// NewSyncResult returns the result of the last sync, including the revision that is confirmed after it.
 func ResultOf(now status.Node) api.Result {
 	last := now.LastSync
 	result := api.Result{Outcome: last.Outcome, Error: last.Error, Newest: now.Newest, Health: now.Health, Fallback: last.Fallback}

@@ -10,33 +10,34 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-// watchdog tells systemd that the agent's loop is alive. At each step the loop says by when it will call again, at the latest. If it
-// does not, it hangs: then systemd gets no signal and kills the agent, and the next start continues the change.
+// defaultStepTimeout applies to steps that set no timeout of their own. Requests time out after 30 seconds, and a disk
+// that takes longer than this is effectively unavailable.
+const defaultStepTimeout = 2 * time.Minute
+
+// watchdog notifies systemd while the agent's loop is alive. Each step of the loop sets a deadline for the next one.
+// If the loop misses a deadline, the notifications stop, systemd kills the agent, and the next agent resumes the
+// change.
 //
-// Only the loop may feed it: a goroutine beside it would stay alive while the loop hangs.
-type watchdog struct{ until atomic.Pointer[time.Time] }
+// Only the loop may feed the watchdog, because another goroutine would keep running while the loop hangs.
+type watchdog struct{ deadline atomic.Pointer[time.Time] }
 
-// defaultStep is how long a step may take that sets no time itself. Requests end after half a minute, and a disk that takes
-// longer is as good as none.
-const defaultStep = 2 * time.Minute
-
-// feed promises the next call within this time.
+// feed sets the deadline for the next call.
 func (w *watchdog) feed(within time.Duration) {
-	w.until.Store(new(time.Now().Add(max(within, defaultStep) / hurry)))
+	w.deadline.Store(new(time.Now().Add(max(within, defaultStepTimeout) / watchdogSpeedup)))
 }
 
-// startWatchdog signals systemd until the context ends. It does nothing if systemd has no watchdog for this service.
+// startWatchdog notifies systemd until the context is canceled. It sends nothing if the service has no watchdog.
 func startWatchdog(ctx context.Context) *watchdog {
 	w := &watchdog{}
-	w.feed(defaultStep)
+	w.feed(defaultStepTimeout)
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil || interval == 0 {
 		return w
 	}
 	go func() {
 		for {
-			if time.Now().Before(*w.until.Load()) {
-				notify(daemon.SdNotifyWatchdog)
+			if time.Now().Before(*w.deadline.Load()) {
+				notifySystemd(daemon.SdNotifyWatchdog)
 			}
 			if !wait.For(ctx, interval/3) {
 				return

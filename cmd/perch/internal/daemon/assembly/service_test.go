@@ -7,7 +7,7 @@ import (
 
 	"github.com/sirupsen/logrus/hooks/test"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
@@ -22,13 +22,13 @@ func TestSettingsOfARestartedKubeletAreReadAgain(t *testing.T) {
 	}
 	write("/x")
 	log, _ := test.NewNullLogger()
-	s := &service{options: &cli.Options{Config: file}, log: log}
-	c, err := s.options.Load()
+	s := &Service{ConfigPath: file, Options: Options{Log: log}}
+	c, err := config.Load(file)
 	if err != nil || c.Node.Name != "before" {
 		t.Fatalf("%s, %v", c.Node.Name, err)
 	}
 	write("/y")
-	if _, err := s.options.Load(); err != nil { // and it could not be run: the one before is in force
+	if _, err := config.Load(file); err != nil { // and it could not be run: the one before is in force
 		t.Fatal(err)
 	}
 	for _, step := range []struct {
@@ -40,7 +40,7 @@ func TestSettingsOfARestartedKubeletAreReadAgain(t *testing.T) {
 		{"one runs with other settings", "after", func() { _, end = testutil.StartKubelet(t, "sh", "", address, "--hostname-override=after") }},
 	} {
 		step.run()
-		next := s.withRunningKubelet(&c)
+		next := s.reloadKubeletSettings(&c)
 		switch {
 		case (next != nil) != (step.want != ""):
 			t.Errorf("%s: %+v", step.name, next)
@@ -52,7 +52,7 @@ func TestSettingsOfARestartedKubeletAreReadAgain(t *testing.T) {
 	}
 	end()
 	testutil.StartKubelet(t, "sh", "", address, "--hostname-override=after", "--v=2")
-	if next := s.withRunningKubelet(&c); next != nil || !c.Started.Runs() {
+	if next := s.reloadKubeletSettings(&c); next != nil || !c.Started.Runs() {
 		t.Errorf("one with the same settings makes the agent start again: %+v", next)
 	}
 }

@@ -12,8 +12,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/sync/health"
@@ -38,24 +37,24 @@ func TestTheFixOfAFailingRevisionIsReportedLast(t *testing.T) {
 	dir := t.TempDir()
 	text := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q}\nhealth: {mode: none}\nstate: {dir: %q}\n",
 		repository, dir, filepath.Join(dir, "state"))
-	o := cli.Options{Config: filepath.Join(t.TempDir(), "perch.yaml")}
-	if err := os.WriteFile(o.Config, []byte(text), 0o600); err != nil {
+	file := filepath.Join(t.TempDir(), "perch.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, err := o.Load()
+	c, err := config.Load(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	n, err := Assemble(c, log, io.Discard, Hooks{})
+	n, err := Assemble(c, Options{Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer n.Close() //nolint:errcheck // the test is over
 	a := n.Agent
 	a.RollbackPoll = 50 * time.Millisecond
-	a.Rollout.Node = WithHealth{a.Rollout.Node, func(ctx context.Context, want health.Want) error {
+	a.Rollout.Node = HealthCheckNode{a.Rollout.Node, func(ctx context.Context, want health.Want) error {
 		switch want.Running[0].Pod.Spec.Containers[0].Image {
 		case "a:bad":
 			return &health.UnhealthyError{Reason: "it crashes"}
@@ -85,4 +84,50 @@ func TestTheFixOfAFailingRevisionIsReportedLast(t *testing.T) {
 	if got := strings.Join(told, ", "); got != "Confirmed a:1, RolledBack a:bad, Confirmed a:fixed" || watcher.Standing().Outcome != "Confirmed" {
 		t.Errorf("told is %q; the node stands at %s", got, watcher.Standing().Outcome)
 	}
+}
+
+func TestAssemble_ReadOnly(t *testing.T) {
+	repository, push := fleetWithPod(t)
+	push("a:1")
+	stateDir := filepath.Join(t.TempDir(), "state")
+	text := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q}\nhealth: {mode: none}\nstate: {dir: %q}\n",
+		repository, t.TempDir(), stateDir)
+	c, err := config.Parse(filepath.Join(t.TempDir(), "perch.yaml"), []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	prepare := func(t *testing.T) {
+		n, err := Assemble(c, Options{Log: log, ReadOnly: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if revision, err := n.Agent.Prepare(t.Context()); err != nil || len(revision.Manifests) != 1 {
+			t.Errorf("prepared %d manifests, want 1: %v", len(revision.Manifests), err)
+		}
+		if err := n.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+
+	t.Run("leaves no files behind", func(t *testing.T) {
+		temporary := t.TempDir()
+		t.Setenv("TMPDIR", temporary)
+		prepare(t)
+		if _, err := os.Stat(stateDir); err == nil {
+			t.Error("the state directory was created")
+		}
+		if left, _ := filepath.Glob(filepath.Join(temporary, "*")); len(left) > 0 {
+			t.Errorf("temporary files are left: %v", left)
+		}
+	})
+	t.Run("works while another agent holds the lock", func(t *testing.T) {
+		running, err := Assemble(c, Options{Log: log})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer running.Close() //nolint:errcheck // The test is over.
+		prepare(t)
+	})
 }

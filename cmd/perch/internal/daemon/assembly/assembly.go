@@ -1,0 +1,283 @@
+// Package assembly builds an agent from the agent configuration, runs it, and connects it to the socket, the webhook,
+// metrics and notifications.
+//
+// The daemon, the commands that sync or plan without it, and the simulator all get their agent from [Assemble].
+package assembly
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/robfig/cron/v3"
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/peers"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+	"github.com/perch-gitops/perch/sync/volumes"
+)
+
+const (
+	// rollbackPollInterval is how often the daemon polls Git while a revision is being rolled back.
+	rollbackPollInterval = 10 * time.Second
+	// renderTimeout is the time that the watchdog allows for rendering. It far exceeds what the render limits permit.
+	renderTimeout = 10 * time.Minute
+)
+
+// Options holds the inputs of Assemble that do not come from the agent configuration. Only Log is required.
+type Options struct {
+	// Version is the version of perch, which is reported to the API server and to notification targets.
+	Version string
+	Log     logrus.FieldLogger
+	// IsTerminal is true if the log goes to a terminal. The progress of fetches and image pulls is then logged, too.
+	IsTerminal bool
+
+	// ReadOnly builds an agent that can only prepare and preview a revision. It takes no lock and fetches into a
+	// temporary directory, so it is safe beside a running agent.
+	ReadOnly bool
+
+	// OnFetchProgress receives the progress of a fetch, instead of the node's status and the log.
+	OnFetchProgress func(received, total int)
+	// OnTransfer receives the number of bytes that were exchanged with the Git server.
+	OnTransfer func(sent, received int64)
+	// OnHeartbeat is called at each step of the agent's loop, with the longest time until the next call.
+	OnHeartbeat func(within time.Duration)
+
+	Dependencies Dependencies
+	Caches       Caches
+	Limits       Limits
+}
+
+// ConfigError reports that no agent can be built from an agent configuration, whatever the state of the node.
+type ConfigError struct{ Err error }
+
+func (e *ConfigError) Error() string { return e.Err.Error() }
+func (e *ConfigError) Unwrap() error { return e.Err }
+
+// Node is an assembled agent together with the resources that it holds.
+type Node struct {
+	Agent *agent.Agent
+	// Report returns the current health of Pods. It is nil unless a real kubelet is checked.
+	Report status.Reporter
+
+	config   config.AgentConfiguration
+	options  Options
+	schedule cron.Schedule
+	progress *progressReporter
+	cluster  *fleet.Cluster // This is nil without a kubeconfig.
+	closers  []func() error
+}
+
+// Assemble builds the agent of this node. The caller must close the result.
+func Assemble(c config.AgentConfiguration, o Options) (*Node, error) {
+	n := &Node{config: c, options: o}
+	if err := n.assemble(); err != nil {
+		return nil, errors.Join(err, n.Close())
+	}
+	return n, nil
+}
+
+func (n *Node) assemble() (err error) {
+	c, o := n.config, n.options
+	if n.schedule, err = c.Schedule(); err != nil {
+		return &ConfigError{err}
+	}
+	source, fetchTimeout, err := n.openSource()
+	if err != nil {
+		return err
+	}
+	store, err := n.openStore()
+	if err != nil {
+		return err
+	}
+	n.progress = &progressReporter{store: store, log: o.Log, isTerminal: o.IsTerminal}
+	r := &rollout.Rollout{
+		Dir:     n.newManifestDir(),
+		History: store,
+		Log:     o.Log,
+		Kubelet: c.KubeletNode(),
+		Peers:   n.newPeerTracker(),
+		Volumes: rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)},
+	}
+	if err := n.wireKubelet(r); err != nil {
+		return err
+	}
+	n.Agent = &agent.Agent{
+		Node:        c.Node,
+		Source:      source,
+		Rollout:     r,
+		History:     store,
+		Log:         o.Log,
+		Checks:      c.Health.Mode != config.HealthNone,
+		ReportDrift: c.Drift == config.DriftReport,
+		Alarms:      agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
+		Alive:       o.OnHeartbeat,
+		LongestPoll: fetchTimeout + renderTimeout,
+		Watch:       o.Dependencies.WatchManifests,
+		Render:      o.Caches.Render,
+	}
+	if o.ReadOnly {
+		return nil // The remaining parts are needed only to make a change.
+	}
+	r.Progress = func(step string) {
+		n.progress.recordStep(step)
+		n.Agent.Stepped()
+	}
+	n.wireEtcd(r)
+	n.wireCluster(r)
+	return nil
+}
+
+// Run runs the agent's loop until the context is canceled. A value on syncRequests triggers an immediate sync.
+func (n *Node) Run(ctx context.Context, syncRequests <-chan struct{}) {
+	n.Agent.RollbackPoll = rollbackPollInterval
+	pace := agent.Pace{Schedule: n.schedule, Jitter: n.config.Source.Jitter.Duration, Random: n.options.Dependencies.PollRandom}
+	n.Agent.Run(ctx, pace, syncRequests)
+}
+
+// Subscribe adds a function that receives the node's status whenever it may have changed. The argument synced is true
+// at the end of a sync. Subscribe must be called before the agent runs, and subscribers are called in that order.
+func (n *Node) Subscribe(subscriber func(now status.Node, synced bool)) {
+	previous := n.Agent.Publish
+	n.Agent.Publish = func(now status.Node, synced bool) {
+		if previous != nil {
+			previous(now, synced)
+		}
+		subscriber(now, synced)
+	}
+}
+
+// Close releases the node's resources, including the lock on the state directory.
+func (n *Node) Close() error {
+	var errs []error
+	for _, release := range slices.Backward(n.closers) {
+		errs = append(errs, release())
+	}
+	n.closers = nil
+	return errors.Join(errs...)
+}
+
+// openSource returns the Git source and the longest time that a fetch may take.
+func (n *Node) openSource() (agent.Source, time.Duration, error) {
+	cacheParent := n.config.State.Dir
+	if n.options.ReadOnly { // Only the holder of the lock may use the cache in the state directory.
+		temporary, err := os.MkdirTemp("", "perch-plan-")
+		if err != nil {
+			return nil, 0, err
+		}
+		n.closers = append(n.closers, func() error { return os.RemoveAll(temporary) })
+		cacheParent = temporary
+	}
+	repository := n.config.Repository(filepath.Join(cacheParent, "git"))
+	if source := n.options.Dependencies.Source; source != nil {
+		return source, repository.LongestFetch(), nil
+	}
+	repository.Meter = n.options.OnTransfer
+	repository.Progress = n.options.OnFetchProgress
+	if repository.Progress == nil && !n.options.ReadOnly {
+		repository.Progress = func(received, total int) { n.progress.reportFetch(received, total) }
+	}
+	source, err := gitsrc.New(repository)
+	if err != nil {
+		return nil, 0, &ConfigError{err}
+	}
+	n.closers = append(n.closers, func() error {
+		source.Close()
+		return nil
+	})
+	return source, repository.LongestFetch(), nil
+}
+
+func (n *Node) openStore() (*state.Store, error) {
+	open := state.Open
+	if n.options.ReadOnly {
+		open = state.View
+	}
+	store, err := open(n.config.State.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if !n.options.ReadOnly {
+		n.closers = append(n.closers, store.Close)
+	}
+	store.HoldFile = n.config.HoldFile
+	store.Limits = n.options.Limits.State
+	if parse := n.options.Caches.ParseManifest; parse != nil {
+		store.Parse = parse
+	}
+	return store, nil
+}
+
+func (n *Node) newManifestDir() *manifestdir.Dir {
+	dir := manifestdir.New(n.config.Kubelet.StaticPodPath)
+	caches := n.options.Caches
+	if caches.ParseManifest != nil {
+		dir.Parse = caches.ParseManifest
+	}
+	if caches.EncodeManifest != nil {
+		dir.Text = caches.EncodeManifest
+	}
+	dir.Changes = caches.CountManifestChanges
+	return dir
+}
+
+func (n *Node) newPeerTracker() *peers.Tracker {
+	return n.config.NewPeerTracker(peers.Config{
+		Etcd:      n.newEtcdClient(nil),
+		ReadOnly:  n.options.ReadOnly,
+		Transport: n.options.Dependencies.PeerTransport,
+		Alive:     n.heartbeat,
+	})
+}
+
+// wireCluster connects the agent to the cluster if there is a kubeconfig, and makes it acquire rollout slots if the
+// agent configuration requires coordination.
+func (n *Node) wireCluster(r *rollout.Rollout) {
+	c, o := n.config, n.options
+	if c.Kubernetes.Kubeconfig == "" {
+		return
+	}
+	fleetConfig := fleet.Config{
+		Kubeconfig: c.Kubernetes.Kubeconfig,
+		Namespace:  c.Kubernetes.Namespace,
+		Node:       c.Node.Name,
+		Version:    o.Version,
+		Log:        o.Log,
+		Transport:  o.Dependencies.ClusterTransport,
+		Random:     o.Dependencies.ClusterRandom,
+		Limits:     o.Limits.Fleet,
+	}
+	if c.Kubernetes.Coordination != config.CoordinationRequired {
+		n.cluster = fleet.New(fleetConfig, "")
+		return
+	}
+	if r.Etcd != nil {
+		r.Etcd.Founds = func(ctx context.Context, next render.Manifest) bool {
+			return etcd.Founds(next.Pod) && fleet.Answers(ctx, fleetConfig)
+		}
+	}
+	n.cluster = fleet.New(fleetConfig, c.State.Dir)
+	n.Agent.Fleet = n.cluster
+}
+
+// heartbeat signals that the agent's loop is alive, and that its next step is short.
+func (n *Node) heartbeat() { n.heartbeatWithin(0) }
+
+// heartbeatWithin signals that the agent's loop is alive, and that its next step may take the given time.
+func (n *Node) heartbeatWithin(timeout time.Duration) {
+	if n.options.OnHeartbeat != nil {
+		n.options.OnHeartbeat(timeout)
+	}
+}

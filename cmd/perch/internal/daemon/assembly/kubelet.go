@@ -1,0 +1,128 @@
+package assembly
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/standin"
+)
+
+// Kubelet is the agent's interface to the kubelet and the container runtime.
+type Kubelet interface {
+	rollout.Node
+	// NormalPods returns the state of the Pods that a stand-in replaces.
+	NormalPods(ctx context.Context, rule standin.Rule, replaced bool) (standin.Facts, error)
+	// Volumes returns the digests of the volumes that containers may still mount.
+	Volumes(ctx context.Context) ([]string, error)
+}
+
+// localKubelet is the Kubelet of this machine.
+type localKubelet struct {
+	*health.Node
+	pullImages func(context.Context, render.Manifests) error
+}
+
+// Pull implements rollout.Node.
+func (k localKubelet) Pull(ctx context.Context, manifests render.Manifests) error {
+	return k.pullImages(ctx, manifests)
+}
+
+// wireKubelet connects a rollout to the kubelet. With health.mode set to none, every revision is healthy at once.
+func (n *Node) wireKubelet(r *rollout.Rollout) error {
+	c := n.config
+	if c.Health.Mode == config.HealthNone {
+		r.Node = rollout.Unchecked{}
+		return nil
+	}
+	kubelet, err := n.openKubelet(r)
+	if err != nil {
+		return err
+	}
+	r.Node = kubelet
+	r.NormalPods = kubelet.NormalPods
+	if n.options.ReadOnly {
+		return nil
+	}
+	r.Volumes.InUse = kubelet.Volumes
+	r.Mirrors = n.newMirrors()
+	r.InterruptAPIServer = c.Runtime.InterruptAPIServer
+	r.RestartKubelet = c.Kubelet.Restart
+	r.Deadline = c.Health.Deadline.Duration
+	return nil
+}
+
+func (n *Node) openKubelet(r *rollout.Rollout) (Kubelet, error) {
+	if kubelet := n.options.Dependencies.Kubelet; kubelet != nil {
+		return kubelet, nil
+	}
+	healthConfig := HealthConfig(n.config)
+	healthConfig.Alert = func(message string) { n.options.Log.Error(message) }
+	healthConfig.Alive = n.heartbeat
+	node, err := health.New(healthConfig)
+	if err != nil {
+		return nil, err
+	}
+	n.closers = append(n.closers, node.Close)
+	n.Report = node.Report
+	return localKubelet{Node: node, pullImages: n.newImagePuller(r, node)}, nil
+}
+
+// newMirrors returns the client for this node's mirror Pods, or nil if the kubelet's kubeconfig is unknown.
+func (n *Node) newMirrors() rollout.Mirrors {
+	if mirrors := n.options.Dependencies.Mirrors; mirrors != nil {
+		return mirrors
+	}
+	switch kubeconfig := n.config.Kubelet.Kubeconfig; {
+	case kubeconfig == nil:
+		return nil
+	case *kubeconfig == "":
+		return rollout.NoMirrors{}
+	default:
+		return fleet.Mirrors{Kubeconfig: *kubeconfig, Node: n.config.Node.Name, Version: n.options.Version}
+	}
+}
+
+// newImagePuller returns the function that pulls images before a change. The function does nothing if pulling is left
+// to the kubelet.
+func (n *Node) newImagePuller(r *rollout.Rollout, node *health.Node) func(context.Context, render.Manifests) error {
+	c := n.config
+	if !*c.Runtime.PullImages || n.options.ReadOnly {
+		return rollout.Unchecked{}.Pull
+	}
+	puller := images.New(node.Runtime(), c.Kubelet.RootDir, c.Kubelet.Rules.Verification)
+	return func(ctx context.Context, manifests render.Manifests) error {
+		return puller.Ensure(ctx, manifests, func(pull images.Progress) {
+			// During a rollback, images are pulled outside the loop, and only the loop may feed the watchdog.
+			if r.Failing() == nil {
+				n.heartbeat()
+			}
+			n.progress.reportPull(pull)
+		})
+	}
+}
+
+// HealthConfig returns the settings of this node's health checks.
+func HealthConfig(c config.AgentConfiguration) health.Config {
+	return health.Config{
+		NodeName:     c.Node.Name,
+		NodeIP:       c.Kubelet.NodeIP,
+		Healthz:      c.Kubelet.Healthz,
+		PodsAPI:      filepath.Join(c.Kubelet.RootDir, "pods-api", "pods-api.sock"),
+		KubeletAPI:   c.Kubelet.API,
+		StaticPodURL: c.Kubelet.Rules.StaticPodURL,
+
+		CRI:       c.Runtime.Endpoint,
+		APIServer: c.Health.APIServer,
+		Deadline:  c.Health.Deadline.Duration,
+		Soak:      c.Health.Soak.Duration,
+		FileCheck: c.Kubelet.FileCheck,
+		StopStuck: c.Runtime.StopStuck,
+		Memory:    filepath.Join(c.State.Dir, "kubelet.json"),
+	}
+}
