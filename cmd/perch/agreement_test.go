@@ -41,7 +41,7 @@ type site struct {
 	config  string // the agent's configuration file
 	checked bool   // health is checked
 
-	node   assembly.Node
+	node   *assembly.Node
 	counts *metrics.Metrics
 	stop   func()
 }
@@ -93,11 +93,11 @@ func (s *site) start(source, drift string) {
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	if s.node, err = assembly.Assemble(c, log, io.Discard, assembly.Hooks{}); err != nil {
+	if s.node, err = assembly.Assemble(c, assembly.Options{Version: cli.Version, Log: log}); err != nil {
 		s.t.Fatal(err)
 	}
 	a, r := s.node.Agent, s.node.Agent.Rollout
-	r.Node = assembly.WithHealth{Node: r.Node, Judge: func(_ context.Context, want health.Want) error {
+	r.Node = assembly.HealthCheckNode{Node: r.Node, Check: func(_ context.Context, want health.Want) error {
 		if strings.Contains(want.Running[0].Pod.Spec.Containers[0].Image, "3.6.666") {
 			return &health.UnhealthyError{Reason: "it crashes"}
 		}
@@ -115,7 +115,7 @@ func (s *site) start(source, drift string) {
 	}
 	s.counts = metrics.New("v1")
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := assembly.Listen(ctx, c, s.node, s.counts, make(chan struct{}, 1), log)
+	ended := s.node.Listen(ctx, s.counts, make(chan struct{}, 1))
 	s.stop = func() {
 		cancel()
 		ended()

@@ -47,9 +47,9 @@ With --alone it waits for no slot; see perch sync --help for what that means, an
 			if err != nil {
 				return err
 			}
-			n, err := assembly.Assemble(c, o.Logger(cmd.ErrOrStderr()), cmd.ErrOrStderr(), assembly.Hooks{})
+			n, err := assembly.Assemble(c, newAssemblyOptions(o, cmd))
 			if err != nil {
-				return err
+				return toExitError(err)
 			}
 			if alone {
 				n.Agent.GoAlone()

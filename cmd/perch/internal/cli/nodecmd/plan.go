@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -16,16 +14,12 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
-	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
-	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 func NewPlan(o *cli.Options) *cobra.Command {
@@ -57,44 +51,20 @@ plan exits as sync --wait does: with 4 if it would be refused or has to wait, wi
 	})
 }
 
-// makePreview clones into a folder of its own, since only the agent may use its cache.
+// makePreview compares the newest commit with the node, using a read-only agent.
 func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Options, says io.Writer) (p Preview, err error) {
-	temporary, err := os.MkdirTemp("", "perch-plan-")
-	if err != nil {
-		return p, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(temporary)) }()
 	m := terminal.NewMeter(says, "fetched %d of %d objects of the repository", 0)
 	defer m.Clear()
-	repository := c.Repository(filepath.Join(temporary, "git"))
-	repository.Progress = m.Set
-	source, err := gitsrc.New(repository)
+	n, err := assembly.Assemble(c, assembly.Options{Version: cli.Version, Log: o.Logger(io.Discard), ReadOnly: true, OnFetchProgress: m.Set})
 	if err != nil {
 		return p, err
 	}
-	defer source.Close()
-	store, err := state.View(c.State.Dir)
+	defer func() { err = errors.Join(err, n.Close()) }()
+	next, err := n.Agent.Prepare(ctx)
 	if err != nil {
 		return p, err
 	}
-	store.HoldFile = c.HoldFile
-	log := o.Logger(io.Discard)
-	r := &rollout.Rollout{Dir: manifestdir.New(c.Kubelet.StaticPodPath), History: store, Log: log, Node: rollout.Unchecked{}, Kubelet: c.KubeletNode(), Peers: c.ViewPeers(),
-		Volumes: rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)}}
-	if c.Health.Mode != config.HealthNone {
-		node, err := health.New(assembly.HealthConfig(c))
-		if err != nil {
-			return p, err
-		}
-		defer node.Close() //nolint:errcheck // it was only asked
-		r.Node, r.NormalPods = assembly.Machine{Node: node}, node.NormalPods
-	}
-	a := &agent.Agent{Node: c.Node, Source: source, Rollout: r, History: store, Log: log}
-	next, err := a.Prepare(ctx)
-	if err != nil {
-		return p, err
-	}
-	planned, err := r.Preview(ctx, next, rollout.Options{LeaveDrift: c.Drift == config.DriftReport})
+	planned, err := n.Agent.Rollout.Preview(ctx, next, rollout.Options{LeaveDrift: c.Drift == config.DriftReport})
 	if err != nil {
 		return p, err
 	}

@@ -96,7 +96,7 @@ func rollbackHere(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := assembly.Assemble(c, o.Logger(cmd.ErrOrStderr()), cmd.ErrOrStderr(), assembly.Hooks{})
+	n, err := assembly.Assemble(c, newAssemblyOptions(o, cmd))
 	if err != nil {
 		return nil, err
 	}

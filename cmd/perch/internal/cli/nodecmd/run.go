@@ -26,6 +26,9 @@ settings again when that was restarted.`,
   # After a change of the configuration
   systemctl reload perch`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return assembly.Run(cmd, o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			service := &assembly.Service{ConfigPath: o.Config, LoadConfig: o.Load, Options: newAssemblyOptions(o, cmd)}
+			return toExitError(service.Run(cmd.Context()))
+		},
 	}
 }
