@@ -166,3 +166,26 @@ func TestNothingNeedsAnAPIClient(t *testing.T) {
 		t.Errorf("nothing depends on %s: is it still what speaks to the API server?", speaks)
 	}
 }
+
+func TestDaemon_ImportsNothingFromTheCLI(t *testing.T) {
+	const daemon, cli = module + "cmd/perch/internal/daemon/", module + "cmd/perch/internal/cli"
+	checked := 0
+	for _, p := range list(t) {
+		if !strings.HasPrefix(p.ImportPath, daemon) {
+			continue
+		}
+		checked++
+		// Only direct imports of cobra count, because Kubernetes libraries depend on it.
+		if slices.Contains(p.Imports, "github.com/spf13/cobra") {
+			t.Errorf("%s imports cobra", p.ImportPath)
+		}
+		for _, dependency := range p.Deps {
+			if dependency == cli || strings.HasPrefix(dependency, cli+"/") {
+				t.Errorf("%s depends on %s", p.ImportPath, dependency)
+			}
+		}
+	}
+	if checked == 0 {
+		t.Errorf("no packages found in %s", daemon)
+	}
+}
