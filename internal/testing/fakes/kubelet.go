@@ -54,6 +54,8 @@ type Kubelet struct {
 	unmirrored map[string]time.Time // when somebody has last deleted that of a file
 	ended      []sandbox            // of Pods that may not have ended yet
 
+	normalPod normalPod
+
 	pulling    int       // how many ask for images now
 	noImages   time.Time // until when none can be had
 	broken     time.Time // until when Pods are unhealthy, whatever is in them
@@ -101,8 +103,8 @@ func NewKubelet(dir string) *Kubelet {
 	return &Kubelet{dir: dir, files: map[string]file{}, pods: map[string]*pod{}, images: map[string]bool{}, unmirrored: map[string]time.Time{}, stale: true}
 }
 
-// Notice is to be called after each change of the folder.
-func (k *Kubelet) Notice() {
+// NotifyChange is to be called after each change of the folder.
+func (k *Kubelet) NotifyChange() {
 	k.changes.Add(1)
 	k.mutex.Lock()
 	defer k.mutex.Unlock()

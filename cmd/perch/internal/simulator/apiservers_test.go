@@ -2,7 +2,6 @@ package simulator
 
 import (
 	"net/http"
-	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
-	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/peers"
 )
 
@@ -24,13 +22,12 @@ type restartLog struct {
 	stoppedAt map[*simNode]time.Time
 }
 
-func (n *simNode) newPeerTracker(members *etcd.Etcd, stateDir string) *peers.Tracker {
+func (n *simNode) newPeerTransport() http.RoundTripper {
 	servers := fakes.APIServers{File: apiServerFile, Local: n.index}
 	for _, node := range n.world.nodes {
 		servers.Kubelets = append(servers.Kubelets, node.kubelet)
 	}
-	return peers.New(peers.Config{Etcd: members, APIServer: "https://127.0.0.1:6443", HasSlots: n.world.hasSlots(),
-		File: filepath.Join(stateDir, "peers.json"), Transport: probeRecorder{servers, n}})
+	return probeRecorder{servers, n}
 }
 
 // probeRecorder notes when a node has last probed an API server of another node that was not ready.
@@ -66,8 +63,8 @@ func (n *simNode) isAPIServerReady() bool { return n.kubelet.Healthy(apiServerFi
 // other one is down because its agent has restarted it. With three nodes, agents therefore never take away the last one.
 func (n *simNode) checkAPIServerRestart(p *process, file string) {
 	w := n.world
-	change := p.agent.History.State().InProgress
-	if change == nil || change.RolledBack() || p.agent.Rollout.Failing() != nil || !n.isAPIServerReady() {
+	change := p.state().InProgress
+	if change == nil || change.RolledBack() || p.failing() != nil || !n.isAPIServerReady() {
 		return
 	}
 	endsRollback := change.From.Digest == change.To.Digest && len(change.Left) > 0

@@ -49,7 +49,7 @@ func (w *world) do(e event) {
 		return
 	}
 	w.happened.Add(1)
-	h := happenings[slices.IndexFunc(happenings, func(h happening) bool { return h.what == e.what })]
+	h := allHappenings[slices.IndexFunc(allHappenings, func(h happening) bool { return h.what == e.what })]
 	if h.git != nil {
 		w.pushes.Lock()
 		h.git(w, e)

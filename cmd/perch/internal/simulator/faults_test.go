@@ -96,6 +96,10 @@ func (n *simNode) refuses(path string) error {
 	return nil
 }
 
+// canWritesBlock reports whether virtual time may pass during a write. On a node with a stand-in, goroutines share a
+// sync.Mutex around writes, and synctest does not advance the time while a goroutine waits for a mutex.
+func (w *world) canWritesBlock() bool { return !w.begin.hasStandIn }
+
 // meanwhile has happen what is to happen with this write. An operator's own, who has a lock meanwhile, does not count: he would wait for himself.
 func (n *simNode) meanwhile(path string) {
 	if path == "state" || path == "state/holds.json" || path == "state/retries.json" {
@@ -116,6 +120,11 @@ func (n *simNode) meanwhile(path string) {
 	n.awaited = later
 	n.mutex.Unlock()
 	for _, e := range now {
+		if !n.world.canWritesBlock() {
+			n.world.say(n.name, "right after that: %s", e)
+			n.world.later(0, func() { n.world.do(e) })
+			continue
+		}
 		n.world.say(n.name, "in the middle of that: %s", e)
 		n.writing.Store(true)
 		n.world.do(e)

@@ -3,32 +3,12 @@ package simulator
 import (
 	"context"
 	"errors"
-	"io"
 	"math/rand/v2"
-	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/robfig/cron/v3"
-	"github.com/sirupsen/logrus"
-
-	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
-
-	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
-	"github.com/perch-gitops/perch/internal/testing/fakes"
-	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rollout"
-	"github.com/perch-gitops/perch/sync/state"
-	"github.com/perch-gitops/perch/sync/status"
-	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 // process is one life of an agent.
@@ -62,6 +42,7 @@ func (p *process) writes(path string) error {
 	if p.isDead() {
 		return errDead
 	}
+	n.traceWrite(path)
 	if path == "manifests/etcd.yaml" {
 		n.spares(p)
 	}
@@ -74,19 +55,29 @@ func (p *process) writes(path string) error {
 		return errDead
 	}
 	pod, isManifest := strings.CutPrefix(path, "manifests/")
+	if isManifest {
+		n.traceWrite(path) // An event in the middle of this write may have edited a manifest.
+	}
 	switch {
+	case path == "manifests/"+standInFile:
+		n.checkStandInStart()
+		n.kubelet.Pulled()
+		n.pods = 0 // The normal Pod replaces a stand-in that stops.
+		if p.state().InProgress != nil {
+			n.manifests.Add(1)
+		}
 	case isManifest && !strings.HasPrefix(pod, "."):
 		n.begins(p, pod)
 		n.carries(p, strings.TrimSuffix(pod, ".yaml"), time.Since(began))
 	case path == "manifests": // something there has been replaced
-		n.kubelet.Notice()
+		n.kubelet.NotifyChange()
 		n.carried(p)
 	case path == "volumes": // a folder there has come or gone
 		n.keepsFiles()
 	case path == "state/revisions": // one has come
 		n.dates()
 	case path == "state/state.json":
-		n.learns(p.agent.History.State())
+		n.learns(p.state())
 	case path == "state/own.json":
 		p.bequeaths()
 	}
@@ -149,7 +140,7 @@ func (n *simNode) supervise() {
 		n.mutex.Lock()
 		n.reloads = false
 		n.mutex.Unlock()
-		n.live()
+		n.runAgent()
 		n.mutex.Lock()
 		reloads, stopped := n.reloads, n.stopped
 		n.mutex.Unlock()
@@ -189,144 +180,13 @@ func (n *simNode) start() {
 	}
 }
 
-// live runs one agent until it ends.
-func (n *simNode) live() {
-	w := n.world
-	log := logrus.New()
-	log.SetOutput(io.Discard)
-	log.SetLevel(logrus.PanicLevel) // what nobody reads need not be put together
-	if w.aloud {
-		log.SetLevel(logrus.InfoLevel)
-		log.AddHook(teller{n})
-	}
-	n.mutex.Lock()
-	dir, stateDir, files, name := n.folder(), n.state(), n.volumes(), filepath.Base(n.disk())
-	n.mutex.Unlock()
-	n.dates()
-	store, err := state.Open(stateDir)
-	if err != nil {
-		w.fault("state: it cannot be opened: %v", err)
-		w.cancel()
-		return
-	}
-	defer store.Close() //nolint:errcheck // the lock goes with the file
-	store.HoldFile, store.Parse = n.holdFile(), fakes.Parse
-	store.MaxRecords = w.begin.maxRecords
-	source, err := w.git.Source(n.isAlone)
-	if err != nil {
-		w.t.Error(err)
-		return
-	}
-	defer source.Close()
-	folder := manifestdir.New(dir)
-	folder.Parse, folder.Text = fakes.Parse, fakes.Text
-	if w.inodes {
-		folder.Changes = n.kubelet.Changes
-	}
-	r := &rollout.Rollout{Dir: folder, History: store, Log: log, Node: machineOf{Kubelet: n.kubelet}, Mirrors: fakes.Mirrors{Of: n.kubelet},
-		Volumes: rollout.Volumes{Dir: volumes.New(files), InUse: n.kubelet.Volumes}}
-	a := &agent.Agent{Node: nodeselect.Node{Name: n.name}, Source: source, Rollout: r, History: store, Log: log, RollbackPoll: assembly.RollbackPoll, Watch: n.watch, Render: source.Render}
-	members := etcd.New(etcd.Config{Dir: filepath.Join(stateDir, "etcd"), Log: log, Dial: fakes.Refuse, Connect: w.etcd.Connect(n.index)})
-	assembly.UseEtcd(r, members, 2*time.Minute, log, func(string) {}, assembly.Hooks{})
-	r.Peers = n.newPeerTracker(members, stateDir)
-	ctx, cancel := context.WithCancel(w.ctx)
-	defer cancel()
-	p := &process{node: n, name: name, agent: a, asked: make(chan struct{}, 1), cancel: cancel}
-	toldAll := p.tells(ctx, stateDir, log)
-	n.mutex.Lock()
-	n.process = p
-	n.mutex.Unlock()
-	a.Run(ctx, agent.Pace{Schedule: every, Jitter: time.Minute, Random: n.chance(3)}, p.asked)
-	cancel()
-	toldAll()
-	n.mutex.Lock()
-	n.process = nil
-	n.mutex.Unlock()
-}
-
-// tells has the agent speak to those around it. The returned func waits until it has said all.
-func (p *process) tells(ctx context.Context, state string, log logrus.FieldLogger) func() {
-	n := p.node
-	notifier := notices.New([]notices.Config{{URL: "https://hooks.example.com/", Events: notices.Kinds}}, notices.Options{Node: n.name, Version: "v0", Dir: state, Log: log, Result: func(string) {},
-		Transport: fakes.Network{To: http.HandlerFunc(n.hear), Takes: n.takes(3100 * time.Microsecond), Fate: p.notifies}})
-	loop := fakes.Network{To: http.HandlerFunc(n.serve), Takes: n.takes(5 * time.Millisecond), Fate: p.asksAPIServer}
-	beside := fakes.Network{To: n.world.cluster, Takes: n.takes(7300 * time.Microsecond), Fate: p.asksAPIServer}
-	speaks := fleet.Config{Node: n.name, Namespace: "perch-system", Version: "v0", Log: log, Transport: twoWays{loop, beside}, Random: n.chance(1)}
-	var cluster *fleet.Cluster
-	if n.world.hasSlots() {
-		cluster = fleet.New(speaks, state)
-		if p.agent.Fleet = cluster; !n.world.begin.keen {
-			p.agent.Fleet = &asksLess{Cluster: cluster, node: n}
-		}
-	} else if !n.world.begin.noKubeconfig {
-		cluster = fleet.New(speaks, "")
-	}
-	told, toldAll := assembly.NotifyWith(ctx, p.agent.Status(), notifier, cluster)
-	p.agent.Publish = func(now status.Node, synced bool) {
-		if synced {
-			told(now)
-		}
-	}
-	return toldAll
-}
-
-// twoWays carries what an agent's loop asks of the API server, and the Events that are told beside it.
-type twoWays struct{ loop, beside fakes.Network }
-
-func (a twoWays) RoundTrip(r *http.Request) (*http.Response, error) {
-	if strings.HasSuffix(r.URL.Path, "/events") {
-		return a.beside.RoundTrip(r)
-	}
-	return a.loop.RoundTrip(r)
-}
-
-// machineOf is a simulated kubelet of which nothing else is known.
-type machineOf struct {
-	unknown
-	*fakes.Kubelet
-}
-
-func (machineOf) Notice(context.Context, render.Manifests) {} // the kubelet's own says that its folder has changed
-
-// unknown lies deeper than what the kubelet answers itself.
-type unknown struct{ rollout.Unchecked }
-
 // takes is how long something is on its way from a node, of which no two are equally far away.
 func (n *simNode) takes(usually time.Duration) time.Duration { return usually + n.kubelet.Slower/100 }
-
-// asksLess has a node that has asked others a few times whether it may change ask them ever less often, in most of the worlds: else most of what a fleet does is to
-// ask whether anything has happened. Instead it hears soon of a slot that is free.
-type asksLess struct {
-	*fleet.Cluster
-	node   *simNode
-	commit string // that it waits with
-	times  int
-}
-
-func (c *asksLess) Acquire(ctx context.Context, now status.Node, etcd bool) error {
-	err := c.Cluster.Acquire(ctx, now, etcd)
-	if c.commit != now.Wanted.Commit {
-		c.commit, c.times = now.Wanted.Commit, 0
-	}
-	const few = 4
-	c.node.patient.Store(false)
-	if wait, is := errors.AsType[*rule.NotNow](err); is {
-		if c.times++; c.times > few {
-			c.node.patient.Store(true)
-			later := *wait // it may be remembered
-			later.After += 12 * time.Second << min(c.times-few, 4)
-			return &later
-		}
-	}
-	return err
-}
 
 // chance is the same each time that a sequence is played, for one life of an agent, and each of those who draw from it.
 func (n *simNode) chance(who uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(uint64(n.index)<<32|uint64(n.life.Load()), who))
 }
-
-var every = cron.Every(10 * time.Minute)
 
 // watch is what the kernel tells of the folder.
 func (n *simNode) watch(ctx context.Context, changed chan<- struct{}) {

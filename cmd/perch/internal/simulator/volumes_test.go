@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -19,9 +20,16 @@ import (
 const withFiles = "dns"
 
 // mounting is what an overlay says of them.
-func mounting(version string) (pod, kustomization string) {
-	return "    volumeMounts: [{name: v, mountPath: /v}]\n  volumes: [{name: v, configMap: {name: v}}]\n",
-		fmt.Sprintf("configMapGenerator: [{name: v, namespace: kube-system, literals: [%q]}]\n", "version="+version)
+func mounting(version string, withSecret bool) (pod, kustomization string) {
+	mounts := "{name: v, mountPath: /v}"
+	volumes := "{name: v, configMap: {name: v}}"
+	kustomization = fmt.Sprintf("configMapGenerator: [{name: v, namespace: kube-system, literals: [%q]}]\n", "version="+version)
+	if withSecret {
+		mounts += ", {name: s, mountPath: /s}"
+		volumes += ", {name: s, secret: {secretName: s}}"
+		kustomization += fmt.Sprintf("secretGenerator: [{name: s, namespace: kube-system, files: [%q]}]\n", "version="+secretOf(version).name)
+	}
+	return fmt.Sprintf("    volumeMounts: [%s]\n  volumes: [%s]\n", mounts, volumes), kustomization
 }
 
 func filesOf(version string) configmap.Folder {
@@ -48,6 +56,8 @@ func (n *simNode) mounts() []string {
 
 // spoilFiles is what somebody does to them by hand: they are gone, or say something else.
 func (n *simNode) spoilFiles(gone bool) {
+	n.traceVolumes("")
+	defer n.traceVolumes("manual ")
 	for _, digest := range n.mounts() {
 		n.mutex.Lock()
 		n.spoiled[digest] = true
@@ -64,6 +74,9 @@ func (n *simNode) spoilFiles(gone bool) {
 // isWhole reports whether a folder has what its name says.
 func (n *simNode) isWhole(digest string) bool {
 	version, err := os.ReadFile(filepath.Join(n.volumes(), digest, "version"))
+	if s := findSecret(digest); s != nil {
+		return err == nil && bytes.Equal(version, s.plaintext)
+	}
 	return err == nil && filesOf(string(version)).Digest() == digest
 }
 

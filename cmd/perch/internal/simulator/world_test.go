@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
@@ -37,6 +38,9 @@ type world struct {
 	running sync.WaitGroup
 
 	restarts restartLog
+
+	commitNumbers sync.Map // These name the commits in the trace.
+	commitCount   atomic.Int64
 
 	pushes   sync.Mutex           // one happens at a time, though some come from within what an agent does
 	content  content              // of the newest commit
@@ -76,8 +80,13 @@ type start struct {
 	loses   int    // one of so many requests for the API server is lost for some minutes of the last commit still; 0: none
 	content content
 
-	noKubeconfig bool // the nodes of a fleet take no rollout slots
-	maxRecords   int  // shortens the history of every node if it is positive
+	noKubeconfig bool // the nodes take no rollout slots, and report nothing to the cluster
+	hasStandIn   bool
+	hasSecret    bool // the Pod withFiles also mounts an encrypted Secret
+	limits       assembly.Limits
+
+	isTraced          bool
+	ignoresInvariants bool
 }
 
 func startOf(seed uint64) start {
@@ -118,7 +127,16 @@ func startOf(seed uint64) start {
 	if !s.first && r.IntN(2) == 0 {
 		s.content[withFiles] = versions[r.IntN(3)]
 	}
-	s.noKubeconfig = s.nodes > 1 && r.IntN(3) == 0
+	s.noKubeconfig = r.IntN(3) == 0
+	if s.hasStandIn = r.IntN(7) == 0; s.hasStandIn {
+		s.content[standInPod] = "1"
+	}
+	if s.hasSecret = r.IntN(6) == 0; s.hasSecret && !s.first && r.IntN(4) > 0 {
+		s.content[withFiles] = versions[r.IntN(3)]
+	}
+	if r.IntN(4) == 0 {
+		s.limits = drawLimits(r)
+	}
 	return s
 }
 
@@ -136,7 +154,11 @@ func newWorld(t *testing.T, l *lab, begin start, aloud bool) *world {
 	}
 	w.push("the first commit")
 	for _, n := range w.nodes {
+		n.traceManifests("manual ")
 		w.running.Go(n.supervise)
+		if begin.hasStandIn {
+			w.running.Go(n.watchStandIn)
+		}
 	}
 	return w
 }
@@ -169,10 +191,10 @@ func (w *world) told() string {
 
 // fault notes that a promise is broken: its name, a colon and how.
 func (w *world) fault(format string, args ...any) {
-	if w.begin.maxRecords > 0 { // the observers read the history, so they cannot judge this world
+	text := fmt.Sprintf(format, args...)
+	if w.begin.ignoresInvariants || isWaived(w.begin.limits, promise(text)) {
 		return
 	}
-	text := fmt.Sprintf(format, args...)
 	w.say("", "BROKEN  %s", text)
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
@@ -207,9 +229,17 @@ func (w *world) files() map[string]string {
 		overlays = append(overlays, fmt.Sprintf("{path: %s, %s}", pod, of))
 		volume, generator := "", ""
 		if pod == withFiles {
-			volume, generator = mounting(version)
+			volume, generator = mounting(version, w.begin.hasSecret)
+			if s := secretOf(version); w.begin.hasSecret {
+				files[pod+"/"+s.name] = string(s.ciphertext)
+			}
 		}
 		files[pod+"/pod.yaml"], files[pod+"/kustomization.yaml"] = manifestOf(pod, version)+volume, generator+"resources:\n- pod.yaml\n"
+	}
+	if version := c[standInPod]; version != "" {
+		overlays = append(overlays, fmt.Sprintf("{path: %s, nodeSelector: {}}", standInPod))
+		files[standInPod+"/pod.yaml"] = standInManifestOf(version)
+		files[standInPod+"/kustomization.yaml"] = "resources:\n- pod.yaml\n"
 	}
 	files["perch.yaml"] = fmt.Sprintf(fleetFile, strings.Join(overlays, ", "), w.begin.groups, atOnce)
 	if w.letsPod() != "" {
@@ -237,6 +267,7 @@ func (w *world) merge(subject string) string {
 func (w *world) committed(hash string) {
 	w.say("", "  commit %.12s has %v", hash, w.content)
 	w.commits.Store(hash, w.content)
+	w.commitNumbers.LoadOrStore(hash, w.commitCount.Add(1))
 	w.passes.Store(hash, w.letsPod())
 }
 

@@ -2,6 +2,8 @@
 package simulator
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"flag"
 	"fmt"
 	"os"
@@ -27,19 +29,21 @@ var (
 	simulateFleets = flag.Bool("simulate.fleets", true, "some have three nodes")
 	simulateTwice  = flag.Int("simulate.twice", 10, "how many are played twice, to see that they are the same")
 	simulateFrom   = flag.Uint64("simulate.from", 1, "the seed of the first one")
+	simulateCommit = flag.String("simulate.commit", "", "derive every second seed from this commit `hash`, so that each commit tests new sequences")
 	simulateFor    = flag.Duration("simulate.for", 0, "after what time no other one is begun; 0: all are played")
 )
 
-// Whole nodes and fleets go through sequences of events that chance puts together. What each of them has to hold is in promises_test.go.
+// Whole nodes and fleets go through sequences of events that chance puts together. What each of them has to hold is in the *_invariants_test.go files.
 func TestEveryOrderOfEvents(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // there is memory enough for many small worlds
 	lab := newLab(t)
 	if *simulateSeed != 0 {
 		events := sequence(*simulateSeed)
-		story, broken := lab.play(t, *simulateSeed, events, true)
-		t.Logf("%s\n%s", story, broken)
-		if broken != "" {
-			t.Error(lab.shortest(t, *simulateSeed, events, broken))
+		run := lab.play(t, *simulateSeed, events, true)
+		saveTrace(t, *simulateSeed, run)
+		t.Logf("%s\n%s", run.story, run.broken)
+		if run.broken != "" {
+			t.Error(lab.shortest(t, *simulateSeed, events, run.broken))
 		}
 		return
 	}
@@ -54,6 +58,23 @@ func TestEveryOrderOfEvents(t *testing.T) {
 	})
 	each := (worked() - before) / time.Duration(max(1, s.played.Load()))
 	t.Logf("%d sequences in %s, each with %s of a processor", s.played.Load(), time.Since(s.began).Round(time.Second), each.Round(100*time.Microsecond))
+}
+
+// nthSeed returns the seed of the nth sequence, counted from 0.
+func nthSeed(n uint64) uint64 {
+	if *simulateCommit == "" {
+		return *simulateFrom + n
+	}
+	if n%2 == 0 {
+		return *simulateFrom + n/2
+	}
+	sum := sha256.Sum256([]byte(*simulateCommit))
+	first := binary.BigEndian.Uint64(sum[:])>>24 | 1<<40 // This is short enough to read, and far above the fixed seeds.
+	return first + n/2
+}
+
+func replayHint(seed uint64) string {
+	return fmt.Sprintf("seed %d; to replay it, run: make simulate SEED=%d", seed, seed)
 }
 
 // worked is for how long this process has had a processor.
@@ -78,9 +99,11 @@ func (s *search) play(t *testing.T) {
 		if n >= uint64(*simulateRuns) {
 			return
 		}
-		seed := *simulateFrom + n
+		seed := nthSeed(n)
 		events := sequence(seed)
-		_, broken := s.lab.play(t, seed, events, false)
+		run := s.lab.play(t, seed, events, false)
+		saveTrace(t, seed, run)
+		broken := run.broken
 		s.played.Add(1)
 		if broken == "" {
 			continue
@@ -90,7 +113,7 @@ func (s *search) play(t *testing.T) {
 			after := time.Since(s.began).Round(time.Second)
 			t.Errorf("%s\nfound after %d sequences and %s", s.shortest(t, seed, events, broken), n+1, after)
 		} else {
-			t.Errorf("%s\nseed %d", broken, seed) // it may have another cause
+			t.Errorf("%s\n%s", broken, replayHint(seed)) // it may have another cause
 		}
 	}
 }
@@ -99,9 +122,15 @@ func (s *search) play(t *testing.T) {
 func TestASeedTellsTheSameStoryEachTime(t *testing.T) {
 	lab := newLab(t)
 	for seed := *simulateFrom; seed < *simulateFrom+uint64(*simulateTwice); seed++ {
-		first, _ := lab.play(t, seed, sequence(seed), true)
-		if second, _ := lab.play(t, seed, sequence(seed), true); first != second {
-			t.Errorf("seed %d: %s", seed, parting(first, second))
+		begin := startOf(seed)
+		begin.isTraced = true
+		first := lab.playFrom(t, begin, sequence(seed), true)
+		second := lab.playFrom(t, begin, sequence(seed), true)
+		if first.story != second.story {
+			t.Errorf("seed %d: %s", seed, parting(first.story, second.story))
+		}
+		if first.trace != second.trace {
+			t.Errorf("seed %d, trace: %s", seed, parting(first.trace, second.trace))
 		}
 	}
 }
@@ -155,13 +184,22 @@ func (l *lab) place() (disks string, commits *fakes.Store) {
 	return filepath.Join(l.root, fmt.Sprint("w", l.worlds)), l.store
 }
 
-// play plays a sequence and returns which promise it has broken, if any, and what happened.
-func (l *lab) play(t *testing.T, seed uint64, events []event, aloud bool) (story, broken string) {
-	return l.playFrom(t, startOf(seed), events, aloud)
+// playResult is the result of playing a sequence.
+type playResult struct {
+	story  string // This is empty unless the sequence was played aloud.
+	trace  string // This is empty unless the world was traced.
+	broken string // This describes the first violation of an invariant, if there was one.
+}
+
+// play plays a sequence in the world of a seed.
+func (l *lab) play(t *testing.T, seed uint64, events []event, aloud bool) playResult {
+	begin := startOf(seed)
+	begin.isTraced = *simulateTrace != ""
+	return l.playFrom(t, begin, events, aloud)
 }
 
 // playFrom is play with a given start.
-func (l *lab) playFrom(t *testing.T, begin start, events []event, aloud bool) (story, broken string) {
+func (l *lab) playFrom(t *testing.T, begin start, events []event, aloud bool) (run playResult) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, l, begin, aloud)
 		defer w.end()
@@ -180,9 +218,9 @@ func (l *lab) playFrom(t *testing.T, begin start, events []event, aloud bool) (s
 		if w.broken() == "" {
 			w.calm()
 		}
-		story, broken = w.told(), w.broken()
+		run = playResult{story: w.told(), trace: w.formatTrace(), broken: w.broken()}
 	})
-	return story, broken
+	return run
 }
 
 // shortest leaves out of a sequence what it does not need to break the same promise, and tells the rest as a story.
@@ -191,18 +229,19 @@ func (l *lab) shortest(t *testing.T, seed uint64, events []event, broken string)
 	for size := len(left) / 2; size > 0; size /= 2 {
 		for at := 0; at+size <= len(left) && tries < 300; tries++ {
 			fewer := append(append([]event(nil), left[:at]...), left[at+size:]...)
-			if _, now := l.play(t, seed, fewer, false); promise(now) == promise(broken) {
+			if promise(l.play(t, seed, fewer, false).broken) == promise(broken) {
 				left = fewer
 				continue
 			}
 			at += size
 		}
 	}
-	story, now := l.play(t, seed, left, true)
+	run := l.play(t, seed, left, true)
+	now := run.broken
 	if now == "" {
 		now = broken + " (not each time)"
 	}
-	return fmt.Sprintf("%s\nseed %d, %d of %d events:\n%s", now, seed, len(left), len(events), story)
+	return fmt.Sprintf("%s\n%d of %d events:\n%s%s", now, len(left), len(events), run.story, replayHint(seed))
 }
 
 // promise is the name of the one that was broken.

@@ -30,7 +30,7 @@ func (n *simNode) operate(done control.Done, err error) {
 		n.heldUntil = time.Now()
 	}
 	if p != nil && done.Target != nil {
-		p.agent.Steer()
+		p.recheckHolds()
 	}
 	n.mutex.Unlock()
 	n.ask()
@@ -82,6 +82,9 @@ func (n *simNode) heeds(p *process, target state.Origin, late bool) {
 func refused(n *simNode) bool {
 	seen, err := state.ReadLastSync(n.state())
 	says := func(why string) bool { return strings.Contains(seen.Error, why) }
+	if err == nil && seen != nil && seen.Refused != nil && seen.Refused.Reason == state.ReasonSecret {
+		return true
+	}
 	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both want host port", "is in the way of Pod", "the registry does not answer", "input/output error"}, says)
 }
 
@@ -97,7 +100,7 @@ func (n *simNode) retry(e event) {
 	done, err := n.steer().Retry(digest)
 	n.mutex.Lock()
 	if n.process != nil {
-		n.process.agent.Retry()
+		n.process.retryImages()
 	}
 	n.mutex.Unlock()
 	n.operate(done, err)

@@ -26,12 +26,13 @@ func TestHistory_LengthChangesNoManifest(t *testing.T) {
 	for seed := *simulateFrom; seed < *simulateFrom+*simulateHistories; seed++ {
 		begin := startOf(seed)
 		events := append(sequence(seed), drawRollbacks(seed)...)
-		if _, broken := lab.playFrom(t, begin, events, false); broken != "" {
+		if broken := lab.playFrom(t, begin, events, false).broken; broken != "" {
 			t.Error(lab.shortest(t, seed, events, broken))
 		}
 		want := writes.take()
 
-		begin.maxRecords = 1
+		begin.limits.State.Records = 1
+		begin.ignoresInvariants = true // Their observers read the history.
 		lab.playFrom(t, begin, events, false)
 		if got := writes.take(); got != want {
 			t.Errorf("seed %d: the manifests with the full history and with one record differ at %s", seed, parting(want, got))

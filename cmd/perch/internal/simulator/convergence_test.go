@@ -82,6 +82,10 @@ func (n *simNode) mends() {
 	n.register()
 	n.stopKubelet(false)
 	n.holdByFile(false)
+	n.kubelet.LoseNormalPod(0, false)
+	if n.world.begin.hasSecret {
+		n.installKey(rightKey)
+	}
 	if n.kubelet.BrokenUntil().After(time.Now()) {
 		n.kubelet.Break("", 0)
 	}
@@ -199,6 +203,12 @@ func (n *simNode) check(last string) {
 	}
 	if seen, err := state.ReadLastSync(n.state()); err != nil || seen == nil || seen.Error != "" || seen.Waits != nil || len(seen.Drift) > 0 {
 		w.fault("status: all faults have ended, and node %s says %+v, %v", n.name, seen, err)
+	}
+	if n.isStandInInPlace() {
+		w.fault("stand-in: all faults have ended, and node %s still runs the stand-in", n.name)
+	}
+	if w.begin.hasSecret {
+		n.checkNoPlaintextLeaked()
 	}
 	for _, digest := range n.mounts() {
 		if !n.isWhole(digest) {

@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -47,6 +48,9 @@ type simNode struct {
 	byHand
 	memory
 	heard
+	keyState
+
+	trace nodeTrace
 
 	reading sync.Mutex  // guards the rest
 	stored  state.State // as it was read last
@@ -55,8 +59,11 @@ type simNode struct {
 
 func newSimNode(w *world, index int, name string) *simNode {
 	n := &simNode{world: w, index: index, name: name, changed: make(chan struct{}, 1), byHand: byHand{found: map[string]string{}, copies: map[string]time.Time{}, spoiled: map[string]bool{}}, memory: newMemory()}
-	if err := os.MkdirAll(n.folder(), 0o700); err != nil {
+	if err := errors.Join(os.MkdirAll(n.folder(), 0o700), os.Mkdir(n.configDir(), 0o700)); err != nil {
 		w.t.Fatal(err)
+	}
+	if w.begin.hasSecret {
+		n.installKey(rightKey)
 	}
 	for _, pod := range pods {
 		if n.wasThere(pod) {
@@ -87,7 +94,10 @@ func (n *simNode) disk() string {
 }
 func (n *simNode) folder() string   { return filepath.Join(n.disk(), "manifests") }
 func (n *simNode) state() string    { return filepath.Join(n.disk(), "state") }
-func (n *simNode) holdFile() string { return filepath.Join(n.world.root, n.name+"-hold") }
+func (n *simNode) holdFile() string { return filepath.Join(n.configDir(), "hold") }
+
+// configDir holds the agent configuration, the key and the hold file. Unlike the disk, it is not copied at a crash.
+func (n *simNode) configDir() string { return filepath.Join(n.world.root, n.name+"-etc") }
 
 // stores returns what the node has stored. All who look read it once.
 func (n *simNode) stores() (state.State, error) {
@@ -116,7 +126,8 @@ func (n *simNode) write(file, content string) {
 
 // touch says that somebody has changed the folder.
 func (n *simNode) touch() {
-	n.kubelet.Notice()
+	n.traceManifests("manual ")
+	n.kubelet.NotifyChange()
 	n.kubelet.Pods() // it reads the folder at once
 	select {
 	case n.changed <- struct{}{}:

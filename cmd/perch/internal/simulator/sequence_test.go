@@ -8,9 +8,29 @@ import (
 
 // This file draws events from a seed.
 
-// sequence is a random one, a short one more often: most faults need few events. It draws from a few kinds of them (swarm testing: Groce et al., ISSTA
-// 2012), since of sixty kinds those that matter to each other would hardly ever meet. For the same reason every second sequence keeps to one subject.
+// sequence returns the events of a seed.
 func sequence(seed uint64) []event {
+	begin := startOf(seed)
+	events := drawCommonEvents(seed)
+	r := rand.New(rand.NewPCG(seed, 3))
+	insert := func(kinds []happening) {
+		for range 1 + r.IntN(4) {
+			e := randomEvent(r, anyOf(r, kinds), 0)
+			events = slices.Insert(events, r.IntN(len(events)+1), e)
+		}
+	}
+	if begin.hasStandIn {
+		insert(standInEvents)
+	}
+	if begin.hasSecret {
+		insert(secretEvents)
+	}
+	return events
+}
+
+// drawCommonEvents returns a random sequence, a short one more often: most faults need few events. It draws from a few kinds of them (swarm testing: Groce et al., ISSTA
+// 2012), since of sixty kinds those that matter to each other would hardly ever meet. For the same reason every second sequence keeps to one subject.
+func drawCommonEvents(seed uint64) []event {
 	r := rand.New(rand.NewPCG(seed, 0))
 	nodes, known := startOf(seed).nodes, happenings
 	if r.IntN(2) == 0 {

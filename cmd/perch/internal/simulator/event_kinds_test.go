@@ -27,6 +27,8 @@ func (h happening) is(other happening) bool { return h.what == other.what }
 var (
 	subjects   = [][]happening{pushes, commands, lives, edits, outages, clusterEvents}
 	happenings = slices.Concat(subjects...)
+	// allHappenings includes those that only some worlds have.
+	allHappenings = slices.Concat(happenings, standInEvents, secretEvents)
 )
 
 // pushes are what authors do to the repository.
@@ -62,7 +64,7 @@ var pushes = []happening{
 		for name := range w.content.on("n1") {
 			files[name+"/kustomization.yaml"] += "- missing.yaml\n"
 		}
-		w.git.Push("broken", files)
+		w.commitNumbers.LoadOrStore(w.git.Push("broken", files), w.commitCount.Add(1))
 	}},
 }
 
@@ -118,8 +120,10 @@ var lives = []happening{
 	{what: "fail a write", odds: 10, on: func(_ *world, n *simNode, e event) { n.inject(func(f *faults) { f.failIn = 1 + e.a%40 }) }},
 	{what: "fill the disk", odds: 3, on: func(_ *world, n *simNode, _ event) { n.inject(func(f *faults) { f.full = true }) }},
 	{what: "make room on the disk", odds: 3, on: func(_ *world, n *simNode, _ event) { n.inject(func(f *faults) { f.full = false }) }},
-	{what: "slow the disk", odds: 3, on: func(_ *world, n *simNode, e event) {
-		n.inject(func(f *faults) { f.slow = time.Duration(e.a%4) * time.Second })
+	{what: "slow the disk", odds: 3, on: func(w *world, n *simNode, e event) {
+		if w.canWritesBlock() {
+			n.inject(func(f *faults) { f.slow = time.Duration(e.a%4) * time.Second })
+		}
 	}},
 }
 

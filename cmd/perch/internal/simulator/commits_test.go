@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/render"
@@ -98,14 +99,14 @@ func (c content) anew(e event) content {
 			}
 		}
 	}
-	if len(next.on("n1")) == 0 {
+	if !slices.ContainsFunc(pods, func(pod string) bool { return next.on("n1")[pod] != "" }) {
 		next["web"] = "1"
 	}
 	return next
 }
 
 // podImages are without their registry, which manifestOf adds.
-var podImages = map[string]string{"etcd": "etcd:3.6.16-0", "kube-apiserver": "kube-apiserver:v1.37.2", "web": "web:1", "dns": "dns:1", "proxy": "proxy:1"}
+var podImages = map[string]string{"etcd": "etcd:3.6.16-0", "kube-apiserver": "kube-apiserver:v1.37.2", "web": "web:1", "dns": "dns:1", "proxy": "proxy:1", standInPod: "vip:1"}
 
 // waves have a Pod changed before etcd: much may happen until its turn comes.
 var waves = map[string]int{"kube-apiserver": 10, "web": 30, "proxy": 30}

@@ -17,7 +17,7 @@ func replaces(stored state.State, inProgress state.Transaction) bool {
 
 // begins is called before an agent changes a manifest. What a change has to hold when it is begun is looked at with the first one.
 func (n *simNode) begins(p *process, file string) {
-	w, stored := n.world, p.agent.History.State()
+	w, stored := n.world, p.state()
 	inProgress := stored.InProgress
 	if inProgress == nil {
 		if !n.kubelet.Renews(file, n.drags("state/state.json")+n.drags("manifests/"+file)) {
@@ -26,7 +26,7 @@ func (n *simNode) begins(p *process, file string) {
 		return
 	}
 	key := inProgress.To.Digest + inProgress.Started.String()
-	if n.changing == key || inProgress.RolledBack() || p.agent.Rollout.Failing() != nil {
+	if n.changing == key || inProgress.RolledBack() || p.failing() != nil {
 		return
 	}
 	n.changing = key
@@ -66,7 +66,7 @@ func (n *simNode) begins(p *process, file string) {
 	if begun != "" && !w.git.Descends(inProgress.To.Commit, begun) {
 		w.fault("accepted: node %s begins commit %s, which does not descend from %s", n.name, inProgress.To.Commit, begun)
 	}
-	if accepted, err := p.agent.History.Accepted(fakes.Main); err == nil && !w.git.Descends(accepted.Commit, inProgress.To.Commit) {
+	if accepted, err := p.store().Accepted(fakes.Main); err == nil && !w.git.Descends(accepted.Commit, inProgress.To.Commit) {
 		w.fault("accepted: node %s begins commit %s, and has accepted %s", n.name, inProgress.To.Commit, accepted.Commit)
 	}
 	w.mutex.Lock()

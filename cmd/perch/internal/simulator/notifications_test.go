@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
@@ -33,6 +34,10 @@ func (n *simNode) hear(w http.ResponseWriter, r *http.Request) {
 	}
 	if n.deaf || slices.ContainsFunc(n.news, func(before notices.Payload) bool { return before.ID == news.ID }) {
 		return
+	}
+	n.traceNotification(news)
+	if strings.Contains(news.Message, password) {
+		n.world.fault("plaintext: node %s sends a decrypted Secret: %s", n.name, news.Message)
 	}
 	n.world.say(n.name, "tells: %s %s", news.Kind, news.Message)
 	if last := len(n.news) - 1; last >= 0 && n.from == n.process && sameNews(n.news[last], news) {

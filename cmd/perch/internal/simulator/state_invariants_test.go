@@ -246,7 +246,7 @@ func (p *process) bequeaths() {
 		n.world.fault("state: what an agent has left cannot be read: %v", err)
 		return
 	}
-	this, that := known(p.agent.History), known(next)
+	this, that := known(p.store()), known(next)
 	if this != that {
 		n.world.fault("durable: the agent of node %s knows %s, and would it die now the next one knew %s", n.name, this, that)
 	}

@@ -13,7 +13,7 @@ import (
 
 // carries is called before an agent changes the manifest of a Pod. What a change has broken is put back whatever else is so.
 func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
-	inProgress := p.agent.History.State().InProgress
+	inProgress := p.state().InProgress
 	if inProgress != nil {
 		n.manifests.Add(1)
 	}
@@ -25,7 +25,7 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 		n.ended = time.Now()
 		n.mutex.Unlock()
 	}
-	if inProgress == nil || inProgress.RolledBack() || p.agent.Rollout.Failing() != nil { // the last says so where the disk could not be told
+	if inProgress == nil || inProgress.RolledBack() || p.failing() != nil { // the last says so where the disk could not be told
 		return
 	}
 	if hold, held := state.ReadHolds(n.state(), "").Pods["kube-system/"+pod]; held && hold.Since.Before(inProgress.Started) {
@@ -49,11 +49,11 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 // spares sees that etcd can do without a member as it is taken down. What happens to another one at that very moment nobody can know: whom somebody ends by hand
 // answers for another second.
 func (n *simNode) spares(p *process) {
-	inProgress := p.agent.History.State().InProgress
+	inProgress := p.state().InProgress
 	if slices.ContainsFunc(n.world.nodes, (*simNode).justEnded) {
 		return
 	}
-	if inProgress != nil && !inProgress.RolledBack() && p.agent.Rollout.Failing() == nil && n.world.etcd.RestsOn(n.index) {
+	if inProgress != nil && !inProgress.RolledBack() && p.failing() == nil && n.world.etcd.RestsOn(n.index) {
 		n.world.fault("quorum: node %s takes down a member of etcd that a quorum rests on", n.name)
 	}
 }
@@ -129,8 +129,9 @@ func (n *simNode) carried(p *process) {
 	if mistakes := n.kubelet.Mistakes(); len(mistakes) > 0 {
 		n.world.fault("valid: on node %s the kubelet met %s", n.name, mistakes[0])
 	}
-	inProgress := p.agent.History.State().InProgress
-	if late := n.kubelet.Pulled(); inProgress != nil && !inProgress.RolledBack() && inProgress.From.Digest != inProgress.To.Digest && len(late) > 0 {
+	inProgress := p.state().InProgress
+	late := slices.DeleteFunc(n.kubelet.Pulled(), func(file string) bool { return file == standInFile }) // A stand-in starts whenever it is needed.
+	if inProgress != nil && !inProgress.RolledBack() && inProgress.From.Digest != inProgress.To.Digest && len(late) > 0 {
 		n.world.fault("pulled: node %s has ended a Pod before it had the images for the next one, of %s", n.name, late[0])
 	}
 	sudden := time.Since(time.Unix(n.lessened.Load(), 0)) < n.drags("manifests/")+time.Second // somebody has spoiled the other Pod within this very write

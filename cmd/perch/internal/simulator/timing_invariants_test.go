@@ -22,13 +22,13 @@ func (w *world) hastens() {
 		for _, n := range w.nodes {
 			n.mutex.Lock()
 			p, fit := n.process, !n.alone && !n.cut && !n.full && n.slow == 0 && !n.off && len(n.copies) == 0 && n.held.IsZero() && time.Now().After(n.flaky) && n.refused.Before(pushed)
-			fit = fit && n.heldUntil.Before(pushed)
+			fit = fit && n.heldUntil.Before(pushed) && !n.wasKeyUnusable
 			n.mutex.Unlock()
 			fit = fit && (next["dns"] == "" || !n.isHis("dns")) // else somebody's own Pod is in the way of the fix
 			if p == nil || !fit || n.kubelet.NoImagesUntil().After(pushed) || w.git.Newest() != commit || !w.git.AnswersSince(pushed) || w.ctx.Err() != nil {
 				continue
 			}
-			holds, failing := state.ReadHolds(n.state(), ""), p.agent.Rollout.Failing()
+			holds, failing := state.ReadHolds(n.state(), ""), p.failing()
 			if failing == nil || holds.Node != nil || len(holds.Pods) > 0 || failing.Change.Problem() != "" || !failing.Change.Back.Time.Before(pushed) || failing.Change.From.Commit == "" {
 				continue
 			}
@@ -72,7 +72,7 @@ func (n *simNode) mended(pod, version string) {
 	stored, err := n.stores()
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	fit := n.process != nil && n.held.IsZero() && !n.off && !n.full && n.slow == 0 && n.failIn == 0 && n.crashIn == 0
+	fit := n.process != nil && n.held.IsZero() && !n.off && !n.full && n.slow == 0 && n.failIn == 0 && n.crashIn == 0 && !(n.isKeyUnusable && pod == withFiles)
 	for copied := range n.copies {
 		fit = fit && copied == n.world.letsPod()
 	}

@@ -1,0 +1,202 @@
+package simulator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// This file assembles and runs the real agent. It is the only one that uses the agent's API.
+
+// agentConfiguration has an empty kubelet.restart, because the default would restart the kubelet of the test machine.
+const agentConfiguration = `apiVersion: perch/v1alpha1
+kind: AgentConfiguration
+source: {url: "https://git.example.com/fleet.git", schedule: "@every 10m", jitter: 1m}
+node: {name: %q}
+kubelet: {staticPodPath: %q, restart: []}
+health: {deadline: 2m, apiServer: "https://127.0.0.1:6443"}
+state: {dir: %q, volumes: %q}
+secrets: {identities: [%q]}
+kubernetes: %s
+notifications: [{url: "https://hooks.example.com/", events: [Confirmed, RolledBack, Degraded, Recovered, Refused, Stale, Warning]}]
+`
+
+// loadConfig writes the agent configuration for the node's current disk, and loads it without inspecting the test machine.
+func (n *simNode) loadConfig() (config.AgentConfiguration, error) {
+	kubernetes := "{}"
+	switch kubeconfig := filepath.Join(n.configDir(), "kubeconfig"); {
+	case n.world.hasSlots():
+		kubernetes = fmt.Sprintf("{kubeconfig: %q}", kubeconfig)
+	case !n.world.begin.noKubeconfig:
+		kubernetes = fmt.Sprintf("{kubeconfig: %q, coordination: none}", kubeconfig)
+	}
+	path := filepath.Join(n.configDir(), "perch.yaml")
+	text := fmt.Sprintf(agentConfiguration, n.name, n.folder(), n.state(), n.volumes(), n.keyFile(), kubernetes)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		return config.AgentConfiguration{}, err
+	}
+	return config.Check(path, nil)
+}
+
+// runAgent runs one agent until it stops or dies.
+func (n *simNode) runAgent() {
+	w := n.world
+	ctx, cancel := context.WithCancel(w.ctx)
+	defer cancel()
+	n.mutex.Lock()
+	p := &process{node: n, name: filepath.Base(n.disk()), asked: make(chan struct{}, 1), cancel: cancel}
+	c, configErr := n.loadConfig()
+	n.mutex.Unlock()
+	n.dates()
+	source, sourceErr := w.git.Source(n.isAlone)
+	if err := errors.Join(configErr, sourceErr); err != nil {
+		w.t.Error(err)
+		w.cancel()
+		return
+	}
+	defer source.Close()
+
+	assembled, err := assembly.Assemble(c, p.newOptions(source))
+	if err != nil {
+		w.fault("state: the agent cannot be assembled: %v", err)
+		w.cancel()
+		return
+	}
+	defer assembled.Close() //nolint:errcheck // Only the lock is released.
+	p.agent = assembled.Agent
+	if w.hasSlots() && !w.begin.keen {
+		p.agent.Fleet = &asksLess{Fleet: p.agent.Fleet, node: n}
+	}
+	stopNotifications := assembled.StartNotifications(ctx, func(string) {})
+	assembled.Subscribe(p.observeStatus)
+
+	n.mutex.Lock()
+	n.process = p
+	n.mutex.Unlock()
+	assembled.Run(ctx, p.asked)
+	cancel()
+	stopNotifications()
+	n.mutex.Lock()
+	n.process = nil
+	n.mutex.Unlock()
+}
+
+// newOptions replaces everything outside the agent with the fakes of its world.
+func (p *process) newOptions(source *fakes.Source) assembly.Options {
+	n, w := p.node, p.node.world
+	options := assembly.Options{
+		Version: "v0",
+		Log:     n.newLogger(),
+		Dependencies: assembly.Dependencies{
+			Source:      source,
+			Kubelet:     kubelet{Kubelet: n.kubelet},
+			Mirrors:     fakes.Mirrors{Of: n.kubelet},
+			DialEtcd:    fakes.Refuse,
+			ConnectEtcd: w.etcd.Connect(n.index),
+			ClusterTransport: clusterTransport{
+				loop:   fakes.Network{To: http.HandlerFunc(n.serve), Takes: n.takes(5 * time.Millisecond), Fate: p.asksAPIServer},
+				events: fakes.Network{To: w.cluster, Takes: n.takes(7300 * time.Microsecond), Fate: p.asksAPIServer},
+			},
+			PeerTransport:         n.newPeerTransport(),
+			NotificationTransport: fakes.Network{To: http.HandlerFunc(n.hear), Takes: n.takes(3100 * time.Microsecond), Fate: p.notifies},
+			PollRandom:            n.chance(3),
+			ClusterRandom:         n.chance(1),
+			WatchManifests:        n.watch,
+		},
+		Caches: assembly.Caches{Render: source.Render, ParseManifest: fakes.Parse, EncodeManifest: fakes.Text},
+		Limits: w.begin.limits,
+	}
+	if w.inodes {
+		options.Caches.CountManifestChanges = n.kubelet.Changes
+	}
+	return options
+}
+
+func (n *simNode) newLogger() *logrus.Logger {
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	log.SetLevel(logrus.PanicLevel) // This saves formatting entries that are not read.
+	if n.world.aloud {
+		log.SetLevel(logrus.InfoLevel)
+		log.AddHook(teller{n})
+	}
+	return log
+}
+
+// observeStatus receives the status that the agent publishes.
+func (p *process) observeStatus(now status.Node, synced bool) {
+	if !synced || now.LastSync == nil || p.isDead() {
+		return
+	}
+	p.node.traceOutcome(*now.LastSync)
+	p.node.checkKeyIsReported(now)
+}
+
+func (p *process) store() *state.Store       { return p.agent.History }
+func (p *process) state() state.State        { return p.store().State() }
+func (p *process) failing() *rollout.Failing { return p.agent.Rollout.Failing() }
+func (p *process) recheckHolds()             { p.agent.Steer() }
+func (p *process) retryImages()              { p.agent.Retry() }
+
+// clusterTransport gives Events another latency than the requests of the agent's loop, so that their order is fixed.
+type clusterTransport struct{ loop, events fakes.Network }
+
+func (t clusterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.HasSuffix(r.URL.Path, "/events") {
+		return t.events.RoundTrip(r)
+	}
+	return t.loop.RoundTrip(r)
+}
+
+// kubelet completes the fake kubelet with no-op implementations of the methods that it does not model.
+type kubelet struct {
+	kubeletDefaults
+	*fakes.Kubelet
+}
+
+// kubeletDefaults adds a level of embedding, so that the methods of the fake kubelet take precedence.
+type kubeletDefaults struct{ rollout.Unchecked }
+
+// asksLess has a node that has asked others a few times whether it may change ask them ever less often, in most of the worlds: else most of what a fleet does is to
+// ask whether anything has happened. Instead it hears soon of a slot that is free.
+type asksLess struct {
+	agent.Fleet
+	node   *simNode
+	commit string // that it waits with
+	times  int
+}
+
+func (c *asksLess) Acquire(ctx context.Context, now status.Node, etcd bool) error {
+	err := c.Fleet.Acquire(ctx, now, etcd)
+	if c.commit != now.Wanted.Commit {
+		c.commit, c.times = now.Wanted.Commit, 0
+	}
+	const few = 4
+	c.node.patient.Store(false)
+	if wait, is := errors.AsType[*rule.NotNow](err); is {
+		if c.times++; c.times > few {
+			c.node.patient.Store(true)
+			later := *wait // it may be remembered
+			later.After += 12 * time.Second << min(c.times-few, 4)
+			return &later
+		}
+	}
+	return err
+}

@@ -1,0 +1,47 @@
+package fakes
+
+import (
+	"context"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/standin"
+)
+
+// normalPod is the Pod from the API server that a stand-in replaces. The zero value is a running Pod.
+type normalPod struct {
+	missingUntil    time.Time
+	isAPIServerDown bool
+	firstOutage     time.Time
+}
+
+// LoseNormalPod removes the normal Pod for the given time. If isAPIServerDown is true, the kubelet also loses its API
+// server for that time. Otherwise the Pod was deleted on purpose, and needs no stand-in.
+func (k *Kubelet) LoseNormalPod(duration time.Duration, isAPIServerDown bool) {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	k.normalPod.missingUntil = time.Now().Add(duration)
+	k.normalPod.isAPIServerDown = isAPIServerDown
+	if isAPIServerDown && k.normalPod.firstOutage.IsZero() {
+		k.normalPod.firstOutage = time.Now()
+	}
+}
+
+// NormalPodState returns the state of the normal Pod, even while the kubelet is stopped, and the time at which the
+// kubelet first lost its API server.
+func (k *Kubelet) NormalPodState() (facts standin.Facts, firstOutage time.Time) {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	isRunning := !time.Now().Before(k.normalPod.missingUntil)
+	return standin.Facts{Kept: isRunning, Ready: isRunning, Away: !isRunning && k.normalPod.isAPIServerDown}, k.normalPod.firstOutage
+}
+
+// NormalPods fakes health.Node.NormalPods. While the normal Pod is running, only the container runtime is needed.
+func (k *Kubelet) NormalPods(context.Context, standin.Rule, bool) (standin.Facts, error) {
+	facts, _ := k.NormalPodState()
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	if k.off && !facts.Kept {
+		return standin.Facts{}, errBlind
+	}
+	return facts, nil
+}
