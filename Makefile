@@ -59,7 +59,7 @@ e2e-package: needs-package ## the packages' life on a booted Debian with a real 
 SEED ?= 0
 RUNS ?= 2000
 simulate: ## play random sequences of events on simulated nodes and fleets; RUNS of them, or SEED alone, which is told as a story
-	$(GO) test -count=1 -v -timeout 720m -run TestEveryOrderOfEvents ./cmd/perch/internal/simulator -simulate.seed $(SEED) -simulate.runs $(RUNS)
+	$(GO) test -count=1 -v -timeout 720m -run TestEveryOrderOfEvents ./cmd/perch/internal/simulator -simulate.seed $(SEED) -simulate.runs $(RUNS) $(SIMULATE)
 
 crash: ## kill, refuse and cut perch off at every system call by which it changes a disk (Linux on amd64, ptrace); less with CRASH='-every 4'
 	cd test && $(GO) test -tags crash -count=1 ./integration/crash/tracer ./integration/crash/powercut # what it looks with
