@@ -136,7 +136,7 @@ func (f *Facts) applyChange(record Record) {
 		to.Reached = true
 		to.Ran = now
 		f.LastReached = record.Digest
-	case !isRepair && record.Kind != ByRollback:
+	case !isRepair && record.Trigger.Kind != ByRollback:
 		to.Tried = now
 	}
 	if record.Outcome == lifecycle.Confirmed {

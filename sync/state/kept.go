@@ -91,6 +91,8 @@ func (s State) ranLast(candidates []Origin) Origin {
 func (s State) Before() string {
 	change := s.InProgress
 	switch {
+	case change != nil && change.OriginalFrom != "":
+		return change.OriginalFrom
 	case change == nil || change.From.Digest == change.To.Digest: // the latter only puts right what it runs
 	case change.Keeps != nil:
 		return change.Keeps.Digest

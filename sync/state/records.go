@@ -13,6 +13,7 @@ const maxRecords = 50
 // Record is what became of one change. It is saved with the state that the change led to, so none is lost and none is made up.
 type Record struct {
 	Origin
+	Kind    ChangeKind        `json:"kind,omitempty"`
 	From    string            `json:"from,omitempty"` // the digest that the node ran before
 	Started time.Time         `json:"started"`
 	Ended   time.Time         `json:"ended"`
@@ -35,21 +36,24 @@ func (r Record) isSameChange(other Record) bool {
 
 // Trigger is what began a change, if it was not simply the newest commit.
 type Trigger struct {
-	Kind    string `json:"trigger,omitempty"` // Rollback or Retry
-	By      string `json:"by,omitempty"`      // who wanted it
-	For     string `json:"because,omitempty"` // and why
-	Resumed int    `json:"resumed,omitempty"` // how many starts of the agent went on with it
+	Kind    TriggerKind `json:"trigger,omitempty"` // Rollback or Retry
+	By      string      `json:"by,omitempty"`      // who wanted it
+	For     string      `json:"because,omitempty"` // and why
+	Resumed int         `json:"resumed,omitempty"` // how many starts of the agent went on with it
 }
+
+// TriggerKind classifies a Trigger.
+type TriggerKind string
 
 // The kinds of a Trigger.
 const (
-	ByRollback = "Rollback" // an operator wanted to go back
-	ByRetry    = "Retry"    // it had been rolled back before
+	ByRollback TriggerKind = "Rollback" // an operator wanted to go back
+	ByRetry    TriggerKind = "Retry"    // it had been rolled back before
 )
 
 // Text is empty for the newest commit.
 func (t Trigger) Text() string {
-	text := map[string]string{ByRollback: "rollback", ByRetry: "tried again"}[t.Kind]
+	text := map[TriggerKind]string{ByRollback: "rollback", ByRetry: "tried again"}[t.Kind]
 	if t.By != "" {
 		text += " by " + t.By
 	}

@@ -80,7 +80,7 @@ func (s *Store) Load(digest string) (Revision, error) {
 	if err := readJSON(filepath.Join(dir, metaFile), &m); err != nil {
 		return Revision{}, fmt.Errorf("load revision from %s: %w", dir, err)
 	}
-	revision := Revision{Origin: m.Origin, Kept: true}
+	revision := Revision{Origin: m.Origin}
 	for _, file := range m.Files {
 		manifest, err := s.readManifest(dir, file)
 		if err != nil {

@@ -24,7 +24,7 @@ type Revision struct {
 	ContentID string                // identifies its commit's files on all nodes, for overrides; not kept on disk
 	Windows   window.Windows        // when it may be begun on this node; not kept on disk
 	Place     nodeselect.Place      // after which other nodes; not kept on disk
-	Kept      bool                  // it was read back from this disk: that it names a file does not mean that Git does
+	Source    Source                // Source must be set by the caller that applies the revision.
 }
 
 // Origin says which revision is meant and who made it. The digest covers this node's rendered manifests alone, so that
@@ -79,6 +79,11 @@ type Rejection struct {
 
 // Transaction is a change under way from the confirmed revision to another one, or back.
 type Transaction struct {
+	Kind   ChangeKind `json:"kind,omitempty"`
+	Source Source     `json:"source,omitempty"`
+	// OriginalFrom is the digest that From had before an etcd upgrade made it equal to To. It is empty otherwise.
+	OriginalFrom string `json:"originalFrom,omitempty"`
+
 	From    Origin    `json:"from"`
 	To      Origin    `json:"to"`
 	Started time.Time `json:"started"`
@@ -93,7 +98,7 @@ type Transaction struct {
 	Back    *Rollback `json:"back,omitempty"`
 	Away    *Away     `json:"away,omitempty"` // of the API server, so far
 	Trigger Trigger   `json:"trigger,omitzero"`
-	Kept    bool      `json:"kept,omitempty"` // it goes to a revision that was kept on this node; see Revision.Kept
+	Kept    bool      `json:"kept,omitempty"` // Kept is true unless Source is SourceGit. Older releases read it instead of Source.
 	// Overrides are those of the fleet file with which it was begun.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 	// Etcd describes the etcd member before it got an image that may be of a newer minor version.

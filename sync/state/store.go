@@ -162,6 +162,7 @@ func readStateFile(dir string) (State, error) {
 	if state.APIVersion != apiVersion || state.Kind != stateKind {
 		return State{}, damaged(path, fmt.Errorf("it is %q %q, this perch reads %q %q", state.APIVersion, state.Kind, apiVersion, stateKind))
 	}
+	state.deriveKinds()
 	return state, nil
 }
 

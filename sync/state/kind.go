@@ -1,0 +1,131 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+// ChangeKind is the reason for a change. It is set when the change is planned and is never modified afterwards.
+type ChangeKind string
+
+// These are the kinds of changes.
+const (
+	// KindUpdate applies a new revision from Git.
+	KindUpdate ChangeKind = "Update"
+	// KindBootstrap applies the first revision to a node that runs none of its Pods and no API server.
+	KindBootstrap ChangeKind = "Bootstrap"
+	// KindDriftRepair only undoes manual edits.
+	KindDriftRepair ChangeKind = "DriftRepair"
+	// KindRollback returns to a revision at an operator's request: `perch rollback`, or `perch sync --put-back` after a
+	// manual upgrade. An automatic rollback is a phase of the failed change and has no kind of its own.
+	KindRollback ChangeKind = "Rollback"
+	// KindFix replaces an unfinished change with a change to a third revision.
+	KindFix ChangeKind = "Fix"
+	// KindRevert replaces an unfinished change with a return to the revision from which that change started.
+	KindRevert ChangeKind = "Revert"
+)
+
+// ChangeKinds lists all kinds of changes.
+var ChangeKinds = []ChangeKind{KindUpdate, KindBootstrap, KindDriftRepair, KindRollback, KindFix, KindRevert}
+
+// IsRestore reports whether a change of this kind ends at the revision from which it starts.
+func (k ChangeKind) IsRestore() bool { return k == KindDriftRepair || k == KindRevert }
+
+// Source identifies where the target revision of a change comes from.
+type Source string
+
+// These are the sources of a revision.
+const (
+	// SourceGit marks a revision that was rendered from the commit that the node follows.
+	SourceGit Source = "Git"
+	// SourceOperator marks a stored revision that an operator has selected. It may include adopted manifests.
+	SourceOperator Source = "Operator"
+	// SourceConfirmed marks the part of the confirmed revision that perch owns, which a drift repair restores.
+	SourceConfirmed Source = "Confirmed"
+)
+
+// IsValid reports whether s is one of the defined sources.
+func (s Source) IsValid() bool { return s == SourceGit || s == SourceOperator || s == SourceConfirmed }
+
+// deriveKinds sets the kinds and the source that an older release did not store.
+func (s *State) deriveKinds() {
+	for i := range s.Records {
+		if s.Records[i].Kind == "" {
+			s.Records[i].Kind = deriveRecordKind(s.Records[i], s.Records[:i])
+		}
+	}
+	change := s.InProgress
+	if change == nil {
+		return
+	}
+	if !slices.Contains(ChangeKinds, change.Kind) { // An unknown kind has no policy.
+		change.Kind = deriveTransactionKind(*change)
+	}
+	if !change.Source.IsValid() {
+		change.Source = deriveSource(*change)
+	}
+	hasLostStart := change.From.Digest == change.To.Digest && !change.Kind.IsRestore() && change.OriginalFrom == ""
+	if hasLostStart && s.Confirmed != nil {
+		change.OriginalFrom = s.Confirmed.Digest
+	}
+}
+
+func deriveTransactionKind(change Transaction) ChangeKind {
+	hasSameEnds := change.From.Digest == change.To.Digest
+	switch {
+	case len(change.Left) > 0 && hasSameEnds:
+		return KindRevert
+	case len(change.Left) > 0:
+		return KindFix
+	case hasSameEnds && change.Keeps == nil: // With Keeps, an etcd upgrade has moved From.
+		return KindDriftRepair
+	case change.Kept:
+		return KindRollback
+	case isEmptyRevision(change.From.Digest):
+		return KindBootstrap
+	default:
+		return KindUpdate
+	}
+}
+
+func deriveSource(change Transaction) Source {
+	switch {
+	case !change.Kept:
+		return SourceGit
+	case change.Kind == KindDriftRepair && change.Trigger.Kind != ByRollback:
+		return SourceConfirmed
+	default:
+		return SourceOperator
+	}
+}
+
+// deriveRecordKind returns the most likely kind of a record, given the records before it. The result is only displayed.
+func deriveRecordKind(record Record, earlier []Record) ChangeKind {
+	hasSameEnds := record.From == record.Digest
+	isReplacement := len(earlier) > 0 && earlier[len(earlier)-1].isReplacedBy(record)
+	switch {
+	case isReplacement && hasSameEnds:
+		return KindRevert
+	case isReplacement:
+		return KindFix
+	case hasSameEnds:
+		return KindDriftRepair
+	case record.Trigger.Kind == ByRollback:
+		return KindRollback
+	case isEmptyRevision(record.From):
+		return KindBootstrap
+	default:
+		return KindUpdate
+	}
+}
+
+// isReplacedBy reports whether next began by replacing this change. An abandoned drift repair has the outcome Replaced
+// too, but no change begins at that moment. Timestamps are truncated to seconds.
+func (r Record) isReplacedBy(next Record) bool {
+	return r.Outcome == lifecycle.Replaced && r.Ended.Sub(next.Started).Abs() <= time.Second
+}
+
+func isEmptyRevision(digest string) bool { return digest == render.Manifests{}.Digest() }
