@@ -25,11 +25,11 @@ func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 			return nil, err
 		}
 	}
-	if err := r.writeVolumes(p.arriving()); err != nil { // finish looks after the others
+	if err := r.volumes().writeVolumes(p.arriving()); err != nil { // finish looks after the others
 		return nil, fmt.Errorf("%w; nothing was changed on this node", err)
 	}
 	var before state.Unhealthy
-	if !p.heals() { // a heal is urgent, and has nothing to compare
+	if p.policy().needsBaseline {
 		before = r.baseline(ctx, p)
 	}
 	if ctx.Err() != nil {
@@ -40,7 +40,7 @@ func (r *Rollout) begin(ctx context.Context, p *plan) (*transaction, error) {
 	}
 	stored := r.History.State()
 	t := &transaction{Transaction: state.Transaction{From: p.from.Origin, To: p.next.Origin, Started: now(), Attempt: max(stored.Attempt, p.attempt),
-		Adopted: p.adopted, Before: before, Overrides: p.next.Overrides, Kept: p.next.Kept, Trigger: r.trigger(p)}}
+		Adopted: p.adopted, Before: before, Overrides: p.next.Overrides, Kind: p.kind, Source: p.next.Source, Kept: p.next.Source != state.SourceGit, Trigger: r.trigger(p)}}
 	if p.replaces != nil {
 		r.replace(&stored, *p.replaces, t)
 	}
@@ -84,7 +84,7 @@ func (r *Rollout) replace(stored *state.State, replaced state.Transaction, t *tr
 		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Back.Reason, RejectedAt: now()})
 	}
 	t.Left, t.Blames = r.readable(append(replaced.Left, replaced.To.Digest)), replaced.Blames
-	if was := (&transaction{Transaction: replaced}); t.Kept && replaced.RolledBack() && r.read(was) == nil && was.isToBlame(stored.Confirmed) {
+	if was := (&transaction{Transaction: replaced}); t.Source == state.SourceOperator && replaced.RolledBack() && r.read(was) == nil && was.isToBlame(stored.Confirmed) {
 		t.Blames = append(t.Blames, replaced.To.Digest)
 	}
 	stored.Add((&transaction{Transaction: replaced}).record(lifecycle.Replaced))
@@ -109,13 +109,13 @@ func (r *Rollout) note(p *plan) error {
 	next, stored, own := p.next, r.History.State(), ownOf(p.next, p.adopted)
 	confirmed := stored.Confirmed
 	same := confirmed != nil && confirmed.Digest == next.Digest && confirmed.Commit == next.Commit
-	if same && (next.Kept || reflect.DeepEqual(own, r.History.Own()) && !stored.Deferred.Has(next.Digest)) {
+	if same && (next.Source != state.SourceGit || reflect.DeepEqual(own, r.History.Own()) && !stored.Deferred.Has(next.Digest)) {
 		return nil
 	}
-	if next.Kept && len(p.adopted) == 0 && !r.isAsked(p) { // a heal, and somebody has undone the edit meanwhile
+	if next.Source != state.SourceGit && len(p.adopted) == 0 && !r.isAsked(p) { // a heal, and somebody has undone the edit meanwhile
 		return nil
 	}
-	if err := errors.Join(r.History.Stage(next), r.writeVolumes(next.Manifests)); err != nil { // the volumes are missing if only the manifests were restored
+	if err := errors.Join(r.History.Stage(next), r.volumes().writeVolumes(next.Manifests)); err != nil { // the volumes are missing if only the manifests were restored
 		return err
 	}
 	found := r.foundFiles(p)
@@ -128,7 +128,10 @@ func (r *Rollout) note(p *plan) error {
 		}
 	}
 	if confirmed == nil || confirmed.Digest != next.Digest { // the new revision names Pods that were already in place
-		record := state.Record{Origin: next.Origin, Started: now(), Ended: now(), Outcome: lifecycle.Adopted, Trigger: r.trigger(p)}
+		record := state.Record{Origin: next.Origin, Started: now(), Ended: now(), Outcome: lifecycle.Adopted, Kind: state.KindUpdate, Trigger: r.trigger(p)}
+		if next.Source == state.SourceOperator {
+			record.Kind = state.KindRollback
+		}
 		if confirmed != nil && len(p.adopted) == 0 { // else a rollback to the previous revision would end the adopted Pods
 			record.From = confirmed.Digest
 		}
@@ -149,7 +152,7 @@ func (r *Rollout) note(p *plan) error {
 // perch has only found are left out.
 func ownOf(revision state.Revision, adopted []string) state.Own {
 	set := revision.Manifests
-	if revision.Kept {
+	if revision.Source != state.SourceGit {
 		set = besides(set, adopted)
 	}
 	return state.Own{Files: files(set), Overrides: append([]nodeselect.Override(nil), revision.Overrides...)} // no overrides are nil, as they are read back
@@ -183,7 +186,7 @@ func excused(t *transaction) []string {
 		}
 	}
 	for _, manifest := range t.to {
-		if t.Before[manifest.File] == "" || !has(t.from, manifest) || t.From.Digest == t.To.Digest {
+		if t.Before[manifest.File] == "" || !has(t.from, manifest) || !t.hasRollbackTarget() {
 			continue
 		}
 		if needs := highest(needsOthers, manifest); needs > 0 && needs <= touched {

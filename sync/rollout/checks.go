@@ -68,8 +68,8 @@ func (r *Rollout) checks() []check {
 	return slices.Concat(
 		[]check{{ask: r.rejections}, {ask: r.folder}, {ask: r.need}},
 		r.operators(),
-		[]check{{ask: r.kubelet, acts: true}, {ask: r.guards}, {ask: r.secrets}, {ask: r.standIns}, {ask: r.founds, acts: true}, {ask: r.images, acts: true}, {ask: r.blockedElsewhere, acts: true},
-			{ask: r.quorum, acts: true}, {ask: r.checkPeers, acts: true}, {ask: r.slot, acts: true}, {ask: r.snapshots, acts: true}, {ask: r.quorumByNow, acts: true}, {ask: r.standIns, acts: true},
+		[]check{{ask: r.kubelet, acts: true}, {ask: r.guards}, {ask: r.secrets}, {ask: r.checkStandIns}, {ask: r.founds, acts: true}, {ask: r.pullImages, acts: true}, {ask: r.blockedElsewhere, acts: true},
+			{ask: r.quorum, acts: true}, {ask: r.checkPeers, acts: true}, {ask: r.slot, acts: true}, {ask: r.snapshots, acts: true}, {ask: r.quorumByNow, acts: true}, {ask: r.checkStandIns, acts: true},
 			{ask: r.git, acts: true}, {ask: r.folderByNow, acts: true}})
 }
 
@@ -107,9 +107,12 @@ type Preview struct {
 
 // Preview returns what Apply would do, without changing or recording anything.
 func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (Preview, error) {
+	if !next.Source.IsValid() {
+		return Preview{}, fmt.Errorf("preview revision %s: invalid source %q", next.Short(), next.Source)
+	}
 	p := r.plan(next, o)
-	preview := Preview{Changes: r.withFiles(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
-	preview.VolumeDrift = r.previewVolumeDrift(o)
+	preview := Preview{Changes: r.volumes().withFiles(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
+	preview.VolumeDrift = r.volumes().previewVolumeDrift(o)
 	preview.Outcome, preview.Why = r.stillOpen(next)
 	for _, check := range r.checks() {
 		if check.acts {
@@ -160,7 +163,8 @@ const timeFormat = "2006-01-02 15:04:05Z"
 // Retry unblocks revisions that were rolled back, and forgets missing images and refusals of other nodes. It returns the revisions that were blocked or
 // backing off.
 func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
-	r.unpulled, r.refusal = missingImages{}, refusal{}
+	r.pullBackoff.reset()
+	r.refusal = refusal{}
 	stored := r.History.State()
 	var again []state.Origin
 	for _, digest := range digests {
@@ -185,7 +189,7 @@ func (r *Rollout) folder(_ context.Context, p *plan) error {
 func (r *Rollout) need(ctx context.Context, p *plan) error {
 	switch {
 	case len(p.changes) == 0 && p.from.Digest == p.next.Digest && (p.replaces == nil || len(p.versions) == 0), // else the change in progress has to end
-		p.LeaveDrift && p.heals(),
+		p.LeaveDrift && p.kind == state.KindDriftRepair,
 		p.restores && len(p.undoes()) > 0: // all else is put right
 		if held := r.holds(ctx, p); held != nil && r.isWhereHeld(p.next) {
 			return held

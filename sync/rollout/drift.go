@@ -37,7 +37,7 @@ func (r *Rollout) Drift(ctx context.Context) (Drift, error) {
 	}
 	drift.Changes = slices.Clone(drift.Versions)
 	said := map[string]bool{} // a file that makes way for another one has two changes
-	for _, change := range scan.Plan(inFolder(scan, besideVersions(ours, versions), false), standInsOf(ours)) {
+	for _, change := range scan.Plan(activeManifests(scan, besideVersions(ours, versions), false), standInsOf(ours)) {
 		if !said[change.File] {
 			drift.Changes = append(drift.Changes, describe(change))
 		}

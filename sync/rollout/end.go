@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,9 +17,9 @@ import (
 // confirm makes the revision the one to return to.
 func (r *Rollout) confirm(t *transaction) (lifecycle.Outcome, error) {
 	stored, own := r.History.State(), r.History.Own()
-	if heals := t.Kept && t.From.Digest == t.To.Digest && len(t.Adopted) == 0; !heals || stored.Confirmed == nil { // a heal may cover only a part of the confirmed revision
+	if heals := t.Source != state.SourceGit && t.Kind.IsRestore() && len(t.Adopted) == 0; !heals || stored.Confirmed == nil { // a heal may cover only a part of the confirmed revision
 		stored.Confirmed = &t.To
-		own = ownOf(state.Revision{Manifests: t.to, Overrides: t.Overrides, Kept: t.Kept}, t.Adopted)
+		own = ownOf(state.Revision{Manifests: t.to, Overrides: t.Overrides, Source: t.Source}, t.Adopted)
 	}
 	stored.InProgress, stored.Evidence = nil, r.Node.Evidence()
 	stored.Forgive(t.To.Digest)
@@ -150,12 +151,12 @@ func (r *Rollout) end(stored state.State, own state.Own) error {
 
 // record says what became of a change, for people.
 func (t *transaction) record(outcome lifecycle.Outcome) state.Record {
-	record := state.Record{Origin: t.To, From: t.From.Digest, Started: t.Started, Ended: now(), Outcome: outcome, Away: t.away(), Trigger: t.Trigger}
+	record := state.Record{Origin: t.To, Kind: t.Kind, From: cmp.Or(t.OriginalFrom, t.From.Digest), Started: t.Started, Ended: now(), Outcome: outcome, Away: t.away(), Trigger: t.Trigger}
 	record.Resumed = t.Starts
 	if t.Back != nil {
 		record.Reason = t.Back.Reason
 	}
-	if outcome == lifecycle.Confirmed && t.From.Digest == t.To.Digest {
+	if outcome == lifecycle.Confirmed && t.Kind.IsRestore() {
 		record.Outcome = lifecycle.Healed
 	}
 	return record

@@ -75,7 +75,7 @@ func (r *Rollout) askEtcd(ctx context.Context, member manifestdir.Change) ([]gua
 // The quorum check is always the last step before the write. So it is repeated after a snapshot, and after the wait for the member's time slice. The
 // holder of a rollout slot waits for its time slice, too: nodes without a slot may reach their members at the same moment.
 func (r *Rollout) waitForQuorum(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	if r.Etcd == nil || !takesEtcdDown(change) || t.From.Digest == t.To.Digest && !t.heals() { // the last is a revert, which ends a rollback
+	if r.Etcd == nil || !takesEtcdDown(change) || !t.policy().waitsBeforeWrite {
 		return nil
 	}
 	isOwnTime, isSaved := false, false
@@ -114,13 +114,13 @@ func (r *Rollout) pollQuorum(ctx context.Context, t *transaction, change manifes
 			r.Log.WithError(err).WithField("pod", change.Pod()).Warn("waiting with this Pod until etcd can spare its member")
 			r.progress("waiting until etcd can spare its member: " + err.Error())
 		}
-		r.pause(ctx, askEtcdSoon)
+		r.sleep(ctx, askEtcdSoon)
 	}
 }
 
 // snapshotLate takes a snapshot of a member that was down when the change began. It reports whether it has tried to.
 func (r *Rollout) snapshotLate(ctx context.Context, t *transaction, member render.Manifest) bool {
-	if t.heals() || len(t.Left) > 0 || r.Etcd.Saved(member).After(t.Started.Add(-longestUnsaved)) { // a repair waits for no copy
+	if t.policy().snapshot != snapshotRequired || r.Etcd.Saved(member).After(t.Started.Add(-longestUnsaved)) { // a repair waits for no copy
 		return false
 	}
 	if err := r.takeSnapshot(ctx, member); err != nil && ctx.Err() == nil {

@@ -98,7 +98,7 @@ func (r *Rollout) checkMigration(ctx context.Context, t *transaction, old, upgra
 	if next := etcdOf(upgraded).Version(); next != nil && !etcd.IsNewerMinor(next, oldVersion) {
 		return etcd.Migration{State: etcd.NotMigrated, Reason: "the minor version has not risen"}
 	}
-	r.block(ctx, func() {
+	r.runBlocking(ctx, func() {
 		if r.Etcd == nil || r.Etcd.CheckMigration == nil {
 			migration = etcd.CheckData(old.Pod, oldVersion)
 			return

@@ -100,7 +100,7 @@ spec:
 		n.t.Fatal(err)
 	}
 	set := render.Manifests{manifest}
-	return state.Revision{Manifests: set, Origin: state.Origin{Commit: commit, Digest: set.Digest()}}
+	return state.Revision{Source: state.SourceGit, Manifests: set, Origin: state.Origin{Commit: commit, Digest: set.Digest()}}
 }
 
 func (n *etcdNode) wantEtcd(image, flag, probe string) {

@@ -177,7 +177,7 @@ func TestTrigger_NamesARetryAfterTheHistoryIsFull(t *testing.T) {
 	}
 	m.apply(next, lifecycle.Confirmed)
 	records := m.History.State().Records
-	if got := records[len(records)-1].Kind; got != state.ByRetry {
+	if got := records[len(records)-1].Trigger.Kind; got != state.ByRetry {
 		t.Errorf("the trigger is %q, want %q", got, state.ByRetry)
 	}
 }

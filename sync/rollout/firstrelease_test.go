@@ -25,7 +25,7 @@ func TestWhatTheFirstReleaseRanGoesOnAndIsUpdatedInPlace(t *testing.T) {
 	m.start()
 	ended := m.updates()
 	stored := m.History.State()
-	runs, err := m.History.Load(stored.Confirmed.Digest)
+	runs, err := m.loadForOperator(stored.Confirmed.Digest)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestWhatTheFirstReleaseRanGoesOnAndIsUpdatedInPlace(t *testing.T) {
 // withImage is a revision with another image in its manifests.
 func withImage(t *testing.T, of state.Revision, commit, old, next string) state.Revision {
 	t.Helper()
-	changed := state.Revision{Origin: state.Origin{Commit: commit}}
+	changed := state.Revision{Source: state.SourceGit, Origin: state.Origin{Commit: commit}}
 	for _, manifest := range of.Manifests {
 		edited, err := render.Parse(manifest.File, []byte(strings.Replace(string(manifest.Content()), old, next, 1)))
 		if err != nil {

@@ -61,7 +61,7 @@ func TestDriftOfAHeldNodeWaitsWhereAPartWasOnlyFound(t *testing.T) {
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", "api:1"))
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	both := revision("c2", "etcd=etcd:1", "kube-apiserver=api:1")
-	both.Kept = true
+	both.Source = state.SourceOperator
 	m.apply(both, lifecycle.Unchanged) //nolint:errcheck // the outcome tells
 	m.hold(holdNode)
 	m.write("etcd.yaml", pod("etcd", "edited:1"))

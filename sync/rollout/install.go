@@ -45,10 +45,10 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 	if err != nil {
 		return err
 	}
-	in.set = inFolder(scan, in.set, in.RolledBack())
+	in.set = activeManifests(scan, in.set, in.RolledBack())
 	in.excused = slices.Concat(in.excused, in.startedStandIns(scan.Of(in.set)))
 	if edited := r.editedWhileHeld(scan, in); len(edited) > 0 {
-		if !in.RolledBack() && in.From.Digest != in.To.Digest {
+		if !in.RolledBack() && in.hasRollbackTarget() {
 			return &blameless{fmt.Sprintf("somebody has changed Pod %s meanwhile, which is held; that stays, and the revision waits for `perch release --pod %[1]s`", edited[0])}
 		}
 		in.set, in.leftover = without(in.set, edited), without(in.leftover, edited)
@@ -93,7 +93,7 @@ func (r *Rollout) carryAll(ctx context.Context, in installation, watch *observat
 		if err := r.prepareWrite(ctx, in.transaction, change); err != nil {
 			return err
 		}
-		change.UID = r.updatable(ctx, in, change)
+		change.UID = r.findUpdatableUID(ctx, in, change)
 		err := r.carry(ctx, in.transaction, change, attempt)
 		switch {
 		case err != nil && in.RolledBack():
@@ -150,7 +150,7 @@ func (r *Rollout) carry(ctx context.Context, t *transaction, change manifestdir.
 			return err
 		}
 		if change.UID != "" {
-			r.mirrored = false
+			r.mirrorState.isCurrent = false
 			r.Log.WithField("pod", change.Pod()).Info("updated the manifest: the kubelet replaces containers of the running Pod")
 		} else {
 			r.interruptForEtcd(ctx, change)
@@ -164,7 +164,7 @@ func (r *Rollout) carry(ctx context.Context, t *transaction, change manifestdir.
 	}
 	ctx, cancel := context.WithTimeout(ctx, longestGrace(render.Manifests{*change.Old})+endingMargin)
 	defer cancel()
-	ended, err := r.waitForEnd(ctx, *change.Old, write)
+	ended, err := r.waitForTermination(ctx, *change.Old, write)
 	if err != nil || !ended {
 		return err
 	}

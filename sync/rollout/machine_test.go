@@ -121,6 +121,13 @@ func (m *machine) apply(revision state.Revision, want lifecycle.Outcome) error {
 	return err
 }
 
+// loadForOperator returns a stored revision as the target of an operator's rollback.
+func (m *machine) loadForOperator(digest string) (state.Revision, error) {
+	revision, err := m.History.Load(digest)
+	revision.Source = state.SourceOperator
+	return revision, err
+}
+
 // files returns what is in the folder: the file names and the images.
 func (m *machine) files() string {
 	m.t.Helper()
@@ -174,7 +181,7 @@ spec:
 
 // revision is a set given as name=image.
 func revision(commit string, pods ...string) state.Revision {
-	r := state.Revision{Origin: state.Origin{Commit: commit, Subject: "subject of " + commit}}
+	r := state.Revision{Source: state.SourceGit, Origin: state.Origin{Commit: commit, Subject: "subject of " + commit}}
 	for _, p := range pods {
 		name, image, _ := strings.Cut(p, "=")
 		manifest, err := render.Parse(name+".yaml", []byte(pod(name, image)))

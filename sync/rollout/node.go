@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"time"
-
-	"github.com/cenkalti/backoff/v5"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
@@ -114,7 +111,7 @@ func (r *Rollout) guards(ctx context.Context, p *plan) error {
 		r.Log.WithError(err).Debug("the kubelet's version is not known, so its skew is not judged")
 	}
 	change := guard.Change{Before: union(p.inPlace, standInsOf(p.from.Manifests)), After: p.after(), Kubelet: version, Node: r.Kubelet,
-		Undoes: p.undoesEdits(), PutsBack: p.PutsBack, RunningVersions: r.runningVersions(ctx, p.inPlace)}
+		Undoes: p.kind == state.KindDriftRepair || p.isPutBack(), PutsBack: p.PutsBack, RunningVersions: r.runningVersions(ctx, p.inPlace)}
 	if p.replaces != nil {
 		untouched := without(p.inPlace, union(r.setsOf(*p.replaces)...))
 		change.Baseline = new(union(p.from.Manifests, untouched))
@@ -153,68 +150,4 @@ func (r *Rollout) fromURL(ctx context.Context, p *plan) (objections []guard.Obje
 			"of two with one name the kubelet lets one wait until the other is gone; take it out of what that URL serves", manifest)))
 	}
 	return objections
-}
-
-// missingImages is a revision whose images could not be pulled. The registry may come back, so the revision is not blocked: only the pull backs off.
-type missingImages struct {
-	digest string
-	no     error
-	again  time.Time
-	waits  *backoff.ExponentialBackOff
-}
-
-// The first wait before a registry is asked again, and the longest.
-const (
-	firstImageWait   = 10 * time.Second
-	longestImageWait = 5 * time.Minute
-)
-
-// images pulls the images of the changed Pods before anything is written, so that a slow or failed pull causes no outage. A manifest of the confirmed
-// revision that is missing or broken is put back without waiting: its Pod is down already, and the kubelet keeps pulling.
-func (r *Rollout) images(ctx context.Context, p *plan) error {
-	set := p.arriving()
-	if p.heals() {
-		set = only(set, files(p.inPlace))
-	}
-	if len(set) == 0 {
-		return nil
-	}
-	if r.unpulled.digest == p.next.Digest && time.Now().Before(r.unpulled.again) {
-		return r.unpulled.no
-	}
-	var err error
-	r.block(ctx, func() { err = r.Node.Pull(ctx, set) })
-	if err == nil || ctx.Err() != nil {
-		r.unpulled = missingImages{}
-		return err
-	}
-	return r.pullLater(p.next, err)
-}
-
-// Due reports whether there is something to go on with before the next poll: a change in progress, or
-// images that are to be asked for again.
-func (r *Rollout) Due() bool {
-	return r.inProgress() != nil || r.unpulled.digest != "" && time.Now().After(r.unpulled.again)
-}
-
-// Names sets the revision that Git names now. Pulls for any other one are not retried.
-func (r *Rollout) Names(revision state.Revision) {
-	if r.unpulled.digest != revision.Digest {
-		r.unpulled = missingImages{}
-	}
-}
-
-// Wants returns the digest of the revision whose images are to be asked for again; empty if there is none.
-func (r *Rollout) Wants() string { return r.unpulled.digest }
-
-// pullLater records that images are missing, and when to pull again.
-func (r *Rollout) pullLater(next state.Revision, err error) error {
-	if r.unpulled.digest != next.Digest {
-		waits := &backoff.ExponentialBackOff{InitialInterval: firstImageWait, MaxInterval: longestImageWait, Multiplier: 2} // no jitter: the polls of nodes are apart as it is
-		r.unpulled = missingImages{digest: next.Digest, waits: waits}
-	}
-	r.unpulled.again = time.Now().Add(r.unpulled.waits.NextBackOff())
-	r.unpulled.no = refuses(ForImages, fmt.Errorf("revision %s of commit %s is not begun: %w; nothing was changed on this node; "+
-		"it is tried again by itself, after some minutes at most", next.Short(), next.ShortCommit(), err))
-	return r.unpulled.no
 }

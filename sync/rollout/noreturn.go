@@ -29,6 +29,9 @@ func (r *Rollout) passed(t *transaction, healthy render.Manifests) error {
 func (r *Rollout) moveStart(t *transaction, manifest render.Manifest) error {
 	subject := fmt.Sprintf("%s (with Pod %s of commit %s)", t.From.Subject, manifest, t.To.ShortCommit())
 	from, fromErr := r.merge(t.From, t.from, manifest, subject)
+	if from.Digest == t.To.Digest && t.OriginalFrom == "" {
+		t.OriginalFrom = t.From.Digest
+	}
 	t.From, t.from = from.Origin, from.Manifests
 	var keepsErr error
 	if confirmed := r.History.State().Confirmed; confirmed != nil && confirmed.Commit != "" {

@@ -19,7 +19,7 @@ import (
 func (r *Rollout) holds(_ context.Context, p *plan) error {
 	holds := r.History.Holds()
 	confirmed := r.History.State().Confirmed
-	leaves := p.heals() && confirmed != nil && confirmed.Digest == p.next.Digest // a held node keeps its edits by hand
+	leaves := p.kind == state.KindDriftRepair && confirmed != nil && confirmed.Digest == p.next.Digest // a held node keeps its edits by hand
 	if hold := holds.Node; hold != nil && (hold.File != "" || hold.Revision != p.next.Digest || leaves) {
 		return waits(ForHold, fmt.Sprintf("revision %s waits: this node is %s; %s", p.next.Short(), hold, howToRelease(*hold)))
 	}
@@ -87,19 +87,12 @@ func (r *Rollout) versions(_ context.Context, p *plan) error {
 
 // window makes a revision wait for a maintenance window, unless it repairs the node.
 func (r *Rollout) window(_ context.Context, p *plan) error {
-	if _, open := p.next.Windows.Open(time.Now()); open || r.isRepair(p) {
+	if _, open := p.next.Windows.Open(time.Now()); open || !p.policy().needsWindow {
 		return nil
 	}
 	opens := p.next.Windows.Next(time.Now())
 	return &No{Waits: state.Waits{For: ForWindow, Until: opens.UTC(), Reason: fmt.Sprintf("revision %s of commit %s waits for a maintenance window, which opens at %s",
 		p.next.Short(), p.next.ShortCommit(), opens.Format("2006-01-02 15:04 MST"))}}
-}
-
-// isRepair reports whether a change can only help: the node is unhealthy, its manifests were edited by hand, or it runs nothing yet and may be bringing up
-// its API server.
-func (r *Rollout) isRepair(p *plan) bool {
-	bootstrap := r.History.State().Confirmed == nil && len(p.from.Manifests) == 0 && apiServerOf(p.inPlace) == ""
-	return bootstrap || p.replaces != nil || p.undoesEdits()
 }
 
 // quorum makes a change of etcd wait while the cluster needs this node's member. That holds even on an unhealthy node: two members down are worse than
@@ -144,7 +137,9 @@ func (r *Rollout) blockedElsewhere(ctx context.Context, p *plan) error {
 }
 
 // needsSlot reports whether a change needs a rollout slot. A repair does not, nor does an operator's rollback.
-func (r *Rollout) needsSlot(p *plan) bool { return p.Acquire != nil && !r.isAsked(p) && !r.isRepair(p) }
+func (r *Rollout) needsSlot(p *plan) bool {
+	return p.Acquire != nil && p.policy().needsSlot && !r.isAsked(p)
+}
 
 // isAsked reports whether an operator holds the node at the revision.
 func (r *Rollout) isAsked(p *plan) bool {
@@ -193,21 +188,21 @@ func (r *Rollout) stagger(ctx context.Context, member render.Manifest) bool {
 		return false
 	}
 	r.progress(fmt.Sprintf("waiting for %s, so that no two members of etcd are changed at the same moment", wait.Round(time.Second)))
-	r.pause(ctx, wait)
+	r.sleep(ctx, wait)
 	return true
 }
 
 // snapshots saves the data of the members that a change touches. A heal takes none, since the edit has happened already. A repair goes on if the
 // snapshot fails.
 func (r *Rollout) snapshots(ctx context.Context, p *plan) error {
-	if p.heals() {
+	if p.policy().snapshot == snapshotNever {
 		return nil
 	}
 	for _, member := range r.members(p) {
 		err := r.takeSnapshot(ctx, *member.Old)
 		switch {
 		case err == nil:
-		case p.replaces != nil && ctx.Err() == nil:
+		case p.policy().snapshot == snapshotBestEffort && ctx.Err() == nil:
 			r.log(p.next.Origin).WithError(err).Warn("going on without a snapshot: this node is unhealthy")
 		default:
 			return etcdWaits(fmt.Sprintf("revision %s waits, since it changes Pod %s, of whose data there is no snapshot: %v", p.next.Short(), member.Old, err))

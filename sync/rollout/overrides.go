@@ -12,9 +12,9 @@ func (p *plan) newRefusal(objections []guard.Objection) error {
 	}
 	refusal := &guard.Error{Objections: objections, ContentID: p.next.ContentID, Given: p.next.Overrides}
 	switch {
-	case p.restores || p.heals():
+	case p.restores, p.kind == state.KindDriftRepair, p.next.Source == state.SourceConfirmed:
 		refusal.Cause = guard.ByDriftRepair
-	case p.next.Kept:
+	case p.next.Source == state.SourceOperator:
 		refusal.Cause = guard.ByRollback
 	}
 	return refusal

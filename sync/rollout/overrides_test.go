@@ -62,7 +62,7 @@ func apiServerRevision(t *testing.T, commit, flag string) state.Revision {
 		t.Fatal(err)
 	}
 	set := render.Manifests{manifest}
-	return state.Revision{Origin: state.Origin{Commit: commit, Digest: set.Digest()}, Manifests: set}
+	return state.Revision{Source: state.SourceGit, Origin: state.Origin{Commit: commit, Digest: set.Digest()}, Manifests: set}
 }
 
 func TestRollout_GuardsEncryption(t *testing.T) {

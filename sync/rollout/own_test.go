@@ -24,7 +24,7 @@ func (m *machine) ranBefore(want lifecycle.Outcome) {
 	if confirmed := m.History.State().Confirmed; confirmed != nil && confirmed.Digest == before {
 		return
 	}
-	kept, err := m.History.Load(before)
+	kept, err := m.loadForOperator(before)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func withFoundAPIServer(t *testing.T) (*machine, state.Revision) {
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Unchanged)
 	m.judge = unhealthyWith("api:bad")
 	m.apply(revision("c2", "etcd=etcd:1", "kube-apiserver=api:bad"), lifecycle.RolledBack)
-	found, err := m.History.Load(revision("", "etcd=etcd:1", "kube-apiserver=api:1").Digest)
+	found, err := m.loadForOperator(revision("", "etcd=etcd:1", "kube-apiserver=api:1").Digest)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestAnAPIServerThatWasOnlyFoundOutlivesARollback(t *testing.T) {
 		t.Fatalf("%s %v", outcome, err)
 	}
 	if m.History.State().Confirmed.Digest != before { // where the operator holds the node
-		kept, err := m.History.Load(before)
+		kept, err := m.loadForOperator(before)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -168,7 +168,7 @@ func TestARollbackByDigestDoesNotEndAPodThatRanBesideThatRevision(t *testing.T) 
 			m.apply(first, lifecycle.Unchanged)
 			m.Apply(t.Context(), revision("c2", takeover...)) //nolint:errcheck // what comes of it is the other half of the story
 			m.apply(revision("c3", "etcd=etcd:3", "vip=vip:3", "web=web:3"), lifecycle.Confirmed)
-			kept, err := m.History.Load(first.Digest)
+			kept, err := m.loadForOperator(first.Digest)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -391,7 +391,7 @@ func TestASecondRollbackKnowsWhatWasFound(t *testing.T) {
 
 func (m *machine) rollsBackTo(digest string, want lifecycle.Outcome) {
 	m.t.Helper()
-	kept, err := m.History.Load(digest)
+	kept, err := m.loadForOperator(digest)
 	if err == nil {
 		_, err = m.Retry([]string{digest})
 	}

@@ -55,8 +55,7 @@ func (r *Rollout) checkPeers(ctx context.Context, p *plan) error {
 // waitToWrite returns once a change may stop the Pod that it replaces or removes: within this node's time slice, while the API servers of all peers are
 // ready and etcd can spare the member. The holder of a rollout slot waits too, because drift repairs and operator rollbacks take no slot.
 func (r *Rollout) waitToWrite(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	endsRollback := t.From.Digest == t.To.Digest && !t.heals()
-	if r.Peers == nil || !stopsAPIServer(change) || endsRollback {
+	if r.Peers == nil || !stopsAPIServer(change) || !t.policy().waitsBeforeWrite {
 		return r.waitForQuorum(ctx, t, change)
 	}
 	for {
@@ -118,7 +117,7 @@ func (r *Rollout) pauseForPeers(ctx context.Context, verdict peers.Verdict) {
 	} else {
 		r.progress(fmt.Sprintf("waiting %s for this node's time slice, so that the API servers restart one at a time", verdict.Wait.Round(time.Second)))
 	}
-	r.pause(ctx, wait)
+	r.sleep(ctx, wait)
 }
 
 func describeUnready(verdict peers.Verdict) string {

@@ -12,6 +12,7 @@ import (
 // plan is what it takes to make the node run a revision: what has to change, and what the node would return to.
 type plan struct {
 	Options
+	kind     state.ChangeKind
 	next     state.Revision
 	replaces *state.Transaction // the change in progress that this one would replace; nil: there is none
 
@@ -52,6 +53,7 @@ func (r *Rollout) plan(next state.Revision, o Options) *plan {
 	next.Overrides = guard.ResolveOverrides(next.Overrides, next.ContentID) // The transaction stores these, so they outlast a restart.
 	p := &plan{Options: o, next: next, replaces: r.inProgress()}
 	p.obstacle = r.survey(p)
+	p.kind = r.classifyChange(p)
 	return p
 }
 
@@ -69,12 +71,12 @@ func (r *Rollout) survey(p *plan) error {
 		return err
 	}
 	known = without(known, taken(scan, without(known, p.from.Manifests)))
-	p.restores = p.heals()
+	p.restores = p.replaces == nil && p.from.Digest == p.next.Digest
 	if p.versions = changedVersions(scan, r.known()...); len(p.versions) > 0 { // they count as found, and not as perch's
 		known, p.from.Manifests = besideVersions(known, p.versions), besideVersions(p.from.Manifests, p.versions)
 		p.from.Digest = p.from.Manifests.Digest()
 	}
-	if lacks := without(p.from.Manifests, union(p.next.Manifests, standInsOf(p.from.Manifests))); p.next.Kept && len(lacks) > 0 {
+	if lacks := without(p.from.Manifests, union(p.next.Manifests, standInsOf(p.from.Manifests))); p.next.Source != state.SourceGit && len(lacks) > 0 {
 		facts := r.History.State().Facts
 		for _, manifest := range scan.Of(besides(lacks, p.adopted)) {
 			if facts.WasFoundSince(p.next.Digest, manifest.File) { // Git has taken it over since, but the rollback keeps it
@@ -94,7 +96,7 @@ func (r *Rollout) survey(p *plan) error {
 	}
 	p.attempt, p.inPlace = scan.HighestAttempt(), scan.Pods()
 	p.set = union(p.next.Manifests, only(p.from.Manifests, p.adopted))
-	p.changes = scan.Plan(inFolder(scan, p.set, false), besides(union(known), p.adopted))
+	p.changes = scan.Plan(activeManifests(scan, p.set, false), besides(union(known), p.adopted))
 	found := scan.Of(without(p.next.Manifests, known))
 	if p.from.Digest != "" && len(found) == 0 {
 		return nil
@@ -139,7 +141,7 @@ func (r *Rollout) own() (state.Revision, error) {
 		return state.Revision{}, err
 	}
 	known := r.History.Own()
-	own := state.Revision{Origin: *confirmed, Overrides: known.Overrides, Kept: true, Manifests: only(manifests, known.Files)}
+	own := state.Revision{Origin: *confirmed, Overrides: known.Overrides, Source: state.SourceConfirmed, Manifests: only(manifests, known.Files)}
 	own.Digest = own.Manifests.Digest()
 	return own, nil
 }
@@ -155,11 +157,8 @@ func (p *plan) check(objections ...guard.Objection) error {
 	return p.newRefusal(standing)
 }
 
-// heals reports whether the changes only undo what somebody did by hand.
-func (p *plan) heals() bool { return p.replaces == nil && p.from.Digest == p.next.Digest }
-
-// undoesEdits reports whether all changes undo what somebody did by hand, versions included where an operator wants that.
-func (p *plan) undoesEdits() bool { return p.heals() || p.PutsBack && p.restores }
+// isPutBack reports whether an operator has requested that all manual edits be undone, including manual upgrades.
+func (p *plan) isPutBack() bool { return p.PutsBack && p.restores }
 
 // after is what the folder will hold of those Pods.
 func (p *plan) after() render.Manifests {

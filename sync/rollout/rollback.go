@@ -17,7 +17,7 @@ import (
 // canRollBack reports whether there is a revision to return to. An empty folder is none: it would only stop what still runs. Nor does a Pod count that
 // somebody adds while a first revision is unhealthy.
 func (r *Rollout) canRollBack(t *transaction) bool {
-	if t.From.Digest == t.To.Digest || t.Stuck != "" {
+	if !t.hasRollbackTarget() || t.Stuck != "" {
 		return false
 	}
 	if len(t.from) > 0 {
@@ -157,7 +157,7 @@ func (f *Failing) Knows(manifest render.Manifest) bool {
 // held. An operator's revision ignores the back-off.
 func (f *Failing) MayReplace(next state.Revision) bool {
 	return !f.held(next) && next.Digest != f.Change.To.Digest && next.Digest != f.Change.From.Digest &&
-		f.State.Rejection(next.Digest) == nil && (next.Kept || f.State.Deferral(next.Digest, now()) == nil)
+		f.State.Rejection(next.Digest) == nil && (next.Source == state.SourceOperator || f.State.Deferral(next.Digest, now()) == nil)
 }
 
 // held reports whether a hold would make a revision wait.

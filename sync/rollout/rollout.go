@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -44,12 +45,16 @@ type Rollout struct {
 	Progress           func(step string) // tells a person what is being done; nil: nobody is told
 	Deadline           time.Duration     // how long a health check may take, for the progress messages; zero: there is none
 
-	loaded   map[string]render.Manifests // revisions by digest, as read from the disk and proved
-	attempt  int                         // the highest perch/attempt handed out by this process
-	mirrored bool                        // no mirror Pod is to be renewed
-	unpulled missingImages               // images that could not be had
-	refusal  refusal                     // of other nodes
-	standing standInState
+	loaded  map[string]render.Manifests // revisions by digest, as read from the disk and proved
+	attempt int                         // the highest perch/attempt handed out by this process
+	refusal refusal                     // of other nodes
+
+	pullBackoff  pullBackoff
+	mirrorState  mirrorState
+	standInState standInState
+
+	// writeMutex serializes a blocking step with the maintenance that runs beside it; see runBlocking.
+	writeMutex sync.Mutex
 
 	// open is the change in progress, in memory. It may be ahead of the state if the disk is full.
 	open    *state.Transaction
@@ -78,6 +83,9 @@ type Options struct {
 
 // Apply makes the node run a revision. An error says why it does not; the outcome says what the node runs instead.
 func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (lifecycle.Outcome, error) {
+	if !next.Source.IsValid() {
+		return lifecycle.Failed, fmt.Errorf("apply revision %s: invalid source %q", next.Short(), next.Source)
+	}
 	defer r.useStandInCheck(o)()
 	if err := r.restage(next); err != nil {
 		return lifecycle.Failed, err
@@ -100,6 +108,8 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (li
 func (r *Rollout) instead(ctx context.Context, p *plan, why error) (lifecycle.Outcome, error) {
 	var no *No
 	switch {
+	case errors.Is(why, errMoved) && p.next.Source == state.SourceConfirmed:
+		return r.Heal(ctx, p.Options) // The target of a drift repair depends on the manifest directory.
 	case errors.Is(why, errMoved):
 		return r.Apply(ctx, p.next, p.Options)
 	case errors.Is(why, errNothingToDo):
@@ -113,7 +123,7 @@ func (r *Rollout) instead(ctx context.Context, p *plan, why error) (lifecycle.Ou
 		return lifecycle.Failed, why
 	}
 	outcome, confirmed := no.outcome(), r.History.State().Confirmed
-	if p.next.Kept || p.restores || p.replaces != nil || confirmed == nil || confirmed.Digest == p.next.Digest || r.blocked(confirmed.Digest) != nil {
+	if p.next.Source != state.SourceGit || p.restores || p.replaces != nil || confirmed == nil || confirmed.Digest == p.next.Digest || r.blocked(confirmed.Digest) != nil {
 		return outcome, why // there is no other revision to heal, or this was the heal
 	}
 	if healed, err := r.Heal(ctx, p.Options); healed != lifecycle.Unchanged && healed != lifecycle.Held {
@@ -178,7 +188,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (lifecy
 	if err := r.read(t); err != nil {
 		return lifecycle.Degraded, err
 	}
-	r.writeVolumesOfChange(t)
+	r.volumes().writeVolumesOfChange(t)
 	t.options = o
 	t.metered = r.Node.MeterAPIServer(ctx, t.Away != nil, t.from, t.to)
 	defer t.metered()
@@ -190,9 +200,9 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (lifecy
 			return r.confirm(t)
 		case ctx.Err() != nil:
 			return r.interrupted(t)
-		case len(upgraded) > 0 && t.From.Digest == t.To.Digest:
+		case len(upgraded) > 0 && !t.hasRollbackTarget():
 			return r.leave(t, meanwhile(upgraded))
-		case t.heals() && t.Stuck == "" && errors.As(unhealthy, new(*blameless)):
+		case t.Kind == state.KindDriftRepair && t.Stuck == "" && errors.As(unhealthy, new(*blameless)):
 			return r.leave(t, etcdWaits(unhealthy.Error()))
 		case !r.canRollBack(t):
 			return r.stuck(t, unhealthy)
@@ -200,7 +210,7 @@ func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (lifecy
 			unhealthy = meanwhile(upgraded)
 		}
 		r.rollBack(t, unhealthy)
-		r.writeVolumesOfChange(t)
+		r.volumes().writeVolumesOfChange(t)
 	}
 	outcome, err := r.finishRollback(ctx, t)
 	if errors.Is(err, errEtcdPinned) {
@@ -243,8 +253,10 @@ func (r *Rollout) advance(ctx context.Context, t *transaction) error {
 // machine down must not do so for ever.
 const maxStarts = 5
 
-func (r *Rollout) log(origin state.Origin) logrus.FieldLogger {
-	return r.Log.WithFields(logrus.Fields{"commit": origin.ShortCommit(), "digest": origin.Short()})
+func (r *Rollout) log(origin state.Origin) logrus.FieldLogger { return withOrigin(r.Log, origin) }
+
+func withOrigin(log logrus.FieldLogger, origin state.Origin) logrus.FieldLogger {
+	return log.WithFields(logrus.Fields{"commit": origin.ShortCommit(), "digest": origin.Short()})
 }
 
 func now() time.Time { return time.Now().UTC().Truncate(time.Second) }

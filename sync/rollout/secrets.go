@@ -14,7 +14,7 @@ import (
 // do not count: a node that has lost its key still takes what has nothing to do with that.
 func (r *Rollout) secrets(_ context.Context, p *plan) error {
 	for _, manifest := range p.arriving() {
-		for _, folder := range r.folders(manifest) {
+		for _, folder := range r.volumes().folders(manifest) {
 			if err := r.Volumes.Dir.CanOpen(folder); err != nil {
 				return refuses(ForSecrets, fmt.Errorf("this node cannot open a Secret that Pod %s mounts: %w; nothing was changed on this node", manifest, err))
 			}
@@ -26,8 +26,8 @@ func (r *Rollout) secrets(_ context.Context, p *plan) error {
 // secretWarnings reports the keys that this node cannot use, and the Secrets that it could not decrypt again. The Pods still run with
 // the files on the disk, so nothing else shows the problem before a Secret changes or its files are lost. `sops updatekeys` changes
 // no digest, so the files of next count instead of the stored ones.
-func (r *Rollout) secretWarnings(next state.Revision) []state.Warning {
-	active, _ := r.activeMounts() // The sync reports an unreadable staticPodPath.
+func (v volumeManager) secretWarnings(next state.Revision) []state.Warning {
+	active, _ := v.activeMounts() // The sync reports an unreadable staticPodPath.
 	if len(active) == 0 {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (r *Rollout) secretWarnings(next state.Revision) []state.Warning {
 	for _, m := range active {
 		folder, isRendered := rendered[m.digest]
 		if !isRendered {
-			folder, _ = r.History.Volume(m.digest) // Without a copy there is nothing to decrypt.
+			folder, _ = v.store.Volume(m.digest) // Without a copy there is nothing to decrypt.
 		}
 		if volumes.IsEncrypted(folder) {
 			encrypted = append(encrypted, folder)
@@ -52,7 +52,7 @@ func (r *Rollout) secretWarnings(next state.Revision) []state.Warning {
 	if len(encrypted) == 0 {
 		return nil
 	}
-	report := r.Volumes.Dir.CheckKeys(encrypted)
+	report := v.Dir.CheckKeys(encrypted)
 	var warnings []state.Warning
 	for _, err := range report.IdentityErrors {
 		warnings = append(warnings, state.Warning{
@@ -72,13 +72,13 @@ func (r *Rollout) secretWarnings(next state.Revision) []state.Warning {
 }
 
 // folders returns those that a Pod mounts, as far as this node knows what they hold: from Git, or as they were kept.
-func (r *Rollout) folders(manifest render.Manifest) []configmap.Folder {
+func (v volumeManager) folders(manifest render.Manifest) []configmap.Folder {
 	if len(manifest.Volumes) > 0 {
 		return manifest.Volumes
 	}
 	var kept []configmap.Folder
 	for _, digest := range configmap.Named(manifest.Data) {
-		if folder, err := r.History.Volume(digest); err == nil {
+		if folder, err := v.store.Volume(digest); err == nil {
 			kept = append(kept, folder)
 		}
 	}

@@ -22,8 +22,11 @@ type transaction struct {
 	options  Options
 }
 
-// heals reports whether the change only undoes what somebody did by hand.
-func (t *transaction) heals() bool { return t.From.Digest == t.To.Digest && len(t.Left) == 0 }
+// hasRollbackTarget reports whether the change has a revision to return to. A change that only upgrades etcd loses it
+// once etcd has migrated its data; see moveStart.
+func (t *transaction) hasRollbackTarget() bool {
+	return t.policy().canRollBack && t.From.Digest != t.To.Digest
+}
 
 // inProgress is what is on record of the change in progress, or nil.
 func (r *Rollout) inProgress() *state.Transaction {
@@ -166,7 +169,7 @@ func (r *Rollout) missing(change state.Transaction) ([]manifestdir.Change, error
 		return nil, err
 	}
 	if t.RolledBack() {
-		return scan.Plan(inFolder(scan, t.from, true), t.ours(t.to, t.left)), nil
+		return scan.Plan(activeManifests(scan, t.from, true), t.ours(t.to, t.left)), nil
 	}
-	return scan.Plan(inFolder(scan, t.target(), false), t.ours(t.from, t.left)), nil
+	return scan.Plan(activeManifests(scan, t.target(), false), t.ours(t.from, t.left)), nil
 }

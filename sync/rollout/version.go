@@ -93,7 +93,7 @@ func besideVersions(set render.Manifests, changed []changedVersion) render.Manif
 // undoes returns the upgrades by hand that a revision of Git would undo. A revision undoes none if it names the version in place, or a newer one that
 // was pushed since. An operator's order is always carried out.
 func (p *plan) undoes() []changedVersion {
-	if p.next.Kept || p.PutsBack {
+	if p.next.Source != state.SourceGit || p.PutsBack {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(p.versions), func(v changedVersion) bool {

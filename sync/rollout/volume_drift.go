@@ -21,8 +21,8 @@ func (d VolumeDrift) String() string {
 	return fmt.Sprintf("%s, which %s: %s", d.Path, describePods(d.Pods), listDifferences(d.Differences))
 }
 
-func (r *Rollout) newVolumeDrift(m mount, differences []string) VolumeDrift {
-	return VolumeDrift{Path: r.Volumes.Dir.Path(m.digest), Pods: m.pods, Differences: differences}
+func (v volumeManager) newVolumeDrift(m mount, differences []string) VolumeDrift {
+	return VolumeDrift{Path: v.Dir.Path(m.digest), Pods: m.pods, Differences: differences}
 }
 
 func listDifferences(differences []string) string {
@@ -54,30 +54,28 @@ func (p driftPolicy) reasonToKeep(m mount) string {
 	return ""
 }
 
-// RepairVolumes undoes drift in mounted files, and returns the drift that a hold or ReportDrift keeps. PutBack overrides ReportDrift,
-// but no hold. No Pod restarts. Failures become warnings.
-func (r *Rollout) RepairVolumes(putBack bool) []VolumeDrift {
-	r.Volumes.failures = nil
-	if !r.History.HasVolumes() {
+func (v volumeManager) repairDrift(putBack bool) []VolumeDrift {
+	v.failures = nil
+	if !v.store.HasVolumes() {
 		return nil
 	}
-	if err := r.protectVolumes(); err != nil {
-		r.Volumes.failures = append(r.Volumes.failures, fmt.Errorf("the files of ConfigMaps and Secrets cannot be protected: %w", err))
+	if err := v.protectVolumes(); err != nil {
+		v.failures = append(v.failures, fmt.Errorf("the files of ConfigMaps and Secrets cannot be protected: %w", err))
 	}
-	active, _ := r.activeMounts() // The sync reports an unreadable staticPodPath.
-	policy := driftPolicy{holds: r.History.Holds(), report: r.Volumes.ReportDrift && !putBack}
+	active, _ := v.activeMounts() // The sync reports an unreadable staticPodPath.
+	policy := driftPolicy{holds: v.store.Holds(), report: v.ReportDrift && !putBack}
 	var kept []VolumeDrift
 	for _, m := range active {
 		reason := policy.reasonToKeep(m)
-		differences, err := r.writeMount(m, reason != "")
+		differences, err := v.writeMount(m, reason != "")
 		switch {
-		case err != nil && !r.Volumes.Dir.Has(m.digest):
-			r.Volumes.failures = append(r.Volumes.failures,
+		case err != nil && !v.Dir.Has(m.digest):
+			v.failures = append(v.failures,
 				fmt.Errorf("the files that %s are missing and cannot be restored, so containers will fail when they restart: %w", describePods(m.pods), err))
 		case err != nil:
-			r.Volumes.failures = append(r.Volumes.failures, fmt.Errorf("the files that %s cannot be restored: %w", describePods(m.pods), err))
+			v.failures = append(v.failures, fmt.Errorf("the files that %s cannot be restored: %w", describePods(m.pods), err))
 		case len(differences) > 0:
-			drift := r.newVolumeDrift(m, differences)
+			drift := v.newVolumeDrift(m, differences)
 			drift.KeptBecause = reason
 			kept = append(kept, drift)
 		}
@@ -86,35 +84,35 @@ func (r *Rollout) RepairVolumes(putBack bool) []VolumeDrift {
 }
 
 // volumeWarnings reports the failures of the last RepairVolumes.
-func (r *Rollout) volumeWarnings() []state.Warning {
+func (v volumeManager) volumeWarnings() []state.Warning {
 	var warnings []state.Warning
-	for _, err := range r.Volumes.failures {
+	for _, err := range v.failures {
 		warnings = append(warnings, state.Warning{Kind: state.WarningVolumes, Message: strings.ReplaceAll(err.Error(), "\n", "; ")})
 	}
 	return warnings
 }
 
 // previewVolumeDrift returns all drift in mounted files, and writes nothing.
-func (r *Rollout) previewVolumeDrift(o Options) []VolumeDrift {
-	active, _ := r.activeMounts() // The preview reports an unreadable staticPodPath.
-	policy := driftPolicy{holds: r.History.Holds(), report: o.LeaveDrift}
+func (v volumeManager) previewVolumeDrift(o Options) []VolumeDrift {
+	active, _ := v.activeMounts() // The preview reports an unreadable staticPodPath.
+	policy := driftPolicy{holds: v.store.Holds(), report: o.LeaveDrift}
 	var all []VolumeDrift
 	for _, m := range active {
-		folder, err := r.History.Volume(m.digest)
+		folder, err := v.store.Volume(m.digest)
 		if err != nil {
 			continue // There is nothing to compare with.
 		}
-		differences, isMissing, err := r.Volumes.Dir.Differences(folder)
+		differences, isMissing, err := v.Dir.Differences(folder)
 		if err != nil {
 			differences = []string{err.Error()}
 		}
 		if len(differences) == 0 {
 			continue
 		}
-		drift := r.newVolumeDrift(m, differences)
+		drift := v.newVolumeDrift(m, differences)
 		if !isMissing {
 			drift.KeptBecause = policy.reasonToKeep(m)
-			drift.Edits, _ = r.Volumes.Dir.Edits(folder) // Differences has returned the same error.
+			drift.Edits, _ = v.Dir.Edits(folder) // Differences has returned the same error.
 		}
 		all = append(all, drift)
 	}

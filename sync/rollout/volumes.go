@@ -9,9 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -26,8 +29,42 @@ type Volumes struct {
 	// ReportDrift leaves edited files as they are until a new revision begins.
 	ReportDrift bool
 
-	pruned   time.Time
-	failures []error // of the last RepairVolumes
+	pruned    time.Time
+	failures  []error   // of the last RepairVolumes
+	checkedAt time.Time // checkedAt is when a blocked change last checked for missing volumes.
+}
+
+// volumeCheckInterval is the time between checks for missing volumes while a change is blocked.
+const volumeCheckInterval = 5 * time.Second
+
+// volumeManager creates, repairs and removes volumes.
+type volumeManager struct {
+	*Volumes
+	manifestDir   *manifestdir.Dir
+	store         *state.Store
+	log           logrus.FieldLogger
+	ownedRevision func() (state.Revision, error)
+}
+
+func (r *Rollout) volumes() volumeManager {
+	return volumeManager{Volumes: &r.Volumes, manifestDir: r.Dir, store: r.History, log: r.Log, ownedRevision: r.own}
+}
+
+// RestoreVolumes restores the mode of the volumes directory and recreates missing volumes. It ignores holds, because a
+// container that restarts without its volume runs without its files. RepairVolumes reports the failures.
+func (r *Rollout) RestoreVolumes() { r.volumes().restoreMissing() }
+
+// RepairVolumes repairs drift in mounted files without restarting any Pod, and returns the drift that is kept because
+// of a hold or ReportDrift. The putBack argument overrides ReportDrift, but not a hold. Failures become warnings.
+func (r *Rollout) RepairVolumes(putBack bool) []VolumeDrift { return r.volumes().repairDrift(putBack) }
+
+// PruneVolumes removes the volumes that no stored revision, manifest or sandbox refers to. It runs at most once per
+// hour, and never during a change.
+func (r *Rollout) PruneVolumes(ctx context.Context) error {
+	if r.inProgress() != nil {
+		return nil
+	}
+	return r.volumes().pruneUnused(ctx)
 }
 
 // mount is a volume and the Pods that mount it. Volumes with the same content are one directory, so there may be several Pods.
@@ -65,55 +102,55 @@ func describePods(pods []string) string {
 }
 
 // activeMounts returns the volumes of the Pods in staticPodPath and of the confirmed revision, which includes inactive stand-ins.
-func (r *Rollout) activeMounts() ([]mount, error) {
-	if !r.History.HasVolumes() {
+func (v volumeManager) activeMounts(additional ...render.Manifests) ([]mount, error) {
+	if !v.store.HasVolumes() {
 		return nil, nil
 	}
-	scan, err := r.Dir.Scan()
+	scan, err := v.manifestDir.Scan()
 	if err != nil {
 		return nil, err
 	}
-	own, _ := r.own() // The next change reports a lost revision.
-	return mountsOf(scan.Pods(), own.Manifests), nil
+	own, _ := v.ownedRevision() // The next change reports a lost revision.
+	return mountsOf(scan.Pods(), own.Manifests, slices.Concat(additional...)), nil
 }
 
 // writeVolumes creates the missing volumes of some Pods: the kubelet starts no Pod without them, and a container that restarts would
 // get an empty directory. It also undoes drift in them, unless a hold or ReportDrift keeps it.
-func (r *Rollout) writeVolumes(sets ...render.Manifests) error {
-	return r.writeMounts(mountsOf(sets...), driftPolicy{holds: r.History.Holds(), report: r.Volumes.ReportDrift})
+func (v volumeManager) writeVolumes(sets ...render.Manifests) error {
+	return v.writeMounts(mountsOf(sets...), driftPolicy{holds: v.store.Holds(), report: v.ReportDrift})
 }
 
 // writeVolumesOfChange prepares the volumes for the direction in which a change is going. Like the manifests, the files of the
 // revision that is installed lose their drift, even with ReportDrift or on a node that is held at a revision. The volumes of the other
 // revision are only created: an edit in them may be what keeps the old Pod running until it is replaced.
-func (r *Rollout) writeVolumesOfChange(t *transaction) {
+func (v volumeManager) writeVolumesOfChange(t *transaction) {
 	installed := t.to
 	if t.RolledBack() {
 		installed = t.from
 	}
-	policy := driftPolicy{holds: r.History.Holds(), report: r.Volumes.ReportDrift}
-	if !t.heals() && t.Problem() == "" {
+	policy := driftPolicy{holds: v.store.Holds(), report: v.ReportDrift}
+	if t.Kind != state.KindDriftRepair && t.Problem() == "" {
 		policy.report = false
 		if hold := policy.holds.Node; hold != nil && hold.File == "" && hold.Revision != "" {
 			policy.holds.Node = nil
 		}
 	}
-	errs := []error{r.writeMounts(mountsOf(installed), policy)}
+	errs := []error{v.writeMounts(mountsOf(installed), policy)}
 	for _, m := range mountsOf(t.from, t.to) {
-		if !r.Volumes.Dir.Has(m.digest) && indexOfMount(mountsOf(installed), m.digest) < 0 {
-			errs = append(errs, r.writeMounts([]mount{m}, policy))
+		if !v.Dir.Has(m.digest) && indexOfMount(mountsOf(installed), m.digest) < 0 {
+			errs = append(errs, v.writeMounts([]mount{m}, policy))
 		}
 	}
 	if err := errors.Join(errs...); err != nil { // Both revisions had their files when the change began.
-		r.log(t.To).WithError(err).Error("Pods may have to wait for their files")
+		withOrigin(v.log, t.To).WithError(err).Error("Pods may have to wait for their files")
 	}
 }
 
-func (r *Rollout) writeMounts(mounts []mount, policy driftPolicy) error {
+func (v volumeManager) writeMounts(mounts []mount, policy driftPolicy) error {
 	if len(mounts) == 0 {
 		return nil
 	}
-	active, err := r.activeMounts()
+	active, err := v.activeMounts()
 	if err != nil {
 		active = mounts // Any of them may be in use.
 	}
@@ -123,7 +160,7 @@ func (r *Rollout) writeMounts(mounts []mount, policy driftPolicy) error {
 		if i := indexOfMount(active, m.digest); i >= 0 {
 			keep = policy.reasonToKeep(active[i]) != ""
 		}
-		if _, err := r.writeMount(m, keep); err != nil {
+		if _, err := v.writeMount(m, keep); err != nil {
 			errs = append(errs, fmt.Errorf("the files that %s: %w", describePods(m.pods), err))
 		}
 	}
@@ -131,67 +168,80 @@ func (r *Rollout) writeMounts(mounts []mount, policy driftPolicy) error {
 }
 
 // writeMount creates a missing volume. It undoes drift in an existing one, or with keepDrift returns the differences.
-func (r *Rollout) writeMount(m mount, keepDrift bool) (kept []string, err error) {
-	folder, err := r.History.Volume(m.digest)
+func (v volumeManager) writeMount(m mount, keepDrift bool) (kept []string, err error) {
+	folder, err := v.store.Volume(m.digest)
 	switch {
-	case err != nil && r.Volumes.Dir.Has(m.digest): // The volume was found on this node, or the next poll restores the lost copy.
+	case err != nil && v.Dir.Has(m.digest): // The volume was found on this node, or the next poll restores the lost copy.
 		return nil, nil
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%w; if Git names this folder, name the ConfigMap instead that it was made of", err)
 	case err != nil:
 		return nil, err
 	}
-	if err := r.Volumes.Dir.Create(folder); err != nil {
+	if err := v.Dir.Create(folder); err != nil {
 		return nil, err
 	}
-	differences, _, err := r.Volumes.Dir.Differences(folder)
+	differences, _, err := v.Dir.Differences(folder)
 	if err != nil || keepDrift || len(differences) == 0 {
 		return differences, err
 	}
-	if err := r.Volumes.Dir.Write(folder); err != nil {
+	if err := v.Dir.Write(folder); err != nil {
 		return nil, fmt.Errorf("%s: %w", listDifferences(differences), err)
 	}
-	r.Log.WithField("drift", r.newVolumeDrift(m, differences).String()).
+	v.log.WithField("drift", v.newVolumeDrift(m, differences).String()).
 		Warn("somebody has changed files of a ConfigMap or Secret by hand; they are as they were again, and a program that has read them meanwhile has to start again")
 	return nil, nil
 }
 
-// RestoreVolumes restores the mode of the volumes directory, and the volumes whose directory is missing. No hold prevents that,
-// because a container that restarts without its directory runs without its files. RepairVolumes reports the failures.
-func (r *Rollout) RestoreVolumes() {
-	r.protectVolumes() //nolint:errcheck // RepairVolumes reports it.
-	active, _ := r.activeMounts()
+// restoreIfDue calls restoreMissing on behalf of a blocked change, at most once per volumeCheckInterval. It returns the
+// time of the next check, or zero if the node has no volumes.
+func (v volumeManager) restoreIfDue(changeManifests func() []render.Manifests) time.Time {
+	if !v.store.HasVolumes() {
+		return time.Time{}
+	}
+	if time.Since(v.checkedAt) >= volumeCheckInterval {
+		v.checkedAt = time.Now()
+		v.restoreMissing(changeManifests()...)
+	}
+	return v.checkedAt.Add(volumeCheckInterval)
+}
+
+// restoreMissing restores the mode of the volumes directory, and the missing volumes of the active Pods and of some
+// additional sets.
+func (v volumeManager) restoreMissing(additional ...render.Manifests) {
+	v.protectVolumes() //nolint:errcheck // RepairVolumes reports it.
+	active, _ := v.activeMounts(additional...)
 	for _, m := range active {
-		if r.Volumes.Dir.Has(m.digest) {
+		if v.Dir.Has(m.digest) {
 			continue
 		}
-		if _, err := r.writeMount(m, true); err == nil {
-			r.Log.WithField("directory", r.Volumes.Dir.Path(m.digest)).
+		if _, err := v.writeMount(m, true); err == nil {
+			v.log.WithField("directory", v.Dir.Path(m.digest)).
 				Warnf("restored the missing files that %s; restart containers that were running without them", describePods(m.pods))
 		}
 	}
 }
 
-func (r *Rollout) protectVolumes() error {
-	if !r.History.HasVolumes() {
+func (v volumeManager) protectVolumes() error {
+	if !v.store.HasVolumes() {
 		return nil
 	}
-	wasExposed, err := r.Volumes.Dir.Protect()
+	wasExposed, err := v.Dir.Protect()
 	if wasExposed {
-		r.Log.WithField("directory", r.Volumes.Dir.Path("")).
+		v.log.WithField("directory", v.Dir.Path("")).
 			Warn("restored mode 0700 of the volumes directory; other users of this node may have read the ConfigMaps and Secrets in it")
 	}
 	return err
 }
 
 // withFiles adds the mounted files to the manifests of changes, as far as this node has them, for `perch plan`.
-func (r *Rollout) withFiles(changes []manifestdir.Change) []manifestdir.Change {
+func (v volumeManager) withFiles(changes []manifestdir.Change) []manifestdir.Change {
 	read := func(m *render.Manifest) *render.Manifest {
 		if m == nil {
 			return nil
 		}
 		whole := *m
-		whole.Volumes = r.folders(whole)
+		whole.Volumes = v.folders(whole)
 		return &whole
 	}
 	changes = slices.Clone(changes)
@@ -204,28 +254,27 @@ func (r *Rollout) withFiles(changes []manifestdir.Change) []manifestdir.Change {
 // pruneInterval is how often unused folders are removed.
 const pruneInterval = time.Hour
 
-// PruneVolumes removes the folders of this agent that no kept revision names, no manifest in place, and no sandbox that was made of one. It looks once an hour.
-func (r *Rollout) PruneVolumes(ctx context.Context) error {
-	if r.Volumes.InUse == nil || r.inProgress() != nil || time.Since(r.Volumes.pruned) < pruneInterval {
+func (v volumeManager) pruneUnused(ctx context.Context) error {
+	if v.InUse == nil || time.Since(v.pruned) < pruneInterval {
 		return nil
 	}
-	unnamed, err := r.History.UnnamedVolumes()
+	unnamed, err := v.store.UnnamedVolumes()
 	if err == nil && len(unnamed) > 0 {
-		err = r.removeVolumes(ctx, unnamed)
+		err = v.removeVolumes(ctx, unnamed)
 	}
 	if err == nil { // else it is tried again at the next sync
-		r.Volumes.pruned = time.Now()
+		v.pruned = time.Now()
 	}
 	return err
 }
 
 // removeVolumes removes those folders that nothing on this node mounts, or may mount.
-func (r *Rollout) removeVolumes(ctx context.Context, unnamed []string) error {
-	scan, err := r.Dir.Scan()
+func (v volumeManager) removeVolumes(ctx context.Context, unnamed []string) error {
+	scan, err := v.manifestDir.Scan()
 	if err != nil {
 		return err
 	}
-	inUse, err := r.Volumes.InUse(ctx)
+	inUse, err := v.InUse(ctx)
 	if err != nil {
 		return err
 	}
@@ -234,13 +283,13 @@ func (r *Rollout) removeVolumes(ctx context.Context, unnamed []string) error {
 		if slices.Contains(inUse, digest) || indexOfMount(inPlace, digest) >= 0 {
 			continue
 		}
-		if err := r.Volumes.Dir.Remove(digest); err != nil {
+		if err := v.Dir.Remove(digest); err != nil {
 			return err
 		}
-		if err := r.History.DropVolume(digest); err != nil { // last, so that a crash before it leads here again
+		if err := v.store.DropVolume(digest); err != nil { // last, so that a crash before it leads here again
 			return err
 		}
-		r.Log.WithField("folder", r.Volumes.Dir.Path(digest)).Info("removed files that no Pod mounts any more")
+		v.log.WithField("folder", v.Dir.Path(digest)).Info("removed files that no Pod mounts any more")
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 // there is none. Warnings is called after every poll and changes nothing, so each source of warnings has to be cheap.
 func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.Warning {
 	warnings := r.peerWarnings(ctx)
-	warnings = append(warnings, r.volumeWarnings()...)
-	warnings = append(warnings, r.secretWarnings(next)...)
+	warnings = append(warnings, r.volumes().volumeWarnings()...)
+	warnings = append(warnings, r.volumes().secretWarnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
 	return warnings
 }

@@ -1,0 +1,153 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
+)
+
+// This file keeps stand-ins and volumes working while a change is in progress. A change can block for many minutes, and
+// its Pods may need a stand-in or a restored volume to become healthy at all, for example after a power failure.
+
+// errStandInChanged cancels an installation whose plan is outdated because a stand-in has started or stopped.
+var errStandInChanged = errors.New("a stand-in has started or stopped")
+
+// maxInstallRestarts limits how often stand-ins restart one installation. Each restart renews the health deadline, so a
+// stand-in that keeps starting and stopping could otherwise postpone a rollback forever.
+const maxInstallRestarts = 8
+
+// useStandInCheck makes blocking steps call the stand-in check of the options. The returned function restores the
+// previous check.
+func (r *Rollout) useStandInCheck(o Options) (restore func()) {
+	previous := r.standInState.check
+	r.standInState.check = o.CheckStandIns
+	return func() { r.standInState.check = previous }
+}
+
+// runBlocking runs a step that may block for a long time, and maintains stand-ins and volumes in the meantime. If the
+// node has either, the step runs on another goroutine. It must hold r.writeMutex while it uses the manifest directory or
+// the state.
+func (r *Rollout) runBlocking(ctx context.Context, step func()) {
+	next := r.runMaintenance(ctx)
+	if next.IsZero() {
+		step()
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		step()
+	}()
+	for {
+		select {
+		case <-done:
+			return
+		case <-time.After(max(time.Until(next), time.Second)):
+			next = r.runMaintenance(ctx)
+		}
+	}
+}
+
+// runMaintenance runs the volume check and the stand-in check if they are due. It returns the time of the next check, or
+// zero if the node has neither volumes nor stand-ins.
+func (r *Rollout) runMaintenance(ctx context.Context) time.Time {
+	r.writeMutex.Lock()
+	defer r.writeMutex.Unlock()
+	nextVolumeCheck := r.volumes().restoreIfDue(r.changeManifests)
+	nextStandInCheck := r.standInState.runCheck(ctx)
+	if nextVolumeCheck.IsZero() {
+		return nextStandInCheck
+	}
+	if nextStandInCheck.IsZero() || nextVolumeCheck.Before(nextStandInCheck) {
+		return nextVolumeCheck
+	}
+	return nextStandInCheck
+}
+
+// changeManifests returns the manifests at both ends of the change in progress, or nil if there is none.
+func (r *Rollout) changeManifests() []render.Manifests {
+	change := r.inProgress()
+	if change == nil {
+		return nil
+	}
+	from, _ := r.load(change.From.Digest) // The change itself reports a lost revision.
+	to, _ := r.load(change.To.Digest)
+	return []render.Manifests{from, to}
+}
+
+// sleep calls wait.For as a blocking step.
+func (r *Rollout) sleep(ctx context.Context, duration time.Duration) {
+	end := time.Now().Add(duration)
+	r.runBlocking(ctx, func() { wait.For(ctx, time.Until(end)) })
+}
+
+// waitForHealth calls Node.Wait as a blocking step.
+func (r *Rollout) waitForHealth(ctx context.Context, want health.Want) (err error) {
+	r.runBlocking(ctx, func() { err = r.Node.Wait(ctx, want) })
+	return err
+}
+
+// waitForTermination calls Node.WaitForTermination as a blocking step.
+func (r *Rollout) waitForTermination(ctx context.Context, old render.Manifest, write func() error) (terminated bool, err error) {
+	r.runBlocking(ctx, func() {
+		terminated, err = r.Node.Ending(ctx, old, func() error {
+			r.writeMutex.Lock()
+			defer r.writeMutex.Unlock()
+			if ctx.Err() != nil && errors.Is(context.Cause(ctx), errStandInChanged) {
+				return errStandInChanged
+			}
+			return write()
+		})
+	})
+	return terminated, err
+}
+
+// takeSnapshot calls Etcd.Snapshot as a blocking step.
+func (r *Rollout) takeSnapshot(ctx context.Context, member render.Manifest) (err error) {
+	r.runBlocking(ctx, func() { err = r.Etcd.Snapshot(ctx, member) })
+	return err
+}
+
+// installWithStandIns runs an installation and restarts it whenever a stand-in starts or stops. An installation is
+// idempotent, and determines at its start which stand-ins must be healthy and which must be gone.
+func (r *Rollout) installWithStandIns(ctx context.Context, in installation) error {
+	check := r.standInState.check
+	defer func() {
+		r.standInState.check = check
+		r.standInState.onChange = nil
+	}()
+	for restarts := 0; ; restarts++ {
+		if restarts == maxInstallRestarts {
+			r.standInState.check = nil
+		}
+		installCtx, cancel := context.WithCancelCause(ctx)
+		r.standInState.onChange = func() { cancel(errStandInChanged) }
+		err := r.install(installCtx, in)
+		isOutdated := errors.Is(context.Cause(installCtx), errStandInChanged)
+		cancel(nil)
+		if !isOutdated {
+			return err
+		}
+		in.ending = true
+	}
+}
+
+// startedStandIns returns the files of the stand-ins that have started during a change that does not modify them. They
+// were not part of the baseline, so their health does not count against the change.
+func (t *transaction) startedStandIns(inPlace render.Manifests) []string {
+	if !t.policy().needsBaseline {
+		return nil
+	}
+	var started []string
+	for _, m := range standInsOf(inPlace) {
+		isUnchanged := has(t.from, m) && has(t.to, m)
+		if isUnchanged && m.Stamp.Attempt > t.Attempt {
+			started = append(started, m.File)
+		}
+	}
+	return started
+}

@@ -1,0 +1,88 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// These constants bound the delay between attempts to pull the images of a revision.
+const (
+	initialPullBackoff = 10 * time.Second
+	maxPullBackoff     = 5 * time.Minute
+)
+
+// pullBackoff tracks the revision whose images could not be pulled. The registry may recover, so the revision is not
+// blocked and only the pull backs off. The zero value tracks no revision.
+type pullBackoff struct {
+	digest  string
+	err     error
+	retryAt time.Time
+	delays  *backoff.ExponentialBackOff
+}
+
+// checkBackoff returns the last error if the pull for a revision is still backing off.
+func (b *pullBackoff) checkBackoff(digest string) error {
+	if b.digest == digest && time.Now().Before(b.retryAt) {
+		return b.err
+	}
+	return nil
+}
+
+// recordFailure schedules the next pull for a revision and returns the error that refuses it until then.
+func (b *pullBackoff) recordFailure(next state.Revision, err error) error {
+	if b.digest != next.Digest {
+		// No jitter is needed, because the nodes already poll at different times.
+		delays := &backoff.ExponentialBackOff{InitialInterval: initialPullBackoff, MaxInterval: maxPullBackoff, Multiplier: 2}
+		*b = pullBackoff{digest: next.Digest, delays: delays}
+	}
+	b.retryAt = time.Now().Add(b.delays.NextBackOff())
+	b.err = refuses(ForImages, fmt.Errorf("revision %s of commit %s is not begun: %w; nothing was changed on this node; "+
+		"it is tried again by itself, after some minutes at most", next.Short(), next.ShortCommit(), err))
+	return b.err
+}
+
+func (b *pullBackoff) isRetryDue() bool { return b.digest != "" && time.Now().After(b.retryAt) }
+
+func (b *pullBackoff) reset() { *b = pullBackoff{} }
+
+// pullImages pulls the images of the changed Pods before anything is written, so that a slow or failed pull causes no
+// outage. A drift repair restores a missing or invalid manifest without waiting for its images, because that Pod is
+// already down and the kubelet keeps pulling.
+func (r *Rollout) pullImages(ctx context.Context, p *plan) error {
+	set := p.arriving()
+	if p.kind == state.KindDriftRepair {
+		set = only(set, files(p.inPlace))
+	}
+	if len(set) == 0 {
+		return nil
+	}
+	if err := r.pullBackoff.checkBackoff(p.next.Digest); err != nil {
+		return err
+	}
+	var err error
+	r.runBlocking(ctx, func() { err = r.Node.Pull(ctx, set) })
+	if err == nil || ctx.Err() != nil {
+		r.pullBackoff.reset()
+		return err
+	}
+	return r.pullBackoff.recordFailure(p.next, err)
+}
+
+// HasPendingWork reports whether a change is in progress or an image pull is due for a retry. Neither should wait for
+// the next poll.
+func (r *Rollout) Due() bool { return r.inProgress() != nil || r.pullBackoff.isRetryDue() }
+
+// SetDesired records the revision that Git currently specifies. Pulls for any other revision are no longer retried.
+func (r *Rollout) Names(revision state.Revision) {
+	if r.pullBackoff.digest != revision.Digest {
+		r.pullBackoff.reset()
+	}
+}
+
+// PendingPullDigest returns the digest of the revision whose image pull will be retried, or an empty string.
+func (r *Rollout) Wants() string { return r.pullBackoff.digest }

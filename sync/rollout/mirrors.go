@@ -1,0 +1,124 @@
+package rollout
+
+import (
+	"context"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// Mirrors provides access to the mirror Pods of this node. The kubelet creates them, but does not update the mirror of
+// a Pod that it updates in place. See fleet.Mirrors.
+type Mirrors interface {
+	// CheckRenewable returns an error if mirror Pods cannot be renewed after an in-place update.
+	Renewable() error
+	// Find returns the UID and the perch/digest of a Pod's mirror. For a missing mirror it returns empty strings or an
+	// error, because a kubelet may not read a Pod that does not exist (plugin/pkg/auth/authorizer/node).
+	Find(ctx context.Context, manifest render.Manifest) (uid, digest string, err error)
+	// Delete deletes the mirror Pod with the given UID. The kubelet creates a new one when it next syncs the Pod.
+	Delete(ctx context.Context, manifest render.Manifest, uid string) error
+}
+
+// NoMirrors implements Mirrors for a kubelet without an API server.
+type NoMirrors struct{}
+
+func (NoMirrors) Renewable() error                                              { return nil }
+func (NoMirrors) Delete(context.Context, render.Manifest, string) error         { return nil }
+func (NoMirrors) Find(context.Context, render.Manifest) (string, string, error) { return "", "", nil }
+
+// After deleting a mirror Pod, perch touches the manifest several times with a doubling delay, because the kubelet may
+// observe the deletion late. Otherwise the kubelet takes up to 90 seconds to create the new mirror.
+const (
+	maxMirrorTouches        = 5
+	initialMirrorTouchDelay = time.Second
+	// mirrorRenewalTimeout limits one call of RenewMirrors. The next call continues the work.
+	mirrorRenewalTimeout = 30 * time.Second
+)
+
+// mirrorState holds the state of the mirror Pods between renewals.
+type mirrorState struct {
+	isCurrent bool // isCurrent is true if no mirror Pod needs to be renewed.
+}
+
+// mirrorRenewer replaces the outdated mirrors of Pods that were updated in place.
+type mirrorRenewer struct {
+	*mirrorState
+	client Mirrors
+	dir    *manifestdir.Dir
+	store  *state.Store
+	log    logrus.FieldLogger
+	touch  func(render.Manifest) error
+}
+
+// RenewMirrors replaces the outdated mirrors of Pods that were updated in place, without restarting any Pod. The agent
+// calls it when it is idle. It does nothing if all mirrors are current, or while an operator holds the node or a Pod.
+func (r *Rollout) RenewMirrors(ctx context.Context) {
+	if r.Mirrors == nil || r.inProgress() != nil {
+		return
+	}
+	renewer := mirrorRenewer{mirrorState: &r.mirrorState, client: r.Mirrors, dir: r.Dir, store: r.History, log: r.Log, touch: r.touchManifest}
+	renewer.renewAll(ctx)
+}
+
+func (m mirrorRenewer) renewAll(ctx context.Context) {
+	if m.isCurrent || m.isHeld() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, mirrorRenewalTimeout)
+	defer cancel()
+	scan, err := m.dir.Scan()
+	if err != nil {
+		return
+	}
+	m.isCurrent = true
+	for _, manifest := range scan.Pods() { // This includes adopted Pods that a rollback has updated in place.
+		isEdited := manifest.Stamp.Digest != manifest.Digest
+		if manifest.Stamp.UID == "" || isEdited {
+			continue
+		}
+		if err := m.renewMirror(ctx, manifest); err != nil {
+			m.isCurrent = false
+			m.log.WithError(err).WithField("pod", manifest.String()).Debug("failed to renew the mirror Pod; will retry")
+		}
+	}
+}
+
+// isHeld reports whether the node or any Pod is held for manual work.
+func (m mirrorRenewer) isHeld() bool {
+	holds := m.store.Holds()
+	isNodeHeld := holds.Node != nil && holds.Node.Revision == ""
+	return isNodeHeld || len(holds.Pods) > 0
+}
+
+// renewMirror returns nil once a Pod's mirror is current, or the kubelet will make it current by itself.
+func (m mirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest) error {
+	uid, digest, err := m.client.Find(ctx, manifest)
+	if err != nil {
+		return err
+	}
+	if uid == "" || digest == manifest.Digest {
+		return nil
+	}
+	if err := m.client.Delete(ctx, manifest, uid); err != nil {
+		return err
+	}
+	for i := 0; i < maxMirrorTouches && !m.isHeld(); i++ {
+		if err := m.touch(manifest); err != nil {
+			return err
+		}
+		if !wait.For(ctx, initialMirrorTouchDelay<<i) {
+			return context.Cause(ctx)
+		}
+		newUID, _, err := m.client.Find(ctx, manifest)
+		isReplaced := newUID != "" && newUID != uid
+		if err == nil && isReplaced {
+			return nil
+		}
+	}
+	return nil
+}
