@@ -344,7 +344,7 @@ func (a *Agent) prepare(ctx context.Context, commit *gitsrc.Commit) (state.Revis
 	if err == nil {
 		content, err = contentID(commit, a.file.fleet)
 	}
-	revision := state.Revision{Manifests: manifests, Overrides: a.file.fleet.Overrides, ContentID: content, Windows: windows, Place: place, Origin: state.Origin{Digest: manifests.Digest(),
+	revision := state.Revision{Source: state.SourceGit, Manifests: manifests, Overrides: a.file.fleet.Overrides, ContentID: content, Windows: windows, Place: place, Origin: state.Origin{Digest: manifests.Digest(),
 		Commit: commit.Hash, Subject: commit.Subject, Author: commit.Author, Time: commit.Time}}
 	if err != nil {
 		fix := "; push a fix"

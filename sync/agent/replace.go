@@ -59,7 +59,9 @@ func (a *Agent) pollForFix(ctx context.Context, cancel context.CancelCauseFunc, 
 // replacement is the revision to run instead of a failing change: the operator's, unless the rollback leads there anyway, else the newest commit.
 func (a *Agent) replacement(ctx context.Context, failing *rollout.Failing) (state.Revision, error) {
 	if digest := a.heldAt(); digest != "" && !failing.State.ReturnsTo(digest) {
-		return a.History.Load(digest)
+		revision, err := a.History.Load(digest)
+		revision.Source = state.SourceOperator
+		return revision, err
 	}
 	return a.Prepare(ctx)
 }
@@ -67,7 +69,7 @@ func (a *Agent) replacement(ctx context.Context, failing *rollout.Failing) (stat
 // isOpposed reports whether another node has blocked a commit, or backs off from it. The latter is enough here, since the rollback will probably
 // succeed. Other nodes have no say about a revision that an operator has chosen.
 func (a *Agent) isOpposed(ctx context.Context, next state.Revision) bool {
-	return a.Fleet != nil && !next.Kept && a.Fleet.Against(ctx, status.Node{Wanted: &next.Origin, Place: &next.Place}) != nil
+	return a.Fleet != nil && next.Source == state.SourceGit && a.Fleet.Against(ctx, status.Node{Wanted: &next.Origin, Place: &next.Place}) != nil
 }
 
 // abortedInVain reports, once, whether a rollback was aborted for a revision that could not be begun. The rollback then goes on at once, not at the next
@@ -83,7 +85,7 @@ var errOther = errors.New("another commit is named by Git now")
 // current polls once more before a revision is begun that has waited for a slot or for images. Somebody may have pushed a fix meanwhile, or removed the
 // commit. If Git does not answer, the revision is begun.
 func (a *Agent) current(ctx context.Context, next state.Revision) error {
-	if next.Kept || a.fetched != nil && time.Since(a.fetchedAt) < recently {
+	if next.Source != state.SourceGit || a.fetched != nil && time.Since(a.fetchedAt) < recently {
 		return nil
 	}
 	a.alive(a.LongestPoll)

@@ -103,7 +103,7 @@ func revisionWithStandIn(t *testing.T, commit, appImage string) state.Revision {
 		set = append(set, manifest)
 	}
 	set.Sort()
-	return state.Revision{Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat(commit, 40)}}
+	return state.Revision{Source: state.SourceGit, Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat(commit, 40)}}
 }
 
 // The power fails during a change, and the node boots without its API server.

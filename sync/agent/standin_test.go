@@ -62,7 +62,7 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 					t.Fatal(err)
 				}
 				set := render.Manifests{manifest}
-				if outcome, err := r.Apply(t.Context(), state.Revision{Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat("c", 40)}}, rollout.Options{}); outcome != lifecycle.Confirmed {
+				if outcome, err := r.Apply(t.Context(), state.Revision{Source: state.SourceGit, Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat("c", 40)}}, rollout.Options{}); outcome != lifecycle.Confirmed {
 					t.Fatal(outcome, err)
 				}
 				a := &agent.Agent{Source: silentGit{}, Rollout: r, History: store, Log: log, Watch: func(ctx context.Context, _ chan<- struct{}) { <-ctx.Done() }}

@@ -200,6 +200,7 @@ func (a *Agent) applyHeld(ctx context.Context, q request) (lifecycle.Outcome, er
 	if err != nil {
 		return lifecycle.Failed, fmt.Errorf("%w; roll back to another revision, or `perch release`", err)
 	}
+	revision.Source = state.SourceOperator
 	revision.Overrides, a.last.Commit = hold.Overrides, revision.Commit
 	o := a.options(q)
 	o.Current = func(context.Context, state.Revision) error { // its images may have taken an hour

@@ -42,7 +42,7 @@ func revision(random *rand.Rand, store *state.Store) (state.Revision, error) {
 }
 
 func build(images map[string]string, commit uint64) (state.Revision, error) {
-	r := state.Revision{Origin: state.Origin{Commit: fmt.Sprintf("%040x", commit), Subject: "random"}}
+	r := state.Revision{Source: state.SourceGit, Origin: state.Origin{Commit: fmt.Sprintf("%040x", commit), Subject: "random"}}
 	for name, image := range images {
 		manifest, err := render.Parse(name+".yaml", []byte(pod(name, image)))
 		if err != nil {
