@@ -44,14 +44,15 @@ manifests > before
 `
 
 const upgradeFromRelease = `
-# The upgrade changes neither the history nor a manifest.
-perch history -o json | diff history.json -
+# The upgrade changes no manifest, and only adds the kind of each change to the history.
+test "$(perch history -o json | grep -c '"kind":')" = 4
+perch history -o json | grep -v '"kind":' | diff history.json -
 perch status > out || true
 grep 'latency since the push' out
 grep 'somebody works on it' out
 perch once > out 2>&1 && exit 1
 grep 'invalid YAML' out
-perch history -o json | diff history.json -
+perch history -o json | grep -v '"kind":' | diff history.json -
 manifests | diff before -
 
 # The commit that the node runs still renders to the same manifests.

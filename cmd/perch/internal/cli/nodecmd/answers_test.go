@@ -24,7 +24,7 @@ import (
 
 func TestWhatHistoryPrints(t *testing.T) {
 	record := func(o state.Origin, hours int, outcome lifecycle.Outcome, change func(*state.Record)) state.Record {
-		r := state.Record{Origin: o, From: golden.OldRevision.Digest, Started: golden.Ago(time.Duration(hours) * time.Hour), Ended: golden.Ago(time.Duration(hours)*time.Hour - 95*time.Second), Outcome: outcome}
+		r := state.Record{Origin: o, Kind: state.KindUpdate, From: golden.OldRevision.Digest, Started: golden.Ago(time.Duration(hours) * time.Hour), Ended: golden.Ago(time.Duration(hours)*time.Hour - 95*time.Second), Outcome: outcome}
 		change(&r)
 		return r
 	}
@@ -33,13 +33,14 @@ func TestWhatHistoryPrints(t *testing.T) {
 	h := state.Past{Node: "cp-1", Revisions: []state.PastChange{
 		{Record: record(golden.OldRevision, 1, "Confirmed", as(func(r *state.Record) {
 			r.From, r.Away = golden.NewRevision.Digest, &state.Away{Total: 21.4, Longest: 19.2}
+			r.Kind = state.KindRollback
 			r.Trigger = state.Trigger{Kind: state.ByRollback, By: "ada", For: "API server slow since the push", Resumed: 1}
 		})), Running: true, Kept: true},
 		{Record: record(golden.NewRevision, 3, "RolledBack", as(func(r *state.Record) {
 			r.Reason, r.Blamed, r.Away = golden.EtcdUnhealthy, true, &state.Away{Total: 130, Longest: 95.5, Partly: true}
 		})), Running: false, Kept: true},
 		{Record: record(long, 50, "Replaced", as(func(r *state.Record) { r.Reason = "kube-system/etcd: not healthy within 5m0s" })), Running: false, Kept: false},
-		{Record: record(golden.OldRevision, 80, lifecycle.Healed, as(func(r *state.Record) {})), Running: false, Kept: true},
+		{Record: record(golden.OldRevision, 80, lifecycle.Healed, as(func(r *state.Record) { r.Kind = state.KindDriftRepair })), Running: false, Kept: true},
 		{Record: record(state.Origin{Digest: long.Digest, Subject: "found on this node"}, 90, lifecycle.Adopted, as(func(r *state.Record) { r.Ended = r.Started })), Running: false, Kept: false},
 	}, Kept: []state.PastChange{{Record: state.Record{Origin: golden.Revision("e", "never run")}, Running: false, Kept: true}}}
 	golden.Answer(t, "history", h, historyText(h))

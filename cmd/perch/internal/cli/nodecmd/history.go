@@ -59,16 +59,16 @@ func historyWithin(h state.Past, width int, out io.Writer) error {
 		w.Printf("No change of node %s is on record.\n", h.Node)
 		return w.Err
 	}
-	rows := [][]string{{" ", "DIGEST", "COMMIT", "WHEN (UTC)", "OUTCOME", "TOOK", "API DOWN", "AUTHOR", "SUBJECT"}}
+	rows := [][]string{{" ", "DIGEST", "COMMIT", "WHEN (UTC)", "KIND", "OUTCOME", "TOOK", "API DOWN", "AUTHOR", "SUBJECT"}}
 	var all []pastChange
 	for _, past := range slices.Concat(h.Revisions, h.Kept) {
 		c := pastChange(past)
 		all = append(all, c)
-		rows = append(rows, []string{c.mark(), c.Short(), c.ShortCommit(), when(c.Started), cmp.Or(string(c.Outcome), "-"), c.took(), c.away(), c.author(), c.Subject})
+		rows = append(rows, []string{c.mark(), c.Short(), c.ShortCommit(), when(c.Started), cmp.Or(string(c.Kind), "-"), cmp.Or(string(c.Outcome), "-"), c.took(), c.away(), c.author(), c.Subject})
 	}
 	if width > 0 && width < wideHistory { // the subject matters more than the author; JSON has both
 		for i, row := range rows {
-			rows[i] = slices.Concat(row[:2], row[3:6], row[8:])
+			rows[i] = slices.Concat(row[:2], row[3:6], row[9:])
 		}
 	}
 	for i, row := range terminal.Aligned(rows) {
