@@ -21,7 +21,7 @@ func TestTheExampleFleetRendersAsItDid(t *testing.T) {
 	}
 	defer tree.Close()
 	node := nodeselect.Node{Name: "cp-1", Labels: map[string]string{"node-role.kubernetes.io/control-plane": ""}}
-	manifests, err := agent.Manifests(t.Context(), tree.FS(), node)
+	manifests, err := agent.RenderManifests(t.Context(), tree.FS(), node)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -104,7 +104,7 @@ func (s *site) start(source, drift string) {
 		return nil
 	}}
 	if s.checked {
-		a.Checks, r.Node = true, examined{r.Node}
+		a.ChecksHealth, r.Node = true, examined{r.Node}
 		s.node.Report = func(_ context.Context, set render.Manifests) (health.Report, error) {
 			now := health.Report{Evidence: "kubelet Pods API"}
 			for _, manifest := range set {
@@ -137,7 +137,7 @@ func (s *site) push(image string) {
 // sync syncs once, and waits until the cluster has the result.
 func (s *site) sync() {
 	outcome, _ := s.node.Agent.Sync(s.t.Context()) // the test checks what is reported
-	s.node.Agent.Told(s.t.Context(), outcome)
+	s.node.Agent.FlushStatus(s.t.Context(), outcome)
 }
 
 // run runs a command of perch and returns its output.

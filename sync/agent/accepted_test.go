@@ -25,9 +25,14 @@ func TestAPreparedCommitIsAcceptedBeforeItIsApplied(t *testing.T) {
 	repo.Git("add", "-A")
 	repo.Git("commit", "-qm", "web")
 	a := following(t, repo.Dir)
-	next, err := a.Prepare(t.Context())
-	if err != nil {
-		t.Fatal(err)
+	polled := a.Poller.Poll(t.Context())
+	if polled.Err != nil {
+		t.Fatal(polled.Err)
+	}
+	next := polled.Revision
+	requeue := func() (lifecycle.Outcome, error) {
+		result := a.Reconcile(t.Context(), TriggerRequeue)
+		return result.Outcome, result.Err
 	}
 	move := func(from, to string) {
 		if err := os.Rename(from, to); err != nil {
@@ -35,18 +40,18 @@ func TestAPreparedCommitIsAcceptedBeforeItIsApplied(t *testing.T) {
 		}
 	}
 	move(repo.Dir, repo.Dir+".away")
-	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != lifecycle.Failed {
+	if outcome, err := requeue(); outcome != lifecycle.Failed {
 		t.Errorf("without Git: %s, %v", outcome, err)
 	}
 	move(repo.Dir+".away", repo.Dir)
-	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != lifecycle.Confirmed {
+	if outcome, err := requeue(); outcome != lifecycle.Confirmed {
 		t.Fatal(outcome, err)
 	}
-	if accepted, err := a.History.Accepted(a.Source.Follows()); err != nil || accepted.Commit != next.Commit || a.last.Polled != "new" {
-		t.Errorf("accepted %q after the poll %q, %v", accepted.Commit, a.last.Polled, err)
+	if accepted, err := a.Store.Accepted(a.Poller.Source.Follows()); err != nil || accepted.Commit != next.Commit || a.record.last.Polled != "new" {
+		t.Errorf("accepted %q after the poll %q, %v", accepted.Commit, a.record.last.Polled, err)
 	}
-	if outcome, err := a.syncBy(t.Context(), next.Commit); outcome != lifecycle.Unchanged || a.last.Polled != "" {
-		t.Errorf("an accepted commit: %s after the poll %q, %v", outcome, a.last.Polled, err)
+	if outcome, err := requeue(); outcome != lifecycle.Unchanged || a.record.last.Polled != "" {
+		t.Errorf("an accepted commit: %s after the poll %q, %v", outcome, a.record.last.Polled, err)
 	}
 }
 
@@ -64,6 +69,6 @@ func following(t *testing.T, url string) *Agent {
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	return &Agent{Node: nodeselect.Node{Name: "n"}, Source: source, History: store, Log: log,
+	return &Agent{Poller: &Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log}, Store: store, Log: log,
 		Rollout: &rollout.Rollout{Dir: manifestdir.New(t.TempDir()), History: store, Log: log, Node: rollout.Unchecked{}}}
 }

@@ -92,7 +92,7 @@ func newSite(t *testing.T) *site {
 	s.dir = manifests
 	fine := func(context.Context, render.Manifests) error { return nil }
 	s.node = node{answers: fine, pull: fine, wait: func(_ context.Context, want health.Want) error { return s.judge(want) }}
-	s.Agent = &agent.Agent{Node: nodeselect.Node{Name: "n"}, Source: source, History: store, Log: log,
+	s.Agent = &agent.Agent{Poller: &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: manifests}, Store: store, Log: log,
 		Rollout: &rollout.Rollout{Dir: manifestdir.New(manifests), History: store, Log: log, Node: &s.node}}
 	return s
 }
@@ -165,7 +165,7 @@ func TestTheSameNewsIsLoggedOnce(t *testing.T) {
 		t.Errorf("logged again: %s", log)
 	}
 	s.push("etcd:1")
-	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "works again") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "recovered from the previous error") {
 		t.Errorf("logged %s", log)
 	}
 }
@@ -210,7 +210,7 @@ func TestARevertIsWhatANodeComesToThatGetsHealthyWithIt(t *testing.T) {
 	s.judge = func(health.Want) error { return nil }
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	if last := s.History.LastSync(); last.Error != "" {
+	if last := s.Store.LastSync(); last.Error != "" {
 		t.Errorf("it says %s", last.Error)
 	}
 }
@@ -243,7 +243,7 @@ func TestWithoutGitTheNodeStaysAsItIsAndAChangeIsFinished(t *testing.T) {
 	}
 	s.judge = unhealthyWith("none")
 	s.sync(lifecycle.Failed)
-	if stored := s.History.State(); stored.Confirmed.Subject != "etcd:2" || stored.InProgress != nil {
+	if stored := s.Store.State(); stored.Confirmed.Subject != "etcd:2" || stored.InProgress != nil {
 		t.Errorf("state %+v", stored)
 	}
 	last, err := s.Sync(t.Context())

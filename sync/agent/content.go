@@ -11,8 +11,9 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// contentID identifies everything in a commit that decides which Pods the nodes run: the overlays of the fleet file, and all other files. Unlike a
-// revision's digest it is the same on all nodes, and unlike the commit's hash it does not change when an override is added.
+// contentID identifies everything in a commit that decides which Pods the nodes run: the overlays of the fleet file,
+// and all other files. Unlike a revision's digest it is the same on all nodes, and unlike the commit's hash it does not
+// change when an override is added.
 //
 // Users copy the ID into their overrides, so the way it is computed must not change.
 func contentID(commit *gitsrc.Commit, fleet nodeselect.Fleet) (string, error) {

@@ -46,7 +46,8 @@ func TestAgent_ContentID(t *testing.T) {
 	prepare := func() string {
 		t.Helper()
 		s.push("etcd:3.6.1")
-		revision, err := s.Prepare(t.Context())
+		polled := s.Poller.Poll(t.Context())
+		revision, err := polled.Revision, polled.Err
 		if err != nil {
 			t.Fatal(err)
 		}

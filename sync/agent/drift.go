@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -12,108 +13,115 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// drift tracks edits by hand in staticPodPath and in mounted files.
-type drift struct {
-	seen      []string // manifests followed by volumes, for the status
-	manifests []string // how staticPodPath differs from the confirmed revision, a sentence each
-	volumes   []string // the drift in mounted files that is left in place, a sentence for each volume
-
-	foreign map[string]string // files that are not perch's, as last seen; nil before the first scan
-	again   time.Time         // when drift is healed again, should it come back
-	waits   *backoff.ExponentialBackOff
-}
-
-func (d *drift) setManifests(changes []string) {
-	d.manifests = changes
-	d.seen = slices.Concat(d.manifests, d.volumes)
-}
-
-func (d *drift) setVolumes(changes []string) {
-	d.volumes = changes
-	d.seen = slices.Concat(d.manifests, d.volumes)
-}
-
-// Another tool may keep changing a manifest, and each heal restarts the Pod. So the first heal comes at once, and further ones back off. After a quiet
-// hour the back-off is reset.
+// Another tool may keep changing a manifest, and each repair restarts the Pod. The first repair therefore starts
+// immediately, and further ones back off.
 const (
-	firstHealWait   = 5 * time.Second
-	longestHealWait = 10 * time.Minute
-	quietHealing    = time.Hour
+	initialRepairBackoff    = 5 * time.Second
+	maxRepairBackoff        = 10 * time.Minute
+	repairBackoffResetDelay = time.Hour
 )
 
-// Heal logs new edits by hand in staticPodPath, and undoes them unless they are only to be reported. It does not need Git. `perch rollback` interrupts
-// it.
-func (a *Agent) Heal(ctx context.Context) (lifecycle.Outcome, error) {
-	return a.interruptible(ctx, request{}, func(ctx context.Context, q request) (lifecycle.Outcome, error) {
-		a.lookAfterVolumes(ctx)
-		a.repairVolumes(q) //nolint:errcheck // Only --put-back causes an error.
-		return a.heal(ctx, q)
-	})
+// driftState tracks manual edits of manifests and mounted files.
+type driftState struct {
+	manifests []string          // manifests describes each difference from the confirmed revision.
+	volumes   []string          // volumes describes each edited volume that is left in place.
+	unmanaged map[string]string // unmanaged describes the files that perch does not own. It is nil before the first scan.
+
+	nextRepair time.Time
+	backoff    *backoff.ExponentialBackOff
 }
 
-func (a *Agent) heal(ctx context.Context, q request) (lifecycle.Outcome, error) {
-	a.noticeDrift(ctx)
-	if len(a.drift.manifests) == 0 || a.leavesDrift(q) {
-		return lifecycle.Unchanged, nil
+// all returns the drift in manifests and volumes, as the status shows it.
+func (d *driftState) all() []string { return slices.Concat(d.manifests, d.volumes) }
+
+func (d *driftState) isRepairDue() bool { return len(d.all()) > 0 && time.Now().After(d.nextRepair) }
+
+// reconcileDrift repairs drift between two syncs. If the repair is superseded, the event that caused that also triggers
+// the next reconciliation.
+func (a *Agent) reconcileDrift(ctx context.Context) Result {
+	repairCtx, supersede := a.Requests.withCancel(ctx)
+	defer supersede(nil)
+	a.restoreVolumes(repairCtx)
+	a.repairVolumes(false) //nolint:errcheck // Only a forced repair can fail.
+	result := a.repairManifests(repairCtx, &request{trigger: TriggerDrift, supersede: supersede})
+	if result.isSuperseded() {
+		result.Outcome = lifecycle.Interrupted
 	}
-	outcome, err := a.Rollout.Heal(ctx, a.options(q))
-	a.healing.report(ctx, a.Log, outcome, err)
-	a.healed(ctx, outcome)
-	return outcome, err
+	a.recordDriftRepair(ctx, result)
+	return result
 }
 
-// noticeDrift logs new edits. A file that is not perch's is logged when it appears, and left alone.
-func (a *Agent) noticeDrift(ctx context.Context) {
+// fallBackToConfirmed repairs drift in a sync whose commit is unusable. It returns that failure if there is nothing to
+// repair.
+func (a *Agent) fallBackToConfirmed(ctx context.Context, req *request, failure Result) Result {
+	repair := a.repairManifests(ctx, req)
+	if repair.Outcome == lifecycle.Unchanged {
+		return failure
+	}
+	return Result{Outcome: repair.Outcome, Err: errors.Join(failure.Err, repair.Err)}
+}
+
+// repairManifests restores the manifests of the confirmed revision, unless drift is to be left in place.
+func (a *Agent) repairManifests(ctx context.Context, req *request) Result {
+	a.detectDrift(ctx)
+	if len(a.drift.manifests) == 0 || a.shouldLeaveDrift(req) {
+		return unchanged
+	}
+	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Heal(ctx, a.rolloutOptions(req)) })
+	a.logged.repair.logResult(ctx, a.Log, result)
+	a.recordRepairAttempt(ctx, result)
+	return result
+}
+
+// detectDrift scans the manifest directory, and logs edits that were not there at the last scan.
+func (a *Agent) detectDrift(ctx context.Context) {
 	found, err := a.Rollout.Drift(ctx)
 	if err != nil {
-		return // the next change reports the error
+		return // The next change reports the error.
 	}
-	a.logForeign(found.Foreign)
-	if !slices.Equal(found.Changes, a.drift.manifests) {
-		for _, change := range found.Changes {
-			if slices.Contains(a.drift.manifests, change) {
-				continue // an upgrade changes one after the other
-			}
-			said := "somebody has changed a manifest by hand"
-			if slices.Contains(found.Versions, change) {
-				said = "somebody has changed a version of the control plane on this node, which is left as it is; " + rollout.HowToGoOn
-			}
-			a.Log.WithField("drift", change).Warn(said)
-		}
-		if len(found.Changes) == 0 {
-			a.Log.Info("the manifests are what they should be again")
+	a.logUnmanagedFiles(found.Foreign)
+	for _, change := range found.Changes {
+		switch {
+		case slices.Contains(a.drift.manifests, change):
+		case slices.Contains(found.Versions, change):
+			a.Log.WithField("drift", change).Warn("a control-plane version was changed outside of perch and is left in place; " + rollout.HowToGoOn)
+		default:
+			a.Log.WithField("drift", change).Warn("detected drift in a manifest")
 		}
 	}
-	a.drift.setManifests(found.Changes)
+	if len(found.Changes) == 0 && len(a.drift.manifests) > 0 {
+		a.Log.Info("the manifests match the confirmed revision again")
+	}
+	a.drift.manifests = found.Changes
 }
 
-// leavesDrift reports whether edits by hand stay in place: during the back-off, or until there is a new revision.
-func (a *Agent) leavesDrift(q request) bool {
-	return !q.putBack && (a.ReportDrift || time.Now().Before(a.drift.again))
+// shouldLeaveDrift reports whether drift stays in place, because of the backoff or because it is only reported.
+func (a *Agent) shouldLeaveDrift(req *request) bool {
+	return !req.forceRepair && (a.ReportDrift || time.Now().Before(a.drift.nextRepair))
 }
 
-// healed records an attempt to undo edits, so that the next one waits longer.
-func (a *Agent) healed(ctx context.Context, outcome lifecycle.Outcome) {
-	if len(a.drift.manifests) == 0 || outcome == lifecycle.Unchanged || outcome == lifecycle.Refused || outcome == lifecycle.Held || outcome == lifecycle.Failed {
+// recordRepairAttempt extends the backoff after a change that started while the manifests had drifted.
+func (a *Agent) recordRepairAttempt(ctx context.Context, result Result) {
+	d := &a.drift
+	if len(d.manifests) == 0 || !result.hasChangedNode() {
 		return
 	}
-	d := &a.drift
-	d.setManifests(nil)
-	if left, err := a.Rollout.Drift(ctx); err == nil {
-		d.setManifests(left.Versions)
+	d.manifests = nil
+	if remaining, err := a.Rollout.Drift(ctx); err == nil {
+		d.manifests = remaining.Versions
 	}
-	if d.waits == nil || time.Since(d.again) > quietHealing {
-		d.waits = &backoff.ExponentialBackOff{InitialInterval: firstHealWait, MaxInterval: longestHealWait, Multiplier: 2}
+	if d.backoff == nil || time.Since(d.nextRepair) > repairBackoffResetDelay {
+		d.backoff = &backoff.ExponentialBackOff{InitialInterval: initialRepairBackoff, MaxInterval: maxRepairBackoff, Multiplier: 2}
 	}
-	d.again = time.Now().Add(d.waits.NextBackOff())
+	d.nextRepair = time.Now().Add(d.backoff.NextBackOff())
 }
 
-// logForeign logs the files that have appeared since the last scan.
-func (a *Agent) logForeign(now map[string]string) {
-	for _, file := range slices.Sorted(maps.Keys(now)) {
-		if a.drift.foreign != nil && a.drift.foreign[file] != now[file] {
-			a.Log.WithField("file", file).Warnf("somebody has put a file into staticPodPath that is not perch's: it %s; it is left alone", now[file])
+// logUnmanagedFiles logs the unmanaged files that have appeared since the last scan.
+func (a *Agent) logUnmanagedFiles(current map[string]string) {
+	for _, file := range slices.Sorted(maps.Keys(current)) {
+		if a.drift.unmanaged != nil && a.drift.unmanaged[file] != current[file] {
+			a.Log.WithField("file", file).Warnf("ignoring an unmanaged file in staticPodPath: it %s", current[file])
 		}
 	}
-	a.drift.foreign = now
+	a.drift.unmanaged = current
 }

@@ -26,7 +26,7 @@ func (s *site) running(t *testing.T, schedule string) func() {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.Run(ctx, agent.Pace{Schedule: every}, nil)
+		s.Run(ctx, agent.PollSchedule{Schedule: every}, nil)
 	}()
 	stop := func() { cancel(); <-done }
 	t.Cleanup(stop)
@@ -147,7 +147,7 @@ func TestAForeignFileIsMentionedOnceAndLeftAlone(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.edit("notes.txt", "do not touch")
-	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "notes.txt") || !strings.Contains(log, "left alone") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "notes.txt") || !strings.Contains(log, "ignoring an unmanaged file") {
 		t.Error(log)
 	}
 	if log := s.sync(lifecycle.Unchanged); log != "" || s.file("notes.txt") != "do not touch" {

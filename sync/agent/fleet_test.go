@@ -88,7 +88,7 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 	wants := func(want *state.Origin, commit string) bool { return want != nil && want.Commit == commit }
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Commit
+	first := s.Store.State().Confirmed.Commit
 	if got := last(); !got.AtRest() || !wants(got.Wanted, first) || got.Place == nil || got.Place.Group.Name != "default" || got.Waits != nil || got.NeedsFix() {
 		t.Errorf("it runs what it wants: %+v", got)
 	}
@@ -104,7 +104,7 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 		t.Errorf("others have blocked it: %+v", got)
 	}
 	o.answer = nil
-	s.Retry()
+	s.Requests.RetryImages()
 	s.judge = unhealthy
 	s.sync(lifecycle.Degraded)
 	if got := last(); got.AtRest() {
@@ -118,7 +118,7 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 	s.push("etcd:3")
 	s.judge = unhealthyWith("etcd:3")
 	s.sync(lifecycle.RolledBack)
-	if got := last(); !got.AtRest() || s.History.State().Rejection(got.Wanted.Digest) == nil {
+	if got := last(); !got.AtRest() || s.Store.State().Rejection(got.Wanted.Digest) == nil {
 		t.Errorf("it has taken it back: %+v", got)
 	}
 	want := last().Wanted
@@ -196,7 +196,7 @@ func TestWhatAnOperatorOfTheFleetWantsIsTriedWithoutAPoll(t *testing.T) {
 	o, looks := s.others(), 0
 	o.again = func() time.Duration {
 		if looks++; looks == 3 { // after the first sync
-			if err := state.AskRetry(s.state(), []string{s.History.State().Rejected[0].Digest}); err != nil {
+			if err := state.AskRetry(s.state(), []string{s.Store.State().Rejected[0].Digest}); err != nil {
 				t.Error(err)
 			}
 		}
@@ -219,23 +219,23 @@ func TestWhoEndsAfterAChangeTellsOthersFirst(t *testing.T) {
 	}
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	if !s.Told(t.Context(), lifecycle.Confirmed) || len(o.told) != 3 {
+	if !s.FlushStatus(t.Context(), lifecycle.Confirmed) || len(o.told) != 3 {
 		t.Errorf("it ends after %d tries", len(o.told))
 	}
 	tries = 3 // and nobody can be told any more
 	s.sync(lifecycle.Unchanged)
-	if !s.Told(t.Context(), lifecycle.Unchanged) || tries != 4 {
+	if !s.FlushStatus(t.Context(), lifecycle.Unchanged) || tries != 4 {
 		t.Error("it waits though it has changed nothing")
 	}
 	o.holds, tries = true, 0 // it was about to change something, and could not
 	s.sync(lifecycle.Unchanged)
-	if !s.Told(t.Context(), lifecycle.Held) || tries != 3 {
+	if !s.FlushStatus(t.Context(), lifecycle.Held) || tries != 3 {
 		t.Errorf("it keeps its slot after %d tries", tries)
 	}
 	s.sync(lifecycle.Unchanged) // nobody can be told once more
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if s.Told(ctx, lifecycle.RolledBack) {
+	if s.FlushStatus(ctx, lifecycle.RolledBack) {
 		t.Error("it believes that others know")
 	}
 }
@@ -243,8 +243,8 @@ func TestWhoEndsAfterAChangeTellsOthersFirst(t *testing.T) {
 // A cure waits for nobody, but what another node has blocked is none.
 func TestADegradedNodeDoesNotBeginWhatAnotherOneHasBlocked(t *testing.T) {
 	for name, begins := range map[string]func(*site, *others){
-		"until that one only backs off from it": func(s *site, o *others) { s.Retry(); o.objects(waitFor(time.Hour)) },
-		"unless it is to go alone":              func(s *site, _ *others) { s.GoAlone() },
+		"until that one only backs off from it": func(s *site, o *others) { s.Requests.RetryImages(); o.objects(waitFor(time.Hour)) },
+		"unless it is to go alone":              func(s *site, _ *others) { s.Requests.SkipSlot() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
@@ -258,7 +258,7 @@ func TestADegradedNodeDoesNotBeginWhatAnotherOneHasBlocked(t *testing.T) {
 			o.objects(&rule.Refused{Reason: "node b has blocked it"})
 			s.push("etcd:3")
 			s.sync(lifecycle.Degraded)
-			if last := s.History.LastSync(); s.image() != "etcd:1" || !strings.Contains(last.Error, "node b has blocked it") {
+			if last := s.Store.LastSync(); s.image() != "etcd:1" || !strings.Contains(last.Error, "node b has blocked it") {
 				t.Errorf("it runs %s, and says %s", s.image(), last.Error)
 			}
 			begins(s, o)
@@ -275,7 +275,7 @@ func TestAnAgentGoesAloneForOneSync(t *testing.T) {
 	o.answer = waitFor(time.Hour)
 	s.push("etcd:2")
 	s.sync(lifecycle.Held)
-	s.GoAlone()
+	s.Requests.SkipSlot()
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:3")
 	s.sync(lifecycle.Held)
@@ -341,7 +341,7 @@ func TestWhatOthersCouldNotBeToldIsToldBeforeARepair(t *testing.T) {
 		}
 		o.mutex.Lock()
 		defer o.mutex.Unlock()
-		if last := o.told[len(o.told)-1]; len(o.told) == before || last.Wanted.Commit != s.History.State().InProgress.To.Commit || last.AtRest() {
+		if last := o.told[len(o.told)-1]; len(o.told) == before || last.Wanted.Commit != s.Store.State().InProgress.To.Commit || last.AtRest() {
 			t.Errorf("when the repair began, others had last been told %+v", last)
 		}
 		return nil

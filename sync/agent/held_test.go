@@ -23,13 +23,13 @@ func TestARollbackReplacesAChangeThatCannotRollBack(t *testing.T) {
 	s.judge = unhealthy
 	s.push("etcd:1")
 	s.sync(lifecycle.Degraded)
-	first := s.History.State().InProgress.To.Digest
+	first := s.Store.State().InProgress.To.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
 	s.judge = func(health.Want) error { return nil }
 	s.hold(at(first))
 	s.sync(lifecycle.Confirmed)
-	if got := s.History.State().Confirmed.Digest; got != first {
+	if got := s.Store.State().Confirmed.Digest; got != first {
 		t.Errorf("the node runs %s", got)
 	}
 }
@@ -39,7 +39,7 @@ func TestANodeThatIsHeldAtARevisionIsSeenToGetHealthyWithIt(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.judge = unhealthy
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
@@ -47,7 +47,7 @@ func TestANodeThatIsHeldAtARevisionIsSeenToGetHealthyWithIt(t *testing.T) {
 	s.sync(lifecycle.Degraded)
 	s.judge = func(health.Want) error { return nil }
 	s.sync(lifecycle.RolledBack)
-	if stored := s.History.State(); stored.Phase() != "Confirmed" || stored.Confirmed.Digest != first {
+	if stored := s.Store.State(); stored.Phase() != "Confirmed" || stored.Confirmed.Digest != first {
 		t.Errorf("the node is %s", stored.Phase())
 	}
 }
@@ -87,7 +87,7 @@ func TestARollbackThatEndsAChangeDoesNotWaitForGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.judge = unhealthy
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
@@ -107,7 +107,7 @@ func TestARollbackThatEndsAChangeDoesNotWaitForGit(t *testing.T) {
 // A commit may have to wait for a held Pod. A way back that was broken off for it would wait with it.
 func TestAWayBackIsNotLeftWhileAPodIsHeld(t *testing.T) {
 	s := newSite(t)
-	s.RollbackPoll = 20 * time.Millisecond
+	s.RollbackPollInterval = 20 * time.Millisecond
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.node.wait = func(ctx context.Context, want health.Want) error {
@@ -126,7 +126,7 @@ func TestAWayBackIsNotLeftWhileAPodIsHeld(t *testing.T) {
 		return nil
 	}
 	s.push("etcd:bad")
-	if log := s.sync(lifecycle.RolledBack); strings.Contains(log, "another revision replaces") {
+	if log := s.sync(lifecycle.RolledBack); strings.Contains(log, "aborting the rollback") {
 		t.Error(log)
 	}
 }
@@ -136,7 +136,7 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.judge = func(want health.Want) error {
@@ -150,7 +150,7 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 	}
 	order(time.Now().Add(-time.Second))
 	s.sync(lifecycle.RolledBack)
-	stored := s.History.State()
+	stored := s.Store.State()
 	if len(stored.Deferred) != 1 {
 		t.Fatalf("%+v", stored.Deferred)
 	}
@@ -158,9 +158,9 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 		t.Error("it is said to have been unhealthy")
 	}
 	due := func(unhealthy bool) {
-		stored := s.History.State()
+		stored := s.Store.State()
 		stored.Deferred[0].Until, stored.Deferred[0].Unhealthy = time.Now().Add(-2*time.Second), unhealthy
-		if err := s.History.Save(stored); err != nil {
+		if err := s.Store.Save(stored); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -171,7 +171,7 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 	s.sync(lifecycle.Unchanged)
 	order(time.Now().Add(2 * time.Second)) // it is ordered once more
 	s.sync(lifecycle.Confirmed)
-	if got := s.History.State().Confirmed.Digest; got != first {
+	if got := s.Store.State().Confirmed.Digest; got != first {
 		t.Errorf("the node runs %s", got)
 	}
 }
@@ -181,14 +181,14 @@ func TestANodeWhoseRollbackCannotBeginStillListensToGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.node.answers = func(context.Context, render.Manifests) error { return errors.New("the kubelet does not answer") }
 	s.hold(at(first))
 	s.push("etcd:3")
 	s.sync(lifecycle.Refused)
-	if last := s.History.LastSync(); last.Wanted.Subject != "etcd:3" || !strings.Contains(last.Error, "the kubelet does not answer") {
+	if last := s.Store.LastSync(); last.Wanted.Subject != "etcd:3" || !strings.Contains(last.Error, "the kubelet does not answer") {
 		t.Errorf("%+v", last)
 	}
 	if log := s.sync(lifecycle.Refused); log != "" {

@@ -41,7 +41,7 @@ func TestAnUrgentCommitPassesAWindowIfItsFleetFileAllowsIt(t *testing.T) {
 			s.git(s.tree, "commit", "-q", "--allow-empty", "-m", c.message)
 			s.git(s.tree, "push", "-q", "origin", "HEAD:main")
 			s.sync(c.want)
-			last := s.History.LastSync()
+			last := s.Store.LastSync()
 			if waits := last.Waits; (waits != nil) != (c.want == lifecycle.Held) || waits != nil && (waits.For != rollout.ForWindow || time.Until(waits.Until) < 4*time.Hour) {
 				t.Errorf("it waits for %+v", waits)
 			}
@@ -65,7 +65,7 @@ func TestAWindowIsNotMissedForAGitServerThatIsDownAsItOpens(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			s.Run(ctx, agent.Pace{Schedule: cron.Every(24 * time.Hour)}, nil)
+			s.Run(ctx, agent.PollSchedule{Schedule: cron.Every(24 * time.Hour)}, nil)
 		}()
 		time.Sleep(4 * time.Hour)
 		if s.image() != "etcd:1" {

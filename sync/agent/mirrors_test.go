@@ -29,7 +29,7 @@ func TestARollbackDoesNotWaitForMirrorPods(t *testing.T) {
 	s, stopped := newSite(t), false
 	s.Rollout.Node = updating{s.Rollout.Node}
 	s.Rollout.Mirrors = slowMirrors{meanwhile: func(ctx context.Context) {
-		s.Steer()
+		s.Requests.RecheckHolds()
 		stopped = ctx.Err() != nil
 	}}
 	s.push("etcd:1")

@@ -19,15 +19,15 @@ import (
 func TestARollbackDoesNotWaitForAHealthCheck(t *testing.T) {
 	for name, meanwhile := range map[string]func(*site){
 		"drift is healed in a sync":          func(s *site) { s.remove() },
-		"drift is healed between two syncs":  func(s *site) { s.remove(); s.Heal(t.Context()) }, //nolint:errcheck // it is let go
+		"drift is healed between two syncs":  func(s *site) { s.remove(); s.Reconcile(t.Context(), agent.TriggerDrift) },
 		"a fix has replaced a failed change": func(s *site) { s.push("etcd:bad") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
-			s.RollbackPoll = 20 * time.Millisecond
+			s.RollbackPollInterval = 20 * time.Millisecond
 			s.push("etcd:1")
 			s.sync(lifecycle.Confirmed)
-			first := s.History.State().Confirmed.Digest
+			first := s.Store.State().Confirmed.Digest
 			s.push("etcd:2")
 			s.sync(lifecycle.Confirmed)
 			var ordered time.Time
@@ -42,7 +42,7 @@ func TestARollbackDoesNotWaitForAHealthCheck(t *testing.T) {
 				case ordered.IsZero():
 					ordered = time.Now()
 					s.hold(at(first))
-					s.Steer()
+					s.Requests.RecheckHolds()
 				}
 				select {
 				case <-ctx.Done():
@@ -68,15 +68,15 @@ func TestARollbackIsDoneWhateverClockPutItsRevisionOff(t *testing.T) {
 	s.judge = unhealthy
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
-	second := s.History.State().InProgress.To.Digest
+	second := s.Store.State().InProgress.To.Digest
 	s.judge = func(health.Want) error { return nil }
 	s.sync(lifecycle.RolledBack)
 	s.push("etcd:1")
 	s.sync(lifecycle.Unchanged)
-	stored := s.History.State()
+	stored := s.Store.State()
 	stored.Deferred[0].RejectedAt = time.Now().Add(time.Hour)
 	stored.Deferred[0].Until = time.Now().Add(2 * time.Hour)
-	if err := s.History.Save(stored); err != nil {
+	if err := s.Store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	s.hold(func(h *state.Holds) {
@@ -93,19 +93,19 @@ func TestARollbackFurtherBackLeavesABadRevisionBlocked(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.judge = func(want health.Want) error {
 		if s.Rollout.Failing() != nil && image(want) == "etcd:2" {
 			s.hold(at(first))
-			s.Steer()
+			s.Requests.RecheckHolds()
 		}
 		return unhealthyWith("etcd:bad")(want)
 	}
 	s.push("etcd:bad")
 	s.sync(lifecycle.Confirmed)
-	if stored := s.History.State(); s.image() != "etcd:1" || len(stored.Rejected) != 1 {
+	if stored := s.Store.State(); s.image() != "etcd:1" || len(stored.Rejected) != 1 {
 		t.Errorf("it runs %s, and blocked are %+v", s.image(), stored.Rejected)
 	}
 }
@@ -113,10 +113,10 @@ func TestARollbackFurtherBackLeavesABadRevisionBlocked(t *testing.T) {
 // It may lead to a revision that is no better, which the operator knows and perch would find out in minutes.
 func TestARollbackFurtherBackDoesNotWaitForTheOneInProgress(t *testing.T) {
 	s := newSite(t)
-	s.RollbackPoll = 20 * time.Millisecond
+	s.RollbackPollInterval = 20 * time.Millisecond
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	ordered := false
@@ -130,7 +130,7 @@ func TestARollbackFurtherBackDoesNotWaitForTheOneInProgress(t *testing.T) {
 			ordered = true
 			s.hold(at(first))
 			<-ctx.Done() // the way back is let go for it before the agent hears of it
-			s.Steer()
+			s.Requests.RecheckHolds()
 		}
 		select {
 		case <-ctx.Done():
@@ -141,7 +141,7 @@ func TestARollbackFurtherBackDoesNotWaitForTheOneInProgress(t *testing.T) {
 	}
 	s.push("etcd:bad")
 	s.sync(lifecycle.Confirmed)
-	stored := s.History.State()
+	stored := s.Store.State()
 	if s.image() != "etcd:1" || len(stored.Deferred) != 0 || len(stored.Rejected) != 1 || !stored.Rejected[0].Until.IsZero() {
 		t.Errorf("it runs %s, blocks %+v and backs off from %+v", s.image(), stored.Rejected, stored.Deferred)
 	}
@@ -150,7 +150,7 @@ func TestARollbackFurtherBackDoesNotWaitForTheOneInProgress(t *testing.T) {
 // What the node backs off from it tries at once if an operator says so, and does not go another way before that.
 func TestARollbackToWhatTheNodeBacksOffFromReplacesAChange(t *testing.T) {
 	s := newSite(t)
-	s.RollbackPoll = 20 * time.Millisecond
+	s.RollbackPollInterval = 20 * time.Millisecond
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	var seen []string
@@ -162,9 +162,9 @@ func TestARollbackToWhatTheNodeBacksOffFromReplacesAChange(t *testing.T) {
 		case image(want) == "etcd:1":
 			s.push("etcd:fixed")
 		case image(want) == "etcd:fixed":
-			second := s.History.State().Deferred[0].Digest
+			second := s.Store.State().Deferred[0].Digest
 			s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: second, Since: time.Now().Add(time.Second)} })
-			s.Steer()
+			s.Requests.RecheckHolds()
 		default:
 			return nil
 		}
@@ -187,12 +187,12 @@ func TestARollbackThatIsOrderedTwiceTakesNoDetour(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:3")
 	orders := 0
-	order := func() { orders++; s.hold(at(first)); s.Steer() }
+	order := func() { orders++; s.hold(at(first)); s.Requests.RecheckHolds() }
 	var seen []string
 	s.node.wait = func(ctx context.Context, want health.Want) error {
 		seen = append(seen, image(want))
@@ -219,7 +219,7 @@ func TestARollbackThatIsReleasedMeanwhileIsNotBegun(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.node.pull = func(context.Context, render.Manifests) error { s.hold(release); return nil }
@@ -230,7 +230,7 @@ func TestARollbackThatIsReleasedMeanwhileIsNotBegun(t *testing.T) {
 	s.node.wait = func(ctx context.Context, want health.Want) error {
 		if orders++; orders == 1 { // while the change to it is in progress
 			s.hold(at(first))
-			s.Steer()
+			s.Requests.RecheckHolds()
 			<-ctx.Done()
 		}
 		return context.Cause(ctx)
@@ -257,16 +257,16 @@ func TestWhatARollbackHasWaitedForIsForgottenOnceItIsReleased(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.hold(func(h *state.Holds) {
 		h.Node, h.Pods = &state.Hold{Revision: first}, map[string]state.Hold{"kube-system/etcd": {}}
 	})
 	s.push("etcd:3")
-	s.Source = asked{s.Source, func() { s.hold(release) }}
+	s.Poller.Source = asked{s.Poller.Source, func() { s.hold(release) }}
 	s.sync(lifecycle.Confirmed)
-	if last := s.History.LastSync(); last.Error != "" || last.Waits != nil {
+	if last := s.Store.LastSync(); last.Error != "" || last.Waits != nil {
 		t.Errorf("it says %+v", last)
 	}
 }
@@ -276,15 +276,15 @@ func TestARefusedRollbackDoesNotWaitForGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.node.pull = func(context.Context, render.Manifests) error { return errors.New("the registry is down") }
 	s.hold(at(first))
-	s.Steer()
+	s.Requests.RecheckHolds()
 	for _, polled := range []string{"", "unchanged"} { // the next sync polls as ever
 		s.sync(lifecycle.Refused)
-		if last := s.History.LastSync(); last.Polled != polled || !strings.Contains(last.Error, "the registry is down") {
+		if last := s.Store.LastSync(); last.Polled != polled || !strings.Contains(last.Error, "the registry is down") {
 			t.Errorf("polled %q, want %q: %s", last.Polled, polled, last.Error)
 		}
 	}

@@ -18,8 +18,8 @@ func TestWhatWaitsForATimeIsOverdueThen(t *testing.T) {
 		"its time is to come":   {&state.Waits{Until: time.Now().Add(time.Minute)}, false},
 		"its time has come":     {&state.Waits{Until: time.Now().Add(-time.Second)}, true},
 	} {
-		a := &Agent{last: state.LastSync{Waits: c.waits}}
-		if got := a.overdue(); got != c.want {
+		a := &Agent{record: syncRecord{last: state.LastSync{Waits: c.waits}}}
+		if got := a.hasWaitExpired(); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
@@ -47,8 +47,8 @@ func TestABackOffIsOverOnceItsTimeHasCome(t *testing.T) {
 		if err := store.Save(state.State{Deferred: state.Rejections{{Origin: state.Origin{Digest: c.digest}, RejectedAt: synced, Until: c.until}}}); err != nil {
 			t.Fatal(err)
 		}
-		a := &Agent{History: store, last: state.LastSync{Time: synced, Wanted: &wanted}}
-		if got := a.overdue(); got != c.want {
+		a := &Agent{Store: store, record: syncRecord{last: state.LastSync{Time: synced, Wanted: &wanted}}}
+		if got := a.hasWaitExpired(); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
@@ -56,13 +56,8 @@ func TestABackOffIsOverOnceItsTimeHasCome(t *testing.T) {
 
 // A node whose clock was years ahead when it last saw a commit notices all the same that no more come.
 func TestAClockThatWasAheadDoesNotKeepTheAlarmQuiet(t *testing.T) {
-	store, err := state.Open(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer store.Close() //nolint:errcheck // nothing of it is used any more
-	a := &Agent{History: store, last: state.LastSync{Verified: time.Now().AddDate(4, 0, 0)}}
-	if at := a.verified(); time.Until(at) > 0 {
+	ahead := state.LastSync{Verified: time.Now().AddDate(4, 0, 0)}
+	if at := lastVerifiedAt(ahead, ahead); time.Until(at) > 0 {
 		t.Errorf("a commit was last seen in the future, at %s", at)
 	}
 }

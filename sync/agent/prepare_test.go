@@ -21,13 +21,13 @@ func TestWhatThisMachineCouldNotRenderIsRenderedWhenSomebodyAsks(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
-	s.Render = func(context.Context, fs.FS, []string, string) (render.Manifests, error) {
+	s.Poller.Render = func(context.Context, fs.FS, []string, string) (render.Manifests, error) {
 		return nil, fmt.Errorf("kustomize did not end: %w", context.DeadlineExceeded)
 	}
-	if log := s.sync(lifecycle.Failed); strings.Contains(log, "push a fix") || !strings.Contains(log, "it is tried again after 10m, or at once by `perch sync`") {
+	if log := s.sync(lifecycle.Failed); strings.Contains(log, "push a fix") || !strings.Contains(log, "rendering is retried after 10m, or immediately by `perch sync`") {
 		t.Errorf("it says %s", log)
 	}
-	s.Render = nil
+	s.Poller.Render = nil
 	s.sync(lifecycle.Failed) // it may have been the commit after all
 	asked := make(chan struct{}, 1)
 	asked <- struct{}{}
@@ -35,7 +35,7 @@ func TestWhatThisMachineCouldNotRenderIsRenderedWhenSomebodyAsks(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		s.Run(ctx, agent.Pace{Schedule: cron.Every(time.Hour)}, asked)
+		s.Run(ctx, agent.PollSchedule{Schedule: cron.Every(time.Hour)}, asked)
 	}()
 	s.soon("it runs what was rendered anew", func() bool { return s.image() == "etcd:2" })
 	stop()

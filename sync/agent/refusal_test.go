@@ -43,8 +43,8 @@ func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
 		{"it is being rolled back", "", "", lifecycle.RolledBack, errors.New("was rolled back"), "c", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a := &Agent{last: state.LastSync{Commit: c.named, Newest: &state.Newest{Commit: "c", Unusable: c.unusable}}}
-			got := a.refusal(c.outcome, c.err)
+			last := state.LastSync{Commit: c.named, Newest: &state.Newest{Commit: "c", Unusable: c.unusable}}
+			got := refusalOfSync(Result{Outcome: c.outcome, Err: c.err}, last)
 			if got == nil && c.reason == "" {
 				return
 			}

@@ -18,12 +18,12 @@ import (
 
 // startsLate has a new agent run that polls Git for the first time after an hour, or nearly.
 func (s *site) startsLate() {
-	again := &agent.Agent{Node: s.Node, Source: s.Source, History: s.History, Log: s.Log, Rollout: s.Rollout}
+	again := &agent.Agent{Poller: &agent.Poller{Node: s.Poller.Node, Source: s.Poller.Source, Store: s.Store, Log: s.Log, ManifestDir: s.dir}, Store: s.Store, Log: s.Log, Rollout: s.Rollout}
 	ctx, cancel := context.WithCancel(s.t.Context())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		again.Run(ctx, agent.Pace{Schedule: cron.Every(time.Hour), Jitter: 1000 * time.Hour}, nil)
+		again.Run(ctx, agent.PollSchedule{Schedule: cron.Every(time.Hour), Jitter: 1000 * time.Hour}, nil)
 	}()
 	s.t.Cleanup(func() { cancel(); <-ended })
 }
@@ -33,7 +33,7 @@ func TestWhatADeadAgentWasDoingIsNotShownForLong(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	if err := s.History.SaveProgress(state.Progress{Step: "pulling image etcd:2", Since: time.Now()}); err != nil {
+	if err := s.Store.SaveProgress(state.Progress{Step: "pulling image etcd:2", Since: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
 	s.startsLate()
@@ -45,7 +45,7 @@ func TestARollbackThatWasOrderedWhileNoAgentRanDoesNotWaitForThePoll(t *testing.
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.hold(at(first))
@@ -58,7 +58,7 @@ func TestARollbackThatFailsIsNotTriedAtEachSyncSinceAClockWasAhead(t *testing.T)
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	tries := 0
@@ -83,7 +83,7 @@ func TestARetryIsAlsoAboutTheRevisionThatANodeIsHeldAt(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.judge = func(want health.Want) error {
@@ -94,9 +94,9 @@ func TestARetryIsAlsoAboutTheRevisionThatANodeIsHeldAt(t *testing.T) {
 	}
 	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: first, Since: time.Now().Add(-time.Second)} })
 	s.sync(lifecycle.RolledBack)
-	stored := s.History.State()
+	stored := s.Store.State()
 	stored.Deferred[0].Unhealthy = true // as where Pods were unhealthy before
-	if err := s.History.Save(stored); err != nil {
+	if err := s.Store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	s.judge = func(health.Want) error { return nil }
@@ -129,7 +129,7 @@ func TestThatTheFolderIsNotThereAfterABootIsSaidOnce(t *testing.T) {
 	if log := s.sync(lifecycle.Failed); strings.Count(log, "create the folder or mount it") != 1 {
 		t.Errorf("it logs %s", log)
 	}
-	if said := s.History.LastSync().Error; strings.Count(said, "create the folder or mount it") != 1 {
+	if said := s.Store.LastSync().Error; strings.Count(said, "create the folder or mount it") != 1 {
 		t.Errorf("it says %s", said)
 	}
 	if err := os.Rename(s.dir+".away", s.dir); err != nil {
@@ -146,11 +146,11 @@ func TestAnAgentThatIsStoppedAfterAChangeLeavesThatItIsDone(t *testing.T) {
 	s := newSite(t)
 	s.stopInAChange()
 	ctx, stop := context.WithCancel(t.Context())
-	s.Source = stopping{s.Source, stop}
+	s.Poller.Source = stopping{s.Poller.Source, stop}
 	if outcome, err := s.Sync(ctx); outcome != lifecycle.Confirmed {
 		t.Error(outcome, err)
 	}
-	if last := s.History.LastSync(); last.Outcome != lifecycle.Confirmed || last.Error != "" {
+	if last := s.Store.LastSync(); last.Outcome != lifecycle.Confirmed || last.Error != "" {
 		t.Errorf("status says %s: %s", last.Outcome, last.Error)
 	}
 }

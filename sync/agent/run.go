@@ -5,105 +5,171 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Run syncs at its start, on the schedule, and on request, until the context ends. In between it undoes edits by hand in staticPodPath. Errors are
-// logged and recorded; none of them ends it.
-func (a *Agent) Run(ctx context.Context, pace Pace, asked <-chan struct{}) {
-	folder := a.watchFolder(ctx)
-	defer folder.stop()
-	a.History.SaveProgress(state.Progress{}) //nolint:errcheck // of an agent that was killed; the end of the next sync says so
-	a.publish(nil)
-	// A heal before the first poll updates the recorded sync.
-	a.last = a.History.LastSync()
-	stored, ordered := a.History.State(), a.heldAt()
-	if stored.InProgress == nil && stored.Confirmed != nil && (ordered == "" || ordered == stored.Confirmed.Digest) { // else a change is unfinished, or an operator is waiting
-		a.healNow(ctx)
-		a.settle(ctx) // the previous process may have left a slot that others wait for
-		a.wait(ctx, time.Now().Add(pace.jitter()), asked, folder.changed)
-	}
-	for ctx.Err() == nil {
-		a.Sync(ctx)   //nolint:errcheck // it has reported its error
-		folder.keep() // it may have been mounted, or made anew
-		a.wait(ctx, pace.next(time.Now(), a.unanswered), asked, folder.changed)
+const (
+	// housekeepingInterval is the longest time that the agent sleeps. Maintenance windows and backoffs end at a
+	// wall-clock time, and a timer does not notice when the clock is set forward.
+	housekeepingInterval = time.Minute
+	// minRequeueDelay keeps an overdue task from causing a busy loop.
+	minRequeueDelay = 100 * time.Millisecond
+)
+
+// Run reconciles the node until ctx is done: at startup, on the schedule, on request, when a result asks for a requeue,
+// and when the manifest directory changes. Errors are logged and recorded, and none of them ends the loop.
+func (a *Agent) Run(ctx context.Context, schedule PollSchedule, syncRequests <-chan struct{}) {
+	watcher := a.watchManifestDir(ctx)
+	defer watcher.stop()
+	events := &eventQueue{syncRequests: syncRequests, dirChanges: watcher.changed}
+	a.startUp(ctx, events, &schedule)
+	for {
+		trigger, ok := a.nextTrigger(ctx, events)
+		if !ok {
+			return
+		}
+		events.requeue(a.Reconcile(ctx, trigger).RequeueAfter)
+		if trigger == TriggerPoll {
+			watcher.renew() // The directory may have been mounted or recreated.
+			events.schedulePoll(schedule.next(time.Now(), a.record.fetch.isUnreachable))
+		}
 	}
 }
 
-// wait returns when it is time to poll Git.
-func (a *Agent) wait(ctx context.Context, next time.Time, asked, changed <-chan struct{}) {
-	longest := time.Until(next)
-	for {
-		left := time.Until(next)
-		if left <= 0 || left > longest { // the latter: the clock was put back, so the next time has to be computed again
-			return
+// startUp schedules the first poll. An idle node repairs drift at once and polls after a random delay, which spreads
+// the polls of a fleet. An unfinished change or a pinned revision does not wait.
+func (a *Agent) startUp(ctx context.Context, events *eventQueue, schedule *PollSchedule) {
+	a.clearProgress()
+	a.publishStatus(nil)
+	a.record.last = a.Store.LastSync()
+	stored := a.Store.State()
+	if stored.InProgress != nil || stored.Confirmed == nil || isPinPending(stored, a.Store.Holds()) {
+		return
+	}
+	events.requeue(a.Reconcile(ctx, TriggerDrift).RequeueAfter)
+	a.reportToFleet(ctx) // The previous process may have left a slot that other nodes are waiting for.
+	events.schedulePoll(time.Now().Add(schedule.jitter()))
+}
+
+// eventQueue holds the events and deadlines that trigger a reconciliation.
+type eventQueue struct {
+	syncRequests <-chan struct{}
+	dirChanges   <-chan struct{}
+
+	pollAt    time.Time
+	pollDelay time.Duration // pollDelay was the time until pollAt when the poll was scheduled.
+	requeueAt time.Time     // requeueAt is zero if no requeue is pending.
+}
+
+func (q *eventQueue) schedulePoll(at time.Time) {
+	q.pollAt = at
+	q.pollDelay = time.Until(at)
+}
+
+// isPollDue reports whether it is time to poll. It is also true if the clock was set back, because the next poll then
+// has to be scheduled again.
+func (q *eventQueue) isPollDue() bool {
+	remaining := time.Until(q.pollAt)
+	return remaining <= 0 || remaining > q.pollDelay
+}
+
+func (q *eventQueue) requeue(after time.Duration) {
+	q.requeueAt = time.Time{}
+	if after > 0 {
+		q.requeueAt = time.Now().Add(after)
+	}
+}
+
+// nextTrigger waits for the next reason to reconcile, and does the periodic tasks meanwhile. It returns false once ctx
+// is done.
+func (a *Agent) nextTrigger(ctx context.Context, events *eventQueue) (Trigger, bool) {
+	for ctx.Err() == nil {
+		if events.isPollDue() {
+			return TriggerPoll, true
 		}
-		a.alive(0)
-		a.standIn(ctx)
-		if len(asked) > 0 { // select would choose by chance, and the sync looks at the folder, too
-			changed = nil
+		untilPoll := time.Until(events.pollAt)
+		a.feedWatchdog(0)
+		a.checkStandIns(ctx)
+		dirChanges := events.dirChanges
+		if len(events.syncRequests) > 0 { // A sync also repairs drift, and select would choose at random.
+			dirChanges = nil
 		}
 		select {
 		case <-ctx.Done():
-			return
-		case <-asked:
-			if ctx.Err() != nil { // both were ready, and select has chosen at random
-				return
+		case <-events.syncRequests:
+			if ctx.Err() == nil {
+				a.Poller.Invalidate()
+				a.Log.Info("sync requested")
+				return TriggerPoll, true
 			}
-			a.Source.AskAnew()
-			if !a.prepared.until.IsZero() {
-				a.prepared = prepared{}
-			}
-			a.Log.Info("syncing now, as asked")
-			return
-		case <-changed:
-			a.healNow(ctx)
-		case <-time.After(min(left, time.Minute, a.untilAgain())): // a timer does not see that the clock is put forward
-			if a.Rollout.Due() || len(a.toRetry()) > 0 {
-				return // a schedule of once a day is for new commits
-			}
-			a.Rollout.ObservePeers(ctx)
-			a.askAgain(ctx)
-			a.renewMirrors(ctx)
-			if len(a.drift.seen) > 0 && !a.ReportDrift && time.Now().After(a.drift.again) {
-				a.healNow(ctx)
+		case <-dirChanges:
+			return TriggerDrift, true
+		case <-time.After(min(untilPoll, timeUntilFirst(events.requeueAt, a.nextFleetReport, a.nextStandInCheck))):
+			if trigger, ok := a.runHousekeeping(ctx, events); ok {
+				return trigger, true
 			}
 		}
 	}
+	return 0, false
 }
 
-// renewMirrors may take half a minute. `perch rollback` interrupts it.
-func (a *Agent) renewMirrors(ctx context.Context) {
-	ctx, cancel := context.WithCancelCause(ctx)
+// runHousekeeping does the periodic tasks, and returns a trigger if one of them needs a reconciliation.
+func (a *Agent) runHousekeeping(ctx context.Context, events *eventQueue) (Trigger, bool) {
+	if a.Rollout.Due() || len(a.pendingRetries()) > 0 {
+		return TriggerPoll, true // These must not wait for the schedule, which may poll only once a day.
+	}
+	a.Rollout.ObservePeers(ctx)
+	if isDue(events.requeueAt) || a.hasWaitExpired() {
+		return TriggerRequeue, true
+	}
+	if isDue(a.nextFleetReport) {
+		a.reportToFleet(ctx)
+	}
+	a.renewMirrorPods(ctx)
+	return TriggerDrift, !a.ReportDrift && a.drift.isRepairDue()
+}
+
+// requeueAfter returns the delay until the target should be retried, or zero.
+func (a *Agent) requeueAfter() time.Duration {
+	if a.fix.isPending {
+		return minRequeueDelay
+	}
+	if waits := a.record.last.Waits; waits != nil && !waits.Again.IsZero() {
+		return max(time.Until(waits.Again), minRequeueDelay)
+	}
+	return 0
+}
+
+// hasWaitExpired reports whether the maintenance window of the desired revision has opened, or its backoff has ended,
+// since the last sync.
+func (a *Agent) hasWaitExpired() bool {
+	last := a.record.last
+	if last.Waits != nil && !last.Waits.Until.IsZero() && time.Now().After(last.Waits.Until) {
+		return true
+	}
+	return last.Wanted != nil && slices.ContainsFunc(a.Store.State().Deferred, func(r state.Rejection) bool {
+		return r.Digest == last.Wanted.Digest && last.Time.Before(r.Until) && isDue(r.Until)
+	})
+}
+
+// renewMirrorPods recreates outdated mirror Pods. That can take half a minute, so `perch rollback` interrupts it.
+func (a *Agent) renewMirrorPods(ctx context.Context) {
+	ctx, cancel := a.Requests.withCancel(ctx)
 	defer cancel(nil)
-	a.steering.setCancel(cancel)
 	a.Rollout.RenewMirrors(ctx)
 }
 
-// healNow undoes edits between two syncs, and updates the record of the last sync. A heal that succeeds or waits does not hide that the poll has failed,
-// or that a commit is refused or waits.
-func (a *Agent) healNow(ctx context.Context) {
-	outcome, err := a.Heal(ctx)
-	// Some warnings are about the newest commit. Until this process has rendered one, it keeps the recorded warnings.
-	warningsChanged := a.prepared.revision.Commit != "" && a.updateWarnings(ctx)
-	if outcome == lifecycle.Unchanged && slices.Equal(a.last.Drift, a.drift.seen) && !warningsChanged {
-		return
-	}
-	a.last.Drift = a.drift.seen
-	var synced *state.LastSync
-	if outcome != lifecycle.Unchanged && outcome != lifecycle.Interrupted {
-		a.reportDegraded(outcome, err)
-		if outcome != lifecycle.Confirmed && outcome != lifecycle.Held || a.last.Polled != "failed" && a.last.Refused == nil && a.last.Waits == nil {
-			a.last.Time, a.last.Outcome, a.last.Error, a.last.Polled = now(), outcome, text(err), ""
-			synced = new(a.last)
+// isDue reports whether a deadline is set and has been reached.
+func isDue(deadline time.Time) bool { return !deadline.IsZero() && !time.Now().Before(deadline) }
+
+// timeUntilFirst returns the time until the first deadline that is set, between minRequeueDelay and
+// housekeepingInterval.
+func timeUntilFirst(deadlines ...time.Time) time.Duration {
+	delay := housekeepingInterval
+	for _, deadline := range deadlines {
+		if !deadline.IsZero() {
+			delay = min(delay, time.Until(deadline))
 		}
 	}
-	a.record()
-	a.publish(synced)
-	if outcome == lifecycle.Degraded { // other nodes have to know now: the next sync may be a day away
-		a.settle(ctx)
-	}
+	return max(delay, minRequeueDelay)
 }
-
-func now() time.Time { return time.Now().UTC().Truncate(time.Second) }

@@ -12,8 +12,9 @@ func TestARequestComesBeforeAHeal(t *testing.T) {
 		asked, changed := make(chan struct{}, 1), make(chan struct{}, 1)
 		asked <- struct{}{}
 		changed <- struct{}{}
-		a.wait(t.Context(), time.Now().Add(time.Hour), asked, changed)
-		if len(asked) != 0 || len(changed) != 1 {
+		events := &eventQueue{syncRequests: asked, dirChanges: changed}
+		events.schedulePoll(time.Now().Add(time.Hour))
+		if trigger, _ := a.nextTrigger(t.Context(), events); trigger != TriggerPoll || len(asked) != 0 || len(changed) != 1 {
 			t.Fatalf("%d requests and %d changes of the folder are left", len(asked), len(changed))
 		}
 	}

@@ -66,7 +66,7 @@ func (s *sealed) refused() string {
 	if s.file("etcd.yaml") != before {
 		s.t.Error("the Pod was changed all the same")
 	}
-	last := s.History.LastSync()
+	last := s.Store.LastSync()
 	if last.Refused == nil || last.Refused.Reason != state.ReasonSecret {
 		s.t.Errorf("it is refused for %+v", last.Refused)
 	}
@@ -203,7 +203,7 @@ func TestANewRecipientRestartsNothingAndIsKept(t *testing.T) {
 // wantWarning checks that the status has a warning of a kind that contains all parts.
 func (s *sealed) wantWarning(kind state.WarningKind, parts ...string) {
 	s.t.Helper()
-	warnings := s.History.LastSync().Warnings
+	warnings := s.Store.LastSync().Warnings
 	for _, warning := range warnings {
 		isLacking := func(part string) bool { return !strings.Contains(warning.Message, part) }
 		if warning.Kind == kind && !slices.ContainsFunc(parts, isLacking) {
@@ -215,7 +215,7 @@ func (s *sealed) wantWarning(kind state.WarningKind, parts ...string) {
 
 func (s *sealed) wantWarningCount(want int) {
 	s.t.Helper()
-	if warnings := s.History.LastSync().Warnings; len(warnings) != want {
+	if warnings := s.Store.LastSync().Warnings; len(warnings) != want {
 		s.t.Errorf("warnings = %q, want %d", warnings, want)
 	}
 }
@@ -238,7 +238,8 @@ func TestSecrets_WarnsWhenUpdatekeysDropsTheNode(t *testing.T) {
 	second += strings.Index(text[second:], "        - enc:")
 	s.push("etcd:3.6.1", text[:second]+text[strings.Index(text, "    encrypted_regex"):])
 
-	next, err := s.Prepare(t.Context())
+	polled := s.Poller.Poll(t.Context())
+	next, err := polled.Revision, polled.Err
 	if err != nil {
 		t.Fatal(err)
 	}

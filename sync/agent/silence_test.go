@@ -20,17 +20,17 @@ func TestAServerThatStopsAnsweringDoesNotEndTheAlarm(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.Alarms = agent.Alarms{Age: time.Nanosecond, Unverified: time.Hour}
-	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "is somebody holding back newer ones") {
+	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "newer commits may be withheld") {
 		t.Errorf("log: %s", log)
 	}
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
-	if log := s.sync(lifecycle.Failed); strings.Contains(log, "commits come in again") {
+	if log := s.sync(lifecycle.Failed); strings.Contains(log, "the source is up to date again") {
 		t.Errorf("nothing came in: %s", log)
 	}
 	// Nor does it if the agent starts anew meanwhile.
-	s.Agent = &agent.Agent{Node: s.Node, Source: s.Source, History: s.History, Log: s.Log, Rollout: s.Rollout, Alarms: s.Alarms}
+	s.Agent = &agent.Agent{Poller: &agent.Poller{Node: s.Poller.Node, Source: s.Poller.Source, Store: s.Store, Log: s.Log, ManifestDir: s.dir}, Store: s.Store, Log: s.Log, Rollout: s.Rollout, Settings: s.Settings}
 	s.sync(lifecycle.Failed)
-	if alarm := s.History.LastSync().Alarm; !strings.Contains(alarm, "is somebody holding back newer ones") {
+	if alarm := s.Store.LastSync().Alarm; !strings.Contains(alarm, "newer commits may be withheld") {
 		t.Errorf("the alarm after a restart is %q", alarm)
 	}
 }
@@ -46,12 +46,12 @@ func TestHealingAtTheStartKeepsWhenACommitWasVerified(t *testing.T) {
 	}
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
 	// The agent starts anew, and somebody changes a manifest before its first poll of Git.
-	again := &agent.Agent{Node: s.Node, Source: s.Source, History: s.History, Log: s.Log, Rollout: s.Rollout}
+	again := &agent.Agent{Poller: &agent.Poller{Node: s.Poller.Node, Source: s.Poller.Source, Store: s.Store, Log: s.Log, ManifestDir: s.dir}, Store: s.Store, Log: s.Log, Rollout: s.Rollout}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		again.Run(ctx, agent.Pace{Schedule: cron.Every(time.Hour), Jitter: time.Hour}, nil)
+		again.Run(ctx, agent.PollSchedule{Schedule: cron.Every(time.Hour), Jitter: time.Hour}, nil)
 	}()
 	time.Sleep(500 * time.Millisecond)
 	if err := os.Remove(filepath.Join(s.dir, "etcd.yaml")); err != nil {
@@ -84,7 +84,7 @@ func TestALaggingMirrorIsNoAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Source = source
+	s.Poller.Source = source
 	seen := s.published()
 	if err := os.Rename(s.bare, s.bare+".gone"); err != nil {
 		t.Fatal(err)

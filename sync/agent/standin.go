@@ -11,54 +11,66 @@ import (
 // standInInterval is how often stand-ins are checked.
 const standInInterval = 10 * time.Second
 
-// standIn starts and stops stand-ins, if a check is due. On a node without any it does nothing.
-func (a *Agent) standIn(ctx context.Context) {
-	if time.Now().Before(a.standsIn) || ctx.Err() != nil {
-		return
+// checkStandIns starts and stops stand-ins if a check is due. It returns the time of the next check, which is zero on
+// a node without stand-ins.
+func (a *Agent) checkStandIns(ctx context.Context) time.Time {
+	if time.Now().Before(a.nextStandInCheck) || ctx.Err() != nil {
+		return a.nextStandInCheck
 	}
-	now, last := a.Rollout.StandIn(ctx), a.History.LastSync()
-	a.standsIn = time.Time{}
-	if len(now) > 0 {
-		a.standsIn = time.Now().Add(standInInterval)
+	standIns := a.Rollout.StandIn(ctx)
+	a.nextStandInCheck = time.Time{}
+	if len(standIns) > 0 {
+		a.nextStandInCheck = time.Now().Add(standInInterval)
 	}
-	if ctx.Err() != nil || slices.Equal(now, last.StandIns) {
-		return
+	if ctx.Err() == nil {
+		a.recordStandIns(standIns)
 	}
-	for _, s := range now {
-		known := func(before state.StandIn) bool {
-			return before.Pod == s.Pod && wording(before.Problem) == wording(s.Problem)
-		}
-		if s.Problem != "" && !slices.ContainsFunc(last.StandIns, known) {
-			a.Log.WithField("pod", s.Pod).Warn("a stand-in may not be there when it is needed: " + s.Problem)
-		}
-	}
-	last.StandIns = now
-	a.History.SaveLastSync(last) //nolint:errcheck // the end of the next sync says so
-	a.publish(nil)
+	return a.nextStandInCheck
 }
 
-// besideStandIns keeps checking stand-ins during a poll: Git may be down together with the API server.
-func (a *Agent) besideStandIns(ctx context.Context, ask func()) {
-	a.standIn(ctx)
-	over := time.Now().Add(a.LongestPoll)
-	a.alive(a.LongestPoll)
-	if a.standsIn.IsZero() {
-		ask()
+// recordStandIns saves and publishes the state of the stand-ins if it has changed, and logs new problems.
+func (a *Agent) recordStandIns(standIns []state.StandIn) {
+	last := a.Store.LastSync()
+	if slices.Equal(standIns, last.StandIns) {
+		return
+	}
+	for _, current := range standIns {
+		hasSameProblem := func(previous state.StandIn) bool {
+			return previous.Pod == current.Pod && normalizeMessage(previous.Problem) == normalizeMessage(current.Problem)
+		}
+		if current.Problem != "" && !slices.ContainsFunc(last.StandIns, hasSameProblem) {
+			a.Log.WithField("pod", current.Pod).Warn("stand-in may be unavailable when it is needed: " + current.Problem)
+		}
+	}
+	last.StandIns = standIns
+	a.Store.SaveLastSync(last) //nolint:errcheck // saveRecord reports the error at the end of the next sync.
+	a.publishStatus(nil)
+}
+
+// pollWithStandIns runs poll, and keeps checking the stand-ins meanwhile, because Git may be down together with the
+// API server. On a node with stand-ins, poll runs on another goroutine and must use nothing but the Poller.
+func (a *Agent) pollWithStandIns(ctx context.Context, poll func()) {
+	nextCheck := a.checkStandIns(ctx)
+	deadline := time.Now().Add(a.MaxPollDuration)
+	a.feedWatchdog(a.MaxPollDuration)
+	defer a.feedWatchdog(0)
+	if nextCheck.IsZero() {
+		poll()
 		return
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		ask()
+		poll()
 	}()
 	for {
 		select {
 		case <-done:
 			return
-		case <-time.After(max(time.Until(a.standsIn), time.Second)):
-			a.standIn(ctx)
-			if left := time.Until(over); left > 0 { // a pull of their images has shortened the watchdog's time; restore it
-				a.alive(left)
+		case <-time.After(max(time.Until(nextCheck), time.Second)):
+			nextCheck = a.checkStandIns(ctx)
+			if remaining := time.Until(deadline); remaining > 0 { // An image pull resets the watchdog's timeout.
+				a.feedWatchdog(remaining)
 			}
 		}
 	}

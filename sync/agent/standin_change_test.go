@@ -143,9 +143,9 @@ func TestStandIn_StartsAndStopsDuringAChange(t *testing.T) {
 					t.Fatal(outcome, err)
 				}
 
-				a := &agent.Agent{Source: silentGit{}, Rollout: newRollout(node), History: store, Log: log, Watch: func(ctx context.Context, _ chan<- struct{}) { <-ctx.Done() }}
+				a := &agent.Agent{Poller: &agent.Poller{Source: silentGit{}, Store: store, Log: log}, Rollout: newRollout(node), Store: store, Log: log, Hooks: agent.Hooks{Watch: func(ctx context.Context, _ chan<- struct{}) { <-ctx.Done() }}}
 				ctx, stop := context.WithCancel(t.Context())
-				go a.Run(ctx, agent.Pace{Schedule: cron.Every(30 * time.Second)}, nil)
+				go a.Run(ctx, agent.PollSchedule{Schedule: cron.Every(30 * time.Second)}, nil)
 				time.Sleep(standin.Patience + 11*time.Second)
 				if !node.has("balancer.yaml") {
 					t.Error("the stand-in has not started")

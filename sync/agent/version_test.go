@@ -35,7 +35,7 @@ func TestWhatIsPutBackIsNoDriftAnyMore(t *testing.T) {
 	if log := s.sync(lifecycle.Unchanged); log != "" || len(s.lastSync().Drift) != 1 {
 		t.Errorf("said again: %s; status has %v", log, s.lastSync().Drift)
 	}
-	s.PutBack()
+	s.Requests.ForceDriftRepair()
 	s.sync(lifecycle.Confirmed)
 	if drift := s.lastSync().Drift; len(drift) != 0 || !strings.Contains(s.file("etcd.yaml"), "etcd:3.6.16") {
 		t.Errorf("status has %v, in place is\n%s", drift, s.file("etcd.yaml"))

@@ -65,7 +65,7 @@ func (s twoPodSite) wantFile(pod, want string) {
 // wantDrift checks that the status lists drift for exactly these Pods.
 func (s twoPodSite) wantDrift(pods ...string) {
 	s.t.Helper()
-	drift := s.History.LastSync().Drift
+	drift := s.Store.LastSync().Drift
 	if len(drift) != len(pods) {
 		s.t.Fatalf("drift = %q, want drift of %q", drift, pods)
 	}
@@ -111,7 +111,7 @@ func TestVolumeDrift_SurvivesCommitThatChangesNothing(t *testing.T) {
 			protect(s)
 			s.edit("etcd")
 			s.pushReadme()
-			if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "an edit of mounted files stays") {
+			if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "drift in mounted files is left in place") {
 				t.Errorf("the log does not mention the edit:\n%s", log)
 			}
 			if log := s.sync(lifecycle.Unchanged); log != "" {
@@ -184,7 +184,7 @@ func TestVolumeDrift_ReportEndsWithNewRevision(t *testing.T) {
 
 func TestVolumeDrift_OperatorRollbackRestoresFiles(t *testing.T) {
 	s := newTwoPodSite(t)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.edit("etcd")
 	s.pushPod("etcd", "a:1", "etcd-2") // The edited directory is no longer mounted.
 	s.sync(lifecycle.Confirmed)
@@ -231,16 +231,16 @@ func TestVolumeDrift_PutBack(t *testing.T) {
 	s.sync(lifecycle.Unchanged)
 	s.wantDrift("etcd", "proxy")
 
-	s.PutBack()
+	s.Requests.ForceDriftRepair()
 	s.sync(lifecycle.Held)
 	s.wantFile("proxy", "proxy-1")
 	s.wantFile("etcd", "edited")
-	if got := s.History.LastSync().Error; !strings.Contains(got, "perch release --pod kube-system/etcd") {
+	if got := s.Store.LastSync().Error; !strings.Contains(got, "perch release --pod kube-system/etcd") {
 		t.Errorf("error = %q, want the command that releases the Pod", got)
 	}
 
 	s.release()
-	s.PutBack()
+	s.Requests.ForceDriftRepair()
 	s.sync(lifecycle.Unchanged)
 	s.wantFile("etcd", "etcd-1")
 	s.wantDrift()

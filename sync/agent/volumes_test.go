@@ -130,8 +130,8 @@ func TestFilesChangedByHandArePutRightWithoutARestart(t *testing.T) {
 	}
 	s.ReportDrift = true
 	edit()
-	if s.sync(lifecycle.Unchanged); s.policy() != "mine" || len(s.History.LastSync().Drift) != 1 {
-		t.Errorf("where drift is reported etcd reads %q; the drift is %q", s.policy(), s.History.LastSync().Drift)
+	if s.sync(lifecycle.Unchanged); s.policy() != "mine" || len(s.Store.LastSync().Drift) != 1 {
+		t.Errorf("where drift is reported etcd reads %q; the drift is %q", s.policy(), s.Store.LastSync().Drift)
 	}
 	if err := os.RemoveAll(s.mounted()); err != nil {
 		t.Fatal(err)
@@ -171,7 +171,7 @@ func TestFilesComeBackWithTheirCommitWhereTheStateIsLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { store.Close() }) //nolint:errcheck // the test is over
-	s.History, s.Rollout.History = store, store
+	s.Store, s.Rollout.History = store, store
 	s.forget()
 	if s.sync(lifecycle.Unchanged); s.policy() != "one" {
 		t.Errorf("etcd reads %q", s.policy())

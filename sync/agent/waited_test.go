@@ -47,9 +47,9 @@ func TestThatGitIsAskedOnceMoreMayTakeLong(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	var promised time.Duration
-	s.LongestPoll, s.Alive = time.Hour, func(within time.Duration) { promised = within }
-	s.Source = asked{s.Source, func() {
-		if promised != s.LongestPoll {
+	s.MaxPollDuration, s.Heartbeat = time.Hour, func(within time.Duration) { promised = within }
+	s.Poller.Source = asked{s.Poller.Source, func() {
+		if promised != s.MaxPollDuration {
 			t.Errorf("a look at Git may take %s", promised)
 		}
 	}}
@@ -74,7 +74,7 @@ func (s signed) Fetch(ctx context.Context, after gitsrc.Accepted) (*gitsrc.Commi
 
 func TestWhoSignedACommitIsSaidAlsoWhileThatWaits(t *testing.T) {
 	s := newSite(t)
-	s.Source = signed{s.Source}
+	s.Poller.Source = signed{s.Poller.Source}
 	o := s.others()
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
@@ -91,7 +91,7 @@ func TestWhoSignedACommitIsSaidAlsoWhileThatWaits(t *testing.T) {
 func TestEachFixIsSeenWhileABadCommitIsRolledBack(t *testing.T) {
 	s := newSite(t)
 	o := s.others()
-	s.RollbackPoll = 50 * time.Millisecond
+	s.RollbackPollInterval = 50 * time.Millisecond
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	fixes := []string{"etcd:bad-too", "etcd:fixed"}
@@ -190,11 +190,11 @@ func TestToBeStoppedWhileGitIsAskedIsNoFailure(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	ctx, stop := context.WithCancel(t.Context())
-	s.Source = stopping{s.Source, stop}
+	s.Poller.Source = stopping{s.Poller.Source, stop}
 	if outcome, err := s.Sync(ctx); outcome != lifecycle.Interrupted {
 		t.Error(outcome, err)
 	}
-	if last := s.History.LastSync(); last.Outcome != lifecycle.Confirmed || last.Error != "" {
+	if last := s.Store.LastSync(); last.Outcome != lifecycle.Confirmed || last.Error != "" {
 		t.Errorf("%+v", last)
 	}
 }

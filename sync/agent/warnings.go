@@ -7,32 +7,33 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// updateWarnings puts the node's current warnings into the record of the last sync, and logs those that this process has not logged yet. It reports
-// whether the record has changed.
+// updateWarnings puts the node's current warnings into the record of the last sync, and logs those that this
+// process has not logged yet. It reports whether the record has changed.
 func (a *Agent) updateWarnings(ctx context.Context) bool {
 	if ctx.Err() != nil {
 		return false
 	}
-	var next state.Revision
-	if a.prepared.err == nil {
-		next = a.prepared.revision
+	var desired state.Revision
+	if commit, _ := a.Poller.latest(); commit.Err == nil {
+		desired = commit.Revision
 	}
-	warnings := a.Rollout.Warnings(ctx, next)
+	warnings := a.Rollout.Warnings(ctx, desired)
 	for i, warning := range warnings {
-		// An error within a message may name another temporary file each time. The first message stays, so that it is reported only once.
+		// An error within a message may name another temporary file each time. The first message is kept, so that
+		// the warning is reported only once.
 		isSame := func(known state.Warning) bool {
-			return known.Kind == warning.Kind && wording(known.Message) == wording(warning.Message)
+			return known.Kind == warning.Kind && normalizeMessage(known.Message) == normalizeMessage(warning.Message)
 		}
-		if j := slices.IndexFunc(a.last.Warnings, isSame); j >= 0 && !slices.ContainsFunc(warnings[:i], isSame) {
-			warning = a.last.Warnings[j]
+		if j := slices.IndexFunc(a.record.last.Warnings, isSame); j >= 0 && !slices.ContainsFunc(warnings[:i], isSame) {
+			warning = a.record.last.Warnings[j]
 			warnings[i] = warning
 		}
-		if !slices.Contains(a.loggedWarnings, warning) {
+		if !slices.Contains(a.logged.warnings, warning) {
 			a.Log.WithField("kind", warning.Kind).Warn(warning.Message)
 		}
 	}
-	a.loggedWarnings = warnings
-	changed := !slices.Equal(warnings, a.last.Warnings)
-	a.last.Warnings = warnings
+	a.logged.warnings = warnings
+	changed := !slices.Equal(warnings, a.record.last.Warnings)
+	a.record.last.Warnings = warnings
 	return changed
 }

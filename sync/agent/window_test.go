@@ -23,7 +23,7 @@ func TestBackOffKeepsToTheSchedule(t *testing.T) {
 		}
 		outside, as := 0, time.Time{}
 		for range 200 {
-			p := Pace{Schedule: schedule}
+			p := PollSchedule{Schedule: schedule}
 			at := tc.start
 			for range 8 {
 				if at = p.next(at, true); !tc.within(at) {

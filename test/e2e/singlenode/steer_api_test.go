@@ -86,7 +86,7 @@ func (s *steered) toldAway(commit string, seen time.Duration, times int) {
 		s.Fatalf("%v: %s", err, said)
 	}
 	last := told.Revisions[0]
-	if last.Commit != commit || last.Outcome != "RolledBack" || last.Blamed || !strings.Contains(last.Reason, "an operator wants") {
+	if last.Commit != commit || last.Outcome != "RolledBack" || last.Blamed || !strings.Contains(last.Reason, "an operator requested") {
 		s.Errorf("history tells %+v", last)
 	}
 	if last.Away == nil || last.Away.Partly || times == 0 || math.Abs(last.Away.TotalSeconds-seen.Seconds()) > 5*float64(times) || last.Away.TotalSeconds < last.Away.LongestSeconds {

@@ -149,11 +149,11 @@ func (p *process) observeStatus(now status.Node, synced bool) {
 	p.node.checkKeyIsReported(now)
 }
 
-func (p *process) store() *state.Store       { return p.agent.History }
+func (p *process) store() *state.Store       { return p.agent.Store }
 func (p *process) state() state.State        { return p.store().State() }
 func (p *process) failing() *rollout.Failing { return p.agent.Rollout.Failing() }
-func (p *process) recheckHolds()             { p.agent.Steer() }
-func (p *process) retryImages()              { p.agent.Retry() }
+func (p *process) recheckHolds()             { p.agent.Requests.RecheckHolds() }
+func (p *process) retryImages()              { p.agent.Requests.RetryImages() }
 
 // clusterTransport gives Events another latency than the requests of the agent's loop, so that their order is fixed.
 type clusterTransport struct{ loop, events fakes.Network }

@@ -52,10 +52,10 @@ With --alone it waits for no slot; see perch sync --help for what that means, an
 				return toExitError(err)
 			}
 			if alone {
-				n.Agent.GoAlone()
+				n.Agent.Requests.SkipSlot()
 			}
 			if putBack {
-				n.Agent.PutBack()
+				n.Agent.Requests.ForceDriftRepair()
 			}
 			var result SyncResult
 			n.Agent.Publish = func(now status.Node, synced bool) {
@@ -66,7 +66,7 @@ With --alone it waits for no slot; see perch sync --help for what that means, an
 			outcome, _ := n.Agent.Sync(cmd.Context()) // the error is in the log
 			tells, cancel := context.WithTimeout(cmd.Context(), reportWait)
 			defer cancel()
-			if !n.Agent.Told(tells, outcome) {
+			if !n.Agent.FlushStatus(tells, outcome) {
 				n.Agent.Log.Warn("the cluster could not be told that this node is done: other nodes wait for its rollout slot until the next `perch once` or `perch run` has told it")
 			}
 			err = errors.Join(o.Print(cmd.OutOrStdout(), result, result.text), n.Close())

@@ -60,7 +60,8 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 		return p, err
 	}
 	defer func() { err = errors.Join(err, n.Close()) }()
-	next, err := n.Agent.Prepare(ctx)
+	polled := n.Agent.Poller.Poll(ctx)
+	next, err := polled.Revision, polled.Err
 	if err != nil {
 		return p, err
 	}

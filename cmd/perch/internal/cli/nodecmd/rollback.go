@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -100,11 +101,11 @@ func rollbackHere(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	outcome, err := n.Agent.Obey(cmd.Context())
+	result := n.Agent.Reconcile(cmd.Context(), agent.TriggerRollback)
 	now := n.Agent.Status()
-	now.LastSync = &state.LastSync{Outcome: outcome}
-	if err != nil {
-		now.LastSync.Error = err.Error()
+	now.LastSync = &state.LastSync{Outcome: result.Outcome}
+	if result.Err != nil {
+		now.LastSync.Error = result.Err.Error()
 	}
 	return new(assembly.ResultOf(now)), cli.Failed(n.Close())
 }

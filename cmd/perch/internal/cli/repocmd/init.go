@@ -237,7 +237,7 @@ func (i *initOptions) checkLeftOut(ctx context.Context, tree fs.FS) error {
 	if len(i.leaveOut) == 0 {
 		return nil
 	}
-	set, _ := agent.Manifests(ctx, tree, nodeselect.Node{Name: i.node.Name, Labels: i.labels}) //nolint:errcheck // a new node has no Pods, and Add reports other errors
+	set, _ := agent.RenderManifests(ctx, tree, nodeselect.Node{Name: i.node.Name, Labels: i.labels}) //nolint:errcheck // a new node has no Pods, and Add reports other errors
 	for _, file := range i.leaveOut {
 		if m := set.Of(file); m != nil {
 			return fmt.Errorf("--leave-out %s: %s has Pod %s for this node; run init without this flag, or remove the Pod from the repository first", file, m.Overlay, m)
@@ -257,7 +257,7 @@ func isExpectedChange(repository scaffold.Repository, change manifestdir.Change)
 
 // verify renders the repository as the agent will. It returns an error if a Pod on this node would restart, start or stop.
 func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository, found render.Manifests) (string, error) {
-	set, err := agent.Manifests(ctx, repository.Tree(), nodeselect.Node{Name: i.node.Name, Labels: i.labels})
+	set, err := agent.RenderManifests(ctx, repository.Tree(), nodeselect.Node{Name: i.node.Name, Labels: i.labels})
 	if i.named && errors.As(err, new(*nodeselect.NoMatchError)) {
 		return "", fmt.Errorf("%w; and with --node, give init these labels too: --label KEY=VALUE", err)
 	}

@@ -61,7 +61,7 @@ and volumes that a ClusterConfiguration cannot hold, such as those of ConfigMaps
 				return cli.Failed(err)
 			}
 			defer tree.Close() //nolint:errcheck // opened for reading: nothing is lost
-			manifests, err := agent.Manifests(cmd.Context(), onDiskAt(tree), node)
+			manifests, err := agent.RenderManifests(cmd.Context(), onDiskAt(tree), node)
 			if err != nil {
 				return cli.Failed(err)
 			}

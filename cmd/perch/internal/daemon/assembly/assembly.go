@@ -115,25 +115,31 @@ func (n *Node) assemble() (err error) {
 		return err
 	}
 	n.Agent = &agent.Agent{
-		Node:        c.Node,
-		Source:      source,
-		Rollout:     r,
-		History:     store,
-		Log:         o.Log,
-		Checks:      c.Health.Mode != config.HealthNone,
-		ReportDrift: c.Drift == config.DriftReport,
-		Alarms:      agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
-		Alive:       o.OnHeartbeat,
-		LongestPoll: fetchTimeout + renderTimeout,
-		Watch:       o.Dependencies.WatchManifests,
-		Render:      o.Caches.Render,
+		Poller: &agent.Poller{
+			Source:      source,
+			Node:        c.Node,
+			Store:       store,
+			Log:         o.Log,
+			ManifestDir: c.Kubelet.StaticPodPath,
+			Render:      o.Caches.Render,
+		},
+		Rollout: r,
+		Store:   store,
+		Log:     o.Log,
+		Settings: agent.Settings{
+			MaxPollDuration: fetchTimeout + renderTimeout,
+			ReportDrift:     c.Drift == config.DriftReport,
+			ChecksHealth:    c.Health.Mode != config.HealthNone,
+			Alarms:          agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
+		},
+		Hooks: agent.Hooks{Heartbeat: o.OnHeartbeat, Watch: o.Dependencies.WatchManifests},
 	}
 	if o.ReadOnly {
 		return nil // The remaining parts are needed only to make a change.
 	}
 	r.Progress = func(step string) {
 		n.progress.recordStep(step)
-		n.Agent.Stepped()
+		n.Agent.PublishProgress()
 	}
 	n.wireEtcd(r)
 	n.wireCluster(r)
@@ -142,9 +148,9 @@ func (n *Node) assemble() (err error) {
 
 // Run runs the agent's loop until the context is canceled. A value on syncRequests triggers an immediate sync.
 func (n *Node) Run(ctx context.Context, syncRequests <-chan struct{}) {
-	n.Agent.RollbackPoll = rollbackPollInterval
-	pace := agent.Pace{Schedule: n.schedule, Jitter: n.config.Source.Jitter.Duration, Random: n.options.Dependencies.PollRandom}
-	n.Agent.Run(ctx, pace, syncRequests)
+	n.Agent.RollbackPollInterval = rollbackPollInterval
+	schedule := agent.PollSchedule{Schedule: n.schedule, Jitter: n.config.Source.Jitter.Duration, Random: n.options.Dependencies.PollRandom}
+	n.Agent.Run(ctx, schedule, syncRequests)
 }
 
 // Subscribe adds a function that receives the node's status whenever it may have changed. The argument synced is true

@@ -53,7 +53,7 @@ func TestTheFixOfAFailingRevisionIsReportedLast(t *testing.T) {
 	}
 	defer n.Close() //nolint:errcheck // the test is over
 	a := n.Agent
-	a.RollbackPoll = 50 * time.Millisecond
+	a.RollbackPollInterval = 50 * time.Millisecond
 	a.Rollout.Node = HealthCheckNode{a.Rollout.Node, func(ctx context.Context, want health.Want) error {
 		switch want.Running[0].Pod.Spec.Containers[0].Image {
 		case "a:bad":
@@ -103,8 +103,8 @@ func TestAssemble_ReadOnly(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if revision, err := n.Agent.Prepare(t.Context()); err != nil || len(revision.Manifests) != 1 {
-			t.Errorf("prepared %d manifests, want 1: %v", len(revision.Manifests), err)
+		if polled := n.Agent.Poller.Poll(t.Context()); polled.Err != nil || len(polled.Revision.Manifests) != 1 {
+			t.Errorf("prepared %d manifests, want 1: %v", len(polled.Revision.Manifests), polled.Err)
 		}
 		if err := n.Close(); err != nil {
 			t.Error(err)

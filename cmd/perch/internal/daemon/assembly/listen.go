@@ -52,7 +52,7 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 	}
 
 	syncs := &api.Syncs{}
-	n.Agent.Began = syncs.Began
+	n.Agent.OnSyncStart = syncs.Began
 	n.Subscribe(func(now status.Node, synced bool) {
 		if synced {
 			syncs.Ended(ResultOf(now))
@@ -66,10 +66,10 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 		Ready:        m.Ready(),
 		Log:          log,
 		Node:         SteerNode(c),
-		RecheckHolds: n.Agent.Steer,
-		RetryImages:  n.Agent.Retry,
-		SkipSlot:     n.Agent.GoAlone,
-		UndoDrift:    n.Agent.PutBack,
+		RecheckHolds: n.Agent.Requests.RecheckHolds,
+		RetryImages:  n.Agent.Requests.RetryImages,
+		SkipSlot:     n.Agent.Requests.SkipSlot,
+		UndoDrift:    n.Agent.Requests.ForceDriftRepair,
 		Status: func(ctx context.Context) (any, error) {
 			now, err := ReadStatus(ctx, c, n.Report)
 			now.Agent = true

@@ -106,7 +106,7 @@ func (s *Service) runAgent(ctx context.Context, c config.AgentConfiguration) (ne
 		reloaded <- s.waitForReload(agentCtx, c)
 		stopAgent()
 	}()
-	log.WithFields(logrus.Fields{"node": c.Node.Name, "source": node.Agent.Source.Follows(), "schedule": c.Source.Schedule}).Info("agent started")
+	log.WithFields(logrus.Fields{"node": c.Node.Name, "source": node.Agent.Poller.Source.Follows(), "schedule": c.Source.Schedule}).Info("agent started")
 	notifySystemd(daemon.SdNotifyReady)
 	node.Run(agentCtx, s.syncRequests)
 	stopAgent()

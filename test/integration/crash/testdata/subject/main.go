@@ -54,7 +54,8 @@ func sync(url, stateDir, manifests string, times int) error {
 	log := logrus.New()
 	r := wire(manifestdir.New(manifests), store, log)
 	r.Volumes = rollout.Volumes{Dir: volumes.New(filepath.Join(filepath.Dir(stateDir), "volumes")), InUse: func(context.Context) ([]string, error) { return nil, nil }}
-	a := &agent.Agent{Node: nodeselect.Node{Name: "n"}, Source: source, Rollout: r, History: store, Log: log}
+	poller := &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: r.Dir.Path()}
+	a := &agent.Agent{Poller: poller, Rollout: r, Store: store, Log: log}
 	for range times {
 		outcome, err := a.Sync(context.Background())
 		fmt.Printf("%s: %v\n", outcome, err)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestAControlPlaneThatNobodyRecognisesIsSaid(t *testing.T) {
-	const said = "none of its static Pods is recognised"
+	const said = "none of its static Pods is recognized"
 	for name, tt := range map[string]struct {
 		label, pod, command string
 		want                bool
@@ -22,7 +22,7 @@ func TestAControlPlaneThatNobodyRecognisesIsSaid(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			if tt.label != "" {
-				s.Node.Labels = map[string]string{tt.label: ""}
+				s.Poller.Node.Labels = map[string]string{tt.label: ""}
 			}
 			s.put("pods/kustomization.yaml", "resources: [pod.yaml]\n")
 			s.put("pods/pod.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: "+tt.pod+", namespace: kube-system}\nspec: {containers: [{name: a, image: \"r/k8s:1\", command: ["+tt.command+"]}]}\n")

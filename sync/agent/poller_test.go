@@ -108,7 +108,7 @@ func TestSilenceRaisesTheAlarmOnce(t *testing.T) {
 	if log := s.sync(lifecycle.Failed); strings.Contains(log, "source.alarms") {
 		t.Errorf("a node that was off for days has its first look: %s", log)
 	}
-	if log := s.sync(lifecycle.Failed); !strings.Contains(log, "no commit that this node accepts has been seen since") {
+	if log := s.sync(lifecycle.Failed); !strings.Contains(log, "no acceptable commit has been fetched since") {
 		t.Errorf("log: %s", log)
 	}
 	if log := s.sync(lifecycle.Failed); log != "" {
@@ -120,11 +120,11 @@ func TestSilenceRaisesTheAlarmOnce(t *testing.T) {
 	}
 	s.Alarms = agent.Alarms{Unverified: time.Hour, Age: time.Hour}
 	s.git(s.tree, "push", "-q", "origin", "HEAD:main")
-	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "commits come in again") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "the source is up to date again") {
 		t.Errorf("log: %s", log)
 	}
 	s.Alarms.Age = time.Nanosecond // somebody holds back newer commits
-	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "is somebody holding back newer ones") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "newer commits may be withheld") {
 		t.Errorf("log: %s", log)
 	}
 }
@@ -157,7 +157,7 @@ func TestWhatCameOfAPollIsKnownAlsoOnADegradedNode(t *testing.T) {
 	s.sync(lifecycle.Degraded)
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
 	s.sync(lifecycle.Degraded)
-	if last := s.History.LastSync(); last.Polled != "failed" {
+	if last := s.Store.LastSync(); last.Polled != "failed" {
 		t.Errorf("nothing is there to be refused, and the poll is called %q", last.Polled)
 	}
 }
@@ -170,15 +170,15 @@ func TestEachThingThatIsFollowedHasItsOwnLastCommit(t *testing.T) {
 	s.git(s.tree, "push", "-q", "origin", "HEAD:hotfix")
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
-	main := s.Source
+	main := s.Poller.Source
 	hotfix, err := gitsrc.New(gitsrc.Config{URL: s.bare, Ref: "hotfix", Dir: filepath.Join(filepath.Dir(s.dir), "git")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Source = hotfix
+	s.Poller.Source = hotfix
 	s.sync(lifecycle.Confirmed)
 	s.wantImage("etcd:1")
-	s.Source = main
+	s.Poller.Source = main
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD~1:main")
 	s.sync(lifecycle.Refused)
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD:main")
@@ -196,14 +196,14 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Source = source
+	s.Poller.Source = source
 	seen := s.published()
 	s.sync(lifecycle.Confirmed)
 	verified := seen.Verified
 
 	s.git(s.tree, "commit", "-q", "--amend", "-m", "rewritten")
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD:main")
-	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "level=error") || !strings.Contains(log, "source.url names what is refused") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "level=error") || !strings.Contains(log, "the commit from source.url was refused") {
 		t.Errorf("log: %s", log)
 	}
 	if seen.FallbackRefused == nil || seen.FallbackRefused.Reason != gitsrc.ReasonDiverged || seen.Refused != nil || seen.Polled != "unchanged" {
@@ -218,7 +218,7 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 	}
 	s.Alarms = agent.Alarms{Unverified: time.Nanosecond}
 	time.Sleep(time.Second) // what is recorded has whole seconds
-	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "source.url gives no commit") || !strings.Contains(log, "but on a mirror alone") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "fetching from source.url failed") || !strings.Contains(log, "only from a mirror") {
 		t.Errorf("log: %s", log)
 	}
 	last, err := state.ReadLastSync(filepath.Join(filepath.Dir(s.dir), "state"))
@@ -231,7 +231,7 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 	}
 	s.git(old, "push", "-q", "--force", s.bare, "main")
 	s.Alarms.Unverified = time.Hour
-	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "source.url is followed again") || !strings.Contains(log, "commits come in again") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "switched back from a mirror") || !strings.Contains(log, "the source is up to date again") {
 		t.Errorf("log: %s", log)
 	}
 }
@@ -245,7 +245,7 @@ func TestARewindIsRefusedWhileAMirrorIsDown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Source = source
+	s.Poller.Source = source
 	s.sync(lifecycle.Confirmed)
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD~1:main")
 	s.sync(lifecycle.Refused)
@@ -267,10 +267,10 @@ func TestWhatAMirrorNamesIsNoRefusalWhileTheFirstPlaceIsDown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Source = source
+	s.Poller.Source = source
 	for range 2 {
 		s.sync(lifecycle.Failed)
-		if said := s.History.LastSync().Error; !strings.Contains(said, "the server fails") || !strings.Contains(said, "was moved to another history") {
+		if said := s.Store.LastSync().Error; !strings.Contains(said, "the server fails") || !strings.Contains(said, "was moved to another history") {
 			t.Errorf("it says %s", said)
 		}
 	}
@@ -291,7 +291,7 @@ func TestWhoAsksForASyncHasTheFirstPlaceAsked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Source = source
+	s.Poller.Source = source
 	synced := make(chan struct{}, 10)
 	s.Publish = func(_ status.Node, ended bool) {
 		if ended {
@@ -302,7 +302,7 @@ func TestWhoAsksForASyncHasTheFirstPlaceAsked(t *testing.T) {
 	asked, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		s.Run(ctx, agent.Pace{Schedule: cron.Every(time.Hour)}, asked)
+		s.Run(ctx, agent.PollSchedule{Schedule: cron.Every(time.Hour)}, asked)
 	}()
 	for range 2 {
 		<-synced
@@ -338,7 +338,7 @@ func (s unusable) Fetch(context.Context, gitsrc.Accepted) (*gitsrc.Commit, error
 func looksStayOften(t *testing.T, says error) {
 	t.Helper()
 	s := newSite(t)
-	s.Source = unusable{s.Source, says}
+	s.Poller.Source = unusable{s.Poller.Source, says}
 	looks := make(chan struct{}, 100)
 	s.Publish = func(_ status.Node, synced bool) {
 		if synced {
@@ -350,7 +350,7 @@ func looksStayOften(t *testing.T, says error) {
 	schedule := &quickly{}
 	go func() {
 		defer close(ended)
-		s.Run(ctx, agent.Pace{Schedule: schedule}, nil)
+		s.Run(ctx, agent.PollSchedule{Schedule: schedule}, nil)
 	}()
 	for range 5 {
 		<-looks
@@ -375,14 +375,14 @@ func TestWhatGitNamesIsKnownAlsoWhereItCannotBeUsed(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	good := s.History.LastSync()
+	good := s.Store.LastSync()
 	if n := good.Newest; n.Commit != good.Wanted.Commit || n.Subject != "etcd:1" || n.Unusable != "" {
 		t.Errorf("after a good push Git names %+v", n)
 	}
 	named := func(outcome lifecycle.Outcome, commit, reason string) {
 		t.Helper()
 		s.sync(outcome)
-		last := s.History.LastSync()
+		last := s.Store.LastSync()
 		if n := last.Newest; n.Commit != commit || n.Unusable == "" || !strings.Contains(n.Unusable, reason) {
 			t.Errorf("Git names %+v, and not %s, which is %s", n, commit, reason)
 		}
@@ -416,7 +416,7 @@ func TestAFetchThatAStopEndedIsNoFailedPoll(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Source = source
+	s.Poller.Source = source
 	seen := s.published()
 	s.Sync(ctx) //nolint:errcheck // it was stopped
 	if seen.Outcome != lifecycle.Interrupted || seen.Polled != "" {
@@ -429,18 +429,18 @@ func TestACommitWhoseRenderingWasBrokenOffIsNotCalledUnusable(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:3")
-	s.Render = func(ctx context.Context, _ fs.FS, _ []string, _ string) (render.Manifests, error) {
+	s.Poller.Render = func(ctx context.Context, _ fs.FS, _ []string, _ string) (render.Manifests, error) {
 		s.hold(at(first))
-		s.Steer()
+		s.Requests.RecheckHolds()
 		<-ctx.Done()
 		return nil, context.Cause(ctx)
 	}
 	s.sync(lifecycle.Confirmed)
-	if n := s.History.LastSync().Newest; n.Unusable != "" {
+	if n := s.Store.LastSync().Newest; n.Unusable != "" {
 		t.Errorf("Git names %+v", n)
 	}
 }

@@ -11,19 +11,20 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Manifests renders a node's manifests from a fleet repository.
-func Manifests(ctx context.Context, tree fs.FS, node nodeselect.Node) (render.Manifests, error) {
-	return new(fleetFile).manifests(ctx, tree, node, render.Overlays)
+// RenderManifests renders a node's manifests from a fleet repository.
+func RenderManifests(ctx context.Context, tree fs.FS, node nodeselect.Node) (render.Manifests, error) {
+	return new(fleetFile).renderManifests(ctx, tree, node, render.Overlays)
 }
 
-// fleetFile caches the parsed fleet file. It is long in a large fleet and seldom changes, and a commit's cost for one node must not grow with the fleet.
+// fleetFile caches the parsed fleet file. The file is long in a large fleet and rarely changes, and the cost of a
+// commit for one node must not grow with the size of the fleet.
 type fleetFile struct {
 	data  []byte
 	fleet nodeselect.Fleet
 }
 
-// windows are when a commit may be begun on a node, by the fleet file of that commit.
-func (f *fleetFile) windows(node nodeselect.Node, urgent bool) (window.Windows, error) {
+// maintenanceWindows returns the windows in which a node may begin the commit that contains this fleet file.
+func (f *fleetFile) maintenanceWindows(node nodeselect.Node, urgent bool) (window.Windows, error) {
 	if urgent && f.fleet.AllowUrgent {
 		return window.Windows{}, nil
 	}
@@ -33,7 +34,8 @@ func (f *fleetFile) windows(node nodeselect.Node, urgent bool) (window.Windows, 
 // Renderer renders overlays of a tree, as render.Overlays does.
 type Renderer func(ctx context.Context, tree fs.FS, overlays []string, node string) (render.Manifests, error)
 
-func (f *fleetFile) manifests(ctx context.Context, tree fs.FS, node nodeselect.Node, renders Renderer) (render.Manifests, error) {
+// renderManifests reads the fleet file of a tree, and renders the overlays that it selects for a node.
+func (f *fleetFile) renderManifests(ctx context.Context, tree fs.FS, node nodeselect.Node, renderer Renderer) (render.Manifests, error) {
 	data, err := fs.ReadFile(tree, nodeselect.File)
 	if err != nil {
 		return nil, fmt.Errorf("read the fleet file at the root of the repository: %w", err)
@@ -49,5 +51,5 @@ func (f *fleetFile) manifests(ctx context.Context, tree fs.FS, node nodeselect.N
 	if err != nil {
 		return nil, err
 	}
-	return renders(ctx, tree, overlays, node.Name)
+	return renderer(ctx, tree, overlays, node.Name)
 }

@@ -32,7 +32,7 @@ func (s *site) retry(digests ...string) {
 	if err := state.AskRetry(s.state(), digests); err != nil {
 		s.t.Fatal(err)
 	}
-	s.Retry()
+	s.Requests.RetryImages()
 }
 
 func at(digest string) func(*state.Holds) {
@@ -45,12 +45,12 @@ func TestARollbackHoldsUntilItIsReleased(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.hold(at(first))
 	s.sync(lifecycle.Confirmed)
-	if got := s.History.State().Confirmed.Digest; got != first {
+	if got := s.Store.State().Confirmed.Digest; got != first {
 		t.Fatalf("the node runs %s", got)
 	}
 	for i := range 2 {
@@ -61,12 +61,12 @@ func TestARollbackHoldsUntilItIsReleased(t *testing.T) {
 	}
 	s.push("etcd:3") // what is pushed meanwhile is known, and waits
 	s.sync(lifecycle.Held)
-	if last := s.History.LastSync(); last.Wanted == nil || last.Wanted.Subject != "etcd:3" || last.Waits == nil || last.Waits.For != rollout.ForHold {
+	if last := s.Store.LastSync(); last.Wanted == nil || last.Wanted.Subject != "etcd:3" || last.Waits == nil || last.Waits.For != rollout.ForHold {
 		t.Errorf("the last sync is %+v", last)
 	}
 	s.hold(release)
 	s.sync(lifecycle.Confirmed)
-	if got := s.History.State().Confirmed.Subject; got != "etcd:3" {
+	if got := s.Store.State().Confirmed.Subject; got != "etcd:3" {
 		t.Errorf("released, the node runs %s", got)
 	}
 }
@@ -76,7 +76,7 @@ func TestARollbackEndsTheWaitForAChangeThatGoesForward(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	waiting := make(chan struct{}, 10)
 	s.node.wait = func(ctx context.Context, want health.Want) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image != "etcd:2" {
@@ -87,21 +87,21 @@ func TestARollbackEndsTheWaitForAChangeThatGoesForward(t *testing.T) {
 		return ctx.Err()
 	}
 	began := 0
-	s.Began = func() { began++ }
+	s.OnSyncStart = func() { began++ }
 	s.push("etcd:2")
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		<-waiting
 		s.hold(at(first))
-		s.Steer()
+		s.Requests.RecheckHolds()
 	}()
 	s.sync(lifecycle.RolledBack)
 	<-done
 	if began != 2 {
 		t.Errorf("who asked then has been told of %d beginnings", began)
 	}
-	stored := s.History.State()
+	stored := s.Store.State()
 	if stored.Confirmed.Digest != first || stored.InProgress != nil || len(stored.Rejected)+len(stored.Deferred) != 0 {
 		t.Errorf("the state is %+v", stored)
 	}
@@ -115,7 +115,7 @@ func TestAnOperatorIsHeardAtAnyMoment(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	first := s.History.State().Confirmed.Digest
+	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	steered := false
 	s.node.wait = func(ctx context.Context, want health.Want) error {
@@ -133,12 +133,12 @@ func TestAnOperatorIsHeardAtAnyMoment(t *testing.T) {
 		if !steered {
 			steered = true
 			s.hold(at(first))
-			s.Steer()
+			s.Requests.RecheckHolds()
 		}
 		return nil
 	}
 	s.sync(lifecycle.Held)
-	if got := s.History.State().Confirmed.Digest; got != first {
+	if got := s.Store.State().Confirmed.Digest; got != first {
 		t.Errorf("the node runs %s", got)
 	}
 }
@@ -153,12 +153,12 @@ func TestABlockedRevisionIsTriedAgainWhenAnOperatorAsks(t *testing.T) {
 	s.sync(lifecycle.Refused)
 	s.retry("another")
 	s.sync(lifecycle.Refused)
-	s.retry(s.History.State().Rejected[0].Digest)
+	s.retry(s.Store.State().Rejected[0].Digest)
 	s.sync(lifecycle.RolledBack)
 	s.sync(lifecycle.Refused) // it was tried once
 	s.judge = func(health.Want) error { return nil }
-	s.retry(s.History.State().Rejected[0].Digest)
-	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "tried again, as asked") {
+	s.retry(s.Store.State().Rejected[0].Digest)
+	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "unblocked revision for a retry") {
 		t.Error(log)
 	}
 }
@@ -189,7 +189,7 @@ func TestARetryIsDoneOnceWhateverTheDiskDoes(t *testing.T) {
 	s.push("etcd:2")
 	s.sync(lifecycle.RolledBack)
 	lock := filepath.Join(s.state(), "holds.lock")
-	s.retry(s.History.State().Rejected[0].Digest)
+	s.retry(s.Store.State().Rejected[0].Digest)
 	if err := errors.Join(os.Remove(lock), os.Mkdir(lock, 0o700)); err != nil { // so that it cannot be removed
 		t.Fatal(err)
 	}
@@ -211,12 +211,12 @@ func TestADegradedNodeThatIsHeldSaysThatItIsLeftAlone(t *testing.T) {
 	s.sync(lifecycle.Degraded)
 	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "at work"} })
 	s.sync(lifecycle.Degraded)
-	if said := s.History.LastSync().Error; !strings.Contains(said, "at work: perch leaves it alone") || strings.Contains(said, "push a fix") {
+	if said := s.Store.LastSync().Error; !strings.Contains(said, "at work: perch leaves it alone") || strings.Contains(said, "push a fix") {
 		t.Error(said)
 	}
 	s.push("etcd:3")
 	s.sync(lifecycle.Degraded)
-	if last := s.History.LastSync(); !strings.Contains(last.Error, "perch leaves it alone") || last.Wanted.Subject != "etcd:3" {
+	if last := s.Store.LastSync(); !strings.Contains(last.Error, "perch leaves it alone") || last.Wanted.Subject != "etcd:3" {
 		t.Errorf("%+v", last)
 	}
 }
@@ -235,7 +235,7 @@ func TestADegradedNodeTriesAgainWhenAnOperatorAsks(t *testing.T) {
 		return nil
 	}
 	s.sync(lifecycle.Degraded)
-	s.retry(s.History.LastSync().Wanted.Digest)
+	s.retry(s.Store.LastSync().Wanted.Digest)
 	s.sync(lifecycle.Confirmed)
 }
 
@@ -247,7 +247,7 @@ func TestARetryThatCannotBeRecordedDoesNotStopAWayBack(t *testing.T) {
 	s.judge = unhealthyWith("etcd:2")
 	s.push("etcd:2")
 	s.sync(lifecycle.RolledBack)
-	blocked := s.History.State().Rejected[0].Digest
+	blocked := s.Store.State().Rejected[0].Digest
 	s.push("etcd:3")
 	ctx, stop := context.WithCancel(t.Context())
 	s.node.wait = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }

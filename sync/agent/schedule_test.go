@@ -17,7 +17,7 @@ func TestAFleetSpreadsOut(t *testing.T) {
 	const nodes, bins = 10_000, 10
 	var count [bins]int
 	for range nodes {
-		p := Pace{Schedule: schedule, Jitter: jitter}
+		p := PollSchedule{Schedule: schedule, Jitter: jitter}
 		late := p.next(start, false).Sub(schedule.Next(start))
 		if late < 0 || late >= jitter {
 			t.Fatalf("%s late", late)
@@ -32,8 +32,8 @@ func TestAFleetSpreadsOut(t *testing.T) {
 }
 
 func TestGitIsAskedLessOftenWhileItDoesNotAnswer(t *testing.T) {
-	for every, most := range map[time.Duration]time.Duration{30 * time.Second: 5 * time.Minute, 5 * time.Minute: slowest, time.Hour: time.Hour} {
-		p := Pace{Schedule: cron.Every(every)}
+	for every, most := range map[time.Duration]time.Duration{30 * time.Second: 5 * time.Minute, 5 * time.Minute: maxPollBackoff, time.Hour: time.Hour} {
+		p := PollSchedule{Schedule: cron.Every(every)}
 		now, longest := time.Now(), time.Duration(0)
 		for i := range 50 {
 			wait := p.next(now, true).Sub(now)

@@ -21,9 +21,9 @@ func TestANodeThatWaitsForOthersSaysSoSeldom(t *testing.T) {
 		var out bytes.Buffer
 		log := logrus.New()
 		log.SetOutput(&out)
-		var r reporter
+		var r resultLogger
 		waits := func(reason, what string) {
-			r.report(t.Context(), log, lifecycle.Held, &rollout.No{Waits: state.Waits{For: what, Reason: reason}})
+			r.logResult(t.Context(), log, Result{Outcome: lifecycle.Held, Err: &rollout.No{Waits: state.Waits{For: what, Reason: reason}}})
 			time.Sleep(20 * time.Second)
 		}
 		said := func(want ...string) {
@@ -41,14 +41,14 @@ func TestANodeThatWaitsForOthersSaysSoSeldom(t *testing.T) {
 		waits("node a holds the slot", rollout.ForSlot)
 		waits("node b holds the slot", rollout.ForSlot)
 		said("node a holds the slot")
-		r.of("c2")
+		r.forCommit("c2")
 		waits("the cluster cannot be asked", rollout.ForSlot)
-		r.of("c2")
+		r.forCommit("c2")
 		waits("node b holds the slot", rollout.ForSlot)
 		said("the cluster cannot be asked")
 		waits("member c is down", rollout.ForEtcd)
 		said("member c is down")
-		time.Sleep(patience)
+		time.Sleep(waitLogInterval)
 		waits("member d is down", rollout.ForEtcd)
 		said("member d is down")
 		waits("held by ann", rollout.ForHold)
@@ -74,9 +74,9 @@ func TestTheSameOutageIsLoggedOnce(t *testing.T) {
 		var out bytes.Buffer
 		log := logrus.New()
 		log.SetOutput(&out)
-		var r reporter
-		r.report(t.Context(), log, lifecycle.Failed, errors.New(c.first))
-		r.report(t.Context(), log, lifecycle.Failed, errors.New(c.next))
+		var r resultLogger
+		r.logResult(t.Context(), log, Result{Outcome: lifecycle.Failed, Err: errors.New(c.first)})
+		r.logResult(t.Context(), log, Result{Outcome: lifecycle.Failed, Err: errors.New(c.next)})
 		if lines := strings.Count(out.String(), "\n"); lines == 2 != c.isNews {
 			t.Errorf("%s: %d lines:\n%s", c.what, lines, &out)
 		}

@@ -14,7 +14,7 @@ import (
 
 func TestANewerCommitReplacesABadOneThatIsBeingRolledBack(t *testing.T) {
 	s := newSite(t)
-	s.RollbackPoll = 50 * time.Millisecond
+	s.RollbackPollInterval = 50 * time.Millisecond
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.node.pull = func(context.Context, render.Manifests) error { return nil }
@@ -31,17 +31,17 @@ func TestANewerCommitReplacesABadOneThatIsBeingRolledBack(t *testing.T) {
 	}
 	s.push("etcd:bad")
 	log := s.sync(lifecycle.Confirmed)
-	if state := s.History.State(); state.Confirmed.Subject != "etcd:fixed" || state.InProgress != nil || len(state.Rejected) != 0 {
+	if state := s.Store.State(); state.Confirmed.Subject != "etcd:fixed" || state.InProgress != nil || len(state.Rejected) != 0 {
 		t.Errorf("state %+v", state)
 	}
-	if !strings.Contains(log, "another revision replaces") || !strings.Contains(s.file("etcd.yaml"), "etcd:fixed") {
+	if !strings.Contains(log, "aborting the rollback") || !strings.Contains(s.file("etcd.yaml"), "etcd:fixed") {
 		t.Errorf("logged %s", log)
 	}
 }
 
 func TestAChangeThatIsNotFailingIsFinishedBeforeANewerCommit(t *testing.T) {
 	s := newSite(t)
-	s.RollbackPoll = 20 * time.Millisecond
+	s.RollbackPollInterval = 20 * time.Millisecond
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.node.wait = func(ctx context.Context, want health.Want) error {
@@ -57,7 +57,7 @@ func TestAChangeThatIsNotFailingIsFinishedBeforeANewerCommit(t *testing.T) {
 	}
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
-	if got := s.History.State().Confirmed.Subject; got != "etcd:2" {
+	if got := s.Store.State().Confirmed.Subject; got != "etcd:2" {
 		t.Errorf("confirmed %s", got)
 	}
 	s.sync(lifecycle.Confirmed)
@@ -80,7 +80,7 @@ func TestAWayBackIsNotLeftForACommitThatCannotBeTried(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			s.others()
-			s.RollbackPoll = 20 * time.Millisecond
+			s.RollbackPollInterval = 20 * time.Millisecond
 			s.push("registry.k8s.io/etcd:3.7.3-0")
 			s.sync(lifecycle.Confirmed)
 			s.node.wait = func(ctx context.Context, want health.Want) error {

@@ -1,0 +1,50 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// maxPollAge is how old the last poll may be when a change begins.
+const maxPollAge = 30 * time.Second
+
+// pollCommit returns the newest commit, and records it as seen and accepted. A requeue reuses the previous poll.
+func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
+	commit, isAccepted := a.Poller.latest()
+	if req.trigger != TriggerRequeue || !isAccepted {
+		a.pollWithStandIns(ctx, func() { commit = a.Poller.Poll(ctx) })
+		a.record.fetch = commit.fetch
+	}
+	if commit.Revision.Commit != "" {
+		a.Rollout.Names(commit.Revision)
+	}
+	a.recordCommit(ctx, commit)
+	commit.Err = errors.Join(commit.Err, a.Poller.accept(commit.fetch))
+	return commit
+}
+
+// verifyCommitIsCurrent polls once more before a revision begins that has waited for a slot or for images. The commit
+// may have been fixed or removed meanwhile. If Git is unreachable, the change proceeds.
+func (a *Agent) verifyCommitIsCurrent(ctx context.Context, revision state.Revision) error {
+	if revision.Source != state.SourceGit { // This is a drift repair while the commit is waiting.
+		return nil
+	}
+	if last := a.record.fetch; last.commit != nil && time.Since(last.fetchedAt) < maxPollAge {
+		return nil
+	}
+	a.feedWatchdog(a.MaxPollDuration)
+	defer a.feedWatchdog(0)
+	fetch, err := a.Poller.fetchHead(ctx)
+	a.record.fetch = fetch
+	switch {
+	case err == nil && fetch.commit.hash == revision.Commit:
+		return a.Poller.accept(fetch)
+	case err != nil && !isRefusedBySource(err):
+		return nil
+	default:
+		return errSuperseded
+	}
+}

@@ -1,0 +1,129 @@
+package agent
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// fixRetryInterval is how often the images of a fix are pulled, and other nodes are asked about it, during a rollback.
+const fixRetryInterval = time.Minute
+
+// fixWatcher looks for a revision that can replace a failing change while that change is being rolled back. It runs
+// beside the change, and never writes to the manifest directory or the state. A change that is going forward always
+// ends before a newer commit begins.
+type fixWatcher struct {
+	poller   *Poller
+	rollout  *rollout.Rollout
+	store    *state.Store
+	fleet    Fleet // fleet is nil if other nodes cannot object to a fix.
+	log      logrus.FieldLogger
+	interval time.Duration
+	attempt  *fixAttempt // attempt belongs to the watcher until it is stopped.
+}
+
+func (a *Agent) newFixWatcher(req *request) *fixWatcher {
+	w := &fixWatcher{poller: a.Poller, rollout: a.Rollout, store: a.Store, log: a.Log, interval: a.RollbackPollInterval, attempt: &a.fix}
+	if !req.skipSlot {
+		w.fleet = a.Fleet
+	}
+	return w
+}
+
+// start watches in the background, and calls supersede once it has found a fix. The returned function stops the
+// watcher and waits for it.
+func (w *fixWatcher) start(ctx context.Context, supersede context.CancelCauseFunc) (stop func()) {
+	if w.interval == 0 {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for wait.For(ctx, w.interval) {
+			if fix, ok := w.findFix(ctx); ok {
+				w.attempt.isUsed = true
+				w.attempt.isPending = true
+				w.log.WithField("commit", fix.ShortCommit()).WithField("digest", fix.Short()).Info("aborting the rollback to apply another revision")
+				supersede(errSuperseded)
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// findFix returns a revision that is ready to replace the rollback in progress, if there is one.
+func (w *fixWatcher) findFix(ctx context.Context) (state.Revision, bool) {
+	failing := w.rollout.Failing()
+	if failing == nil {
+		return state.Revision{}, false
+	}
+	fix, err := w.loadCandidate(ctx, failing)
+	if err != nil || !failing.MayReplace(fix) || !w.attempt.tryStart(failing, fix) {
+		return state.Revision{}, false
+	}
+	// The images are pulled while the rollback continues, so that a slow pull does not prolong the outage.
+	if w.rollout.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(fix.Manifests), failing.Knows)) != nil {
+		return state.Revision{}, false
+	}
+	return fix, !w.isOpposedByFleet(ctx, fix)
+}
+
+// loadCandidate returns the pinned revision, unless the rollback leads there anyway, or else the newest commit.
+func (w *fixWatcher) loadCandidate(ctx context.Context, failing *rollout.Failing) (state.Revision, error) {
+	if digest := pinnedDigest(w.store.Holds()); digest != "" && !failing.State.ReturnsTo(digest) {
+		return loadPinnedRevision(w.store, digest)
+	}
+	commit := w.poller.Poll(ctx)
+	return commit.Revision, commit.Err
+}
+
+// isOpposedByFleet reports whether another node has blocked a commit or is backing off from it. A backoff is enough
+// here, because the rollback will probably succeed. Other nodes cannot object to a pinned revision.
+func (w *fixWatcher) isOpposedByFleet(ctx context.Context, fix state.Revision) bool {
+	if w.fleet == nil || fix.Source != state.SourceGit {
+		return false
+	}
+	return w.fleet.Against(ctx, status.Node{Wanted: &fix.Origin, Place: &fix.Place}) != nil
+}
+
+// fixAttempt records the last revision that was considered as a fix for a failing change.
+type fixAttempt struct {
+	change    string
+	digest    string
+	retryAt   time.Time
+	isUsed    bool // isUsed is true if the rollback has been aborted for this revision.
+	isPending bool // isPending is true until the agent has tried to begin the revision.
+}
+
+// tryStart reports whether a revision should be considered now. A rollback is aborted only once for each revision,
+// because some preflight checks fail only when the revision is applied.
+func (f *fixAttempt) tryStart(failing *rollout.Failing, fix state.Revision) bool {
+	change := failing.Change.To.Digest + failing.Change.Started.String()
+	if f.change != change || f.digest != fix.Digest {
+		*f = fixAttempt{change: change, digest: fix.Digest}
+	}
+	if f.isUsed || time.Now().Before(f.retryAt) {
+		return false
+	}
+	f.retryAt = time.Now().Add(fixRetryInterval)
+	return true
+}
+
+// takePending reports, once, that a rollback was aborted for a fix.
+func (f *fixAttempt) takePending() bool {
+	isPending := f.isPending
+	f.isPending = false
+	return isPending
+}

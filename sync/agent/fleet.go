@@ -1,0 +1,102 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// Fleet grants rollout slots and publishes the node's status to other nodes. It is implemented by fleet.Cluster.
+type Fleet interface {
+	Acquire(ctx context.Context, current status.Node, changesEtcd bool) error
+	Against(ctx context.Context, current status.Node) error
+	Settle(ctx context.Context, current status.Node) (retryAfter time.Duration)
+	MayHoldSlot() bool
+}
+
+// statusWithDesired returns the node's status with a desired revision that may not be recorded yet.
+func (a *Agent) statusWithDesired(desired state.Revision) status.Node {
+	current := a.Status()
+	current.Wanted = &desired.Origin
+	current.Place = &desired.Place
+	return current
+}
+
+// acquireSlot requests a rollout slot for a revision.
+func (a *Agent) acquireSlot(ctx context.Context, desired state.Revision, changesEtcd bool) error {
+	current := a.statusWithDesired(desired)
+	current.Waits = &state.Waits{For: rollout.ForSlot}
+	err := a.Fleet.Acquire(ctx, current, changesEtcd)
+	if retry, ok := errors.AsType[*rule.NotNow](err); ok {
+		return &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: retry.Reason, Again: time.Now().Add(retry.After)}}
+	}
+	return err
+}
+
+// checkBlockedByFleet returns an error if another node has blocked a revision that is meant to fix this node. A
+// backoff on another node does not count, because this node is already down.
+func (a *Agent) checkBlockedByFleet(ctx context.Context, desired state.Revision) error {
+	err := a.Fleet.Against(ctx, a.statusWithDesired(desired))
+	if !a.nextFleetReport.IsZero() { // The fix takes minutes, and later groups wait only for nodes that have reported.
+		a.reportToFleet(ctx)
+	}
+	if errors.As(err, new(*rule.NotNow)) {
+		return nil
+	}
+	return err
+}
+
+// reportToFleet publishes the node's status to the fleet, and releases its slot if the change has finished.
+func (a *Agent) reportToFleet(ctx context.Context) {
+	if a.Fleet == nil || ctx.Err() != nil {
+		return
+	}
+	a.nextFleetReport = time.Time{}
+	if retryAfter := a.Fleet.Settle(ctx, a.Status()); retryAfter > 0 {
+		a.nextFleetReport = time.Now().Add(retryAfter)
+	}
+}
+
+// publishRollback reports a rollback to the fleet in the background, until stop is called. A rollback takes minutes,
+// and other nodes may be about to begin the same revision.
+func (a *Agent) publishRollback(ctx context.Context) (stop func()) {
+	fleet, current := a.Fleet, a.Status()
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for retryAfter := fleet.Settle(ctx, current); retryAfter > 0 && wait.For(ctx, retryAfter); {
+			retryAfter = fleet.Settle(ctx, current)
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// FlushStatus retries an unsent report until the fleet has it or ctx is done, and reports whether it succeeded.
+// `perch once` calls it before it exits, because other nodes may be waiting for this node's status or slot.
+func (a *Agent) FlushStatus(ctx context.Context, outcome lifecycle.Outcome) bool {
+	if a.nextFleetReport.IsZero() {
+		return true
+	}
+	if result := (Result{Outcome: outcome}); !result.isFinished() && !a.Fleet.MayHoldSlot() {
+		return true
+	}
+	a.Log.Info("reporting the result to the cluster before exiting")
+	for !a.nextFleetReport.IsZero() {
+		if !wait.For(ctx, time.Until(a.nextFleetReport)) {
+			return false
+		}
+		a.reportToFleet(ctx)
+	}
+	return true
+}

@@ -1,0 +1,238 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/strictyaml"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/nodeselect/window"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// renderRetryInterval is how long a render error is cached if the commit's content did not cause it, for example a
+// timeout on a busy machine. Rendering is not retried at each poll, because the commit may be crafted to be expensive.
+const renderRetryInterval = 10 * time.Minute
+
+// Source fetches the commit that the followed branch or tag points to. It is implemented by gitsrc.Source.
+type Source interface {
+	Fetch(ctx context.Context, after gitsrc.Accepted) (*gitsrc.Commit, error)
+	Follows() string
+	AskAnew()
+}
+
+// Poller fetches commits and renders them for one node. The files of a commit expire at the next fetch, so the Poller
+// hands out only rendered revisions. It is safe for concurrent use.
+type Poller struct {
+	Source Source
+	Node   nodeselect.Node
+	Store  *state.Store
+	Log    logrus.FieldLogger
+	// ManifestDir is the kubelet's staticPodPath. The Poller reads it only to warn about unrecognized control planes.
+	ManifestDir string
+	// Render replaces render.Overlays if it is not nil.
+	Render Renderer
+
+	mutex     sync.Mutex
+	fleetFile fleetFile
+	cache     renderCache
+}
+
+// PollResult is the newest commit, rendered for this node.
+type PollResult struct {
+	// Revision identifies the commit even if Err is set, provided that one was fetched.
+	Revision state.Revision
+	// Err explains why the revision cannot be used. OutcomeOf maps it to the outcome of a sync.
+	Err error
+
+	fetch fetchResult
+}
+
+// fetchResult describes one request to the Git server.
+type fetchResult struct {
+	commit        *commitInfo // commit is nil if no acceptable commit was fetched.
+	fetchedAt     time.Time
+	isNew         bool // isNew is true if the commit has not been accepted before.
+	isComplete    bool // isComplete is false if the request was canceled or never sent.
+	isUnreachable bool // isUnreachable is true if no server responded.
+	isRefused     bool // isRefused is true if the server offered a commit that this node does not accept.
+}
+
+// commitInfo holds the metadata of a gitsrc.Commit, which stay valid after the next fetch.
+type commitInfo struct {
+	hash     string
+	subject  string
+	signer   string
+	warning  string
+	time     time.Time
+	accepted gitsrc.Accepted
+	fallback error // fallback is the error of source.url if the commit came from a mirror.
+}
+
+// renderCache holds the result of rendering the last commit, so that an idle poll costs only one request to Git.
+type renderCache struct {
+	revision   state.Revision
+	err        error
+	isAccepted bool      // isAccepted is true once the commit is recorded as accepted.
+	expiresAt  time.Time // expiresAt is zero if the result is valid for as long as the commit is the newest.
+}
+
+func (c renderCache) isValidFor(commit string) bool {
+	return c.revision.Commit == commit && !isDue(c.expiresAt)
+}
+
+// Poll fetches the newest commit, and selects, renders and validates this node's manifests. It writes only to the
+// cache of the repository.
+func (p *Poller) Poll(ctx context.Context) PollResult {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	result := p.fetchAndRender(ctx)
+	if errors.Is(result.Err, gitsrc.ErrDamagedCache) { // go-git notices only when it reads. The next fetch clones again.
+		result = p.fetchAndRender(ctx)
+	}
+	return result
+}
+
+// Invalidate makes the next poll retry the requests and renders whose failures are cached.
+func (p *Poller) Invalidate() {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	p.Source.AskAnew()
+	if !p.cache.expiresAt.IsZero() {
+		p.cache = renderCache{}
+	}
+}
+
+// latest returns the commit that was rendered last, and reports whether it is recorded as accepted.
+func (p *Poller) latest() (result PollResult, isAccepted bool) {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return PollResult{Revision: p.cache.revision, Err: p.cache.err}, p.cache.isAccepted
+}
+
+// fetchHead fetches the newest commit without rendering it.
+func (p *Poller) fetchHead(ctx context.Context) (fetchResult, error) {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	_, result, err := p.fetch(ctx)
+	return result, err
+}
+
+// accept durably records a fetched commit before it is applied. From then on only its descendants are accepted.
+func (p *Poller) accept(fetch fetchResult) error {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	commit := fetch.commit
+	if commit == nil {
+		return nil
+	}
+	if fetch.isNew {
+		log := p.Log.WithField("commit", state.Origin{Commit: commit.hash}.ShortCommit())
+		if commit.warning != "" {
+			log.Warn(commit.warning)
+		}
+		log.WithField("signer", commit.signer).WithField("subject", commit.subject).Debug("new commit")
+		if err := p.Store.SaveAccepted(commit.accepted); err != nil {
+			return err
+		}
+	}
+	if commit.hash == p.cache.revision.Commit {
+		p.cache.isAccepted = true
+	}
+	return nil
+}
+
+func (p *Poller) fetchAndRender(ctx context.Context) PollResult {
+	commit, fetch, err := p.fetch(ctx)
+	if err != nil {
+		return PollResult{Err: err, fetch: fetch}
+	}
+	if p.cache.isValidFor(commit.Hash) {
+		return PollResult{Revision: p.cache.revision, Err: p.cache.err, fetch: fetch}
+	}
+	revision, err := p.renderCommit(ctx, commit)
+	if ctx.Err() == nil && !errors.Is(err, gitsrc.ErrDamagedCache) {
+		p.cache = renderCache{revision: revision, err: err}
+		if err != nil && !isContentError(err) {
+			p.cache.expiresAt = time.Now().Add(renderRetryInterval)
+		}
+	}
+	return PollResult{Revision: revision, Err: err, fetch: fetch}
+}
+
+// fetch requests the newest commit, and verifies that it may follow the one that was accepted last.
+func (p *Poller) fetch(ctx context.Context) (*gitsrc.Commit, fetchResult, error) {
+	previous, err := p.Store.Accepted(p.Source.Follows())
+	if err != nil {
+		return nil, fetchResult{}, err
+	}
+	commit, err := p.Source.Fetch(ctx, previous)
+	if err != nil {
+		result := fetchResult{isComplete: ctx.Err() == nil, isRefused: isRefusedBySource(err)}
+		result.isUnreachable = result.isComplete && !result.isRefused && !isRefUnusable(err)
+		return nil, result, err
+	}
+	info := &commitInfo{
+		hash:     commit.Hash,
+		subject:  commit.Subject,
+		signer:   commit.Signer,
+		warning:  commit.Warning,
+		time:     commit.Time,
+		accepted: commit.Accepted,
+		fallback: commit.Fallback,
+	}
+	return commit, fetchResult{commit: info, fetchedAt: time.Now(), isNew: commit.Accepted != previous, isComplete: true}, nil
+}
+
+// renderCommit renders a commit for this node. The revision identifies the commit even after an error.
+func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state.Revision, error) {
+	renderer := p.Render
+	if renderer == nil {
+		renderer = render.Overlays
+	}
+	manifests, renderErr := p.fleetFile.renderManifests(ctx, commit.FS(), p.Node, renderer)
+	windows, windowErr := p.fleetFile.maintenanceWindows(p.Node, commit.Urgent)
+	place, placeErr := p.fleetFile.fleet.Place(p.Node)
+	revision := state.Revision{
+		Origin:    state.Origin{Digest: manifests.Digest(), Commit: commit.Hash, Subject: commit.Subject, Author: commit.Author, Time: commit.Time},
+		Source:    state.SourceGit,
+		Manifests: manifests,
+		Overrides: p.fleetFile.fleet.Overrides,
+		Windows:   windows,
+		Place:     place,
+	}
+	err := errors.Join(renderErr, windowErr, placeErr)
+	if err == nil {
+		revision.ContentID, err = contentID(commit, p.fleetFile.fleet)
+	}
+	if err != nil {
+		return revision, fmt.Errorf("commit %s: %w\nnothing was changed on this node%s", commit, err, renderErrorHint(err))
+	}
+	p.warnIfUnrecognized(manifests)
+	return revision, nil
+}
+
+// renderErrorHint returns the advice that is appended to a render error.
+func renderErrorHint(err error) string {
+	switch {
+	case errors.As(err, new(*nodeselect.NoMatchError)): // This error contains its own advice.
+		return ""
+	case isContentError(err), errors.As(err, new(*fs.PathError)):
+		return "; push a fix"
+	default:
+		return "; rendering is retried after " + window.Span(renderRetryInterval) + ", or immediately by `perch sync`"
+	}
+}
+
+// isContentError reports whether the content of a commit caused an error, so that a retry would fail in the same way.
+func isContentError(err error) bool {
+	return errors.As(err, new(render.Problems)) || errors.As(err, new(strictyaml.Problems))
+}

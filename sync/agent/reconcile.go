@@ -1,0 +1,162 @@
+package agent
+
+import (
+	"context"
+	"errors"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// Trigger is the reason for a call of Reconcile. It limits the sources from which the target may come.
+type Trigger int
+
+const (
+	// TriggerPoll polls Git for the newest commit.
+	TriggerPoll Trigger = iota
+	// TriggerRequeue retries the commit of the last poll, which has been waiting.
+	TriggerRequeue
+	// TriggerRollback applies only the revision that an operator has pinned, and does not use Git.
+	TriggerRollback
+	// TriggerDrift only repairs drift from the confirmed revision, and does not use Git.
+	TriggerDrift
+)
+
+// Reconcile moves the node to its desired target, and records and publishes the result.
+func (a *Agent) Reconcile(ctx context.Context, trigger Trigger) Result {
+	var result Result
+	if trigger == TriggerDrift {
+		result = a.reconcileDrift(ctx)
+	} else {
+		a.startRecord()
+		req := request{trigger: trigger}
+		result = a.reconcileOnce(ctx, &req)
+		for result.isSuperseded() && ctx.Err() == nil {
+			result = a.reconcileOnce(ctx, &req)
+		}
+		result = a.finishRecord(ctx, trigger, result)
+	}
+	result.RequeueAfter = a.requeueAfter()
+	return result
+}
+
+// reconcileOnce makes one attempt: it finishes or replaces the change in progress, and then applies the desired target.
+// It fails with errSuperseded if the target becomes outdated meanwhile.
+func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result) {
+	a.startAttempt(req)
+	a.restoreVolumes(ctx)
+	ctx, req.supersede = a.Requests.withCancel(ctx)
+	defer func() { result = a.finishAttempt(ctx, req, result) }()
+
+	// A change in progress is finished even if the disk is full, since the change may have filled it.
+	if err := a.handleRetries(req.retryImages); err != nil && a.Store.State().InProgress == nil {
+		return Result{Outcome: lifecycle.Failed, Err: err}
+	}
+	if result, replaced := a.replaceChange(ctx, req); replaced {
+		return result
+	}
+	resumed := a.resumeChange(ctx, req)
+	if !canContinueAfter(ctx, resumed) {
+		return resumed
+	}
+	return a.applyDesiredTarget(ctx, req, resumed)
+}
+
+// applyDesiredTarget applies the pinned revision, the newest commit or the confirmed revision. resumed is the result of
+// the change that was in progress.
+func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Result) Result {
+	// The pinned revision does not wait for Git, because an unreachable server can delay a poll by minutes.
+	pin := pinnedDigest(a.Store.Holds())
+	pinned := a.applyPinnedRevision(ctx, req)
+	if result, ok := resultWithoutPoll(req, pin != "", resumed, pinned); ok {
+		return result
+	}
+	a.detectDrift(ctx)
+	commit := a.pollCommit(ctx, req)
+
+	var result Result
+	switch holds := a.Store.Holds(); desiredTarget(a.Store.State(), holds, &commit) {
+	case targetPinned:
+		if pinnedDigest(holds) != pin {
+			return Result{Outcome: lifecycle.Interrupted, Err: errSuperseded}
+		}
+		return pinned
+	case targetCommit:
+		result = a.applyCommit(ctx, req, commit.Revision)
+	case targetConfirmed:
+		result = Result{Outcome: OutcomeOf(commit.Err), Err: commit.Err}
+	}
+	a.logged.commit.forCommit(commit.Revision.Commit).logResult(ctx, a.Log, result)
+	if result.isCommitUnusable() && !result.isSuperseded() {
+		result = a.fallBackToConfirmed(ctx, req, result)
+	}
+	return combineResults(resumed, result, ctx.Err() != nil)
+}
+
+// Sync reconciles the node once with a poll of Git, as `perch once` does.
+func (a *Agent) Sync(ctx context.Context) (lifecycle.Outcome, error) {
+	result := a.Reconcile(ctx, TriggerPoll)
+	return result.Outcome, result.Err
+}
+
+// startAttempt merges the pending operator requests into req.
+func (a *Agent) startAttempt(req *request) {
+	if a.OnSyncStart != nil {
+		a.OnSyncStart()
+	}
+	if targetChanged := a.Requests.take(req); targetChanged {
+		a.fix = fixAttempt{}
+	}
+}
+
+// finishAttempt repairs the volumes, and marks the result as superseded if the attempt was canceled for that reason.
+func (a *Agent) finishAttempt(ctx context.Context, req *request, result Result) Result {
+	if err := a.repairVolumes(req.forceRepair); err != nil && result.Outcome == lifecycle.Unchanged && result.Err == nil {
+		result = Result{Outcome: lifecycle.Held, Err: err}
+	}
+	req.supersede(nil)
+	if isSuperseded(ctx) && !result.isSuperseded() {
+		result.Err = errors.Join(result.Err, errSuperseded)
+	}
+	if req.trigger == TriggerRequeue {
+		req.trigger = TriggerPoll // This attempt may have taken hours, so another one must not reuse its commit.
+	}
+	return result
+}
+
+// applyCommit applies the revision of the newest commit. Drift is repaired in the same change, so an operator who
+// edits a manifest and then pushes the same fix does not see the edit reverted first.
+func (a *Agent) applyCommit(ctx context.Context, req *request, revision state.Revision) Result {
+	options := a.rolloutOptions(req)
+	options.Current = a.verifyCommitIsCurrent
+	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Apply(ctx, revision, options) })
+	a.recordRepairAttempt(ctx, result)
+	return result
+}
+
+// runChange runs a change of the node. If the change is rolled back, a fix can supersede the rollback.
+func (a *Agent) runChange(ctx context.Context, req *request, change func() (lifecycle.Outcome, error)) Result {
+	stop := a.newFixWatcher(req).start(ctx, req.supersede)
+	defer stop()
+	outcome, err := change()
+	return Result{Outcome: outcome, Err: err}
+}
+
+// rolloutOptions translates a request into the options of a change.
+func (a *Agent) rolloutOptions(req *request) rollout.Options {
+	options := rollout.Options{
+		PutsBack:      req.forceRepair,
+		LeaveDrift:    a.shouldLeaveDrift(req),
+		IsAlone:       func() bool { return req.skipSlot || a.Requests.isSkipSlotPending() },
+		CheckStandIns: a.checkStandIns,
+	}
+	if a.Fleet != nil {
+		options.RollsBack = a.publishRollback
+		if !req.skipSlot {
+			options.Acquire = a.acquireSlot
+			options.Against = a.checkBlockedByFleet
+		}
+	}
+	return options
+}

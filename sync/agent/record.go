@@ -1,0 +1,164 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// These are the values of state.LastSync.Polled.
+const (
+	polledNew       = "new"
+	polledUnchanged = "unchanged"
+	polledRefused   = "refused"
+	polledFailed    = "failed"
+)
+
+// syncRecord collects what the current or last sync has found.
+type syncRecord struct {
+	last       state.LastSync
+	fetch      fetchResult       // fetch is the most recent request to Git in this sync.
+	verifiedAt time.Time         // verifiedAt is when source.url last offered an acceptable commit before this sync.
+	place      *nodeselect.Place // place is the node's position in the rollout of the desired revision, if known.
+}
+
+// startRecord starts the record of a sync, and carries over the fields that outlast a sync.
+func (a *Agent) startRecord() {
+	previous := a.Store.LastSync()
+	a.record.verifiedAt = lastVerifiedAt(a.record.last, previous)
+	a.record.last = state.LastSync{Newest: previous.Newest, Wanted: previous.Wanted, Warnings: previous.Warnings}
+	a.record.fetch = fetchResult{}
+}
+
+// recordCommit saves the newest commit before it is applied. A change can take an hour, and the status must show the
+// commit meanwhile. A failed or canceled poll leaves the previous commit on record.
+func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
+	last := &a.record.last
+	last.Commit = commit.Revision.Commit
+	newest := state.Newest{Commit: commit.Revision.Commit, Subject: commit.Revision.Subject, Unusable: errorText(commit.Err)}
+	if refusal, ok := errors.AsType[*gitsrc.Refusal](primaryError(commit.Err)); ok {
+		newest.Commit = refusal.Commit
+	}
+	if ctx.Err() == nil && newest.Commit != "" {
+		last.Newest = &newest
+	}
+	if commit.Err == nil {
+		last.Wanted = new(commit.Revision.Origin)
+		a.record.place = new(commit.Revision.Place)
+	}
+
+	stored := a.Store.LastSync()
+	updated := stored
+	updated.Newest = last.Newest
+	updated.Wanted = last.Wanted
+	if !reflect.DeepEqual(updated.Wanted, stored.Wanted) {
+		updated.Waits = nil // The recorded wait belongs to the previous revision.
+	}
+	if !reflect.DeepEqual(updated, stored) {
+		a.Store.SaveLastSync(updated) //nolint:errcheck // saveRecord reports the error at the end of the sync.
+	}
+}
+
+// finishRecord saves and publishes the result of a sync, and returns it with the final outcome.
+func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result) Result {
+	if trigger == TriggerRollback { // A rollback without a running agent is not a sync, and only prints its result.
+		a.clearProgress()
+		return result
+	}
+	isCanceled := ctx.Err() != nil && result.Outcome == lifecycle.Failed
+	if isCanceled {
+		result.Outcome = lifecycle.Interrupted
+	}
+	if result.Outcome != lifecycle.Interrupted {
+		a.logDegraded(result)
+	}
+	a.updateFreshness()
+	last := &a.record.last
+	last.Time = now()
+	last.Outcome = result.Outcome
+	last.Error = errorText(result.Err)
+	last.Drift = a.drift.all()
+	last.Waits = result.waitReason()
+	last.Polled = a.record.fetch.summary()
+	last.Refused = refusalOfSync(result, *last)
+	a.updateWarnings(ctx)
+
+	published := *last
+	if previous := a.Store.LastSync(); isCanceled && !previous.Time.IsZero() {
+		*last = previous // The fleet relies on the last complete record.
+	}
+	a.saveRecord()
+	a.publishStatus(&published)
+	a.reportToFleet(ctx)
+	a.renewMirrorPods(ctx)
+	return result
+}
+
+// recordDriftRepair updates the record of the last sync after a drift repair between two syncs. A repair that succeeds
+// or waits does not hide a failed poll, or a commit that is refused or waiting.
+func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
+	// Some warnings concern the newest commit, so the stored ones are kept until this process has rendered a commit.
+	commit, _ := a.Poller.latest()
+	warningsChanged := commit.Revision.Commit != "" && a.updateWarnings(ctx)
+	last := &a.record.last
+	if result.Outcome == lifecycle.Unchanged && slices.Equal(last.Drift, a.drift.all()) && !warningsChanged {
+		return
+	}
+	last.Drift = a.drift.all()
+	var published *state.LastSync
+	if result.Outcome != lifecycle.Unchanged && result.Outcome != lifecycle.Interrupted {
+		a.logDegraded(result)
+		repairHasProblem := result.Outcome != lifecycle.Confirmed && result.Outcome != lifecycle.Held
+		syncHasProblem := last.Polled == polledFailed || last.Refused != nil || last.Waits != nil
+		if repairHasProblem || !syncHasProblem {
+			last.Time = now()
+			last.Outcome = result.Outcome
+			last.Error = errorText(result.Err)
+			last.Polled = ""
+			published = new(*last)
+		}
+	}
+	a.saveRecord()
+	a.publishStatus(published)
+	if result.Outcome == lifecycle.Degraded { // Other nodes must not wait for the next sync, which may be a day away.
+		a.reportToFleet(ctx)
+	}
+}
+
+// saveRecord saves the record of the last sync for `perch status`. A lasting failure is logged once.
+func (a *Agent) saveRecord() {
+	a.record.last.StandIns = a.Store.LastSync().StandIns // Stand-ins are recorded independently of syncs.
+	err := errors.Join(a.Store.SaveLastSync(a.record.last), a.Store.SaveProgress(state.Progress{}))
+	if err != nil && !a.logged.hasSaveFailed {
+		a.Log.WithError(err).Warn("failed to record the sync; `perch status` will show outdated results")
+	}
+	a.logged.hasSaveFailed = err != nil
+}
+
+// clearProgress removes the recorded step of a change that is no longer running.
+func (a *Agent) clearProgress() {
+	a.Store.SaveProgress(state.Progress{}) //nolint:errcheck // The record is advisory, and saveRecord reports a lasting error.
+}
+
+// summary returns the value of state.LastSync.Polled.
+func (f fetchResult) summary() string {
+	switch {
+	case !f.isComplete:
+		return ""
+	case f.isRefused:
+		return polledRefused
+	case f.commit == nil:
+		return polledFailed
+	case f.isNew:
+		return polledNew
+	default:
+		return polledUnchanged
+	}
+}

@@ -1,0 +1,100 @@
+package agent
+
+import (
+	"errors"
+
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// OutcomeOf returns the outcome of a sync whose poll failed with err.
+func OutcomeOf(err error) lifecycle.Outcome {
+	if isRefusedBySource(err) {
+		return lifecycle.Refused
+	}
+	return lifecycle.Failed
+}
+
+// isRefusedBySource reports whether source.url offered a commit that this node does not accept.
+func isRefusedBySource(err error) bool { return errors.As(primaryError(err), new(*gitsrc.Refusal)) }
+
+// isRefUnusable reports whether source.url responded, but the ref is missing, too large or corrupt. Polls do not back
+// off in that case: a fix must be found quickly, and the unusable commit is not downloaded again.
+func isRefUnusable(err error) bool {
+	err = primaryError(err)
+	return errors.Is(err, gitsrc.ErrNoRef) || errors.Is(err, gitsrc.ErrCorrupt) || errors.As(err, new(*gitsrc.LimitError))
+}
+
+// primaryError returns the first of several joined errors. For a fetch with mirrors, that is the error of source.url.
+func primaryError(err error) error {
+	var joined interface{ Unwrap() []error }
+	if errors.As(err, &joined) {
+		return primaryError(joined.Unwrap()[0])
+	}
+	return err
+}
+
+// refusalOfSync returns why the commit of a sync was refused. It returns nil if the commit runs or waits, or if the
+// sync had no commit.
+func refusalOfSync(result Result, last state.LastSync) *state.Refusal {
+	if result.Err == nil {
+		return nil
+	}
+	refusal := refusalOfError(result.Err)
+	isUnusable := last.Newest != nil && last.Newest.Commit == last.Commit && last.Newest.Unusable != ""
+	switch {
+	case refusal != nil:
+	case isUnusable:
+		refusal = &state.Refusal{Reason: state.ReasonContent}
+	case result.Outcome == lifecycle.Refused:
+		refusal = &state.Refusal{Reason: state.ReasonRolledBack}
+	default:
+		return nil
+	}
+	if refusal.Commit == "" {
+		refusal.Commit = last.Commit
+	}
+	return refusal
+}
+
+// refusalOfError returns the refusal that an error represents, or nil.
+func refusalOfError(err error) *state.Refusal {
+	var (
+		sourceErr *gitsrc.Refusal
+		guardErr  *guard.Error
+		preflight *rollout.No
+		reason    string
+	)
+	switch primary := primaryError(err); {
+	case errors.As(err, &sourceErr):
+		return &state.Refusal{Reason: sourceErr.Reason, Commit: sourceErr.Commit}
+	case errors.As(err, new(*gitsrc.LimitError)):
+		reason = state.ReasonLimit
+	case errors.Is(primary, gitsrc.ErrCorrupt):
+		reason = state.ReasonCorrupt
+	case errors.Is(primary, gitsrc.ErrNoRef):
+		reason = state.ReasonNoRef
+	case errors.As(err, new(*rule.Refused)):
+		reason = state.ReasonElsewhere
+	case errors.As(err, &guardErr):
+		reason = state.ReasonGuard + string(guardErr.Objections[0].Guard)
+	case errors.As(err, new(*images.UnavailableError)):
+		reason = state.ReasonImage
+	case !errors.As(err, &preflight):
+		return nil
+	case preflight.For == rollout.ForImages:
+		reason = state.ReasonImage
+	case preflight.For == rollout.ForSecrets:
+		reason = state.ReasonSecret
+	case preflight.For == rollout.ForStandIn && preflight.Refuses != nil:
+		reason = state.ReasonContent
+	default:
+		return nil
+	}
+	return &state.Refusal{Reason: reason}
+}
