@@ -1,8 +1,8 @@
-// Package strictyaml decodes one YAML document strictly and says line and field of everything that is wrong.
+// Package strictyaml decodes a YAML document strictly and reports the line and field of every problem.
 //
-// Strictly means: exactly one document, keys matched by case, no unknown
-// fields, no duplicate keys, no wrong types. sigs.k8s.io/yaml's UnmarshalStrict
-// is not used because it matches keys whatever their case, and stops at the first mistake.
+// Strict decoding requires exactly one document, matches keys case-sensitively, and rejects unknown fields, duplicate
+// keys and wrong types. UnmarshalStrict from sigs.k8s.io/yaml is not used because it matches keys case-insensitively
+// and stops at the first error.
 package strictyaml
 
 import (
@@ -18,15 +18,13 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// maxProblems is how many type errors are looked for. Each costs some more decodings.
-const maxProblems = 50
+// maxTypeErrors limits the number of type errors that are reported. Finding each one takes several decoding passes.
+const maxTypeErrors = 50
 
-// Decode decodes the one document in data into a pointer, over what is already
-// there (so a caller can set defaults first). A trailing document that is empty
-// is fine; no document, or a second one, is an error.
+// Decode decodes the single document in data into the pointer into. Fields that the document omits keep their values,
+// so callers can set defaults first. An empty trailing document is allowed; a missing or second document is an error.
 //
-// The error is of type Problems and holds everything that is wrong; into is
-// then left as it was.
+// The error is of type Problems and lists every problem. On error, into is not modified.
 func Decode(data []byte, into any) error {
 	doc, err := Single(data)
 	if err != nil {
@@ -36,43 +34,45 @@ func Decode(data []byte, into any) error {
 }
 
 func (d Document) decode(data []byte, into any) error {
-	problems, text := d.read(data, into)
+	problems, text := d.validate(data, into)
 	if len(problems) == 0 {
-		problems = put(text, into)
+		problems = unmarshal(text, into)
 	}
 	return problems.Err()
 }
 
-// DecodeRest is Decode for a caller with further checks: it decodes what is valid even if there are problems.
+// DecodePartial is like Decode, but decodes the valid fields even if there are problems, so that the caller can
+// validate them further.
 func DecodeRest(data []byte, into any) (problems Problems) {
 	doc, err := Single(data)
 	if err != nil {
 		errors.As(err, &problems)
 		return problems
 	}
-	problems, text := doc.read(data, into)
+	problems, text := doc.validate(data, into)
 	if text == nil {
 		return problems
 	}
-	return append(problems, put(text, into)...)
+	return append(problems, unmarshal(text, into)...)
 }
 
-func put(text []byte, into any) Problems {
+func unmarshal(text []byte, into any) Problems {
 	if err := kjson.UnmarshalCaseSensitivePreserveInts(text, into); err != nil {
 		return Problems{{Message: err.Error()}}
 	}
 	return nil
 }
 
-// read returns what is wrong with the document, which data holds, and the rest as JSON; nil if there is none.
-func (d Document) read(data []byte, into any) (problems Problems, text []byte) {
+// validate returns the problems of the document, whose source is data, and its valid part as JSON. The JSON is nil if
+// no part is valid.
+func (d Document) validate(data []byte, into any) (problems Problems, text []byte) {
 	problems = d.Duplicates()
 	text, err := toJSON(data)
 	if err != nil {
-		// The duplicates are the mistake behind it, if there are any.
-		return append(problems, syntaxProblem(data, err)), nil
+		// Duplicate keys, if there are any, are the cause of this error.
+		return append(problems, explainSyntaxError(data, err)), nil
 	}
-	found, rest := check(text, reflect.TypeOf(into).Elem())
+	found, rest := checkFields(text, reflect.TypeOf(into).Elem())
 	for _, p := range found {
 		p.Line = d.Near(p.Field)
 		problems = append(problems, p)
@@ -81,26 +81,26 @@ func (d Document) read(data []byte, into any) (problems Problems, text []byte) {
 	return problems, rest
 }
 
-// Single returns the one document in data; see Decode for what is allowed around it.
+// ParseSingle returns the only document in data. It accepts the same streams as Decode.
 func Single(data []byte) (Document, error) {
 	all, err := parse(data)
 	if err != nil {
 		return Document{}, err
 	}
-	docs := slices.DeleteFunc(slices.Clone(all), Document.empty)
+	docs := slices.DeleteFunc(slices.Clone(all), Document.isEmpty)
 	switch {
 	case len(docs) == 0:
-		return Document{}, Problems{{Message: "there is no document in it"}}
+		return Document{}, Problems{{Message: "contains no YAML document"}}
 	case len(docs) > 1:
-		return Document{}, Problems{{Line: docs[1].Start(), Message: "there is a second document: only one is allowed"}}
-	case all[0].empty():
-		// Every reader of a single document, the kubelet's too, would take the empty one.
-		return Document{}, Problems{{Line: docs[0].Start(), Message: "there is an empty document before this one"}}
+		return Document{}, Problems{{Line: docs[1].Start(), Message: "found a second document: only one is allowed"}}
+	case all[0].isEmpty():
+		// Readers of a single document, including the kubelet, would use the empty one.
+		return Document{}, Problems{{Line: docs[0].Start(), Message: "document must not be preceded by an empty document"}}
 	}
 	return docs[0], nil
 }
 
-// toJSON converts the first document as the kubelet does (util/yaml.ToJSON), panics caught.
+// toJSON converts the first document as the kubelet does (util/yaml.ToJSON), and turns panics into errors.
 func toJSON(data []byte) (text []byte, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -110,60 +110,61 @@ func toJSON(data []byte) (text []byte, err error) {
 	return yaml.YAMLToJSON(data)
 }
 
-// check returns the unknown fields and the wrong types of a JSON text. A decoder
-// reports the first wrong type only, and no unknown field beside it; so each wrong
-// value is taken out and the rest decoded again.
-func check(text []byte, into reflect.Type) (ps Problems, good []byte) {
-	for range maxProblems {
+// checkFields returns the unknown fields and type errors in a JSON text, and the text without the invalid values. The
+// decoder reports only the first type error and then omits unknown fields, so each invalid value is removed and the
+// remainder is decoded again.
+func checkFields(text []byte, into reflect.Type) (problems Problems, valid []byte) {
+	for range maxTypeErrors {
 		target := reflect.New(into)
-		strict, err := kjson.UnmarshalStrict(text, target.Interface(), kjson.DisallowUnknownFields)
-		for _, e := range strict {
-			ps = append(ps, unknownField(e, into))
+		strictErrs, err := kjson.UnmarshalStrict(text, target.Interface(), kjson.DisallowUnknownFields)
+		for _, e := range strictErrs {
+			problems = append(problems, explainUnknownField(e, into))
 		}
 		if err == nil {
-			return ps, text
+			return problems, text
 		}
-		p, rest := firstInvalid(text, into, err)
-		ps = append(ps, p)
+		p, rest := removeFirstInvalid(text, into, err)
+		problems = append(problems, p)
 		if rest == nil {
-			return ps, nil
+			return problems, nil
 		}
 		text = rest
 	}
-	return ps, nil
+	return problems, nil
 }
 
-// unknownField makes a problem of `unknown field "source.urll"`.
-func unknownField(err error, into reflect.Type) Problem {
+// explainUnknownField converts an error such as `unknown field "source.urll"` into a Problem.
+func explainUnknownField(err error, into reflect.Type) Problem {
 	if fe, ok := err.(kjson.FieldError); ok {
 		p := Problem{Field: strings.TrimPrefix(fe.FieldPath(), "."), Message: "unknown field"}
-		if why := invisible(p.Field); why != "" {
-			p.Message += ": " + why
-		} else if meant := nearest(p.Field, into); meant != "" {
-			p.Message += "; did you mean " + meant + "?"
+		if reason := describeInvalidWhitespace(p.Field); reason != "" {
+			p.Message += ": " + reason
+		} else if suggestion := suggestField(p.Field, into); suggestion != "" {
+			p.Message += "; did you mean " + suggestion + "?"
 		}
 		return p
 	}
 	return Problem{Message: err.Error()}
 }
 
-// firstInvalid finds the value that err is about, and returns the text without it; nil if there is none. The errors of decoders have no place,
-// or one that counts from where a value begins. But a decoder stops at the first mistake, and finds none in the text before it.
-func firstInvalid(text []byte, into reflect.Type, err error) (Problem, []byte) {
-	values := scan(text)
+// removeFirstInvalid locates the value that caused err and returns the text without it, or nil if it cannot be removed.
+// Decoder errors have either no offset or one that is relative to the start of a value. A decoder stops at the first
+// error, though, so a binary search over prefixes of the text finds the value.
+func removeFirstInvalid(text []byte, into reflect.Type, err error) (Problem, []byte) {
+	values := scanValues(text)
 	i := sort.Search(len(values)-1, func(i int) bool {
-		_, now := kjson.UnmarshalStrict(upTo(text, values, i+1), reflect.New(into).Interface(), kjson.DisallowUnknownFields)
-		return now != nil && now.Error() == err.Error()
+		_, prefixErr := kjson.UnmarshalStrict(truncateBefore(text, values, i+1), reflect.New(into).Interface(), kjson.DisallowUnknownFields)
+		return prefixErr != nil && prefixErr.Error() == err.Error()
 	})
 	p := Problem{Field: values[i].path, Message: err.Error()}
-	if wrong, isType := errors.AsType[*json.UnmarshalTypeError](err); isType {
-		p.Message = typeMessage(wrong) + unit(into, p.Field)
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		p.Message = describeTypeError(typeErr) + durationHint(into, p.Field)
 	}
-	return p, values[i].removed(text)
+	return p, values[i].removeFrom(text)
 }
 
-// typeMessage omits the names of Go types, which mean nothing to users.
-func typeMessage(e *json.UnmarshalTypeError) string {
+// describeTypeError describes a type mismatch without Go type names, which mean nothing to users.
+func describeTypeError(e *json.UnmarshalTypeError) string {
 	want := e.Type.String()
 	switch e.Type.Kind() {
 	case reflect.Struct, reflect.Map:
@@ -175,7 +176,7 @@ func typeMessage(e *json.UnmarshalTypeError) string {
 	case reflect.Bool:
 		want = "true or false"
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		want = "a whole number"
+		want = "an integer"
 	}
 	got := e.Value
 	switch got {
@@ -184,13 +185,13 @@ func typeMessage(e *json.UnmarshalTypeError) string {
 	case "array":
 		got = "a list"
 	case "bool":
-		got = "true or false (YAML also reads yes, no, on, off, y and n so; quote a text)"
+		got = "a boolean (YAML also treats yes, no, on, off, y and n as booleans; quote the value to make it a string)"
 	case "string":
 		if got = "a string"; want == "true or false" {
-			got += " (so may be yes, no, on, off, y and n: write true or false, without quotes)"
+			got += " (yes, no, on, off, y and n may be read as strings; use true or false without quotes)"
 		}
 	case "number":
 		got = "a " + got
 	}
-	return fmt.Sprintf("must be %s, is %s", want, got)
+	return fmt.Sprintf("must be %s, got %s", want, got)
 }

@@ -11,41 +11,38 @@ import (
 )
 
 const (
-	// MaxBytes is the largest input that is looked at. The kubelet's file source
-	// refuses a manifest of this size as well (pkg/kubelet/config/common.go, maxConfigLength).
+	// MaxBytes is the input size at which parsing is refused. The kubelet's file source has the same limit
+	// (pkg/kubelet/config/common.go, maxConfigLength).
 	MaxBytes = 10 << 20
-	// maxDepth bounds nesting, aliases followed.
+	// maxDepth limits the nesting depth after alias expansion.
 	maxDepth = 200
-	// maxAliased is how many nodes more than it spells out a document may come to
-	// when its aliases are followed. It stops a few lines from becoming gigabytes.
-	maxAliased = 50_000
+	// maxAliasedNodes limits the number of nodes that alias expansion may add to a document. It prevents a few lines
+	// from expanding to gigabytes.
+	maxAliasedNodes = 50_000
 )
 
-// Document is one document of a YAML stream that holds something. Lines are
-// those of the whole stream.
+// Document is a non-empty document of a YAML stream. Line numbers are relative to the whole stream.
 type Document struct {
 	root *yaml.Node
 }
 
-// Documents parses a YAML (or JSON) stream and returns the documents in it that are not empty.
-// The error is of type Problems: a syntax error, input of MaxBytes or more, too deep
-// nesting, or aliases that expand to too much or to themselves. Documents before a
-// syntax error are returned too.
+// ParseDocuments parses a YAML or JSON stream and returns its non-empty documents. The error is of type Problems and
+// reports a syntax error, input of MaxBytes or more, excessive nesting, or aliases that are recursive or expand too
+// far. The documents that precede a syntax error are returned with it.
 func Documents(data []byte) ([]Document, error) {
 	all, err := parse(data)
-	return slices.DeleteFunc(all, Document.empty), err
+	return slices.DeleteFunc(all, Document.isEmpty), err
 }
 
-// parse returns every document, empty ones as well.
+// parse returns all documents in data, including empty ones.
 func parse(data []byte) (docs []Document, err error) {
 	if len(data) >= MaxBytes {
-		return nil, Problems{{Message: fmt.Sprintf("%d bytes are too many: must be less than %d", len(data), MaxBytes)}}
+		return nil, Problems{{Message: fmt.Sprintf("size is %d bytes, must be less than %d", len(data), MaxBytes)}}
 	}
-	if why := Pointer(data); why != "" {
-		return nil, Problems{{Message: why}}
+	if reason := DescribeLFSPointer(data); reason != "" {
+		return nil, Problems{{Message: reason}}
 	}
-	// The parser reports errors by panicking and recovers its own; hostile input has
-	// found panics that it does not.
+	// The parser signals errors by panicking and recovers from those, but malicious input can cause other panics.
 	defer func() {
 		if r := recover(); r != nil {
 			err = Problems{{Message: fmt.Sprintf("invalid YAML: the parser failed: %v", r)}}
@@ -57,30 +54,29 @@ func parse(data []byte) (docs []Document, err error) {
 		if err := dec.Decode(&n); errors.Is(err, io.EOF) {
 			return docs, nil
 		} else if err != nil {
-			return docs, Problems{syntaxProblem(data, err)}
+			return docs, Problems{explainSyntaxError(data, err)}
 		}
 		if n.Kind != yaml.DocumentNode || len(n.Content) != 1 {
 			continue
 		}
-		if p, ok := bounded(n.Content[0]); !ok {
+		if p, ok := checkLimits(n.Content[0]); !ok {
 			return docs, Problems{p}
 		}
 		docs = append(docs, Document{root: n.Content[0]})
 	}
 }
 
-func (d Document) empty() bool {
+func (d Document) isEmpty() bool {
 	return d.root == nil || d.root.Kind == yaml.ScalarNode && d.root.Tag == "!!null" && d.root.Value == ""
 }
 
-// Start is the line on which the document's content begins.
+// StartLine returns the line on which the document's content starts.
 func (d Document) Start() int { return d.node().Line }
 
-func (d Document) node() *yaml.Node { return follow(d.root) }
+func (d Document) node() *yaml.Node { return resolveAlias(d.root) }
 
-// Line returns the line of a field such as spec.containers[0].image or
-// metadata.annotations[perch/wave], 0 where there is no such field.
-// For a field of a mapping it is the line of its key.
+// Line returns the line of a field such as spec.containers[0].image or metadata.annotations[perch/wave], or 0 if the
+// field does not exist. For a mapping entry, it returns the line of the key.
 func (d Document) Line(field string) int {
 	if _, line, missing := locate(d.node(), field, d.node().Line, 0); missing == "" {
 		return line
@@ -88,21 +84,21 @@ func (d Document) Line(field string) int {
 	return 0
 }
 
-// Near returns the line of a field, or else of the closest thing around it that is there.
+// NearestLine returns the line of a field or, if the field does not exist, the line of its closest existing ancestor.
 func (d Document) Near(field string) int {
 	_, line, _ := locate(d.node(), field, d.node().Line, 0)
 	return line
 }
 
-// find returns the node of a field, and nothing where there is none.
+// find returns the node of a field, or emptyNode if the field does not exist.
 func (d Document) find(field string) *yaml.Node {
 	if n, _, missing := locate(d.node(), field, 0, 0); missing == "" {
 		return n
 	}
-	return nothing
+	return emptyNode
 }
 
-// Scalar returns the text of a field that is a scalar.
+// Scalar returns the value of a field and reports whether the field is a non-null scalar.
 func (d Document) Scalar(field string) (string, bool) {
 	n := d.find(field)
 	if n.Kind != yaml.ScalarNode || n.Tag == "!!null" {
@@ -111,38 +107,39 @@ func (d Document) Scalar(field string) (string, bool) {
 	return n.Value, true
 }
 
-// Keys returns the keys of the mapping at a field ("" is the document), in
-// their order; those that came by a merge key ("<<") are not among them.
+// Keys returns the keys of the mapping at field in document order. An empty field selects the root. Keys inherited
+// through a merge key ("<<") are omitted.
 func (d Document) Keys(field string) (keys []string) {
 	n := d.find(field)
 	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
-		if !isMerge(n.Content[i]) {
+		if !isMergeKey(n.Content[i]) {
 			keys = append(keys, n.Content[i].Value)
 		}
 	}
 	return keys
 }
 
-// Find returns the first text that is one of these, and the field that it is: a key stands for its value.
-func (d Document) Find(is func(text string) bool) (field string, line int, found bool) {
-	return findText(d.node(), "", is)
+// Find returns the field and line of the first scalar that satisfies match. A matching key is reported as the field
+// that it names.
+func (d Document) Find(match func(text string) bool) (field string, line int, found bool) {
+	return findText(d.node(), "", match)
 }
 
-func findText(n *yaml.Node, path string, is func(string) bool) (field string, line int, found bool) {
+func findText(n *yaml.Node, path string, match func(string) bool) (field string, line int, found bool) {
 	switch n.Kind {
 	case yaml.ScalarNode:
-		return path, n.Line, is(n.Value)
+		return path, n.Line, match(n.Value)
 	case yaml.SequenceNode:
 		for i, c := range n.Content {
-			if field, line, found := findText(c, fmt.Sprintf("%s[%d]", path, i), is); found {
+			if field, line, found := findText(c, fmt.Sprintf("%s[%d]", path, i), match); found {
 				return field, line, true
 			}
 		}
 	case yaml.MappingNode:
 		for i := 0; i+1 < len(n.Content); i += 2 {
-			below := join(path, n.Content[i].Value)
+			childPath := joinPath(path, n.Content[i].Value)
 			for _, c := range n.Content[i : i+2] {
-				if field, line, found := findText(c, below, is); found {
+				if field, line, found := findText(c, childPath, match); found {
 					return field, line, true
 				}
 			}
@@ -151,7 +148,7 @@ func findText(n *yaml.Node, path string, is func(string) bool) (field string, li
 	return "", 0, false
 }
 
-// Len returns how many elements the list at a field has.
+// Len returns the length of the list at field, or 0 if the field is not a list.
 func (d Document) Len(field string) int {
 	if n := d.find(field); n.Kind == yaml.SequenceNode {
 		return len(n.Content)
@@ -159,10 +156,10 @@ func (d Document) Len(field string) int {
 	return 0
 }
 
-// IsMapping says whether the document as a whole is a mapping.
+// IsMapping reports whether the root of the document is a mapping.
 func (d Document) IsMapping() bool { return d.node().Kind == yaml.MappingNode }
 
-// Line returns the line of a field in the first document of data that has it, 0 where none has.
+// FindLine returns the line of a field in the first document of data that contains it, or 0 if none does.
 func Line(data []byte, field string) int {
 	docs, _ := parse(data)
 	for _, d := range docs {
@@ -173,11 +170,11 @@ func Line(data []byte, field string) int {
 	return 0
 }
 
-// Pointer says that data is not a file but what Git LFS commits in its place, and what to do; it is empty for anything else.
-// github.com/git-lfs/git-lfs: docs/spec.md, "The Pointer".
-func Pointer(data []byte) string {
+// DescribeLFSPointer returns an error message if data is a Git LFS pointer, and an empty string otherwise. See "The
+// Pointer" in docs/spec.md of github.com/git-lfs/git-lfs.
+func DescribeLFSPointer(data []byte) string {
 	if !bytes.HasPrefix(data, []byte("version https://git-lfs.github.com/spec/")) {
 		return ""
 	}
-	return "is a pointer of Git LFS, whose files are not fetched: commit the file itself: git lfs untrack FILE, git add --renormalize FILE"
+	return "is a Git LFS pointer, and LFS objects are not fetched: commit the file itself with git lfs untrack FILE, then git add --renormalize FILE"
 }

@@ -8,74 +8,74 @@ import (
 	yaml "sigs.k8s.io/yaml/goyaml.v3"
 )
 
-// Duplicates returns each key that stands twice in one mapping, and each key that
-// is not a scalar. The kubelet and kustomize would silently take one of the two.
+// DuplicateKeys returns a problem for each key that is repeated within a mapping or is not a scalar. The kubelet and
+// kustomize would silently use one of the duplicates.
 func (d Document) Duplicates() Problems {
 	var ps Problems
-	duplicates(d.node(), "", &ps)
+	collectDuplicateKeys(d.node(), "", &ps)
 	return ps
 }
 
-func duplicates(n *yaml.Node, path string, ps *Problems) {
+func collectDuplicateKeys(n *yaml.Node, path string, problems *Problems) {
 	switch n.Kind {
 	case yaml.SequenceNode:
 		for i, c := range n.Content {
-			duplicates(c, fmt.Sprintf("%s[%d]", path, i), ps)
+			collectDuplicateKeys(c, fmt.Sprintf("%s[%d]", path, i), problems)
 		}
 	case yaml.MappingNode:
-		first := map[string]int{}
+		firstLines := map[string]int{}
 		for i := 0; i+1 < len(n.Content); i += 2 {
-			k := follow(n.Content[i])
+			k := resolveAlias(n.Content[i])
 			if k.Kind != yaml.ScalarNode {
-				*ps = append(*ps, Problem{k.Line, path, "a key must be a string"})
+				*problems = append(*problems, Problem{k.Line, path, "keys must be strings"})
 				continue
 			}
-			field := join(path, k.Value)
-			name := keyName(k)
-			if at, twice := first[name]; twice && name != k.Value {
-				*ps = append(*ps, Problem{k.Line, field, fmt.Sprintf("duplicate key, since YAML reads it as %q, first on line %d; quote a text", name, at)})
-			} else if twice {
-				*ps = append(*ps, Problem{k.Line, field, fmt.Sprintf("duplicate key, first on line %d", at)})
+			field := joinPath(path, k.Value)
+			name := canonicalKey(k)
+			if firstLine, isDuplicate := firstLines[name]; isDuplicate && name != k.Value {
+				*problems = append(*problems, Problem{k.Line, field, fmt.Sprintf("duplicate key: YAML reads it as %q, first defined on line %d; quote the key to make it a string", name, firstLine)})
+			} else if isDuplicate {
+				*problems = append(*problems, Problem{k.Line, field, fmt.Sprintf("duplicate key, first defined on line %d", firstLine)})
 			} else {
-				first[name] = k.Line
+				firstLines[name] = k.Line
 			}
-			// An alias's content is checked where its anchor stands.
-			duplicates(n.Content[i+1], field, ps)
+			// The content of an alias is checked at its anchor.
+			collectDuplicateKeys(n.Content[i+1], field, problems)
 		}
 	}
 }
 
 var (
-	// notText matches plain text that YAML 1.1 may take for a number or for true or false.
-	notText = regexp.MustCompile(`^([-+.0-9]|(?i:y|n|yes|no|on|off|true|false)$)`)
-	// oldBool matches what is true or false in YAML 1.1, and a text in YAML 1.2.
-	oldBool = regexp.MustCompile(`^(?i:y|n|yes|no|on|off)$`)
+	// nonStringPattern matches plain scalars that YAML 1.1 may read as a number or a boolean.
+	nonStringPattern = regexp.MustCompile(`^([-+.0-9]|(?i:y|n|yes|no|on|off|true|false)$)`)
+	// legacyBoolPattern matches scalars that are booleans in YAML 1.1 but strings in YAML 1.2.
+	legacyBoolPattern = regexp.MustCompile(`^(?i:y|n|yes|no|on|off)$`)
 )
 
-// keyName is a key as the values are read, by a parser of YAML 1.1: 0x1 and 1 are one key there, and so are yes and "true".
-// Which of two such values is taken would change from one reading to the next.
-func keyName(key *yaml.Node) string {
+// canonicalKey returns a key as it is read by the YAML 1.1 parser that decodes the values. For that parser, 0x1 and 1
+// are the same key, as are yes and "true", and which of the two values wins is nondeterministic.
+func canonicalKey(key *yaml.Node) string {
 	tagged := key.Style&yaml.TaggedStyle != 0
-	if !tagged && (key.Style != 0 || !notText.MatchString(key.Value)) {
+	if !tagged && (key.Style != 0 || !nonStringPattern.MatchString(key.Value)) {
 		return key.Value
 	}
-	alone := *key
-	alone.Anchor = ""
-	text, err := yaml.Marshal(&yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{&alone, {Kind: yaml.ScalarNode, Value: "0"}}})
+	unanchored := *key
+	unanchored.Anchor = ""
+	text, err := yaml.Marshal(&yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{&unanchored, {Kind: yaml.ScalarNode, Value: "0"}}})
 	if err != nil {
 		return key.Value
 	}
-	read := map[string]any{}
-	if text, err = toJSON(text); err != nil || json.Unmarshal(text, &read) != nil {
+	decoded := map[string]any{}
+	if text, err = toJSON(text); err != nil || json.Unmarshal(text, &decoded) != nil {
 		return key.Value
 	}
-	for name := range read {
+	for name := range decoded {
 		return name
 	}
 	return key.Value
 }
 
-func join(path, key string) string {
+func joinPath(path, key string) string {
 	if path == "" {
 		return key
 	}

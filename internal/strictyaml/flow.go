@@ -9,15 +9,16 @@ import (
 	yaml "sigs.k8s.io/yaml/goyaml.v3"
 )
 
-// Flow writes documents in YAML's flow style, each text in double quotes, if there is anything in them that programs change as
-// they write and read it again; else it returns data, which they were parsed from. Comments go: they are for people.
-// In a patch a null removes something; elsewhere an annotation that is null is an empty one, as for the kubelet.
-func Flow(data []byte, docs []Document, isPatch bool) []byte {
-	anew := false
+// ToFlowStyle rewrites docs in YAML flow style with double-quoted strings if they contain anything that would not
+// survive a round trip through other programs. Otherwise it returns data, the source of docs. Rewriting drops comments.
+//
+// In a patch, null deletes a field. Elsewhere a null annotation becomes an empty string, as it does for the kubelet.
+func ToFlowStyle(data []byte, docs []Document, isPatch bool) []byte {
+	needsRewrite := false
 	for _, d := range docs {
-		anew = settle(d.node(), "", false, !isPatch) || anew
+		needsRewrite = normalizeNode(d.node(), "", false, !isPatch) || needsRewrite
 	}
-	if !anew {
+	if !needsRewrite {
 		return data
 	}
 	var out bytes.Buffer
@@ -27,41 +28,45 @@ func Flow(data []byte, docs []Document, isPatch bool) []byte {
 		}
 		root := d.node()
 		if root.Kind != yaml.SequenceNode || len(root.Content) == 0 {
-			flow(&out, root)
+			writeFlow(&out, root)
 			out.WriteByte('\n')
 			continue
 		}
-		for _, n := range root.Content { // in block style: what begins with [ is taken for JSON
+		// A top-level list uses block style, because input that starts with [ is treated as JSON.
+		for _, n := range root.Content {
 			out.WriteString("- ")
-			flow(&out, n)
+			writeFlow(&out, n)
 			out.WriteByte('\n')
 		}
 	}
 	return out.Bytes()
 }
 
-// settle makes texts of all keys and of the values of annotations, whatever they look like, and reports whether the document has to
-// be written anew. under is the key of what n is the value of; text says that n is, or is in, what can only be a text.
-func settle(n *yaml.Node, under string, text, nulls bool) (anew bool) {
+// normalizeNode converts all keys and annotation values to strings, and reports whether the document must be rewritten.
+// parentKey is the key whose value is n. forceString is true if the scalars in n must be strings, and nullAsEmpty is
+// true if nulls among them become empty strings.
+func normalizeNode(n *yaml.Node, parentKey string, forceString, nullAsEmpty bool) (needsRewrite bool) {
 	switch n.Kind {
 	case yaml.ScalarNode:
-		return settleScalar(n, text, nulls)
+		return normalizeScalar(n, forceString, nullAsEmpty)
 	case yaml.MappingNode:
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			key, value := n.Content[i], n.Content[i+1]
-			anew = settle(key, "", !isMerge(key), false) || anew
-			anew = settle(value, key.Value, text || under == "metadata" && key.Value == "annotations" || setsAnnotations(n, key), nulls) || anew
+			needsRewrite = normalizeNode(key, "", !isMergeKey(key), false) || needsRewrite
+			isAnnotations := parentKey == "metadata" && key.Value == "annotations"
+			valueIsString := forceString || isAnnotations || isAnnotationPatchValue(n, key)
+			needsRewrite = normalizeNode(value, key.Value, valueIsString, nullAsEmpty) || needsRewrite
 		}
 	case yaml.SequenceNode:
 		for _, c := range n.Content {
-			anew = settle(c, "", text, nulls) || anew
+			needsRewrite = normalizeNode(c, "", forceString, nullAsEmpty) || needsRewrite
 		}
 	}
-	return anew
+	return needsRewrite
 }
 
-// setsAnnotations finds the value in an operation of a JSON patch.
-func setsAnnotations(operation, key *yaml.Node) bool {
+// isAnnotationPatchValue reports whether key is the "value" key of a JSON patch operation that targets annotations.
+func isAnnotationPatchValue(operation, key *yaml.Node) bool {
 	if key.Value != "value" {
 		return false
 	}
@@ -69,9 +74,12 @@ func setsAnnotations(operation, key *yaml.Node) bool {
 	return strings.HasPrefix(path, "/metadata/annotations")
 }
 
-func settleScalar(n *yaml.Node, text, nulls bool) (anew bool) {
+func normalizeScalar(n *yaml.Node, forceString, nullAsEmpty bool) (needsRewrite bool) {
 	tag := n.ShortTag()
-	text = text && n.Anchor == "" // else it may be a number in another place
+	// An anchored scalar may be used as a number elsewhere.
+	forceString = forceString && n.Anchor == ""
+	isLegacyBool := n.Style == 0 && legacyBoolPattern.MatchString(n.Value)
+	needsQuotes := tag != "!!null" && (tag != "!!str" || isLegacyBool)
 	switch {
 	case tag == "!!binary":
 		var decoded string
@@ -79,18 +87,19 @@ func settleScalar(n *yaml.Node, text, nulls bool) (anew bool) {
 			return false
 		}
 		n.Value = decoded
-	case tag == "!!null" && text && nulls:
+	case tag == "!!null" && forceString && nullAsEmpty:
 		n.Value = ""
-	case tag == "!!timestamp", text && tag != "!!null" && (tag != "!!str" || n.Style == 0 && oldBool.MatchString(n.Value)):
+	case tag == "!!timestamp", forceString && needsQuotes:
 	default:
-		// A writer may add lines to a folded text.
+		// An encoder may add lines to a folded string.
 		return strings.ContainsAny(n.Value, "\n\r")
 	}
-	n.Tag, n.Style = "!!str", yaml.DoubleQuotedStyle
+	n.Tag = "!!str"
+	n.Style = yaml.DoubleQuotedStyle
 	return true
 }
 
-func flow(out *bytes.Buffer, n *yaml.Node) {
+func writeFlow(out *bytes.Buffer, n *yaml.Node) {
 	if n.Anchor != "" {
 		out.WriteString("&" + n.Anchor + " ")
 	}
@@ -98,52 +107,59 @@ func flow(out *bytes.Buffer, n *yaml.Node) {
 	case yaml.MappingNode:
 		out.WriteByte('{')
 		for i := 0; i+1 < len(n.Content); i += 2 {
-			out.WriteString("? ") // else a key may have no more than 1024 characters
-			flow(out, n.Content[i])
+			// Use an explicit key, because implicit keys are limited to 1024 characters.
+			out.WriteString("? ")
+			writeFlow(out, n.Content[i])
 			out.WriteString(" : ")
-			flow(out, n.Content[i+1])
+			writeFlow(out, n.Content[i+1])
 			out.WriteString(", ")
 		}
 		out.WriteByte('}')
 	case yaml.SequenceNode:
 		out.WriteByte('[')
 		for _, c := range n.Content {
-			flow(out, c)
+			writeFlow(out, c)
 			out.WriteString(", ")
 		}
 		out.WriteByte(']')
 	case yaml.AliasNode:
 		out.WriteString("*" + n.Value)
 	case yaml.ScalarNode:
-		scalar(out, n)
+		writeScalar(out, n)
 	}
 }
 
-// scalar writes what is no text as it is found, and so what is a text for one reader and true or false for another.
-func scalar(out *bytes.Buffer, n *yaml.Node) {
+// writeScalar writes a string in double quotes. It writes other scalars unchanged, including those that are strings for
+// one parser and booleans for another.
+func writeScalar(out *bytes.Buffer, n *yaml.Node) {
 	tag := n.ShortTag()
+	hasLiteralTag := tag == "!!int" || tag == "!!float" || tag == "!!bool" || tag == "!!merge"
+	hasExplicitTag := n.Style&yaml.TaggedStyle != 0 && strings.HasPrefix(tag, "!!")
 	switch {
-	case n.Style == 0 && (tag == "!!int" || tag == "!!float" || tag == "!!bool" || tag == "!!merge" || oldBool.MatchString(n.Value)):
+	case n.Style == 0 && (hasLiteralTag || legacyBoolPattern.MatchString(n.Value)):
 		out.WriteString(n.Value)
 	case n.Style == 0 && tag == "!!null":
 		out.WriteString("null")
-	case n.Style&yaml.TaggedStyle != 0 && tag != "!!str" && strings.HasPrefix(tag, "!!"):
-		fmt.Fprintf(out, "%s %s", tag, quoted(n.Value))
+	case hasExplicitTag && tag != "!!str":
+		fmt.Fprintf(out, "%s %s", tag, quoteString(n.Value))
 	default:
-		out.Write(quoted(n.Value))
+		out.Write(quoteString(n.Value))
 	}
 }
 
-func quoted(text string) []byte {
-	out, _ := json.Marshal(text) // a string has no error
+func quoteString(text string) []byte {
+	out, _ := json.Marshal(text) // Marshaling a string cannot fail.
 	return FromJSON(out)
 }
 
-// FromJSON makes YAML of JSON: YAML's readers refuse some characters, and take one for a line break, unless they are escaped.
+// FromJSON converts JSON to equivalent YAML. It escapes the characters that YAML parsers reject or treat as a line
+// break.
 func FromJSON(text []byte) []byte {
 	var out bytes.Buffer
 	for _, r := range string(text) {
-		if r >= 0x7f && r < 0xa0 || r == 0xfeff || r == 0xfffe || r == 0xffff {
+		isControl := r >= 0x7f && r < 0xa0
+		isReserved := r == 0xfeff || r == 0xfffe || r == 0xffff
+		if isControl || isReserved {
 			fmt.Fprintf(&out, `\u%04x`, r)
 		} else {
 			out.WriteRune(r)

@@ -114,7 +114,7 @@ func FuzzDocuments(f *testing.F) {
 // unlike says where a value is not that of a node. Scalars are compared if they are written as strings: what else plain
 // text means the two versions of YAML see differently, and only the reader of the values decides.
 func unlike(n *goyaml.Node, value any) string {
-	n = follow(n)
+	n = resolveAlias(n)
 	switch n.Kind {
 	case goyaml.MappingNode:
 		m, ok := value.(map[string]any)
@@ -144,8 +144,8 @@ func unlike(n *goyaml.Node, value any) string {
 func unlikeMapping(n *goyaml.Node, m map[string]any) string {
 	merges := false
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		merges = merges || isMerge(n.Content[i])
-		if v, ok := m[follow(n.Content[i]).Value]; ok && !isMerge(n.Content[i]) {
+		merges = merges || isMergeKey(n.Content[i])
+		if v, ok := m[resolveAlias(n.Content[i]).Value]; ok && !isMergeKey(n.Content[i]) {
 			if why := unlike(n.Content[i+1], v); why != "" {
 				return why
 			}

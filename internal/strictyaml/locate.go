@@ -7,32 +7,32 @@ import (
 	yaml "sigs.k8s.io/yaml/goyaml.v3"
 )
 
-// locate walks down a field path as far as the document goes. It returns the last thing that it found, the line of that, and the part of the
-// path that it did not find.
-func locate(n *yaml.Node, path string, line, depth int) (at *yaml.Node, atLine int, missing string) {
-	at, atLine, missing = follow(n), line, path
+// locate follows a field path as far as it exists in the document. It returns the last node that it reached, the line
+// of that node, and the unresolved remainder of the path.
+func locate(n *yaml.Node, path string, line, depth int) (node *yaml.Node, nodeLine int, missing string) {
+	node, nodeLine, missing = resolveAlias(n), line, path
 	if path == "" || depth > maxDepth {
-		return at, atLine, missing
+		return node, nodeLine, missing
 	}
-	for _, s := range steps(at, path, depth) {
-		if below, line, rest := locate(s.value, s.rest, s.line, depth+1); len(rest) < len(missing) {
-			at, atLine, missing = below, line, rest
+	for _, s := range nextSteps(node, path, depth) {
+		if child, line, rest := locate(s.value, s.rest, s.line, depth+1); len(rest) < len(missing) {
+			node, nodeLine, missing = child, line, rest
 		}
 		if missing == "" {
 			break
 		}
 	}
-	return at, atLine, missing
+	return node, nodeLine, missing
 }
 
-// step is one way to go down a path: keys may contain dots, so there may be several.
-type step struct {
+// pathStep is one way to resolve the next segment of a path. Keys may contain dots, so there can be several.
+type pathStep struct {
 	value *yaml.Node
 	line  int
 	rest  string
 }
 
-func steps(n *yaml.Node, path string, depth int) []step {
+func nextSteps(n *yaml.Node, path string, depth int) []pathStep {
 	switch n.Kind {
 	case yaml.MappingNode:
 		return mappingSteps(n, path, depth)
@@ -46,32 +46,32 @@ func steps(n *yaml.Node, path string, depth int) []step {
 		if err != nil || i < 0 || i >= len(n.Content) {
 			return nil
 		}
-		return []step{{n.Content[i], n.Content[i].Line, rest}}
+		return []pathStep{{n.Content[i], n.Content[i].Line, rest}}
 	}
 	return nil
 }
 
-func mappingSteps(n *yaml.Node, path string, depth int) (out []step) {
+func mappingSteps(n *yaml.Node, path string, depth int) (out []pathStep) {
 	if depth > maxDepth {
 		return nil
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		if rest, ok := cutKey(path, n.Content[i].Value); ok && !isMerge(n.Content[i]) {
-			out = append(out, step{n.Content[i+1], n.Content[i].Line, rest})
+		if rest, ok := cutKey(path, n.Content[i].Value); ok && !isMergeKey(n.Content[i]) {
+			out = append(out, pathStep{n.Content[i+1], n.Content[i].Line, rest})
 		}
 	}
-	// What a mapping says itself wins over what is merged into it.
+	// A mapping's own keys take precedence over merged keys.
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		if !isMerge(n.Content[i]) {
+		if !isMergeKey(n.Content[i]) {
 			continue
 		}
-		merged := follow(n.Content[i+1])
-		from := []*yaml.Node{merged}
+		merged := resolveAlias(n.Content[i+1])
+		sources := []*yaml.Node{merged}
 		if merged.Kind == yaml.SequenceNode {
-			from = merged.Content
+			sources = merged.Content
 		}
-		for _, m := range from {
-			if m = follow(m); m.Kind == yaml.MappingNode {
+		for _, m := range sources {
+			if m = resolveAlias(m); m.Kind == yaml.MappingNode {
 				out = append(out, mappingSteps(m, path, depth+1)...)
 			}
 		}
@@ -79,8 +79,7 @@ func mappingSteps(n *yaml.Node, path string, depth int) (out []step) {
 	return out
 }
 
-// cutKey takes one key off the front of a path: as "key", "key.rest", "key[0]"
-// or "[key].rest".
+// cutKey removes key from the start of a path of the form "key", "key.rest", "key[0]" or "[key].rest".
 func cutKey(path, key string) (rest string, ok bool) {
 	if rest, ok = strings.CutPrefix(path, "["+key+"]"); ok {
 		return strings.TrimPrefix(rest, "."), true
@@ -97,17 +96,18 @@ func cutKey(path, key string) (rest string, ok bool) {
 	return "", false
 }
 
-func isMerge(key *yaml.Node) bool {
+func isMergeKey(key *yaml.Node) bool {
 	return key.Kind == yaml.ScalarNode && key.Value == "<<" && (key.Tag == "!!merge" || key.Tag == "")
 }
 
-// nothing stands for the node of a zero Document.
-var nothing = &yaml.Node{}
+// emptyNode is the root of a zero Document and the result of a failed lookup.
+var emptyNode = &yaml.Node{}
 
-// follow returns what an alias stands for. The parser never makes an alias of an alias.
-func follow(n *yaml.Node) *yaml.Node {
+// resolveAlias returns the target of n if it is an alias, and n otherwise. The parser never creates an alias to an
+// alias.
+func resolveAlias(n *yaml.Node) *yaml.Node {
 	if n == nil {
-		return nothing
+		return emptyNode
 	}
 	if n.Kind == yaml.AliasNode && n.Alias != nil {
 		return n.Alias

@@ -11,14 +11,16 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// Problem is one thing that is wrong with a document. As JSON it is what perch config check prints.
+// Problem is a single error in a document. `perch config check` prints its JSON form.
 type Problem struct {
-	Line    int    `json:"line,omitempty"`  // 1-based; 0 is unknown
-	Field   string `json:"field,omitempty"` // such as source.schedule or spec.containers[0].image; empty is the document
+	// Line is the 1-based line number, or 0 if it is unknown.
+	Line int `json:"line,omitempty"`
+	// Field is a path such as source.schedule or spec.containers[0].image. It is empty for the whole document.
+	Field   string `json:"field,omitempty"`
 	Message string `json:"message"`
 }
 
-// String gives the one line that a person reads: "line 7: source.urll: unknown field".
+// String formats the problem on one line, such as "line 7: source.urll: unknown field".
 func (p Problem) String() string {
 	var b strings.Builder
 	if p.Line > 0 {
@@ -28,11 +30,11 @@ func (p Problem) String() string {
 		b.WriteString(p.Field + ": ")
 	}
 	b.WriteString(p.Message)
-	return printable(b.String())
+	return escapeNonPrintable(b.String())
 }
 
-// printable escapes what a terminal obeys or what cannot be seen: keys and names are whatever somebody has written into a file.
-func printable(text string) string {
+// escapeNonPrintable escapes control and invisible characters, because keys and names come from untrusted files.
+func escapeNonPrintable(text string) string {
 	var b strings.Builder
 	for _, r := range text {
 		if r == '\n' || unicode.IsPrint(r) {
@@ -44,51 +46,51 @@ func printable(text string) string {
 	return b.String()
 }
 
-// Problems is everything that is wrong with a document, in the order of its lines.
+// Problems lists all problems in a document, ordered by line.
 type Problems []Problem
 
-// Error gives one line for each problem.
-func (ps Problems) Error() string { return LinesOf(ps, Problem.String) }
+// Error returns one line per problem.
+func (ps Problems) Error() string { return JoinLines(ps, Problem.String) }
 
-// maxLines is how many problems an error names: nobody reads more at once.
-const maxLines = 50
+// maxListedProblems limits the number of problems in one error message to keep it readable.
+const maxListedProblems = 50
 
-// LinesOf is the text of an error that has one line for each problem, cut to what a person reads and a log takes.
-func LinesOf[P any](problems []P, line func(P) string) string {
+// JoinLines formats an error message with one line per problem. It limits the length and number of lines to keep the
+// message readable and small enough to log.
+func JoinLines[P any](problems []P, format func(P) string) string {
 	lines := make([]string, len(problems))
 	for i, p := range problems {
-		lines[i] = sanitize.Middle(line(p), MaxLine)
+		lines[i] = sanitize.Middle(format(p), MaxLine)
 	}
-	if more := len(lines) - maxLines; more > 1 {
-		lines = append(lines[:maxLines], fmt.Sprintf("and %d more like these", more))
+	if more := len(lines) - maxListedProblems; more > 1 {
+		lines = append(lines[:maxListedProblems], fmt.Sprintf("and %d more problems", more))
 	}
 	return strings.Join(lines, "\n")
 }
 
-// MaxLine is how many bytes of one problem are shown: a field's name may be as long as a file.
+// MaxLineBytes limits the length of one formatted problem, because a field name can be as long as the file.
 const MaxLine = 4000
 
-// About reports whether one of the problems is that of a field, or of one above or below it.
+// HasProblemAt reports whether there is a problem with field, one of its ancestors or one of its descendants.
 func (ps Problems) About(field string) bool {
 	return slices.ContainsFunc(ps, func(p Problem) bool {
 		return p.Field != "" && (strings.HasPrefix(field+".", p.Field+".") || strings.HasPrefix(p.Field+".", field+"."))
 	})
 }
 
-// Add adds what is wrong with a field.
+// Add records a problem with field.
 func (ps *Problems) Add(field, format string, args ...any) {
 	*ps = append(*ps, Problem{Field: field, Message: fmt.Sprintf(format, args...)})
 }
 
-// Note adds an error about a field, unless it is nil.
+// AddError records err as a problem with field. It does nothing if err is nil.
 func (ps *Problems) Note(field string, err error) {
 	if err != nil {
 		ps.Add(field, "%v", err)
 	}
 }
 
-// Err returns nil where there is no problem. A Problems of length zero put into
-// an error would not be nil.
+// Err returns ps as an error, or nil if ps is empty. An empty Problems stored in an error would not be nil.
 func (ps Problems) Err() error {
 	if len(ps) == 0 {
 		return nil
@@ -96,29 +98,29 @@ func (ps Problems) Err() error {
 	return ps
 }
 
-// Sort puts the problems into the order of their lines.
+// Sort orders the problems by line.
 func (ps Problems) Sort() {
 	slices.SortStableFunc(ps, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
 }
 
-// In says the same with the file's name in front: "base/etcd.yaml line 7: spec.nope: unknown field".
+// StringWithFile is like String, but adds the file name: "base/etcd.yaml line 7: spec.nope: unknown field".
 func (p Problem) In(file string) string {
 	if p.Line > 0 {
-		return printable(file) + " " + p.String()
+		return escapeNonPrintable(file) + " " + p.String()
 	}
-	return printable(file) + ": " + p.String()
+	return escapeNonPrintable(file) + ": " + p.String()
 }
 
-// FileProblems is everything that is wrong with one file.
+// FileError lists all problems in one file.
 type FileProblems struct {
 	File string
 	Problems
 }
 
-// Error gives one line for each problem, each with the file's name.
+// Error returns one line per problem, each prefixed with the file name.
 func (fp FileProblems) Error() string {
-	return LinesOf(fp.Problems, func(p Problem) string { return p.In(fp.File) })
+	return JoinLines(fp.Problems, func(p Problem) string { return p.In(fp.File) })
 }
 
-// Unwrap gives the Problems alone.
+// Unwrap returns the underlying Problems.
 func (fp FileProblems) Unwrap() error { return fp.Problems }

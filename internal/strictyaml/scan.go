@@ -7,21 +7,22 @@ import (
 	"slices"
 )
 
-// value is where one value stands in a JSON text.
-type value struct {
-	path       string
-	key        int // where the key before it starts; -1 for an element of a list, and for the whole
+// valueSpan is the position of one value in a JSON text.
+type valueSpan struct {
+	path string
+	// keyStart is the offset of the value's key. It is -1 for list elements and for the root.
+	keyStart   int
 	start, end int
 }
 
-// removed returns the compact text without the value: a member goes with its key, since some types do not take null; an
-// element keeps its place as null.
-func (v value) removed(text []byte) []byte {
+// removeFrom returns the compact JSON text without the value. An object member is removed together with its key,
+// because some types reject null. A list element is replaced with null to preserve the indices.
+func (v valueSpan) removeFrom(text []byte) []byte {
 	switch {
 	case v.path == "":
 		return nil
-	case v.key >= 0:
-		from, to := v.key, v.end
+	case v.keyStart >= 0:
+		from, to := v.keyStart, v.end
 		if text[to] == ',' {
 			to++
 		} else if text[from-1] == ',' {
@@ -35,10 +36,10 @@ func (v value) removed(text []byte) []byte {
 	}
 }
 
-// upTo returns the text as it would be if it ended before a value: whatever that is in is closed.
-func upTo(text []byte, values []value, end int) []byte {
+// truncateBefore cuts the text before values[end] and closes all enclosing objects and lists.
+func truncateBefore(text []byte, values []valueSpan, end int) []byte {
 	from := values[end].start
-	if key := values[end].key; key >= 0 {
+	if key := values[end].keyStart; key >= 0 {
 		from = key
 	}
 	out := slices.Clone(bytes.TrimSuffix(text[:from], []byte(",")))
@@ -50,29 +51,29 @@ func upTo(text []byte, values []value, end int) []byte {
 	return out
 }
 
-// scan lists the values of a valid, compact JSON text, in the order in which they start.
-func scan(text []byte) []value {
+// scanValues lists the values of a valid, compact JSON text, ordered by start offset.
+func scanValues(text []byte) []valueSpan {
 	s := scanner{dec: json.NewDecoder(bytes.NewReader(text)), text: text}
 	s.dec.UseNumber()
-	_ = s.value("", -1) // only a text that is no JSON has an error
+	_ = s.scanValue("", -1) // Only invalid JSON causes an error.
 	return s.values
 }
 
 type scanner struct {
 	dec    *json.Decoder
 	text   []byte
-	values []value
+	values []valueSpan
 }
 
-func (s *scanner) value(path string, key int) error {
+func (s *scanner) scanValue(path string, key int) error {
 	i := len(s.values)
-	s.values = append(s.values, value{path: path, key: key, start: s.next()})
+	s.values = append(s.values, valueSpan{path: path, keyStart: key, start: s.nextTokenOffset()})
 	tok, err := s.dec.Token()
 	if err != nil {
 		return err
 	}
 	if delim, ok := tok.(json.Delim); ok {
-		if err := s.inside(path, delim); err != nil {
+		if err := s.scanChildren(path, delim); err != nil {
 			return err
 		}
 	}
@@ -80,24 +81,26 @@ func (s *scanner) value(path string, key int) error {
 	return nil
 }
 
-// next is where the next token starts. The decoder's offset is the end of the one before: what separates is skipped.
-func (s *scanner) next() int {
+// nextTokenOffset returns the offset of the next token. The decoder's offset is the end of the previous token, so
+// separators are skipped.
+func (s *scanner) nextTokenOffset() int {
 	return len(s.text) - len(bytes.TrimLeft(s.text[s.dec.InputOffset():], " \t\r\n,:"))
 }
 
-// inside reads the elements of an object or list, and its closing.
-func (s *scanner) inside(path string, delim json.Delim) error {
+// scanChildren reads the elements of an object or list, and its closing delimiter.
+func (s *scanner) scanChildren(path string, delim json.Delim) error {
 	for n := 0; s.dec.More(); n++ {
-		child, start := fmt.Sprintf("%s[%d]", path, n), -1
+		child := fmt.Sprintf("%s[%d]", path, n)
+		start := -1
 		if delim == '{' {
-			start = s.next()
+			start = s.nextTokenOffset()
 			key, err := s.dec.Token()
 			if err != nil {
 				return err
 			}
-			child = join(path, fmt.Sprint(key))
+			child = joinPath(path, fmt.Sprint(key))
 		}
-		if err := s.value(child, start); err != nil {
+		if err := s.scanValue(child, start); err != nil {
 			return err
 		}
 	}

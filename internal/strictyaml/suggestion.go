@@ -7,57 +7,63 @@ import (
 	"strings"
 )
 
-// nearest returns the field that was probably meant; empty if there is none.
-func nearest(path string, in reflect.Type) string {
-	at := strings.LastIndex(path, ".")
-	written, best, least := path[at+1:], "", 3
-	for name := range fields(typeAt(in, path[:max(at, 0)])) {
-		far := distance(strings.ToLower(written), strings.ToLower(name))
-		if far < least && 3*far <= len(name)+1 || far == least && best != "" && name < best {
-			best, least = name, far
+// suggestField returns the known field that is most similar to the last segment of path, or an empty string if none is
+// similar enough.
+func suggestField(path string, root reflect.Type) string {
+	dot := strings.LastIndex(path, ".")
+	written := path[dot+1:]
+	best := ""
+	bestDistance := 3
+	for name := range jsonFields(typeAt(root, path[:max(dot, 0)])) {
+		dist := editDistance(strings.ToLower(written), strings.ToLower(name))
+		isCloser := dist < bestDistance && 3*dist <= len(name)+1
+		winsTie := dist == bestDistance && best != "" && name < best
+		if isCloser || winsTie {
+			best, bestDistance = name, dist
 		}
 	}
 	return best
 }
 
-// unit says that a duration lacks its unit.
-func unit(in reflect.Type, path string) string {
-	of := typeAt(in, path)
-	if of == nil || !strings.HasSuffix(of.String(), ".Duration") && !strings.HasSuffix(path, "duration") {
+// durationHint returns a reminder that a unit is required if the field at path is a duration.
+func durationHint(root reflect.Type, path string) string {
+	t := typeAt(root, path)
+	isDuration := t != nil && (strings.HasSuffix(t.String(), ".Duration") || strings.HasSuffix(path, "duration"))
+	if !isDuration {
 		return ""
 	}
-	return "; a duration has a unit, like 30s or 4h"
+	return "; a duration requires a unit, such as 30s or 4h"
 }
 
-var index = regexp.MustCompile(`\[\d+\]`)
+var indexPattern = regexp.MustCompile(`\[\d+\]`)
 
-// typeAt is the type of a field; nil if there is no such.
-func typeAt(in reflect.Type, path string) reflect.Type {
-	for name := range strings.SplitSeq(index.ReplaceAllString(path, ""), ".") {
-		if in != nil && name != "" {
-			in = fields(in)[name]
+// typeAt returns the type of the field at path, or nil if there is no such field.
+func typeAt(t reflect.Type, path string) reflect.Type {
+	for name := range strings.SplitSeq(indexPattern.ReplaceAllString(path, ""), ".") {
+		if t != nil && name != "" {
+			t = jsonFields(t)[name]
 		}
 	}
-	return in
+	return t
 }
 
-// fields are those that a type has as JSON, with their own types.
-func fields(of reflect.Type) map[string]reflect.Type {
+// jsonFields returns the types of the fields of t by JSON name.
+func jsonFields(t reflect.Type) map[string]reflect.Type {
 	all := map[string]reflect.Type{}
-	if of == nil {
+	if t == nil {
 		return all
 	}
-	for of.Kind() == reflect.Pointer || of.Kind() == reflect.Slice {
-		of = of.Elem()
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		t = t.Elem()
 	}
-	if of.Kind() != reflect.Struct {
+	if t.Kind() != reflect.Struct {
 		return all
 	}
-	for field := range of.Fields() {
+	for field := range t.Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		switch {
 		case name == "" && field.Anonymous:
-			maps.Copy(all, fields(field.Type))
+			maps.Copy(all, jsonFields(field.Type))
 		case name != "" && name != "-":
 			all[name] = field.Type
 		}
@@ -65,8 +71,8 @@ func fields(of reflect.Type) map[string]reflect.Type {
 	return all
 }
 
-// distance is how many letters have to be changed, added or left out to make one word of another (Levenshtein).
-func distance(a, b string) int {
+// editDistance returns the Levenshtein distance between a and b.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

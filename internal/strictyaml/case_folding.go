@@ -10,44 +10,45 @@ import (
 	yaml "sigs.k8s.io/yaml/goyaml.v3"
 )
 
-// DecodeAnyCase is Decode for a file whose own program reads the names of fields whatever their letter case, as encoding/json does. It returns
-// the document with the names that the fields have.
+// DecodeAnyCase is like Decode, but matches field names case-insensitively, as encoding/json does. It is meant for
+// files that belong to programs with that behavior. The returned document uses the canonical field names.
 func DecodeAnyCase(data []byte, into any) (Document, error) {
 	doc, err := Single(data)
 	if err != nil {
 		return doc, err
 	}
-	if fold(doc.node(), reflect.TypeOf(into)) {
-		var anew bytes.Buffer
-		flow(&anew, doc.node())
-		data = anew.Bytes()
+	if foldKeys(doc.node(), reflect.TypeOf(into)) {
+		var rewritten bytes.Buffer
+		writeFlow(&rewritten, doc.node())
+		data = rewritten.Bytes()
 	}
 	return doc, doc.decode(data, into)
 }
 
-// fold writes the keys of a node as a type has them, and reports whether any was another one.
-func fold(n *yaml.Node, into reflect.Type) (anew bool) {
+// foldKeys replaces the keys under n with the field names of the type into, and reports whether any key changed.
+func foldKeys(n *yaml.Node, into reflect.Type) (changed bool) {
 	for into.Kind() == reflect.Pointer {
 		into = into.Elem()
 	}
 	switch {
 	case n.Kind == yaml.SequenceNode && into.Kind() == reflect.Slice:
 		for _, c := range n.Content {
-			anew = fold(c, into.Elem()) || anew
+			changed = foldKeys(c, into.Elem()) || changed
 		}
 	case n.Kind == yaml.MappingNode && into.Kind() == reflect.Struct:
-		known := fields(into)
+		known := jsonFields(into)
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			key := n.Content[i]
 			for _, name := range slices.Sorted(maps.Keys(known)) {
 				if known[key.Value] == nil && strings.EqualFold(name, key.Value) {
-					key.Value, anew = name, true
+					key.Value = name
+					changed = true
 				}
 			}
 			if field := known[key.Value]; field != nil {
-				anew = fold(n.Content[i+1], field) || anew
+				changed = foldKeys(n.Content[i+1], field) || changed
 			}
 		}
 	}
-	return anew
+	return changed
 }
