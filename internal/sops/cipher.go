@@ -16,8 +16,8 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// sealed is how sops writes an encrypted value. Only data may be long.
-var sealed = regexp.MustCompile(`^ENC\[AES256_GCM,data:([^,]+),iv:([^,]+),tag:([^,]+),type:([a-z0-9_]+)\]$`)
+// encryptedValuePattern matches a value that sops has encrypted. Only the data part can be long.
+var encryptedValuePattern = regexp.MustCompile(`^ENC\[AES256_GCM,data:([^,]+),iv:([^,]+),tag:([^,]+),type:([a-z0-9_]+)\]$`)
 
 const (
 	nonceSize = 32
@@ -25,59 +25,61 @@ const (
 )
 
 var (
-	errAltered = errors.New("was changed after sops had encrypted it: restore what sops wrote, and edit it with `sops edit`")
-	errPlain   = errors.New("is not encrypted, and has to be by the file's own rule: restore what sops wrote, edit it with `sops edit`, and change the secret if it was pushed")
+	errModified  = errors.New("was modified after encryption: restore the encrypted file and edit it with `sops edit`")
+	errPlaintext = errors.New("is not encrypted although the file's encryption rule requires it: restore the encrypted file, edit it with `sops edit`, and rotate the secret if it was pushed")
 )
 
-// opener decrypts the values of a file, and computes its MAC meanwhile.
-type opener struct {
+// decrypter decrypts the values of a file and accumulates its MAC.
+type decrypter struct {
 	cipher cipher.AEAD
 	mac    hash.Hash
 }
 
-// onlyEncrypted is what a MAC begins with that covers no other values: SHA-256 of "sops".
-const onlyEncrypted = "\x8a\x3f\xd2\xad\x54\xce\x66\x52\x7b\x10\x34\xf3\xd1\x47\xbe\x0b\x0b\x97\x5b\x3b\xf4\x4f\x72\xc6\xfd\xad\xec\x81\x76\xf2\x7d\x69"
+// macOnlyEncryptedPrefix is the first input to a MAC that covers only encrypted values. It is the SHA-256 of "sops".
+const macOnlyEncryptedPrefix = "\x8a\x3f\xd2\xad\x54\xce\x66\x52\x7b\x10\x34\xf3\xd1\x47\xbe\x0b\x0b\x97\x5b\x3b\xf4\x4f\x72\xc6\xfd\xad\xec\x81\x76\xf2\x7d\x69"
 
-// decrypt puts the plain values into the place of the encrypted ones. If the MAC is wrong, it returns an error.
+// decrypt decrypts the file's values in place. It returns an error if the MAC does not match.
 func (f *file) decrypt(key []byte) error {
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		return err
 	}
-	o := opener{mac: sha512.New()}
-	if o.cipher, err = cipher.NewGCMWithNonceSize(block, nonceSize); err != nil {
+	d := decrypter{mac: sha512.New()}
+	if d.cipher, err = cipher.NewGCMWithNonceSize(block, nonceSize); err != nil {
 		return err
 	}
 	if f.macOnlyEncrypted {
-		o.mac.Write([]byte(onlyEncrypted))
+		d.mac.Write([]byte(macOnlyEncryptedPrefix))
 	}
 	for _, document := range f.documents {
 		err := f.rule.walk(document, nil, false, func(e *entry, path []byte, encrypted bool) error {
 			if encrypted {
-				if err := o.open(e, path); err != nil {
-					return fmt.Errorf("has %s that %w", place(path), err)
+				if err := d.decryptEntry(e, path); err != nil {
+					return fmt.Errorf("has %s that %w", describePath(path), err)
 				}
 			}
-			if _, is := e.value.(comment); is || f.macOnlyEncrypted && !encrypted {
+			_, isComment := e.value.(comment)
+			isExcludedFromMAC := f.macOnlyEncrypted && !encrypted
+			if isComment || isExcludedFromMAC {
 				return nil
 			}
-			text, _, err := asText(e.value)
-			o.mac.Write(text)
+			text, _, err := marshalScalar(e.value)
+			d.mac.Write(text)
 			return err
 		})
 		if err != nil {
 			return err
 		}
 	}
-	want, kind, err := o.text(f.mac, []byte(f.lastModified))
-	if err != nil || kind != "str" || string(want) != fmt.Sprintf("%X", o.mac.Sum(nil)) {
-		return errAltered
+	want, kind, err := d.decryptValue(f.mac, []byte(f.lastModified))
+	if err != nil || kind != "str" || string(want) != fmt.Sprintf("%X", d.mac.Sum(nil)) {
+		return errModified
 	}
 	return nil
 }
 
-// place names a value by its keys, which sops leaves in plain text.
-func place(path []byte) string {
+// describePath identifies a value by its keys, which sops does not encrypt.
+func describePath(path []byte) string {
 	if len(path) == 0 {
 		return "a comment"
 	}
@@ -85,82 +87,86 @@ func place(path []byte) string {
 	return fmt.Sprintf("a value at %q", sanitize.Message(keys, 100))
 }
 
-// open decrypts a scalar or a comment.
-func (o opener) open(e *entry, path []byte) error {
+// decryptEntry decrypts a scalar or a comment in place.
+func (d decrypter) decryptEntry(e *entry, path []byte) error {
 	if len(path) == 0 {
-		path = []byte(":") // a comment outside of all keys
+		// This is the path of a top-level comment.
+		path = []byte(":")
 	}
-	if c, is := e.value.(comment); is {
+	if c, ok := e.value.(comment); ok {
 		if !strings.HasPrefix(c.text, "ENC[") {
-			return nil // an old sops did not encrypt comments
+			return nil // Old versions of sops did not encrypt comments.
 		}
-		text, kind, err := o.text(c.text, path)
+		text, kind, err := d.decryptValue(c.text, path)
 		if err == nil && kind != "comment" && kind != "comment_inline" {
-			err = errAltered
+			err = errModified
 		}
 		e.value = comment{string(text), kind == "comment_inline"}
 		return err
 	}
-	text, is := e.value.(string)
-	if !is {
-		return errPlain
+	text, ok := e.value.(string)
+	if !ok {
+		return errPlaintext
 	}
 	if text == "" {
-		return nil // sops does not encrypt what is empty
+		return nil // sops does not encrypt empty strings.
 	}
-	data, kind, err := o.text(text, path)
+	data, kind, err := d.decryptValue(text, path)
 	if err != nil {
 		return err
 	}
-	e.value, err = scalar(string(data), kind)
+	e.value, err = parseScalar(string(data), kind)
 	return err
 }
 
-// text decrypts what belongs to a path. No error shows any of it.
-func (o opener) text(text string, path []byte) (data []byte, kind string, err error) {
-	data, nonce, kind, err := split(text)
+// decryptValue decrypts the value at path. Errors never include the value.
+func (d decrypter) decryptValue(text string, path []byte) (data []byte, kind string, err error) {
+	data, nonce, kind, err := parseEncryptedValue(text)
 	if err != nil {
 		return nil, "", err
 	}
-	data, err = o.cipher.Open(nil, nonce, data, path)
+	data, err = d.cipher.Open(nil, nonce, data, path)
 	if err != nil {
-		return nil, "", errAltered
+		return nil, "", errModified
 	}
 	return data, kind, nil
 }
 
-// split returns the parts of an encrypted text, of which data ends with the tag.
-func split(text string) (data, nonce []byte, kind string, err error) {
-	m := sealed.FindStringSubmatch(text)
+// parseEncryptedValue splits an encrypted value into its parts. The returned data ends with the authentication tag.
+func parseEncryptedValue(text string) (data, nonce []byte, kind string, err error) {
+	m := encryptedValuePattern.FindStringSubmatch(text)
 	if m == nil {
 		if strings.HasPrefix(text, "ENC[") {
-			return nil, nil, "", errAltered
+			return nil, nil, "", errModified
 		}
-		return nil, nil, "", errPlain
+		return nil, nil, "", errPlaintext
 	}
 	var parts [3][]byte
 	for i := range parts {
-		// Strict, since other texts would have the same bytes.
+		// Decode strictly, because different strings could otherwise decode to the same bytes.
 		if parts[i], err = base64.StdEncoding.Strict().DecodeString(m[i+1]); err != nil {
-			return nil, nil, "", errAltered
+			return nil, nil, "", errModified
 		}
 	}
 	if len(parts[1]) != nonceSize || len(parts[2]) != tagSize {
-		return nil, nil, "", errAltered
+		return nil, nil, "", errModified
 	}
 	return append(parts[0], parts[2]...), parts[1], m[4], nil
 }
 
-// findPlain returns an error if somebody has written a value in plain text where the file's rule has it encrypted. That takes no key.
-func (f *file) findPlain() error {
+// checkNoPlaintext returns an error if a value that the file's rule requires to be encrypted is in plaintext. It does
+// not need a key.
+func (f *file) checkNoPlaintext() error {
 	for _, document := range f.documents {
 		err := f.rule.walk(document, nil, false, func(e *entry, path []byte, encrypted bool) error {
-			if _, is := e.value.(comment); is || !encrypted || e.value == "" { // sops does not encrypt what is empty
+			// sops does not encrypt empty strings.
+			if _, isComment := e.value.(comment); isComment || !encrypted || e.value == "" {
 				return nil
 			}
-			text, _ := e.value.(string) // whatever else it is, it is not encrypted
-			if _, _, _, err := split(text); err != nil {
-				return fmt.Errorf("has %s that %w", place(path), err)
+			// A value of any other type is not encrypted.
+			text, _ := e.value.(string)
+			if _, _, _, err := parseEncryptedValue(text); err != nil {
+				return fmt.Errorf("has %s that %w", describePath(path), err)
 			}
 			return nil
 		})
@@ -171,12 +177,14 @@ func (f *file) findPlain() error {
 	return nil
 }
 
-// scalar is the value of an encrypted text. Its kind is not authenticated, and another one would have the same MAC.
-func scalar(text, kind string) (value any, err error) {
+// parseScalar converts decrypted text to a value of the given type. The type is not authenticated: changing it does not
+// change the MAC.
+func parseScalar(text, kind string) (value any, err error) {
 	switch kind {
 	case "str":
 		return text, nil
-	case "comment": // in a list, sops writes one as a value
+	// sops writes a comment inside a list as a value.
+	case "comment":
 		return comment{text: text}, nil
 	case "int":
 		value, err = strconv.Atoi(text)
@@ -189,10 +197,11 @@ func scalar(text, kind string) (value any, err error) {
 		err = t.UnmarshalText([]byte(text))
 		value = t
 	default:
-		return nil, fmt.Errorf("has the unknown type %q", kind)
+		return nil, fmt.Errorf("has unknown type %q", kind)
 	}
 	if err != nil {
-		return nil, errAltered // err shows the text
+		// Do not return err, because it contains the plaintext.
+		return nil, errModified
 	}
 	return value, nil
 }

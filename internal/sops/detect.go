@@ -5,33 +5,34 @@ import (
 	"regexp"
 )
 
-// Encrypted reports whether a text contains anything that sops has encrypted. Every file that sops writes does, since its MAC is encrypted.
-func Encrypted(text []byte) bool {
+// HasEncryptedValue reports whether text contains a value encrypted by sops. Every file that sops writes does, because
+// its MAC is encrypted.
+func HasEncryptedValue(text []byte) bool {
 	return bytes.Contains(narrowASCII(text), []byte("ENC[AES256_GCM,"))
 }
 
-// macField matches the MAC in each format of sops.
-var macField = regexp.MustCompile(`mac"?\s*[:=]\s*["']?ENC\[AES256_GCM,data:[A-Za-z0-9+/=]+,iv:`)
+// macFieldPattern matches the MAC field in every sops file format.
+var macFieldPattern = regexp.MustCompile(`mac"?\s*[:=]\s*["']?ENC\[AES256_GCM,data:[A-Za-z0-9+/=]+,iv:`)
 
-// IsCiphertext reports whether a text is a file that sops has written, or one encrypted value of such a file. Unlike Encrypted, it is false
-// for a text that only mentions the notation, such as a script.
+// IsCiphertext reports whether text is a file written by sops or a single encrypted value. Unlike HasEncryptedValue, it
+// returns false for text that only mentions the notation, such as a script.
 func IsCiphertext(text []byte) bool {
-	return Encrypted(text) && (sealed.Match(bytes.TrimSpace(text)) || macField.Match(narrowASCII(text)))
+	return HasEncryptedValue(text) && (encryptedValuePattern.Match(bytes.TrimSpace(text)) || macFieldPattern.Match(narrowASCII(text)))
 }
 
 // ValueType returns the type that an encrypted value has once it is decrypted, such as "str" or "int".
 func ValueType(value string) (valueType string, isEncrypted bool) {
-	match := sealed.FindStringSubmatch(value)
+	match := encryptedValuePattern.FindStringSubmatch(value)
 	if match == nil {
 		return "", false
 	}
 	return match[4], true
 }
 
-// IsAllPlaintext reports whether a file has values and sops has encrypted none of them. sops writes such a file, without a warning, when its
-// rule matches no key. The result is false for a file that Digest refuses.
+// IsAllPlaintext reports whether a file has values but none of them is encrypted. sops silently writes such a file when
+// its rule matches no key. The result is false for a file that cannot be parsed.
 func IsAllPlaintext(name string, text []byte) bool {
-	f, err := read(name, text)
+	f, err := readFile(name, text)
 	if err != nil {
 		return false
 	}
@@ -57,12 +58,14 @@ func IsAllPlaintext(name string, text []byte) bool {
 	return hasPlaintext && !hasCiphertext
 }
 
-// IsUTF16 reports whether a text starts with a byte order mark of UTF-16, which Windows PowerShell writes when output is redirected.
+// IsUTF16 reports whether text starts with a UTF-16 byte order mark, which Windows PowerShell writes when output is
+// redirected.
 func IsUTF16(text []byte) bool {
 	return bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff"))
 }
 
-// narrowASCII makes the ASCII characters of a UTF-16 text searchable. It returns any other text unchanged.
+// narrowASCII removes the NUL bytes from UTF-16 text so that its ASCII characters can be searched. Other text is
+// returned unchanged.
 func narrowASCII(text []byte) []byte {
 	if !IsUTF16(text) {
 		return text

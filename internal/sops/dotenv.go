@@ -7,10 +7,10 @@ import (
 )
 
 func readDotenv(text []byte) ([]*node, error) {
-	root, flat := &node{}, &node{}
-	number := 0
+	root, flatMetadata := &node{}, &node{}
+	lineNumber := 0
 	for line := range bytes.SplitSeq(text, []byte("\n")) {
-		number++
+		lineNumber++
 		if len(line) == 0 {
 			continue
 		}
@@ -18,25 +18,26 @@ func readDotenv(text []byte) ([]*node, error) {
 			root.entries = append(root.entries, entry{value: comment{text: string(line[1:])}})
 			continue
 		}
-		key, value, is := strings.Cut(string(line), "=")
-		if !is {
-			return nil, fmt.Errorf("has no = in line %d", number)
+		key, value, ok := strings.Cut(string(line), "=")
+		if !ok {
+			return nil, fmt.Errorf("is missing \"=\" on line %d", lineNumber)
 		}
 		e := entry{key, strings.ReplaceAll(value, `\n`, "\n")}
-		if field, is := strings.CutPrefix(key, "sops_"); is {
+		if field, ok := strings.CutPrefix(key, "sops_"); ok {
 			e.key = field
-			flat.entries = append(flat.entries, e)
+			flatMetadata.entries = append(flatMetadata.entries, e)
 		} else {
 			root.entries = append(root.entries, e)
 		}
 	}
-	if len(flat.entries) > 0 {
-		root.entries = append(root.entries, entry{"sops", unflatten(flat)})
+	if len(flatMetadata.entries) > 0 {
+		root.entries = append(root.entries, entry{"sops", unflatten(flatMetadata)})
 	}
 	return []*node{root}, nil
 }
 
-// takeDotenvMetadata removes and returns the metadata that readDotenv has appended. A variable named sops is not metadata, and stays.
+// takeDotenvMetadata removes and returns the metadata that readDotenv appended. A variable named sops is not metadata
+// and is kept.
 func takeDotenvMetadata(root *node) any {
 	last := len(root.entries) - 1
 	if last < 0 {
@@ -50,13 +51,13 @@ func takeDotenvMetadata(root *node) any {
 	return metadata
 }
 
-func writeDotenv(out *output, documents []*node) error {
+func writeDotenv(out *limitedBuffer, documents []*node) error {
 	for _, e := range documents[0].entries {
-		if c, is := e.value.(comment); is {
+		if c, ok := e.value.(comment); ok {
 			out.add("#", c.text, "\n")
 			continue
 		}
-		text, err := flatText(e.value)
+		text, err := formatFlatScalar(e.value)
 		if err != nil {
 			return err
 		}

@@ -7,11 +7,11 @@ import (
 	"regexp"
 )
 
-// format is a way to write a file. The metadata stands under the key sops in what is read.
+// format is a file format that sops supports. Its read function returns the metadata under the key "sops".
 type format struct {
 	name  string
 	read  func([]byte) ([]*node, error)
-	write func(*output, []*node) error
+	write func(*limitedBuffer, []*node) error
 }
 
 var (
@@ -22,12 +22,13 @@ var (
 	formatBinary = format{"binary", readBinary, writeBinary}
 )
 
-// formats are sops's, by the endings of names.
-var formats = map[string]format{".yaml": formatYAML, ".yml": formatYAML, ".json": formatJSON, ".env": formatDotenv, ".ini": formatINI}
+// formatsByExtension maps file extensions to formats in the same way as sops.
+var formatsByExtension = map[string]format{".yaml": formatYAML, ".yml": formatYAML, ".json": formatJSON, ".env": formatDotenv, ".ini": formatINI}
 
-// marks tell formats apart where a name does not. sops reads all other files as binary ones, which it writes as JSON.
-var marks = []struct {
-	text *regexp.Regexp
+// formatMarkers identifies the format by content if the extension is unknown. sops treats all other files as binary and
+// stores them as JSON.
+var formatMarkers = []struct {
+	pattern *regexp.Regexp
 	format
 }{
 	{regexp.MustCompile(`(?m)^sops:$`), formatYAML},
@@ -35,26 +36,26 @@ var marks = []struct {
 	{regexp.MustCompile(`(?m)^sops_mac=`), formatDotenv},
 }
 
-func formatOf(name string, text []byte) format {
-	if f, known := formats[path.Ext(name)]; known {
+func detectFormat(name string, text []byte) format {
+	if f, known := formatsByExtension[path.Ext(name)]; known {
 		return f
 	}
-	for _, mark := range marks {
-		if mark.text.Match(text) {
-			return mark.format
+	for _, marker := range formatMarkers {
+		if marker.pattern.Match(text) {
+			return marker.format
 		}
 	}
 	return formatBinary
 }
 
-// read reads all of a file that needs no key.
-func read(name string, text []byte) (*file, error) {
-	// Whatever holds many values has a comma or a line for each.
-	if len(text) > largest || bytes.Count(text, []byte(","))+bytes.Count(text, []byte("\n")) > most {
+// readFile parses an encrypted file without decrypting it.
+func readFile(name string, text []byte) (*file, error) {
+	// Every value needs a comma or a line of its own, so counting those bounds the number of values.
+	if len(text) > maxFileBytes || bytes.Count(text, []byte(","))+bytes.Count(text, []byte("\n")) > maxValues {
 		return nil, errTooLarge
 	}
-	normalized := asWritten(text)
-	format := formatOf(name, normalized)
+	normalized := normalizeText(text)
+	format := detectFormat(name, normalized)
 	if IsUTF16(text) && format.name != formatYAML.name { // Only the YAML parser decodes UTF-16.
 		return nil, errors.New("is encoded in UTF-16, which sops cannot decrypt: save it as UTF-8")
 	}
@@ -68,27 +69,28 @@ func read(name string, text []byte) (*file, error) {
 
 const byteOrderMark = "\ufeff"
 
-// parse splits a text into its documents and the metadata of sops.
+// parse splits text into its documents and the sops metadata.
 func parse(format format, text []byte) (*file, error) {
 	f := &file{format: format}
 	var err error
 	if f.documents, err = f.format.read(text); err != nil {
 		return nil, err
 	}
-	var written any
+	var rawMetadata any
 	for i, document := range f.documents {
 		if format.name == formatDotenv.name {
-			written = takeDotenvMetadata(document)
+			rawMetadata = takeDotenvMetadata(document)
 		} else if found := document.take("sops"); i == 0 {
-			written = found // sops repeats it in each document
+			rawMetadata = found // sops repeats the metadata in every document.
 		}
 	}
-	f.metadata, err = newMetadata(written)
+	f.metadata, err = newMetadata(rawMetadata)
 	return f, err
 }
 
-// asWritten undoes what an editor on Windows, or Git's autocrlf, does to a whole file. sops ends lines with \n alone, whatever the values are.
-func asWritten(text []byte) []byte {
+// normalizeText removes the byte order mark and CRLF line endings that a Windows editor or Git's autocrlf adds to a
+// whole file. sops always ends lines with \n, regardless of the values.
+func normalizeText(text []byte) []byte {
 	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
 	if bytes.Count(text, []byte("\r\n")) == bytes.Count(text, []byte("\n")) {
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))

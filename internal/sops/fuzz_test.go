@@ -21,20 +21,20 @@ func FuzzRead(f *testing.F) {
 		f.Add("a.ini", []byte(text+"[sops]\nmac = x\nage__list_0__map_enc = b\nencrypted_suffix = _none\n"))
 	}
 	f.Fuzz(func(t *testing.T, name string, text []byte) {
-		file, err := read(name, text)
+		file, err := readFile(name, text)
 		if err != nil {
 			return
 		}
-		plain := file.findPlain()
+		plain := file.checkNoPlaintext()
 		if err := file.decrypt(make([]byte, keySize)); err == nil {
 			t.Error("another key has decrypted it")
 		}
-		var out output
+		var out limitedBuffer
 		_ = file.format.write(&out, file.documents)
-		if out.text.Len() > largest {
-			t.Errorf("it has %d bytes", out.text.Len())
+		if out.buf.Len() > maxFileBytes {
+			t.Errorf("it has %d bytes", out.buf.Len())
 		}
-		if _, err := Digest(name, text); err != nil && plain == nil && err.Error() != wrap(name, errForeign).Error() {
+		if _, err := Digest(name, text); err != nil && plain == nil && err.Error() != wrapFileError(name, errUnsupportedValue).Error() {
 			t.Errorf("it has no digest: %v", err)
 		}
 	})

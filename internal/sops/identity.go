@@ -15,17 +15,18 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
-// Identity opens the files that are encrypted for its recipient.
+// Identity is a private key that decrypts the files encrypted for its recipient.
 type Identity struct {
 	age.Identity
-	Recipient string // as in .sops.yaml
+	// Recipient is the public key as written in .sops.yaml.
+	Recipient string
 }
 
-// ReadIdentities reads files of age identities (age-keygen) and SSH private keys, such as this machine's host key. Package secretfile
-// defines how the files are named and who may access them.
+// ReadIdentities reads age identity files (from age-keygen) and SSH private keys, such as the machine's host key.
+// Package secretfile defines how the files are named and which permissions they may have.
 //
-// It returns all usable identities even if it also returns an error, so that one bad file or line does not disable the other keys.
-// The error has the file, line and cause of each mistake, and never quotes a file's content.
+// It returns all usable identities even if it also returns an error, so that one invalid file or line does not disable
+// the other keys. The error includes the file, line and cause of each problem, and never quotes file content.
 func ReadIdentities(files []string) ([]Identity, error) {
 	var identities []Identity
 	var errs error
@@ -35,22 +36,22 @@ func ReadIdentities(files []string) ([]Identity, error) {
 			errs = joinInline(errs, err)
 			continue
 		}
-		found, mistakes := parseIdentities(text)
+		found, problems := parseIdentities(text)
 		identities = append(identities, found...)
-		if len(mistakes) > maxMistakes {
-			mistakes = append(mistakes[:maxMistakes], fmt.Sprintf("and %d more lines", len(mistakes)-maxMistakes))
+		if len(problems) > maxProblemsPerFile {
+			problems = append(problems[:maxProblemsPerFile], fmt.Sprintf("and %d more lines", len(problems)-maxProblemsPerFile))
 		}
-		if len(mistakes) > 0 {
-			errs = joinInline(errs, fmt.Errorf("secret file %q: %s", name, strings.Join(mistakes, "; ")))
+		if len(problems) > 0 {
+			errs = joinInline(errs, fmt.Errorf("secret file %q: %s", name, strings.Join(problems, "; ")))
 		}
 	}
 	return identities, errs
 }
 
-// maxMistakes limits the mistakes that are listed for one file, which may be the wrong file altogether.
-const maxMistakes = 3
+// maxProblemsPerFile limits the problems that are listed for one file, which may not be a key file at all.
+const maxProblemsPerFile = 3
 
-// joinInline is errors.Join for a message of one line. The first error may be nil.
+// joinInline is like errors.Join, but keeps the message on one line. The first error may be nil.
 func joinInline(first, second error) error {
 	if first == nil {
 		return second
@@ -64,10 +65,11 @@ const (
 	pemEnd    = "-----END"
 )
 
-// parseIdentities describes mistakes in its own words, because the errors of age and ssh may quote the key or name Go types.
-func parseIdentities(text []byte) (identities []Identity, mistakes []string) {
-	if mistake := describeWrongFormat(text); mistake != "" {
-		return nil, []string{"line 1: " + mistake}
+// parseIdentities parses a key file. It does not pass on errors from age and ssh, because they may quote the key or
+// mention Go types.
+func parseIdentities(text []byte) (identities []Identity, problems []string) {
+	if problem := describeWrongFormat(text); problem != "" {
+		return nil, []string{"line 1: " + problem}
 	}
 	lines := strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n")
 	for i := range lines {
@@ -92,32 +94,32 @@ func parseIdentities(text []byte) (identities []Identity, mistakes []string) {
 			identity, err = parseAgeIdentity(line)
 		}
 		if err != nil {
-			mistakes = append(mistakes, fmt.Sprintf("line %d: %v", lineNumber, err))
+			problems = append(problems, fmt.Sprintf("line %d: %v", lineNumber, err))
 			continue
 		}
 		identities = append(identities, identity)
 	}
-	if len(identities) == 0 && len(mistakes) == 0 {
-		mistakes = append(mistakes, "has only comments and blank lines, and no line that starts with "+agePrefix+": create a key with age-keygen")
+	if len(identities) == 0 && len(problems) == 0 {
+		problems = append(problems, "contains only comments and blank lines; expected a line that starts with "+agePrefix+": create a key with age-keygen")
 	}
-	return identities, mistakes
+	return identities, problems
 }
 
-const encryptedIdentityMistake = "starts a file that is itself encrypted with age, and the agent cannot ask for a passphrase: store the output of `age --decrypt` instead"
+const encryptedIdentityMessage = "the key file is itself encrypted with age, and the agent cannot prompt for a passphrase: store the output of `age --decrypt` instead"
 
-// describeWrongFormat returns why a file cannot be read line by line, or an empty string.
+// describeWrongFormat returns the reason why a file cannot be parsed line by line, or an empty string if it can.
 func describeWrongFormat(text []byte) string {
 	switch {
 	case bytes.HasPrefix(text, []byte("age-encryption.org/")):
-		return encryptedIdentityMistake
+		return encryptedIdentityMessage
 	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
-		return "is encoded as UTF-16: convert the file with `iconv -f UTF-16 -t UTF-8`"
+		return "the file is encoded as UTF-16: convert it with `iconv -f UTF-16 -t UTF-8`"
 	case bytes.IndexByte(text, 0) >= 0:
-		return "starts a binary or UTF-16 file: a key file is UTF-8 text, as age-keygen and ssh-keygen write it"
+		return "the file is binary or UTF-16: key files must be UTF-8 text, as written by age-keygen and ssh-keygen"
 	case bytes.HasPrefix(text, []byte("PuTTY-User-Key-File")):
-		return "starts a key in PuTTY's format: convert it with `puttygen -O private-openssh`"
+		return "the key is in PuTTY format: convert it with `puttygen -O private-openssh`"
 	case bytes.IndexByte(text, '\r') >= 0 && bytes.IndexByte(text, '\n') < 0:
-		return "ends with a carriage return alone: convert the line endings to LF"
+		return "lines end with a bare carriage return: convert the line endings to LF"
 	}
 	return ""
 }
@@ -129,28 +131,28 @@ func parseAgeIdentity(line string) (Identity, error) {
 	if identity, err := age.ParseHybridIdentity(line); err == nil {
 		return Identity{identity, identity.Recipient().String()}, nil
 	}
-	return Identity{}, errors.New(describeBadAgeLine(line))
+	return Identity{}, errors.New(describeInvalidAgeLine(line))
 }
 
-func describeBadAgeLine(line string) string {
+func describeInvalidAgeLine(line string) string {
 	upper := strings.ToUpper(line)
 	switch {
 	case strings.HasPrefix(upper, agePrefix) && strings.ContainsAny(line, " \t"):
-		return "has a space or other text in or after the key: put the " + agePrefix + " key alone on its line"
+		return "unexpected space or text in or after the key: put the " + agePrefix + " key alone on its line"
 	case strings.HasPrefix(upper, agePrefix) && line != upper:
-		return "has lower-case letters: an " + agePrefix + " key is all upper case"
+		return "the key contains lowercase letters: an " + agePrefix + " key must be all uppercase"
 	case strings.HasPrefix(upper, agePrefix):
-		return "has an " + agePrefix + " key that is truncated or mistyped: copy it again"
+		return "the " + agePrefix + " key is truncated or mistyped: copy it again"
 	case strings.Contains(upper, agePrefix):
-		return "has quotes or other text before the key: put the " + agePrefix + " key alone on its line"
+		return "unexpected quotes or text before the key: put the " + agePrefix + " key alone on its line"
 	case strings.HasPrefix(upper, "AGE-PLUGIN-"):
-		return "has the identity of an age plugin, and perch runs no plugins: create an " + agePrefix + " key with age-keygen"
+		return "age plugin identities are not supported: create an " + agePrefix + " key with age-keygen"
 	case strings.HasPrefix(upper, "AGE1"), strings.HasPrefix(upper, "PUBLIC KEY:"):
-		return "has a public key, which belongs in .sops.yaml: this file takes the private key, which starts with " + agePrefix
+		return "found a public key, which belongs in .sops.yaml: this file must contain the private key, which starts with " + agePrefix
 	case strings.HasPrefix(line, "ssh-"), strings.HasPrefix(line, "ecdsa-"):
-		return "has an SSH public key, which belongs in .sops.yaml: name the private key, usually the same file without .pub"
+		return "found an SSH public key, which belongs in .sops.yaml: specify the private key, usually the same file without .pub"
 	}
-	return "is neither a comment (#) nor a key that starts with " + agePrefix + ": remove the line, or create a key with age-keygen"
+	return "expected a comment (#) or a key that starts with " + agePrefix + ": remove the line, or create a key with age-keygen"
 }
 
 func isPEMBegin(line string) bool { return strings.HasPrefix(line, pemBegin) }
@@ -164,31 +166,31 @@ func firstPEMBlock(lines []string) []string {
 }
 
 func parseSSHIdentity(lines []string) (Identity, error) {
-	const passphraseMistake = "starts an SSH key with a passphrase, which the agent cannot ask for: use a key without one"
+	const passphraseMessage = "the SSH key has a passphrase, and the agent cannot prompt for it: use a key without a passphrase"
 	text := []byte(strings.Join(lines, "\n") + "\n")
 	block, _ := pem.Decode(text)
 	switch label := lines[0]; {
 	case strings.Contains(label, "AGE ENCRYPTED FILE"):
-		return Identity{}, errors.New(encryptedIdentityMistake)
+		return Identity{}, errors.New(encryptedIdentityMessage)
 	case strings.Contains(label, " PGP "):
-		return Identity{}, errors.New("starts a PGP block, and perch decrypts only with age and SSH keys: create a key with age-keygen")
+		return Identity{}, errors.New("found a PGP block, but only age and SSH keys are supported: create a key with age-keygen")
 	case !strings.Contains(label, "PRIVATE KEY"):
-		return Identity{}, errors.New("starts a certificate, a public key or another block that is no SSH private key: name the private key")
+		return Identity{}, errors.New("found a certificate, public key or other PEM block instead of an SSH private key: specify the private key")
 	case strings.Contains(label, "ENCRYPTED PRIVATE KEY"):
-		return Identity{}, errors.New(passphraseMistake)
+		return Identity{}, errors.New(passphraseMessage)
 	case block == nil:
-		return Identity{}, errors.New("starts an SSH private key that is truncated or has lost its line breaks: copy it again, including its END line")
+		return Identity{}, errors.New("the SSH private key is truncated or has lost its line breaks: copy it again, including its END line")
 	}
 	signer, err := ssh.ParsePrivateKey(text)
 	if _, needsPassphrase := errors.AsType[*ssh.PassphraseMissingError](err); needsPassphrase {
-		return Identity{}, errors.New(passphraseMistake)
+		return Identity{}, errors.New(passphraseMessage)
 	}
 	if err != nil {
-		return Identity{}, errors.New("starts an SSH private key that is damaged or of an unknown type: copy it again, or use an ssh-ed25519 or ssh-rsa key")
+		return Identity{}, errors.New("the SSH private key is corrupt or of an unknown type: copy it again, or use an ssh-ed25519 or ssh-rsa key")
 	}
 	identity, err := agessh.ParseIdentity(text)
 	if err != nil {
-		return Identity{}, fmt.Errorf("starts an SSH key of type %s, and age supports only ssh-ed25519 and ssh-rsa", signer.PublicKey().Type())
+		return Identity{}, fmt.Errorf("unsupported SSH key type %s: age supports only ssh-ed25519 and ssh-rsa", signer.PublicKey().Type())
 	}
 	return Identity{identity, strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))}, nil
 }

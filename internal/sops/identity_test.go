@@ -53,7 +53,7 @@ func TestAFileThatHoldsNoIdentityIsRefused(t *testing.T) {
 		"a mistake in a line":   {string(valid) + "hunter2\n", "AGE-SECRET-KEY-"},
 		"a damaged identity":    {"AGE-SECRET-KEY-1HUNTER2", "AGE-SECRET-KEY-"},
 		"only a comment":        {"# hunter2", "AGE-SECRET-KEY-"},
-		"a certificate":         {"-----BEGIN CERTIFICATE-----\naHVudGVyMg==\n-----END CERTIFICATE-----\n", "no SSH private key"},
+		"a certificate":         {"-----BEGIN CERTIFICATE-----\naHVudGVyMg==\n-----END CERTIFICATE-----\n", "instead of an SSH private key"},
 		"a key with passphrase": {string(pem.EncodeToMemory(locked)), "passphrase"},
 		"a key of another type": {string(pem.EncodeToMemory(foreign)), "ecdsa-sha2-nistp256"},
 	}
@@ -82,7 +82,7 @@ func TestWhoCannotOpenAFileIsToldForWhomItIs(t *testing.T) {
 	}{
 		"another node's file": {string(text), own, []string{made[0].Recipient, made[1].Recipient, own[0].Recipient, "sops updatekeys"}},
 		"no identity":         {string(text), nil, []string{made[0].Recipient, made[1].Recipient, "no identity"}},
-		"a damaged key":       {strings.Replace(string(text), "-----END AGE", "AAAA\n            -----END AGE", 1), made[:1], []string{"damaged", made[0].Recipient}},
+		"a damaged key":       {strings.Replace(string(text), "-----END AGE", "AAAA\n            -----END AGE", 1), made[:1], []string{"corrupt", made[0].Recipient}},
 	} {
 		_, err := Decrypt("etcd.yaml", []byte(tc.text), tc.identities)
 		for _, want := range append(tc.says, `"etcd.yaml"`) {
@@ -113,21 +113,21 @@ func TestReadIdentities_NamesLineAndCause(t *testing.T) {
 	key := identity.String()
 	sshLines := strings.Split(readKey(t, "ssh_ed25519"), "\n")
 	for name, tc := range map[string]struct{ text, want string }{
-		"truncated key":      {"# comment\n\n" + key[:len(key)-1], "line 3: has an AGE-SECRET-KEY- key that is truncated"},
-		"lower case":         {strings.ToLower(key), "line 1: has lower-case letters"},
-		"quotes":             {`"` + key + `"`, "line 1: has quotes"},
-		"trailing comment":   {key + " # cp-1", "line 1: has a space or other text"},
-		"public key":         {identity.Recipient().String(), "line 1: has a public key"},
-		"SSH public key":     {"ssh-ed25519 AAAA root@cp-1", "line 1: has an SSH public key"},
-		"plugin":             {"#\nAGE-PLUGIN-YUBIKEY-1Q", "line 2: has the identity of an age plugin"},
-		"UTF-16":             {"\xff\xfeA\x00G\x00", "line 1: is encoded as UTF-16"},
-		"UTF-16 without BOM": {"A\x00G\x00", "line 1: starts a binary or UTF-16 file"},
-		"CR line endings":    {"# comment\r" + key, "line 1: ends with a carriage return alone"},
-		"encrypted with age": {"age-encryption.org/v1\n-> scrypt", "line 1: starts a file that is itself encrypted"},
-		"armored with age":   {"-----BEGIN AGE ENCRYPTED FILE-----\nYQ==\n-----END AGE ENCRYPTED FILE-----", "line 1: starts a file that is itself encrypted"},
-		"PGP key":            {"-----BEGIN PGP PRIVATE KEY BLOCK-----", "line 1: starts a PGP block"},
-		"truncated SSH key":  {"\n" + strings.Join(sshLines[:3], "\n"), "line 2: starts an SSH private key that is truncated"},
-		"damaged SSH key":    {strings.Replace(strings.Join(sshLines, "\n"), sshLines[1][:8], "AAAAAAAA", 1), "line 1: starts an SSH private key that is damaged"},
+		"truncated key":      {"# comment\n\n" + key[:len(key)-1], "line 3: the AGE-SECRET-KEY- key is truncated"},
+		"lower case":         {strings.ToLower(key), "line 1: the key contains lowercase letters"},
+		"quotes":             {`"` + key + `"`, "line 1: unexpected quotes"},
+		"trailing comment":   {key + " # cp-1", "line 1: unexpected space or text"},
+		"public key":         {identity.Recipient().String(), "line 1: found a public key"},
+		"SSH public key":     {"ssh-ed25519 AAAA root@cp-1", "line 1: found an SSH public key"},
+		"plugin":             {"#\nAGE-PLUGIN-YUBIKEY-1Q", "line 2: age plugin identities are not supported"},
+		"UTF-16":             {"\xff\xfeA\x00G\x00", "line 1: the file is encoded as UTF-16"},
+		"UTF-16 without BOM": {"A\x00G\x00", "line 1: the file is binary or UTF-16"},
+		"CR line endings":    {"# comment\r" + key, "line 1: lines end with a bare carriage return"},
+		"encrypted with age": {"age-encryption.org/v1\n-> scrypt", "line 1: the key file is itself encrypted"},
+		"armored with age":   {"-----BEGIN AGE ENCRYPTED FILE-----\nYQ==\n-----END AGE ENCRYPTED FILE-----", "line 1: the key file is itself encrypted"},
+		"PGP key":            {"-----BEGIN PGP PRIVATE KEY BLOCK-----", "line 1: found a PGP block"},
+		"truncated SSH key":  {"\n" + strings.Join(sshLines[:3], "\n"), "line 2: the SSH private key is truncated"},
+		"damaged SSH key":    {strings.Replace(strings.Join(sshLines, "\n"), sshLines[1][:8], "AAAAAAAA", 1), "line 1: the SSH private key is corrupt"},
 		"the wrong file":     {strings.Repeat("a: b\n", 10), "and 7 more lines"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,46 +8,47 @@ import (
 )
 
 func readJSON(text []byte) ([]*node, error) {
-	var valid json.RawMessage
-	if err := json.Unmarshal(text, &valid); err != nil {
-		if syntax, is := errors.AsType[*json.SyntaxError](err); is { // whose message shows a character
-			return nil, fmt.Errorf("is not valid JSON at line %d", 1+bytes.Count(text[:min(int(syntax.Offset), len(text))], []byte("\n")))
+	var raw json.RawMessage
+	if err := json.Unmarshal(text, &raw); err != nil {
+		// Do not wrap the error, because its message quotes a character of the file.
+		if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
+			return nil, fmt.Errorf("is not valid JSON at line %d", 1+bytes.Count(text[:min(int(syntaxErr.Offset), len(text))], []byte("\n")))
 		}
 		return nil, errors.New("is not valid JSON")
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
-	value, err := jsonValue(d, 0)
+	value, err := readJSONValue(d, 0)
 	if err != nil {
 		return nil, err
 	}
-	root, is := value.(*node)
-	if !is || root.list {
+	root, ok := value.(*node)
+	if !ok || root.isList {
 		return nil, errNotEncrypted
 	}
 	return []*node{root}, nil
 }
 
-func jsonValue(d *json.Decoder, depth int) (any, error) {
+func readJSONValue(d *json.Decoder, depth int) (any, error) {
 	token, err := d.Token()
 	if err != nil {
-		return nil, errForeign
+		return nil, errUnsupportedValue
 	}
-	start, is := token.(json.Delim)
-	if !is {
-		return jsonScalar(token)
+	start, ok := token.(json.Delim)
+	if !ok {
+		return convertJSONScalar(token)
 	}
-	if depth == deepest {
+	if depth == maxDepth {
 		return nil, errTooDeep
 	}
-	n := &node{list: start == '['}
+	n := &node{isList: start == '['}
 	for d.More() {
 		var e entry
-		if !n.list {
+		if !n.isList {
 			key, _ := d.Token()
 			e.key, _ = key.(string)
 		}
-		if e.value, err = jsonValue(d, depth+1); err != nil {
+		if e.value, err = readJSONValue(d, depth+1); err != nil {
 			return nil, err
 		}
 		n.entries = append(n.entries, e)
@@ -56,9 +57,9 @@ func jsonValue(d *json.Decoder, depth int) (any, error) {
 	return n, err
 }
 
-func jsonScalar(token json.Token) (any, error) {
-	number, is := token.(json.Number)
-	if !is {
+func convertJSONScalar(token json.Token) (any, error) {
+	number, ok := token.(json.Number)
+	if !ok {
 		return token, nil
 	}
 	if i, err := number.Int64(); err == nil {
@@ -66,47 +67,47 @@ func jsonScalar(token json.Token) (any, error) {
 	}
 	f, err := number.Float64()
 	if err != nil {
-		return nil, errForeign // too large
+		return nil, errUnsupportedValue // The number is out of range.
 	}
 	return f, nil
 }
 
-func writeJSON(out *output, documents []*node) error {
-	err := addJSON(out, documents[0], "\n")
+func writeJSON(out *limitedBuffer, documents []*node) error {
+	err := writeJSONValue(out, documents[0], "\n")
 	out.add("\n")
 	return err
 }
 
-// addJSON writes a value behind a line's indentation.
-func addJSON(out *output, value any, line string) error {
-	n, is := value.(*node)
-	if !is {
+// writeJSONValue writes an indented value. newline is a line break followed by the current indentation.
+func writeJSONValue(out *limitedBuffer, value any, newline string) error {
+	n, ok := value.(*node)
+	if !ok {
 		text, err := json.Marshal(value)
 		out.add(string(text))
 		return err
 	}
 	brackets := "{}"
-	if n.list {
+	if n.isList {
 		brackets = "[]"
 	}
 	out.add(brackets[:1])
-	before := ""
+	separator := ""
 	for _, e := range n.entries {
-		out.add(before, line, "\t")
-		before = ","
-		if !n.list {
+		out.add(separator, newline, "\t")
+		separator = ","
+		if !n.isList {
 			key, err := json.Marshal(e.key)
 			if err != nil {
 				return err
 			}
 			out.add(string(key), ": ")
 		}
-		if err := addJSON(out, e.value, line+"\t"); err != nil {
+		if err := writeJSONValue(out, e.value, newline+"\t"); err != nil {
 			return err
 		}
 	}
-	if before != "" {
-		out.add(line)
+	if separator != "" {
+		out.add(newline)
 	}
 	out.add(brackets[1:])
 	return nil
@@ -114,15 +115,16 @@ func addJSON(out *output, value any, line string) error {
 
 func readBinary(text []byte) ([]*node, error) {
 	if !json.Valid(text) {
-		return nil, errNotEncrypted // any other file is a binary one, too
+		// Any unencrypted file of unknown format also ends up here.
+		return nil, errNotEncrypted
 	}
 	return readJSON(text)
 }
 
-// writeBinary writes what sops has put into JSON as one text, since it could not look into it.
-func writeBinary(out *output, documents []*node) error {
+// writeBinary writes the content of a binary file, which sops stores as a single JSON string.
+func writeBinary(out *limitedBuffer, documents []*node) error {
 	if entries := documents[0].entries; len(entries) == 1 && entries[0].key == "data" {
-		if text, is := entries[0].value.(string); is {
+		if text, ok := entries[0].value.(string); ok {
 			out.add(text)
 			return nil
 		}

@@ -12,60 +12,61 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// keySize is AES-256's.
+// keySize is the size of an AES-256 key in bytes.
 const keySize = 32
 
-// dataKey opens the key that a file's values are encrypted with.
-func (m metadata) dataKey(identities []Identity) ([]byte, error) {
-	var madeFor, own, damaged []string
+// decryptDataKey decrypts the key that the file's values are encrypted with.
+func (m metadata) decryptDataKey(identities []Identity) ([]byte, error) {
+	var fileRecipients, nodeRecipients, corrupt []string
 	var keys []age.Identity
-	for _, i := range identities {
-		own = append(own, i.Recipient)
-		keys = append(keys, i.Identity)
+	for _, identity := range identities {
+		nodeRecipients = append(nodeRecipients, identity.Recipient)
+		keys = append(keys, identity.Identity)
 	}
 	for _, r := range m.recipients {
-		madeFor = append(madeFor, r.name)
+		fileRecipients = append(fileRecipients, r.name)
 		if len(keys) == 0 {
 			continue
 		}
-		key, err := unwrap(r.key, keys)
+		key, err := unwrapKey(r.key, keys)
 		if err == nil {
 			return key, nil
 		}
-		if _, foreign := errors.AsType[*age.NoIdentityMatchError](err); !foreign {
-			damaged = append(damaged, r.name)
+		if _, isNoMatch := errors.AsType[*age.NoIdentityMatchError](err); !isNoMatch {
+			corrupt = append(corrupt, r.name)
 		}
 	}
 	switch {
 	case len(keys) == 0:
-		return nil, fmt.Errorf("is encrypted for %s, and this node was given no identity that opens it: name one in secrets.identities of its configuration", list(madeFor))
-	case len(damaged) > 0:
-		return nil, fmt.Errorf("has a damaged key for %s: restore what sops wrote", list(damaged))
+		return nil, fmt.Errorf("is encrypted for %s, but this node has no identity to decrypt it: add one to secrets.identities in the agent configuration", formatRecipients(fileRecipients))
+	case len(corrupt) > 0:
+		return nil, fmt.Errorf("has a corrupt data key for %s: restore the encrypted file", formatRecipients(corrupt))
 	}
-	return nil, fmt.Errorf("is encrypted for %s, and this node opens what is encrypted for %s: add that to .sops.yaml, and run `sops updatekeys` on it",
-		list(madeFor), list(own))
+	return nil, fmt.Errorf("is encrypted for %s, but this node can only decrypt files for %s: add the node's recipient to .sops.yaml and run `sops updatekeys` on the file",
+		formatRecipients(fileRecipients), formatRecipients(nodeRecipients))
 }
 
-func unwrap(armored string, identities []age.Identity) ([]byte, error) {
+func unwrapKey(armored string, identities []age.Identity) ([]byte, error) {
 	r, err := age.Decrypt(armor.NewReader(strings.NewReader(armored)), identities...)
 	if err != nil {
 		return nil, err
 	}
 	key, err := io.ReadAll(io.LimitReader(r, keySize+1))
 	if err == nil && len(key) != keySize {
-		err = fmt.Errorf("the key has %d bytes", len(key))
+		err = fmt.Errorf("invalid data key length %d", len(key))
 	}
 	return key, err
 }
 
-// list names recipients, of which SSH's and those that withstand quantum computers are long.
-func list(recipients []string) string {
-	const most, length = 5, 100
+// formatRecipients lists recipients for an error message. It truncates them, because SSH and post-quantum recipients
+// are long.
+func formatRecipients(recipients []string) string {
+	const maxListed, maxLength = 5, 100
 	var names []string
-	for _, r := range recipients[:min(len(recipients), most)] {
-		names = append(names, sanitize.Message(r, length))
+	for _, r := range recipients[:min(len(recipients), maxListed)] {
+		names = append(names, sanitize.Message(r, maxLength))
 	}
-	if more := len(recipients) - most; more > 0 {
+	if more := len(recipients) - maxListed; more > 0 {
 		names = append(names, fmt.Sprintf("%d more", more))
 	}
 	return strings.Join(names, ", ")

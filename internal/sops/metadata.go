@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// metadata is what sops writes into a file beside its values.
+// metadata holds the fields that sops stores in a file next to its values.
 type metadata struct {
 	mac, lastModified string
 	macOnlyEncrypted  bool
@@ -16,26 +16,27 @@ type metadata struct {
 	recipients        []recipient
 }
 
-// recipient can open a file: key is the file's key, encrypted for it.
+// recipient is an age recipient of a file. key is the file's data key, encrypted for that recipient.
 type recipient struct{ name, key string }
 
-// services are what else sops encrypts a file's key for, by the metadata's fields.
-var services = map[string]string{
+// keyServices maps metadata fields to the names of the other key services that sops supports.
+var keyServices = map[string]string{
 	"kms": "AWS KMS", "gcp_kms": "Google Cloud KMS", "azure_kv": "Azure Key Vault", "hckms": "Huawei Cloud KMS",
 	"hc_vault": "HashiCorp Vault", "pgp": "PGP",
 }
 
 var errNotEncrypted = errors.New("is not encrypted with sops: run `sops encrypt --in-place` on it, " +
-	"and change the secrets that it holds, since Git keeps them for everybody who can read the repository")
+	"and rotate its secrets, because they remain readable in the Git history")
 
-// newMetadata reads what stands under the key sops.
-func newMetadata(written any) (m metadata, err error) {
-	n, is := written.(*node)
-	if !is || n.list {
+// newMetadata parses the value of the "sops" key.
+func newMetadata(raw any) (m metadata, err error) {
+	n, ok := raw.(*node)
+	if !ok || n.isList {
 		return m, errNotEncrypted
 	}
 	fields := map[string]string{}
-	var others []string // who can open it besides age's recipients
+	// others lists the key services other than age that can decrypt the file.
+	var others []string
 	for _, e := range n.entries {
 		switch v := e.value.(type) {
 		case nil, comment:
@@ -44,7 +45,7 @@ func newMetadata(written any) (m metadata, err error) {
 				return m, err
 			}
 		default:
-			text, _, err := asText(v)
+			text, _, err := marshalScalar(v)
 			if err != nil {
 				return m, err
 			}
@@ -58,33 +59,33 @@ func newMetadata(written any) (m metadata, err error) {
 		return m, nil
 	}
 	if len(others) == 0 {
-		return m, errors.New("has no recipient")
+		return m, errors.New("has no recipients")
 	}
 	slices.Sort(others)
-	return m, fmt.Errorf("is encrypted for %s, and perch opens what is encrypted for age: add the nodes' age recipients to .sops.yaml, and run `sops updatekeys` on it",
+	return m, fmt.Errorf("is encrypted for %s, but perch supports only age: add the nodes' age recipients to .sops.yaml and run `sops updatekeys` on the file",
 		strings.Join(slices.Compact(others), " and "))
 }
 
-// addRecipients reads a list of those who can open the file. A newer sops may know other kinds of them: what they have in common
-// is the encrypted key.
+// addRecipients parses a list of recipients. It records age recipients in m and appends the names of other key services
+// to others. Newer versions of sops may add key services, which are recognized by their encrypted key.
 func (m *metadata) addRecipients(field string, list *node, others []string) ([]string, error) {
 	for _, e := range list.entries {
-		each, _ := e.value.(*node)
+		item, _ := e.value.(*node)
 		if field == "key_groups" {
-			return nil, errors.New("has a key of which several groups hold a part each (Shamir's secret sharing), and perch opens what one recipient can open: " +
-				"remove key_groups from .sops.yaml, and run `sops updatekeys` on it")
+			return nil, errors.New("has a data key that is split across key groups (Shamir's secret sharing), which is not supported: " +
+				"remove key_groups from .sops.yaml and run `sops updatekeys` on the file")
 		}
-		if each == nil || !list.list {
-			return nil, unknown(field)
+		if item == nil || !list.isList {
+			return nil, newUnknownMetadataError(field)
 		}
-		r := recipient{each.text("recipient"), each.text("enc")}
+		r := recipient{item.stringValue("recipient"), item.stringValue("enc")}
 		switch {
 		case r.key == "":
-			return nil, unknown(field)
+			return nil, newUnknownMetadataError(field)
 		case field == "age":
 			m.recipients = append(m.recipients, r)
-		case services[field] != "":
-			others = append(others, services[field])
+		case keyServices[field] != "":
+			others = append(others, keyServices[field])
 		default:
 			others = append(others, field)
 		}
@@ -92,10 +93,10 @@ func (m *metadata) addRecipients(field string, list *node, others []string) ([]s
 	return others, nil
 }
 
-// text is a key's value, if it is a text.
-func (n *node) text(key string) string {
+// stringValue returns the value of key if it is a string, and an empty string otherwise.
+func (n *node) stringValue(key string) string {
 	for _, e := range n.entries {
-		if text, is := e.value.(string); is && e.key == key {
+		if text, ok := e.value.(string); ok && e.key == key {
 			return text
 		}
 	}
@@ -103,44 +104,46 @@ func (n *node) text(key string) string {
 }
 
 func (m *metadata) readFields(fields map[string]string) (err error) {
-	ruled := ""
+	ruleField := ""
 	for field, text := range fields {
-		_, isRule := rules[field]
+		_, isRule := ruleKinds[field]
 		switch {
 		case text == "":
-		case isRule && ruled != "":
-			return errors.New("has metadata with more than one rule for what is encrypted")
+		case isRule && ruleField != "":
+			return errors.New("has more than one encryption rule in its metadata")
 		case isRule:
-			ruled = field
+			ruleField = field
 		case field == "mac":
 			m.mac = text
 		case field == "lastmodified":
 			m.lastModified = text
 		case field == "mac_only_encrypted":
 			if m.macOnlyEncrypted, err = strconv.ParseBool(text); err != nil {
-				return unknown(field)
+				return newUnknownMetadataError(field)
 			}
 		case field != "version" && field != "shamir_threshold":
-			return unknown(field)
+			return newUnknownMetadataError(field)
 		}
 	}
 	if m.mac == "" {
 		return errNotEncrypted
 	}
-	if ruled == "" {
-		ruled, fields["unencrypted_suffix"] = "unencrypted_suffix", "_unencrypted"
+	if ruleField == "" {
+		ruleField = "unencrypted_suffix"
+		fields[ruleField] = "_unencrypted"
 	}
-	m.rule, err = newRule(ruled, fields[ruled])
+	m.rule, err = newRule(ruleField, fields[ruleField])
 	return err
 }
 
-// unknown refuses what may change the meaning of a file.
-func unknown(field string) error {
-	return fmt.Errorf("has metadata that perch does not know (%.40q): a newer sops has written it, or somebody has changed it", field)
+// newUnknownMetadataError returns the error for an unrecognized metadata field. Such a field is rejected because it
+// could change the meaning of the file.
+func newUnknownMetadataError(field string) error {
+	return fmt.Errorf("has unsupported metadata field %.40q: it was written by a newer version of sops or edited manually", field)
 }
 
-// unflatten gives metadata the form that it has in YAML, from formats without nesting. There a recipient's key is in
-// age__list_0__map_enc.
+// unflatten converts metadata from a flat format to the nested form used in YAML. Flat formats store a recipient's key
+// in a field such as age__list_0__map_enc.
 func unflatten(flat *node) *node {
 	n := &node{}
 	items := map[string]*node{}
@@ -155,7 +158,7 @@ func unflatten(flat *node) *node {
 		if items[path] == nil {
 			items[path] = &node{}
 			field, _, _ := strings.Cut(path, "__list_")
-			n.entries = append(n.entries, entry{field, &node{list: true, entries: []entry{{value: items[path]}}}})
+			n.entries = append(n.entries, entry{field, &node{isList: true, entries: []entry{{value: items[path]}}}})
 		}
 		e.key = key
 		items[path].entries = append(items[path].entries, e)

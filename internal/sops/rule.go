@@ -8,15 +8,17 @@ import (
 	"strings"
 )
 
-// rule says which values of a file are encrypted: by the keys that lead to a value, or by the comments above it.
+// rule determines which values of a file are encrypted, based on the keys in a value's path or the comments above it.
 type rule struct {
-	matches   func(string) bool
-	comments  bool // matches is for comments
-	encrypted bool // what matches is encrypted, and the rest is not; else the other way round
+	matches func(string) bool
+	// matchesComments is true if matches applies to comments instead of keys.
+	matchesComments bool
+	// encryptsMatches is true if only matching values are encrypted, and false if all other values are.
+	encryptsMatches bool
 }
 
-// rules are the fields of sops's metadata that hold one. A file has one of them.
-var rules = map[string]struct{ pattern, comments, encrypted bool }{
+// ruleKinds describes the sops metadata fields that define a rule. A file has at most one of them.
+var ruleKinds = map[string]struct{ pattern, comments, encrypted bool }{
 	"unencrypted_suffix":        {},
 	"encrypted_suffix":          {encrypted: true},
 	"unencrypted_regex":         {pattern: true},
@@ -26,66 +28,71 @@ var rules = map[string]struct{ pattern, comments, encrypted bool }{
 }
 
 func newRule(field, text string) (rule, error) {
-	kind := rules[field]
-	r := rule{comments: kind.comments, encrypted: kind.encrypted}
+	kind := ruleKinds[field]
+	r := rule{matchesComments: kind.comments, encryptsMatches: kind.encrypted}
 	r.matches = func(s string) bool { return strings.HasSuffix(s, text) }
 	if kind.pattern {
-		expression, err := compile(text)
+		expression, err := compilePattern(text)
 		if err != nil {
-			return rule{}, fmt.Errorf("has metadata whose %s %w", field, err)
+			return rule{}, fmt.Errorf("has invalid metadata: %s %w", field, err)
 		}
 		r.matches = expression.MatchString
 	}
 	return r, nil
 }
 
-// compile keeps an expression so small that matching it with a whole file takes no more than a second or two.
-func compile(pattern string) (*regexp.Regexp, error) {
-	const longest, steps = 1000, 500
-	if len(pattern) > longest {
-		return nil, fmt.Errorf("is longer than %d bytes", longest)
+// compilePattern compiles a regular expression. It limits the size so that matching a whole file takes at most a second
+// or two.
+func compilePattern(pattern string) (*regexp.Regexp, error) {
+	const maxPatternBytes, maxInstructions = 1000, 500
+	if len(pattern) > maxPatternBytes {
+		return nil, fmt.Errorf("exceeds %d bytes", maxPatternBytes)
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
-		return nil, errors.New("is no regular expression")
+		return nil, errors.New("is not a valid regular expression")
 	}
 	program, err := syntax.Compile(parsed.Simplify())
-	if err != nil || len(program.Inst) > steps {
-		return nil, errors.New("is too large a regular expression")
+	if err != nil || len(program.Inst) > maxInstructions {
+		return nil, errors.New("is too complex")
 	}
 	return regexp.Compile(pattern)
 }
 
-// visit is called for a scalar or comment, with the keys that lead to it.
-type visit func(e *entry, path []byte, encrypted bool) error
+// visitFunc is called for each scalar or comment, with its key path and whether the rule requires it to be encrypted.
+type visitFunc func(e *entry, path []byte, encrypted bool) error
 
-// walk visits all scalars and comments in their order. matched says that one of the keys of path, or a comment above one, matches.
-func (r rule) walk(n *node, path []byte, matched bool, do visit) error {
-	if len(path) > longest {
-		return fmt.Errorf("has a value whose keys are longer than %d bytes together", longest)
+// walk visits all scalars and comments in order. matched is true if the rule matches a key in path or a comment above
+// one of those keys.
+func (r rule) walk(n *node, path []byte, matched bool, fn visitFunc) error {
+	if len(path) > maxPathBytes {
+		return fmt.Errorf("has a key path that exceeds %d bytes", maxPathBytes)
 	}
-	above := false // one of the comments above the next value matches
+	// commentMatched is true if the rule matches a comment above the next value.
+	commentMatched := false
 	for i := range n.entries {
 		e := &n.entries[i]
 		var err error
-		if c, is := e.value.(comment); is {
-			itself := r.comments && r.matches(c.text)
-			// The comment that asks for encryption is not encrypted itself.
-			err = do(e, path, r.encrypted == (matched || above || itself && !r.encrypted))
-			above = above || itself
+		if c, ok := e.value.(comment); ok {
+			isMatch := r.matchesComments && r.matches(c.text)
+			// A comment that enables encryption is not itself encrypted.
+			isCovered := matched || commentMatched || isMatch && !r.encryptsMatches
+			err = fn(e, path, r.encryptsMatches == isCovered)
+			commentMatched = commentMatched || isMatch
 		} else {
-			below, within := path, matched || above
-			if !n.list {
-				below = append(append(path, e.key...), ':')
-				within = within || !r.comments && r.matches(e.key)
+			childPath := path
+			childMatched := matched || commentMatched
+			if !n.isList {
+				childPath = append(append(path, e.key...), ':')
+				childMatched = childMatched || !r.matchesComments && r.matches(e.key)
 			}
-			above = false
+			commentMatched = false
 			switch v := e.value.(type) {
-			case nil: // is neither encrypted nor authenticated
+			case nil: // Nulls are neither encrypted nor authenticated.
 			case *node:
-				err = r.walk(v, below, within, do)
+				err = r.walk(v, childPath, childMatched, fn)
 			default:
-				err = do(e, below, r.encrypted == within)
+				err = fn(e, childPath, r.encryptsMatches == childMatched)
 			}
 		}
 		if err != nil {

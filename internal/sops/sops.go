@@ -1,8 +1,9 @@
-// Package sops decrypts files that sops (https://getsops.io) has encrypted for age recipients, as `sops decrypt` would print them, and
-// refuses what was changed since. It needs no sops on the node, and asks no key service.
+// Package sops decrypts files that sops (https://getsops.io) has encrypted for age recipients. It produces the same
+// output as `sops decrypt` and rejects files that were modified after encryption. It needs neither the sops binary nor
+// a key service.
 //
-// What sops leaves in plain text is as trustworthy as the repository that it comes from: sops's MAC covers such values, but not their
-// keys, and with mac_only_encrypted not even them.
+// Content that sops leaves in plaintext is only as trustworthy as the repository. The MAC covers plaintext values but
+// not their keys, and with mac_only_encrypted it covers neither.
 package sops
 
 import (
@@ -12,29 +13,29 @@ import (
 	"fmt"
 )
 
-// Decrypt returns what `sops decrypt` prints of a file. The ending of its name says how it is written, as for sops. An error names the
-// file, and shows nothing of what is encrypted in it.
+// Decrypt returns the same output as `sops decrypt`. As in sops, the extension of name selects the format. Errors
+// include the file name but never decrypted content.
 func Decrypt(name string, text []byte, identities []Identity) ([]byte, error) {
 	f, err := decryptFile(name, text, identities)
 	if err != nil {
-		return nil, wrap(name, err)
+		return nil, wrapFileError(name, err)
 	}
-	var out output
-	if err := f.format.write(&out, f.documents); out.full {
-		return nil, wrap(name, errTooLarge)
+	var out limitedBuffer
+	if err := f.format.write(&out, f.documents); out.overflowed {
+		return nil, wrapFileError(name, errTooLarge)
 	} else if err != nil {
-		return nil, wrap(name, err)
+		return nil, wrapFileError(name, err)
 	}
-	return out.text.Bytes(), nil
+	return out.buf.Bytes(), nil
 }
 
 // decryptFile reads a file, decrypts its values and verifies its MAC.
 func decryptFile(name string, text []byte, identities []Identity) (*file, error) {
-	f, err := read(name, text)
+	f, err := readFile(name, text)
 	if err != nil {
 		return nil, err
 	}
-	key, err := f.dataKey(identities)
+	key, err := f.decryptDataKey(identities)
 	if err != nil {
 		return nil, err
 	}
@@ -42,47 +43,48 @@ func decryptFile(name string, text []byte, identities []Identity) (*file, error)
 	if err == nil || !f.hasAmbiguousBOM {
 		return f, err
 	}
-	// The mark may have been there when sops encrypted the file. Only authentication can tell.
-	withBOM, parseErr := parse(f.format, append([]byte(byteOrderMark), asWritten(text)...))
+	// The byte order mark may have been present when sops encrypted the file. Only authentication can determine that.
+	withBOM, parseErr := parse(f.format, append([]byte(byteOrderMark), normalizeText(text)...))
 	if parseErr != nil || withBOM.decrypt(key) != nil {
 		return nil, err
 	}
 	return withBOM, nil
 }
 
-// Digest says without a key whether a file holds something else than before: it changes with each edit and with `sops rotate`, and not
-// with `sops updatekeys`, which changes only who can open the file. It refuses what Decrypt refuses whatever the identity, but for texts
-// that were altered.
+// Digest returns a digest of the file's content without decrypting it. The digest changes with every edit and with
+// `sops rotate`, but not with `sops updatekeys`, which changes only the recipients. Digest rejects the files that
+// Decrypt would reject for every identity, except that it cannot detect modified ciphertext.
 func Digest(name string, text []byte) (string, error) {
-	f, err := read(name, text)
+	f, err := readFile(name, text)
 	if err != nil {
-		return "", wrap(name, err)
+		return "", wrapFileError(name, err)
 	}
-	if err := f.findPlain(); err != nil {
-		if f.hasAmbiguousBOM && errors.Is(err, errPlain) {
-			err = fmt.Errorf("%w; the file starts with a byte order mark, which keeps the rule from matching the first key: remove the mark before you encrypt", err)
+	if err := f.checkNoPlaintext(); err != nil {
+		if f.hasAmbiguousBOM && errors.Is(err, errPlaintext) {
+			err = fmt.Errorf("%w; the file starts with a byte order mark, which prevents the rule from matching the first key: remove the mark before encrypting", err)
 		}
-		return "", wrap(name, err)
+		return "", wrapFileError(name, err)
 	}
-	d := digest{sha256.New()}
+	d := digester{sha256.New()}
 	d.add(f.format.name, f.mac)
 	for _, document := range f.documents {
-		if err := d.value(document); err != nil {
-			return "", wrap(name, err)
+		if err := d.addValue(document); err != nil {
+			return "", wrapFileError(name, err)
 		}
 	}
 	return hex.EncodeToString(d.hash.Sum(nil)), nil
 }
 
-func wrap(name string, err error) error { return fmt.Errorf("file %q %w", name, err) }
+func wrapFileError(name string, err error) error { return fmt.Errorf("file %q %w", name, err) }
 
-// file is an encrypted file: its values are decrypted in their places.
+// file is a parsed sops file. Its values are decrypted in place.
 type file struct {
-	format    format
-	documents []*node // one, but for YAML
+	format format
+	// documents has exactly one element, except for YAML files.
+	documents []*node
 	metadata
 
-	// hasAmbiguousBOM is set for a dotenv file that was read without its byte order mark. sops takes the mark for a part of the first key
-	// (stores/dotenv/store.go), but an editor may also have added it after encryption.
+	// hasAmbiguousBOM is true for a dotenv file whose byte order mark was removed before parsing. sops treats the mark
+	// as part of the first key (stores/dotenv/store.go), but an editor may also have added it after encryption.
 	hasAmbiguousBOM bool
 }

@@ -84,9 +84,9 @@ func TestAnotherNameDoesNotHideHowAFileIsWritten(t *testing.T) {
 // What is flipped is the name and the value of a secret, and the MAC: all that sops authenticates.
 func TestEachBitThatIsFlippedIsNoticed(t *testing.T) {
 	text := encrypted(t)["encryption.yaml"]
-	f, err := read("encryption.yaml", text)
+	f, err := readFile("encryption.yaml", text)
 	check(t, err)
-	key, err := f.dataKey(identities(t, "age.txt"))
+	key, err := f.decryptDataKey(identities(t, "age.txt"))
 	check(t, err)
 	flipped := 0
 	for _, part := range []string{"secret: ENC[", "    mac: ENC["} {
@@ -95,7 +95,7 @@ func TestEachBitThatIsFlippedIsNoticed(t *testing.T) {
 			for bit := range 8 {
 				changed := bytes.Clone(text)
 				changed[at] ^= 1 << bit
-				f, err := read("encryption.yaml", changed)
+				f, err := readFile("encryption.yaml", changed)
 				if err == nil {
 					err = f.decrypt(key)
 				}
@@ -140,7 +140,7 @@ func TestAValueThatWasAddedInPlainTextIsFoundWithoutAKey(t *testing.T) {
 	} {
 		text := strings.Replace(string(encrypted(t)[name]), change[0], change[1], 1)
 		_, err := Digest(name, []byte(text))
-		if !errors.Is(err, errPlain) || strings.Contains(err.Error(), "hunter2") || strings.Contains(err.Error(), "1234") {
+		if !errors.Is(err, errPlaintext) || strings.Contains(err.Error(), "hunter2") || strings.Contains(err.Error(), "1234") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -169,13 +169,13 @@ func TestWhatCannotBeReadIsRefusedByName(t *testing.T) {
 		"no key":                     {"a.yaml", sealed + "    age: []\n", "has no recipient"},
 		"a field of a newer sops":    {"a.yaml", sealed + open + "    compression: zstd\n", `"compression"`},
 		"a list of a newer sops":     {"a.yaml", sealed + open + "    layers:\n        - outer: x\n", `"layers"`},
-		"two rules":                  {"a.yaml", sealed + open + "    encrypted_regex: a\n    unencrypted_suffix: b\n", "more than one rule"},
-		"an expression that is none": {"a.yaml", sealed + open + "    encrypted_regex: (\n", "no regular expression"},
+		"two rules":                  {"a.yaml", sealed + open + "    encrypted_regex: a\n    unencrypted_suffix: b\n", "more than one encryption rule"},
+		"an expression that is none": {"a.yaml", sealed + open + "    encrypted_regex: (\n", "not a valid regular expression"},
 		"a huge expression":          {"a.yaml", sealed + open + "    encrypted_regex: (a{1000}){1000}\n", "regular expression"},
 		"an alias":                   {"a.yaml", "a: &a b\nc: *a\n" + sealed[strings.Index(sealed, "sops:"):] + open, "alias"},
-		"a key that is no text":      {"a.yaml", "1: b\n" + sealed + open, "does not write"},
-		"a large file":               {"a.yaml", "a: " + strings.Repeat("b", largest), "is larger"},
-		"many values":                {"a.json", "[" + strings.Repeat("1,", most+1) + "1]", "is larger"},
+		"a key that is no text":      {"a.yaml", "1: b\n" + sealed + open, "does not produce"},
+		"a large file":               {"a.yaml", "a: " + strings.Repeat("b", maxFileBytes), "exceeds the maximum size"},
+		"many values":                {"a.json", "[" + strings.Repeat("1,", maxValues+1) + "1]", "exceeds the maximum size"},
 		"a deep file":                {"a.json", strings.Repeat(`{"a":`, 5000) + "1" + strings.Repeat("}", 5000), "nested"},
 		"a deep YAML file":           {"a.yaml", "a: " + strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "nested"},
 	}

@@ -10,45 +10,50 @@ import (
 )
 
 const (
-	// largest is how many bytes a file may have, encrypted and decrypted: Kubernetes takes no larger Secret.
-	largest = 1 << 20
-	// most is how many values and lines a file may have. Each takes a hundred times its own length in memory.
-	most = 100_000
-	// deepest is how far values may be nested.
-	deepest = 100
-	// longest is how long the keys that lead to a value may be together. Each value is authenticated with them.
-	longest = 4096
+	// maxFileBytes limits the size of a file, both encrypted and decrypted. It is the maximum size of a Kubernetes
+	// Secret.
+	maxFileBytes = 1 << 20
+	// maxValues limits the number of values and lines in a file. In memory, each takes a hundred times its encoded
+	// size.
+	maxValues = 100_000
+	// maxDepth limits the nesting depth of values.
+	maxDepth = 100
+	// maxPathBytes limits the length of a value's key path, which is authenticated with each value.
+	maxPathBytes = 4096
 )
 
 var (
-	errTooLarge = fmt.Errorf("is larger than a Secret may be (%d KiB), or has more than %d values", largest>>10, most)
-	errTooDeep  = fmt.Errorf("is nested more than %d deep", deepest)
-	errForeign  = errors.New("holds a kind of value that sops does not write")
+	errTooLarge         = fmt.Errorf("exceeds the maximum size of a Secret (%d KiB) or has more than %d values", maxFileBytes>>10, maxValues)
+	errTooDeep          = fmt.Errorf("is nested more than %d levels deep", maxDepth)
+	errUnsupportedValue = errors.New("contains a value of a type that sops does not produce")
 )
 
 // node is a mapping or a list.
 type node struct {
-	list    bool
+	isList  bool
 	entries []entry
 }
 
-// entry is a value of a node, or a comment between two of them.
+// entry is a value or a comment in a node.
 type entry struct {
-	key   string // of a mapping's value
-	value any    // comment, *node, nil, or a scalar: string, int, float64, bool or time.Time
+	// key is set only for the values of a mapping.
+	key string
+	// value is a comment, a *node, nil or a scalar (string, int, float64, bool or time.Time).
+	value any
 }
 
 type comment struct {
-	text   string
-	inline bool // it stands beside the next value, and not above it
+	text string
+	// inline is true if the comment is on the same line as the next value instead of above it.
+	inline bool
 }
 
-// take removes all values of a key, and returns the first.
+// take removes all entries with the given key and returns the first value.
 func (n *node) take(key string) any {
 	var found any
 	rest := n.entries[:0]
 	for _, e := range n.entries {
-		if _, is := e.value.(comment); is || e.key != key {
+		if _, isComment := e.value.(comment); isComment || e.key != key {
 			rest = append(rest, e)
 		} else if found == nil {
 			found = e.value
@@ -58,8 +63,8 @@ func (n *node) take(key string) any {
 	return found
 }
 
-// asText is a scalar as sops encrypts it and as its MAC covers it.
-func asText(scalar any) (text []byte, kind string, err error) {
+// marshalScalar returns the representation of a scalar that sops encrypts and authenticates, and its sops type name.
+func marshalScalar(scalar any) (text []byte, kind string, err error) {
 	switch v := scalar.(type) {
 	case string:
 		return []byte(v), "str", nil
@@ -76,11 +81,12 @@ func asText(scalar any) (text []byte, kind string, err error) {
 		text, err = v.MarshalText()
 		return text, "time", err
 	}
-	return nil, "", errForeign
+	return nil, "", errUnsupportedValue
 }
 
-// flatText is a scalar in a format that has only texts. `sops set` puts others there.
-func flatText(scalar any) (string, error) {
+// formatFlatScalar formats a scalar for a file format that has only strings. `sops set` can store other types in such
+// files.
+func formatFlatScalar(scalar any) (string, error) {
 	switch v := scalar.(type) {
 	case float64:
 		text := strconv.FormatFloat(v, 'G', -1, 64)
@@ -93,26 +99,26 @@ func flatText(scalar any) (string, error) {
 	case time.Time:
 		return v.Format(time.RFC3339), nil
 	}
-	text, _, err := asText(scalar)
+	text, _, err := marshalScalar(scalar)
 	return string(text), err
 }
 
-// output is a decrypted file. It takes no more than a Secret would.
-type output struct {
-	text bytes.Buffer
-	full bool
+// limitedBuffer collects a decrypted file, up to the maximum size of a Secret.
+type limitedBuffer struct {
+	buf        bytes.Buffer
+	overflowed bool
 }
 
-func (o *output) Write(p []byte) (int, error) {
-	if o.full = o.full || o.text.Len()+len(p) > largest; o.full {
+func (b *limitedBuffer) Write(p []byte) (int, error) {
+	if b.overflowed = b.overflowed || b.buf.Len()+len(p) > maxFileBytes; b.overflowed {
 		return 0, errTooLarge
 	}
-	return o.text.Write(p)
+	return b.buf.Write(p)
 }
 
-// add is Write without an error. The caller checks at the end whether everything has fitted.
-func (o *output) add(texts ...string) {
+// add writes strings and ignores errors. The caller must check overflowed afterward.
+func (b *limitedBuffer) add(texts ...string) {
 	for _, text := range texts {
-		_, _ = o.Write([]byte(text))
+		_, _ = b.Write([]byte(text))
 	}
 }

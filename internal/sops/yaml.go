@@ -11,7 +11,7 @@ import (
 	yaml "sigs.k8s.io/yaml/goyaml.v3"
 )
 
-var errAlias = errors.New("holds a YAML alias, and sops writes out what it stands for: decrypt the file, and encrypt it again")
+var errAlias = errors.New("contains a YAML alias, which sops never writes: decrypt the file and encrypt it again")
 
 func readYAML(text []byte) ([]*node, error) {
 	var documents []*node
@@ -21,7 +21,7 @@ func readYAML(text []byte) ([]*node, error) {
 		case err == io.EOF:
 			return documents, nil
 		case err != nil:
-			return nil, invalidYAML(err)
+			return nil, redactYAMLError(err)
 		}
 		root, err := readDocument(&document)
 		if err != nil {
@@ -31,11 +31,11 @@ func readYAML(text []byte) ([]*node, error) {
 	}
 }
 
-var yamlLine = regexp.MustCompile(`\bline \d+\b`)
+var yamlLinePattern = regexp.MustCompile(`\bline \d+\b`)
 
-// invalidYAML says where the mistake is. What it is may hold text of the file.
-func invalidYAML(err error) error {
-	if line := yamlLine.FindString(err.Error()); line != "" {
+// redactYAMLError keeps only the line number of a parser error, because the message may quote the file.
+func redactYAMLError(err error) error {
+	if line := yamlLinePattern.FindString(err.Error()); line != "" {
 		return fmt.Errorf("is not valid YAML at %s", line)
 	}
 	return errors.New("is not valid YAML")
@@ -45,15 +45,15 @@ func readDocument(document *yaml.Node) (*node, error) {
 	root := &node{}
 	root.addComments(false, document.HeadComment, document.LineComment)
 	for _, content := range document.Content {
-		value, err := yamlValue(content, false, 0)
+		value, err := readYAMLValue(content, false, 0)
 		if err != nil {
 			return nil, err
 		}
-		n, is := value.(*node)
+		n, ok := value.(*node)
 		switch {
-		case is && !n.list:
+		case ok && !n.isList:
 			root.entries = append(root.entries, n.entries...)
-		case value == nil: // an empty document
+		case value == nil: // The document is empty.
 			root.addComments(false, content.HeadComment, content.LineComment)
 		default:
 			return nil, errNotEncrypted
@@ -63,7 +63,7 @@ func readDocument(document *yaml.Node) (*node, error) {
 	return root, nil
 }
 
-// addComments adds each line of comments.
+// addComments appends one comment entry for each line of texts.
 func (n *node) addComments(inline bool, texts ...string) {
 	for _, text := range texts {
 		for line := range strings.SplitSeq(text, "\n") {
@@ -74,161 +74,165 @@ func (n *node) addComments(inline bool, texts ...string) {
 	}
 }
 
-// yamlValue reads a value, with the comments around it if whoever holds it has not read them. Where sops sees a comment decides where
-// it writes it, and whether it counts for the value below.
-func yamlValue(from *yaml.Node, commented bool, depth int) (any, error) {
+// readYAMLValue converts a YAML node, including its surrounding comments unless the caller has already read them. The
+// position at which sops reads a comment determines where it writes the comment and whether the comment applies to the
+// next value.
+func readYAMLValue(src *yaml.Node, commentsRead bool, depth int) (any, error) {
 	switch {
-	case from.Kind == yaml.AliasNode:
+	case src.Kind == yaml.AliasNode:
 		return nil, errAlias
-	case from.Kind == yaml.ScalarNode:
+	case src.Kind == yaml.ScalarNode:
 		var value any
-		if err := from.Decode(&value); err != nil {
-			return nil, errForeign
+		if err := src.Decode(&value); err != nil {
+			return nil, errUnsupportedValue
 		}
 		return value, nil
-	case depth == deepest:
+	case depth == maxDepth:
 		return nil, errTooDeep
 	}
-	n := &node{list: from.Kind == yaml.SequenceNode}
-	if !commented {
-		n.addComments(false, from.HeadComment, from.LineComment)
+	n := &node{isList: src.Kind == yaml.SequenceNode}
+	if !commentsRead {
+		n.addComments(false, src.HeadComment, src.LineComment)
 	}
-	read := n.readItem
+	readEntry := n.readItem
 	step := 1
-	if !n.list {
-		read, step = n.readPair, 2
+	if !n.isList {
+		readEntry = n.readPair
+		step = 2
 	}
-	for i := 0; i < len(from.Content); i += step {
-		if err := read(from.Content[i:], depth+1); err != nil {
+	for i := 0; i < len(src.Content); i += step {
+		if err := readEntry(src.Content[i:], depth+1); err != nil {
 			return nil, err
 		}
 	}
-	if !commented {
-		n.addComments(false, from.FootComment)
+	if !commentsRead {
+		n.addComments(false, src.FootComment)
 	}
 	return n, nil
 }
 
-func (n *node) readItem(from []*yaml.Node, depth int) error {
-	item := from[0]
+func (n *node) readItem(nodes []*yaml.Node, depth int) error {
+	item := nodes[0]
 	n.addComments(false, item.HeadComment)
 	n.addComments(true, item.LineComment)
-	value, err := yamlValue(item, true, depth)
+	value, err := readYAMLValue(item, true, depth)
 	n.entries = append(n.entries, entry{value: value})
 	n.addComments(false, item.FootComment)
 	return err
 }
 
-func (n *node) readPair(from []*yaml.Node, depth int) error {
-	key, value := from[0], from[1]
+func (n *node) readPair(nodes []*yaml.Node, depth int) error {
+	key, value := nodes[0], nodes[1]
 	n.addComments(false, key.HeadComment, key.LineComment)
-	scalar := value.Kind == yaml.ScalarNode
-	if scalar {
+	isScalar := value.Kind == yaml.ScalarNode
+	if isScalar {
 		n.addComments(false, value.HeadComment)
 		n.addComments(true, value.LineComment)
 	}
 	var name any
 	if err := key.Decode(&name); err != nil {
-		return errForeign
+		return errUnsupportedValue
 	}
 	e := entry{}
-	var is bool
-	if e.key, is = name.(string); !is {
-		return errForeign
+	var ok bool
+	if e.key, ok = name.(string); !ok {
+		return errUnsupportedValue
 	}
 	var err error
-	e.value, err = yamlValue(value, scalar, depth)
+	e.value, err = readYAMLValue(value, isScalar, depth)
 	n.entries = append(n.entries, e)
-	if scalar {
+	if isScalar {
 		n.addComments(false, value.FootComment)
 	}
 	n.addComments(false, key.FootComment)
 	return err
 }
 
-func writeYAML(out *output, documents []*node) error {
+func writeYAML(out *limitedBuffer, documents []*node) error {
 	e := yaml.NewEncoder(out)
 	e.SetIndent(4)
 	for _, document := range documents {
-		root, err := yamlNode(document)
+		root, err := toYAMLNode(document)
 		if err != nil {
 			return err
 		}
 		if err := e.Encode(&yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{root}}); err != nil {
-			return errForeign
+			return errUnsupportedValue
 		}
 	}
 	if err := e.Close(); err != nil {
-		return errForeign
+		return errUnsupportedValue
 	}
 	return nil
 }
 
-// yamlNode is a value as it is written: comments stand above what follows them, or beside it.
-func yamlNode(value any) (*yaml.Node, error) {
-	n, is := value.(*node)
-	if !is {
-		return yamlScalar(value)
+// toYAMLNode converts a value to a YAML node. Each comment is placed above or next to the value that follows it.
+func toYAMLNode(value any) (*yaml.Node, error) {
+	n, ok := value.(*node)
+	if !ok {
+		return toYAMLScalar(value)
 	}
-	made := &yaml.Node{Kind: yaml.MappingNode}
-	if n.list {
-		made.Kind = yaml.SequenceNode
+	result := &yaml.Node{Kind: yaml.MappingNode}
+	if n.isList {
+		result.Kind = yaml.SequenceNode
 	}
-	var above, beside []string
-	last := made // the first comments are the whole node's, the next ones a key's, or an item's of a list
+	var headComments, lineComments []string
+	// Leading comments belong to the whole node. Later comments belong to a key or a list item.
+	last := result
 	for _, e := range n.entries {
-		if c, is := e.value.(comment); is {
+		if c, ok := e.value.(comment); ok {
 			if c.inline {
-				beside = append(beside, c.text)
+				lineComments = append(lineComments, c.text)
 			} else {
-				above = append(above, c.text)
+				headComments = append(headComments, c.text)
 			}
 			continue
 		}
-		value, err := yamlNode(e.value)
+		value, err := toYAMLNode(e.value)
 		if err != nil {
 			return nil, err
 		}
-		carrier := value
-		if !n.list {
-			if carrier, err = yamlScalar(e.key); err != nil {
+		commentOwner := value
+		if !n.isList {
+			if commentOwner, err = toYAMLScalar(e.key); err != nil {
 				return nil, err
 			}
-			made.Content = append(made.Content, carrier)
+			result.Content = append(result.Content, commentOwner)
 		}
-		made.Content = append(made.Content, value)
-		if last == made {
-			last.HeadComment = commentLines(above, "")
+		result.Content = append(result.Content, value)
+		if last == result {
+			last.HeadComment = prependComments(headComments, "")
 		} else {
-			carrier.HeadComment = commentLines(above, carrier.HeadComment)
+			commentOwner.HeadComment = prependComments(headComments, commentOwner.HeadComment)
 		}
-		value.LineComment = commentLines(beside, "")
-		last, above, beside = carrier, nil, nil
+		value.LineComment = prependComments(lineComments, "")
+		last = commentOwner
+		headComments, lineComments = nil, nil
 	}
-	if rest := commentLines(append(above, beside...), ""); last == made {
-		made.HeadComment = rest
+	if rest := prependComments(append(headComments, lineComments...), ""); last == result {
+		result.HeadComment = rest
 	} else {
 		last.FootComment = rest
 	}
-	return made, nil
+	return result, nil
 }
 
-func yamlScalar(value any) (*yaml.Node, error) {
-	made := &yaml.Node{}
-	if err := made.Encode(value); err != nil {
-		return nil, errForeign
+func toYAMLScalar(value any) (*yaml.Node, error) {
+	result := &yaml.Node{}
+	if err := result.Encode(value); err != nil {
+		return nil, errUnsupportedValue
 	}
-	return made, nil
+	return result, nil
 }
 
-// commentLines writes comments, before others.
-func commentLines(lines []string, others string) string {
+// prependComments formats lines as YAML comments and places them before the existing comments.
+func prependComments(lines []string, existing string) string {
 	if len(lines) == 0 {
-		return others
+		return existing
 	}
 	text := "#" + strings.Join(lines, "\n#")
-	if others != "" {
-		text += "\n" + others
+	if existing != "" {
+		text += "\n" + existing
 	}
 	return text
 }

@@ -2,27 +2,27 @@ package sops
 
 import "strings"
 
-// writeINI aligns and quotes as gopkg.in/ini.v1 does.
-func writeINI(out *output, documents []*node) error {
+// writeINI writes a document with the same alignment and quoting as gopkg.in/ini.v1.
+func writeINI(out *limitedBuffer, documents []*node) error {
 	for i, s := range documents[0].entries {
-		section, is := s.value.(*node)
-		if !is {
-			return errForeign
+		section, ok := s.value.(*node)
+		if !ok {
+			return errUnsupportedValue
 		}
 		entries := section.entries
 		if len(entries) > 0 {
-			if c, is := entries[0].value.(comment); is {
-				addINIComment(out, c.text, false)
+			if c, ok := entries[0].value.(comment); ok {
+				writeINIComment(out, c.text, false)
 				entries = entries[1:]
 			}
 		}
 		if i == 0 && len(entries) == 0 {
-			continue // nothing stands before the first section
+			continue // The default section is empty.
 		}
 		if i > 0 {
 			out.add("[", s.key, "]\n")
 		}
-		if err := addINI(out, entries); err != nil {
+		if err := writeINIEntries(out, entries); err != nil {
 			return err
 		}
 		if i < len(documents[0].entries)-1 {
@@ -32,23 +32,23 @@ func writeINI(out *output, documents []*node) error {
 	return nil
 }
 
-func addINI(out *output, entries []entry) error {
+func writeINIEntries(out *limitedBuffer, entries []entry) error {
 	width := 0
 	for _, e := range entries {
-		if _, is := e.value.(comment); !is {
-			width = max(width, len(iniKey(e.key)))
+		if _, ok := e.value.(comment); !ok {
+			width = max(width, len(quoteINIKey(e.key)))
 		}
 	}
 	for i, e := range entries {
-		if _, is := e.value.(comment); is {
+		if _, ok := e.value.(comment); ok {
 			continue
 		}
 		if i+1 < len(entries) {
-			if c, is := entries[i+1].value.(comment); is {
-				addINIComment(out, c.text, true)
+			if c, ok := entries[i+1].value.(comment); ok {
+				writeINIComment(out, c.text, true)
 			}
 		}
-		text, err := flatText(e.value)
+		text, err := formatFlatScalar(e.value)
 		if err != nil {
 			return err
 		}
@@ -61,16 +61,17 @@ func addINI(out *output, entries []entry) error {
 		case strings.TrimSpace(text) != text:
 			quote = `"`
 		}
-		key := iniKey(e.key)
+		key := quoteINIKey(e.key)
 		out.add(key, strings.Repeat(" ", width-len(key)), " = ", quote, text, quote, "\n")
-		if out.full { // a long key makes all lines long
+		// Stop early, because one long key pads every line.
+		if out.overflowed {
 			return errTooLarge
 		}
 	}
 	return nil
 }
 
-func iniKey(key string) string {
+func quoteINIKey(key string) string {
 	switch {
 	case strings.ContainsAny(key, "\"=:"):
 		return "`" + key + "`"
@@ -80,14 +81,14 @@ func iniKey(key string) string {
 	return key
 }
 
-func addINIComment(out *output, text string, trim bool) {
+func writeINIComment(out *limitedBuffer, text string, trim bool) {
 	for line := range strings.SplitSeq(text, "\n") {
-		mark := ";"
+		prefix := ";"
 		if line != "" && strings.ContainsRune("#;", rune(line[0])) {
-			mark, line = line[:1], strings.TrimSpace(line[1:])
+			prefix, line = line[:1], strings.TrimSpace(line[1:])
 		} else if trim {
 			line = strings.TrimSpace(line)
 		}
-		out.add(mark, " ", line, "\n")
+		out.add(prefix, " ", line, "\n")
 	}
 }

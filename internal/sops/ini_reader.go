@@ -6,39 +6,40 @@ import (
 	"unicode"
 )
 
-// readINI reads what sops writes by gopkg.in/ini.v1. Values before the first section are in one named DEFAULT. A comment above a key
-// follows it in the tree, and one above a section is the first in it.
+// readINI parses the INI that sops writes with gopkg.in/ini.v1. Values before the first section belong to the section
+// DEFAULT. In the resulting tree, a comment above a key follows that key, and a comment above a section is the
+// section's first entry.
 func readINI(text []byte) ([]*node, error) {
 	r := iniReader{rest: string(text)}
 	section := &node{}
-	var above strings.Builder // comments
+	var pendingComments strings.Builder
 	root := &node{entries: []entry{{"DEFAULT", section}}}
 	for r.rest != "" {
-		line := strings.TrimLeftFunc(r.line(), unicode.IsSpace)
+		line := strings.TrimLeftFunc(r.nextLine(), unicode.IsSpace)
 		if line == "" {
 			continue
 		}
 		switch line[0] {
 		case '#', ';':
-			above.WriteString(line)
+			pendingComments.WriteString(line)
 			continue
 		case '[':
 			end := strings.LastIndexByte(line, ']')
 			if end < 0 {
-				return nil, r.invalid()
+				return nil, r.syntaxError()
 			}
 			section = &node{}
 			root.entries = append(root.entries, entry{line[1:end], section})
 		default:
-			key, value, err := r.pair(line)
+			key, value, err := r.readKeyValue(line)
 			if err != nil {
 				return nil, err
 			}
 			section.entries = append(section.entries, entry{key, value})
 		}
-		if text := strings.TrimSpace(above.String()); text != "" {
+		if text := strings.TrimSpace(pendingComments.String()); text != "" {
 			section.entries = append(section.entries, entry{value: comment{text: strings.TrimLeft(text, text[:1]+" ")}})
-			above.Reset()
+			pendingComments.Reset()
 		}
 	}
 	for i, e := range root.entries {
@@ -49,15 +50,15 @@ func readINI(text []byte) ([]*node, error) {
 	return []*node{root}, nil
 }
 
-// iniReader knows which line it has come to.
+// iniReader reads INI text line by line and tracks the line number.
 type iniReader struct {
-	rest   string
-	number int
+	rest       string
+	lineNumber int
 }
 
-// line is the next one, with its end.
-func (r *iniReader) line() string {
-	r.number++
+// nextLine returns the next line, including its line ending.
+func (r *iniReader) nextLine() string {
+	r.lineNumber++
 	end := strings.IndexByte(r.rest, '\n') + 1
 	if end == 0 {
 		end = len(r.rest)
@@ -67,46 +68,47 @@ func (r *iniReader) line() string {
 	return line
 }
 
-func (r *iniReader) invalid() error {
-	return fmt.Errorf("is not valid INI at line %d", r.number)
+func (r *iniReader) syntaxError() error {
+	return fmt.Errorf("is not valid INI at line %d", r.lineNumber)
 }
 
-// pair reads a key and its value. Both may be in quotes, and a value in quotes may have several lines.
-func (r *iniReader) pair(line string) (key, value string, err error) {
-	if quote := iniQuote(line); quote != "" {
+// readKeyValue reads a key and its value. Both may be quoted, and a quoted value may span several lines.
+func (r *iniReader) readKeyValue(line string) (key, value string, err error) {
+	if quote := leadingINIQuote(line); quote != "" {
 		key, line, _ = strings.Cut(line[len(quote):], quote)
 	}
 	before, value, found := strings.Cut(line, "=")
 	if !found {
-		return "", "", r.invalid()
+		return "", "", r.syntaxError()
 	}
 	if key == "" {
 		key = strings.TrimSpace(before)
 	}
 	value = strings.TrimLeftFunc(value, unicode.IsSpace)
-	quote := iniQuote(value)
+	quote := leadingINIQuote(value)
 	if quote == "" {
 		value = strings.TrimSpace(value)
-		if len(value) > 1 && value[0] == '"' && strings.IndexByte(value[1:], '"') == len(value)-2 {
+		isDoubleQuoted := len(value) > 1 && value[0] == '"' && strings.IndexByte(value[1:], '"') == len(value)-2
+		if isDoubleQuoted {
 			value = value[1 : len(value)-1]
 		}
 		return key, value, nil
 	}
 	var text strings.Builder
-	for line = value[len(quote):]; ; line = r.line() {
+	for line = value[len(quote):]; ; line = r.nextLine() {
 		if end := strings.LastIndex(line, quote); end >= 0 {
 			text.WriteString(line[:end])
 			return key, text.String(), nil
 		}
 		text.WriteString(line)
 		if r.rest == "" {
-			return "", "", r.invalid()
+			return "", "", r.syntaxError()
 		}
 	}
 }
 
-// iniQuote is what a text that needs quotes begins with.
-func iniQuote(text string) string {
+// leadingINIQuote returns the opening quote of text, or an empty string if it has none.
+func leadingINIQuote(text string) string {
 	for _, quote := range []string{`"""`, "`"} {
 		if strings.HasPrefix(text, quote) {
 			return quote
