@@ -1,8 +1,9 @@
 package window
 
-// Looked has a function told each look at a day and at a zone's clocks: what all else that windows cost hangs on.
-func (ws Windows) Looked(f func()) {
-	for i := range ws.each {
-		ws.each[i].times.looked = f
+// SetLookupHook registers f to be called for each day and zone offset lookup. These lookups dominate the cost of
+// evaluating windows.
+func (ws Windows) SetLookupHook(f func()) {
+	for i := range ws.windows {
+		ws.windows[i].schedule.onLookup = f
 	}
 }

@@ -38,7 +38,7 @@ func FuzzWindow(f *testing.F) {
 		}
 		for _, now := range []time.Time{time.Unix(seconds, 0), time.Unix(int64(uint64(seconds)%(1<<33)), 0)} { // the latter a clock may show
 			looks := 0
-			ws.Looked(func() {
+			ws.SetLookupHook(func() {
 				if looks++; looks > bound {
 					t.Fatalf("more than %d looks at days and clocks", bound)
 				}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-	_ "time/tzdata" // for machines without a time zone database; theirs comes first
+	_ "time/tzdata" // This is a fallback for machines without a time zone database.
 
 	"github.com/robfig/cron/v3"
 
@@ -13,41 +13,42 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// parse reads what is written, and says everything that is wrong with it.
-func (w Window) parse() (o opening, problems strictyaml.Problems) {
+// parse parses the window and returns all of its problems.
+func (w Window) parse() (parsed parsedWindow, problems strictyaml.Problems) {
 	var err error
-	o.times, err = parseSchedule(w.Schedule)
+	parsed.schedule, err = parseSchedule(w.Schedule)
 	problems.Note("schedule", err)
-	o.duration, err = parseDuration(w.Duration)
+	parsed.duration, err = parseDuration(w.Duration)
 	problems.Note("duration", err)
-	o.zone, err = parseZone(w.TimeZone)
+	parsed.zone, err = parseZone(w.TimeZone)
 	problems.Note("timeZone", err)
-	return o, problems
+	return parsed, problems
 }
 
-const likeSchedule = `write five fields, such as "0 2 * * 6" for Saturdays at 02:00, or @daily`
+const scheduleHint = `use five cron fields, such as "0 2 * * 6" for Saturdays at 02:00, or @daily`
 
-func parseSchedule(text string) (times, error) {
+func parseSchedule(text string) (schedule, error) {
 	text = strings.TrimSpace(text)
 	switch {
 	case text == "":
-		return times{}, fmt.Errorf("is missing; %s", likeSchedule)
-	case strings.HasPrefix(text, "TZ=") || strings.HasPrefix(text, "CRON_TZ="): // which makes the parser panic where no blank follows
-		return times{}, fmt.Errorf("%s names a time zone; that belongs into timeZone", short(text))
+		return schedule{}, fmt.Errorf("is required; %s", scheduleHint)
+	// The cron parser panics on these prefixes if no space follows.
+	case strings.HasPrefix(text, "TZ=") || strings.HasPrefix(text, "CRON_TZ="):
+		return schedule{}, fmt.Errorf("%s must not include a time zone; set timeZone instead", quoteTruncated(text))
 	case strings.HasPrefix(text, "@every"):
-		return times{}, fmt.Errorf("%s has no time of day: it would count from whenever an agent starts; %s", short(text), likeSchedule)
+		return schedule{}, fmt.Errorf("%s is not supported because the interval would depend on when the agent starts; %s", quoteTruncated(text), scheduleHint)
 	}
 	parsed, err := cron.ParseStandard(text)
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if err != nil {
-		return times{}, fmt.Errorf("%s is no schedule: %s; %s", short(text), sanitize.Middle(err.Error(), 200), likeSchedule)
+		return schedule{}, fmt.Errorf("invalid schedule %s: %s; %s", quoteTruncated(text), sanitize.Middle(err.Error(), 200), scheduleHint)
 	} else if !ok {
-		return times{}, fmt.Errorf("%s is no schedule; %s", short(text), likeSchedule)
+		return schedule{}, fmt.Errorf("invalid schedule %s; %s", quoteTruncated(text), scheduleHint)
 	}
-	t := newTimes(spec)
-	// The year has a 29 February, and each day of the week in every month.
-	if _, ok := t.first(leapYear, leapYear.AddDate(1, 0, 0)); !ok {
-		return times{}, fmt.Errorf("%s is a time that never comes", short(text))
+	t := newSchedule(spec)
+	// A leap year contains February 29, and every weekday occurs in every month.
+	if _, ok := t.firstMatch(leapYear, leapYear.AddDate(1, 0, 0)); !ok {
+		return schedule{}, fmt.Errorf("%s never matches any date", quoteTruncated(text))
 	}
 	return t, nil
 }
@@ -55,37 +56,39 @@ func parseSchedule(text string) (times, error) {
 var leapYear = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 func parseDuration(text string) (time.Duration, error) {
-	const like = "write one like 4h or 90m"
+	const hint = "use a value such as 4h or 90m"
 	if text == "" {
-		return 0, fmt.Errorf("is missing; %s", like)
+		return 0, fmt.Errorf("is required; %s", hint)
 	}
 	d, err := time.ParseDuration(text)
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("%s is no duration; %s", short(text), like)
+		return 0, fmt.Errorf("invalid duration %s; %s", quoteTruncated(text), hint)
 	case d < MinDuration:
-		return 0, fmt.Errorf("%s is too short: must be 1m or more", short(text))
+		return 0, fmt.Errorf("%s is too short: must be at least 1m", quoteTruncated(text))
 	case d > MaxDuration:
-		return 0, fmt.Errorf("%s is too long: must be 168h, which is a week, or less", short(text))
+		return 0, fmt.Errorf("%s is too long: must be at most 168h (one week)", quoteTruncated(text))
 	}
 	return d, nil
 }
 
-// ownZones are what a machine's database may have under names that are no places: they differ between machines, or count leap
-// seconds.
-var ownZones = []string{"Local", "localtime", "posixrules"}
+// machineSpecificZones lists time zone database entries that differ between machines. parseZone also rejects the posix/
+// and right/ trees, which are not portable or count leap seconds.
+var machineSpecificZones = []string{"Local", "localtime", "posixrules"}
 
 func parseZone(name string) (*time.Location, error) {
-	const like = "write a name of the IANA database, such as Europe/Berlin"
-	if slices.Contains(ownZones, name) || strings.HasPrefix(name, "posix/") || strings.HasPrefix(name, "right/") {
-		return nil, fmt.Errorf("%s is not the same on all machines; %s", short(name), like)
+	const hint = "use an IANA time zone name, such as Europe/Berlin"
+	isVariant := strings.HasPrefix(name, "posix/") || strings.HasPrefix(name, "right/")
+	if slices.Contains(machineSpecificZones, name) || isVariant {
+		return nil, fmt.Errorf("time zone %s is machine-specific; %s", quoteTruncated(name), hint)
 	}
-	zone, err := time.LoadLocation(name) // it refuses what leaves the database's folder
+	// LoadLocation rejects names that escape the database directory.
+	zone, err := time.LoadLocation(name)
 	if err != nil {
-		return nil, fmt.Errorf("%s is no time zone; %s", short(name), like)
+		return nil, fmt.Errorf("unknown time zone %s; %s", quoteTruncated(name), hint)
 	}
 	return zone, nil
 }
 
-// short quotes what somebody has written, which may be as long as a file.
-func short(text string) string { return fmt.Sprintf("%q", sanitize.Middle(text, 100)) }
+// quoteTruncated quotes user input for an error message. It truncates the input, which can be as long as the file.
+func quoteTruncated(text string) string { return fmt.Sprintf("%q", sanitize.Middle(text, 100)) }

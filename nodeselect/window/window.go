@@ -1,9 +1,10 @@
-// Package window says when a node may change. Pure.
+// Package window evaluates maintenance windows.
 //
-// A maintenance window opens whenever the clock on the wall of its time zone shows a time that its cron expression names, and
-// stays open for its duration. That duration is time that passes, whatever the clock is set to meanwhile. Where clocks are put
-// forward, a time that is skipped counts as the first moment after it, so that no window is left out; where they are put back,
-// a time that comes twice counts twice. A node may change while any of its windows is open, and one without windows at any time.
+// A window opens whenever the wall-clock time in its time zone matches its cron expression, and stays open for its
+// duration. The duration is elapsed time and is not affected by zone transitions. If a transition skips an opening
+// time, the window opens immediately after the transition, so no window is lost. If a transition repeats an opening
+// time, the window opens twice. A node may change while any of its windows is open. A node without windows may change
+// at any time.
 package window
 
 import (
@@ -12,68 +13,71 @@ import (
 	"time"
 )
 
-// Window is one maintenance window as it is written.
+// Window is a maintenance window as written in the fleet file.
 type Window struct {
-	// Schedule says when it opens: five fields of cron, or a word such as @weekly, as robfig/cron reads them. That is also
-	// crontab(5)'s reading, but for Sunday, which is 0 and never 7.
+	// Schedule defines when the window opens. It is a five-field cron expression or a descriptor such as @weekly, as
+	// parsed by robfig/cron. The syntax matches crontab(5), except that Sunday is always 0, never 7.
 	Schedule string `json:"schedule"`
-	// Duration says for how long, as time.ParseDuration reads it: from MinDuration to MaxDuration.
+	// Duration is how long the window stays open, in time.ParseDuration format. It must be between MinDuration and
+	// MaxDuration.
 	Duration string `json:"duration"`
-	// TimeZone is a name of the IANA database, such as Europe/Berlin; empty is UTC.
+	// TimeZone is an IANA time zone name, such as Europe/Berlin. It defaults to UTC.
 	TimeZone string `json:"timeZone,omitempty"`
 }
 
-// What a window may last. Schedules have minutes; and what is open for longer than a week is better not a window.
+// MinDuration and MaxDuration limit the duration of a window. Schedules have a resolution of one minute, and a period
+// longer than a week is not useful as a window.
 const (
 	MinDuration = time.Minute
 	MaxDuration = 7 * 24 * time.Hour
 )
 
-// String gives what is written: `"0 2 * * 6" for 4h in Europe/Berlin`.
+// String formats the window, such as `"0 2 * * 6" for 4h in Europe/Berlin`.
 func (w Window) String() string {
 	return fmt.Sprintf("%q for %s in %s", w.Schedule, w.Duration, cmp.Or(w.TimeZone, "UTC"))
 }
 
-// Validate says everything that is wrong. The error is of type strictyaml.Problems; its fields are schedule, duration and timeZone.
+// Validate returns all problems with the window. The error is of type strictyaml.Problems, with the fields schedule,
+// duration and timeZone.
 func (w Window) Validate() error {
 	_, problems := w.parse()
 	return problems.Err()
 }
 
-// Windows are the maintenance windows of one node. The zero value has none.
+// Windows holds the maintenance windows of one node. The zero value has no windows.
 type Windows struct {
-	each []opening
+	windows []parsedWindow
 }
 
-// New takes the windows of one node. The error says which of them is wrong, and wraps strictyaml.Problems.
+// New parses the windows of one node. The error identifies the invalid window and wraps strictyaml.Problems.
 func New(windows ...Window) (Windows, error) {
 	var ws Windows
 	for _, w := range windows {
-		o, problems := w.parse()
+		parsed, problems := w.parse()
 		if len(problems) > 0 {
 			return Windows{}, fmt.Errorf("maintenance window %s: %w", w, problems)
 		}
-		ws.each = append(ws.each, o)
+		ws.windows = append(ws.windows, parsed)
 	}
 	return ws, nil
 }
 
-// Any says whether there are windows at all.
-func (ws Windows) Any() bool { return len(ws.each) > 0 }
+// HasWindows reports whether any window is configured.
+func (ws Windows) HasWindows() bool { return len(ws.windows) > 0 }
 
-// Horizon is how far Open follows windows that overlap or touch.
+// Horizon limits how far ahead OpenUntil follows overlapping or adjacent windows.
 const Horizon = 7 * 24 * time.Hour
 
-// Open says whether the node may change, and until when. Where windows overlap or touch, until is the end of the last one; if
-// it is Horizon or more away, there may be a later one still. Without windows a node may always change, and until is zero. It
-// is in the time zone of the window that it is of.
+// OpenUntil reports whether the node may change at the given time, and until when. For overlapping or adjacent windows,
+// until is the end of the last one, in that window's time zone. If until is at least Horizon away, the actual end may
+// be later. Without windows, open is always true and until is zero.
 func (ws Windows) Open(at time.Time) (until time.Time, open bool) {
-	if !ws.Any() {
+	if !ws.HasWindows() {
 		return time.Time{}, true
 	}
-	until, open = ws.covered(at)
+	until, open = ws.latestClose(at)
 	for open && until.Sub(at) < Horizon {
-		further, more := ws.covered(until)
+		further, more := ws.latestClose(until)
 		if !more {
 			break
 		}
@@ -82,37 +86,40 @@ func (ws Windows) Open(at time.Time) (until time.Time, open bool) {
 	return until, open
 }
 
-// covered returns when the last of the windows closes that are open.
-func (ws Windows) covered(at time.Time) (until time.Time, open bool) {
-	if !sane(at) {
+// latestClose returns the latest closing time among the windows that are open at the given time.
+func (ws Windows) latestClose(at time.Time) (until time.Time, open bool) {
+	if !isSupportedTime(at) {
 		return time.Time{}, false
 	}
-	for _, o := range ws.each {
-		opened, ok := o.latest(at.Add(-o.duration), at)
-		if closes := opened.Add(o.duration); ok && closes.After(until) {
-			until, open = closes, true
+	for _, w := range ws.windows {
+		opened, ok := w.lastOpening(at.Add(-w.duration), at)
+		if closes := opened.Add(w.duration); ok && closes.After(until) {
+			until = closes
+			open = true
 		}
 	}
 	return until, open
 }
 
-// Next returns the first time after at when a window opens, whether or not one is open then; zero if none ever does, as there
-// are none. It is in the time zone of the window.
+// NextOpening returns the first time after at when a window opens, in that window's time zone, even if another window
+// is already open. It returns the zero time if no window will open.
 func (ws Windows) Next(at time.Time) time.Time {
 	var next time.Time
-	if !sane(at) {
+	if !isSupportedTime(at) {
 		return next
 	}
-	for _, o := range ws.each {
-		if opens, ok := o.earliest(at, at.Add(leapGap)); ok && (next.IsZero() || opens.Before(next)) {
+	for _, w := range ws.windows {
+		if opens, ok := w.nextOpening(at, at.Add(maxScheduleGap)); ok && (next.IsZero() || opens.Before(next)) {
 			next = opens
 		}
 	}
 	return next
 }
 
-// leapGap is the longest time for which a schedule can rest: eight years lie between 29 February 2096 and the next one.
-const leapGap = (8*366 + 1) * 24 * time.Hour
+// maxScheduleGap is the longest possible time between two openings: February 29, 2096 is followed by eight years
+// without a leap day.
+const maxScheduleGap = (8*366 + 1) * 24 * time.Hour
 
-// sane excludes years in which the arithmetic overflows. A clock with such a year opens no window.
-func sane(at time.Time) bool { return at.Year() >= 1970 && at.Year() <= 9999 }
+// isSupportedTime reports whether at is in the range of years in which the arithmetic cannot overflow. No window opens
+// outside that range.
+func isSupportedTime(at time.Time) bool { return at.Year() >= 1970 && at.Year() <= 9999 }

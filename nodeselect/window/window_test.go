@@ -98,7 +98,7 @@ func TestAWindowIsOpenFromItsTimeForItsDuration(t *testing.T) {
 func TestWithoutWindowsANodeMayAlwaysChange(t *testing.T) {
 	for _, ws := range []window.Windows{{}, windows(t)} {
 		until, open := ws.Open(at(t, "2026-11-24T12:00:00Z"))
-		if next := ws.Next(at(t, "2026-11-24T12:00:00Z")); !open || !until.IsZero() || !next.IsZero() || ws.Any() {
+		if next := ws.Next(at(t, "2026-11-24T12:00:00Z")); !open || !until.IsZero() || !next.IsZero() || ws.HasWindows() {
 			t.Errorf("%v until %s, next %s", open, until, next)
 		}
 	}
@@ -148,47 +148,47 @@ func TestAnInvalidTimeOpensNothing(t *testing.T) {
 		if until, open := ws.Open(now); open || !until.IsZero() || !ws.Next(now).IsZero() {
 			t.Errorf("at %s: %v until %s", now, open, until)
 		}
-		if text := ws.Describe(now); !strings.HasPrefix(text, "no maintenance window ever opens: this node's clock says ") {
+		if text := ws.Describe(now); !strings.HasPrefix(text, "no maintenance window will open: the current time on this node is ") {
 			t.Error(text)
 		}
 	}
 }
 
 func TestWhatIsWrongWithAWindowIsSaidWithItsField(t *testing.T) {
-	const five, long = `; write five fields, such as "0 2 * * 6" for Saturdays at 02:00, or @daily`, "; write one like 4h or 90m"
-	const zone = "; write a name of the IANA database, such as Europe/Berlin"
+	const five, long = `; use five cron fields, such as "0 2 * * 6" for Saturdays at 02:00, or @daily`, "; use a value such as 4h or 90m"
+	const zone = "; use an IANA time zone name, such as Europe/Berlin"
 	for name, tt := range map[string]struct {
 		window window.Window
 		want   string
 	}{
-		"nothing":               {window.Window{}, "schedule: is missing" + five + "\nduration: is missing" + long},
-		"blanks":                {w(" ", "1h", ""), "schedule: is missing" + five},
-		"four fields":           {w("0 2 * *", "1h", ""), `schedule: "0 2 * *" is no schedule: expected exactly 5 fields, found 4: [0 2 * *]` + five},
-		"a second's field":      {w("0 0 2 * * *", "1h", ""), `schedule: "0 0 2 * * *" is no schedule: expected exactly 5 fields, found 6: [0 0 2 * * *]` + five},
-		"hour 24":               {w("0 24 * * *", "1h", ""), `schedule: "0 24 * * *" is no schedule: end of range (24) above maximum (23): 24` + five},
-		"a Sunday of 7":         {w("0 0 * * 7", "1h", ""), `schedule: "0 0 * * 7" is no schedule: end of range (7) above maximum (6): 7` + five},
-		"an interval":           {w("@every 24h", "1h", ""), `schedule: "@every 24h" has no time of day: it would count from whenever an agent starts` + five},
-		"an unknown word":       {w("@reboot", "1h", ""), `schedule: "@reboot" is no schedule: unrecognized descriptor: @reboot` + five},
-		"a zone":                {w("CRON_TZ=Europe/Berlin 0 2 * * *", "1h", ""), `schedule: "CRON_TZ=Europe/Berlin 0 2 * * *" names a time zone; that belongs into timeZone`},
-		"what makes cron panic": {w("TZ=0", "1h", ""), `schedule: "TZ=0" names a time zone; that belongs into timeZone`},
-		"30 February":           {w("0 0 30 2 *", "1h", ""), `schedule: "0 0 30 2 *" is a time that never comes`},
-		"no minute at all":      {w(", 2 * * *", "1h", ""), `schedule: ", 2 * * *" is a time that never comes`},
-		"no hour at all":        {w("0 , * * *", "1h", ""), `schedule: "0 , * * *" is a time that never comes`},
-		"no day at all":         {w("0 0 * * ,", "1h", ""), `schedule: "0 0 * * ," is a time that never comes`},
-		"no duration":           {w("@daily", "", ""), "duration: is missing" + long},
-		"a number":              {w("@daily", "4", ""), `duration: "4" is no duration` + long},
-		"zero":                  {w("@daily", "0s", ""), `duration: "0s" is too short: must be 1m or more`},
-		"a negative one":        {w("@daily", "-4h", ""), `duration: "-4h" is too short: must be 1m or more`},
-		"nearly a minute":       {w("@daily", "59.9s", ""), `duration: "59.9s" is too short: must be 1m or more`},
-		"more than a week":      {w("@daily", "168h1ns", ""), `duration: "168h1ns" is too long: must be 168h, which is a week, or less`},
-		"a zone of its own":     {w("@daily", "1h", "Mars/Olympus"), `timeZone: "Mars/Olympus" is no time zone` + zone},
-		"an offset":             {window.Window{"@daily", "1h", "+01:00"}, `timeZone: "+01:00" is no time zone` + zone},
-		"the machine's":         {w("@daily", "1h", "Local"), `timeZone: "Local" is not the same on all machines` + zone},
-		"the machine's link":    {w("@daily", "1h", "localtime"), `timeZone: "localtime" is not the same on all machines` + zone},
-		"with leap seconds":     {w("@daily", "1h", "right/Europe/Berlin"), `timeZone: "right/Europe/Berlin" is not the same on all machines` + zone},
-		"a path":                {w("@daily", "1h", "../../../etc/localtime"), `timeZone: "../../../etc/localtime" is no time zone` + zone},
-		"an absolute path":      {w("@daily", "1h", "/etc/localtime"), `timeZone: "/etc/localtime" is no time zone` + zone},
-		"everything":            {w("@every 1h", "soon", "CEST+"), `schedule: "@every 1h" has no time of day: it would count from whenever an agent starts` + five + "\n" + `duration: "soon" is no duration` + long + "\n" + `timeZone: "CEST+" is no time zone` + zone},
+		"nothing":               {window.Window{}, "schedule: is required" + five + "\nduration: is required" + long},
+		"blanks":                {w(" ", "1h", ""), "schedule: is required" + five},
+		"four fields":           {w("0 2 * *", "1h", ""), `schedule: invalid schedule "0 2 * *": expected exactly 5 fields, found 4: [0 2 * *]` + five},
+		"a second's field":      {w("0 0 2 * * *", "1h", ""), `schedule: invalid schedule "0 0 2 * * *": expected exactly 5 fields, found 6: [0 0 2 * * *]` + five},
+		"hour 24":               {w("0 24 * * *", "1h", ""), `schedule: invalid schedule "0 24 * * *": end of range (24) above maximum (23): 24` + five},
+		"a Sunday of 7":         {w("0 0 * * 7", "1h", ""), `schedule: invalid schedule "0 0 * * 7": end of range (7) above maximum (6): 7` + five},
+		"an interval":           {w("@every 24h", "1h", ""), `schedule: "@every 24h" is not supported because the interval would depend on when the agent starts` + five},
+		"an unknown word":       {w("@reboot", "1h", ""), `schedule: invalid schedule "@reboot": unrecognized descriptor: @reboot` + five},
+		"a zone":                {w("CRON_TZ=Europe/Berlin 0 2 * * *", "1h", ""), `schedule: "CRON_TZ=Europe/Berlin 0 2 * * *" must not include a time zone; set timeZone instead`},
+		"what makes cron panic": {w("TZ=0", "1h", ""), `schedule: "TZ=0" must not include a time zone; set timeZone instead`},
+		"30 February":           {w("0 0 30 2 *", "1h", ""), `schedule: "0 0 30 2 *" never matches any date`},
+		"no minute at all":      {w(", 2 * * *", "1h", ""), `schedule: ", 2 * * *" never matches any date`},
+		"no hour at all":        {w("0 , * * *", "1h", ""), `schedule: "0 , * * *" never matches any date`},
+		"no day at all":         {w("0 0 * * ,", "1h", ""), `schedule: "0 0 * * ," never matches any date`},
+		"no duration":           {w("@daily", "", ""), "duration: is required" + long},
+		"a number":              {w("@daily", "4", ""), `duration: invalid duration "4"` + long},
+		"zero":                  {w("@daily", "0s", ""), `duration: "0s" is too short: must be at least 1m`},
+		"a negative one":        {w("@daily", "-4h", ""), `duration: "-4h" is too short: must be at least 1m`},
+		"nearly a minute":       {w("@daily", "59.9s", ""), `duration: "59.9s" is too short: must be at least 1m`},
+		"more than a week":      {w("@daily", "168h1ns", ""), `duration: "168h1ns" is too long: must be at most 168h (one week)`},
+		"a zone of its own":     {w("@daily", "1h", "Mars/Olympus"), `timeZone: unknown time zone "Mars/Olympus"` + zone},
+		"an offset":             {window.Window{"@daily", "1h", "+01:00"}, `timeZone: unknown time zone "+01:00"` + zone},
+		"the machine's":         {w("@daily", "1h", "Local"), `timeZone: time zone "Local" is machine-specific` + zone},
+		"the machine's link":    {w("@daily", "1h", "localtime"), `timeZone: time zone "localtime" is machine-specific` + zone},
+		"with leap seconds":     {w("@daily", "1h", "right/Europe/Berlin"), `timeZone: time zone "right/Europe/Berlin" is machine-specific` + zone},
+		"a path":                {w("@daily", "1h", "../../../etc/localtime"), `timeZone: unknown time zone "../../../etc/localtime"` + zone},
+		"an absolute path":      {w("@daily", "1h", "/etc/localtime"), `timeZone: unknown time zone "/etc/localtime"` + zone},
+		"everything":            {w("@every 1h", "soon", "CEST+"), `schedule: "@every 1h" is not supported because the interval would depend on when the agent starts` + five + "\n" + `duration: invalid duration "soon"` + long + "\n" + `timeZone: unknown time zone "CEST+"` + zone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := tt.window.Validate()
@@ -196,7 +196,7 @@ func TestWhatIsWrongWithAWindowIsSaidWithItsField(t *testing.T) {
 			if !errors.As(err, &problems) || err.Error() != tt.want {
 				t.Errorf("got:\n%v\nwant:\n%s", err, tt.want)
 			}
-			if ws, err := window.New(window.Window{Schedule: "@daily", Duration: "1h"}, tt.window); !errors.As(err, &problems) || ws.Any() {
+			if ws, err := window.New(window.Window{Schedule: "@daily", Duration: "1h"}, tt.window); !errors.As(err, &problems) || ws.HasWindows() {
 				t.Errorf("and together with another: %v", err)
 			}
 		})
@@ -225,10 +225,10 @@ func TestAWindowIsDescribedInItsOwnZone(t *testing.T) {
 		"open":           {saturdays, "2026-11-28T01:00:00Z", "the maintenance window is open until 2026-11-28 06:00 CET, for 4h"},
 		"nearly over":    {saturdays, "2026-11-28T04:40:00Z", "the maintenance window is open until 2026-11-28 06:00 CET, for 20m"},
 		"over":           {saturdays, "2026-11-28T05:00:00Z", "the maintenance window opens at 2026-12-05 02:00 CET, in 6d20h"},
-		"never closed":   {windows(t, window.Window{Schedule: "* * * * *", Duration: "1m"}), "2026-11-28T05:00:00Z", "the maintenance window is open, for 7d at least"},
+		"never closed":   {windows(t, window.Window{Schedule: "* * * * *", Duration: "1m"}), "2026-11-28T05:00:00Z", "the maintenance window is open for at least 7d"},
 		"the zone of the one that is next": {windows(t, window.Window{Schedule: "0 2 * * *", Duration: "1h", TimeZone: berlin}, window.Window{Schedule: "0 2 * * *", Duration: "1h", TimeZone: newYork}),
 			"2026-11-28T05:00:00Z", "the maintenance window opens at 2026-11-28 02:00 EST, in 2h"},
-		"none": {window.Windows{}, "2026-11-28T05:00:00Z", "there is no maintenance window: changes are made at any time"},
+		"none": {window.Windows{}, "2026-11-28T05:00:00Z", "no maintenance window is configured: changes are allowed at any time"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := tt.windows.Describe(at(t, tt.at)); got != tt.want {
