@@ -1,6 +1,7 @@
-// Package nodeselect says which overlays are for this node, and when and after which other nodes it may change. Pure.
+// Package nodeselect selects the overlays for a node and determines when, and after which other nodes, it may change.
+// It performs no I/O.
 //
-// It reads the fleet repository's perch.yaml:
+// It parses the fleet file, which is perch.yaml at the root of the repository:
 //
 //	apiVersion: perch/v1alpha1
 //	kind: Fleet
@@ -10,17 +11,18 @@
 //	- path: overlays/edge
 //	  nodeNames: ["edge-*"]
 //
-// An overlay is for a node if its nodeSelector matches the node's labels and one of
-// its nodeNames matches the node's name; what it does not give, matches.
+// An overlay applies to a node if its nodeSelector matches the node's labels and one of its nodeNames matches the
+// node's name. An omitted field matches every node.
 //
-// The file may also let a change pass that a node refuses; the refusal prints these lines:
+// The fleet file can override a guard that blocks a change. The guard's error message includes the lines to add:
 //
 //	overrides:
 //	- guard: EtcdVersion
 //	  of: "kube-system/etcd 3.7.3 -> 3.6.16"
 //
-// And it may say when nodes change. A node that no window is for may change at any time; one that several are for, while any
-// of them is open. A commit whose message says so (gitsrc.Commit.Urgent) does not wait, if its own fleet file allows that:
+// It can define maintenance windows. A node without a matching window may change at any time, and a node with several
+// may change while any of them is open. A commit that is marked urgent in its message (gitsrc.Commit.Urgent) does not
+// wait, provided that the fleet file in that commit allows it:
 //
 //	windows:
 //	- nodeSelector: {matchLabels: {node-role.kubernetes.io/control-plane: ""}}
@@ -29,7 +31,8 @@
 //	  timeZone: Europe/Berlin
 //	allowUrgent: true
 //
-// And in which order, and how many of them at once. Where the agents have no cluster to ask, each node decides for itself:
+// It can also define the rollout order and how many nodes change at once. Agents that do not coordinate through a
+// cluster decide independently:
 //
 //	rollout:
 //	  groups:
@@ -56,49 +59,57 @@ const (
 	Kind       = "Fleet"
 )
 
-// Fleet says which overlays are for which nodes, which objections of guards are overridden, and when nodes may change.
+// Fleet is the content of the fleet file. It assigns overlays to nodes, overrides guards and controls when nodes may
+// change.
 type Fleet struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
-	// AllowEmpty lets a node without an overlay run none of our Pods. Otherwise that is an error, since a mistyped
-	// label would remove a control plane.
+	// AllowEmpty allows a node without a matching overlay to run no managed Pods. By default this is an error, because
+	// a mistyped label would remove a control plane.
 	AllowEmpty bool      `json:"allowEmpty,omitempty"`
 	Overlays   []Overlay `json:"overlays"`
-	// Overrides allow what a guard would refuse, one thing each.
+	// Overrides each allow one change that a guard would block.
 	Overrides []Override `json:"overrides,omitempty"`
-	// Maintenance says when nodes may change.
+	// Maintenance lists the maintenance windows.
 	Maintenance []Maintenance `json:"windows,omitempty"`
-	// AllowUrgent lets a commit of this tree that calls itself urgent pass closed windows.
+	// AllowUrgent allows the commit that contains this file to bypass closed windows if it is marked urgent.
 	AllowUrgent bool `json:"allowUrgent,omitempty"`
-	// AllowPlainSecrets lets overlays render Secrets that are not encrypted. Otherwise that is an error: Git keeps them for everybody who can read it.
+	// AllowPlainSecrets allows overlays to render unencrypted Secrets. By default this is an error, because anyone with
+	// read access to the repository can find them in its history.
 	AllowPlainSecrets bool `json:"allowPlainSecrets,omitempty"`
-	// Rollout says in which order nodes change, and how many at once. Without it they change one at a time.
+	// Rollout defines the order in which nodes change and how many change at once. If it is nil, nodes change one at a
+	// time.
 	Rollout *Rollout `json:"rollout,omitempty"`
 }
 
-// Overlay is one folder with a kustomization, and the nodes that it is for.
+// Overlay is a kustomization directory and the nodes that it applies to.
 type Overlay struct {
-	Path string `json:"path"` // slash-separated, relative to the root of the repository
+	// Path is slash-separated and relative to the repository root.
+	Path string `json:"path"`
 	Nodes
 }
 
-// Parse reads a perch.yaml. The error is of type strictyaml.FileProblems and holds
-// everything that is wrong, each with its line and field.
+// Parse parses and validates a fleet file. The error is of type strictyaml.FileError and lists every problem with its
+// line and field.
 func Parse(data []byte) (Fleet, error) {
-	doc, _ := strictyaml.Single(data) // DecodeRest says what is wrong with it
+	doc, _ := strictyaml.Single(data) // DecodePartial reports the error below.
 	if kind, _ := doc.Scalar("kind"); kind == "AgentConfiguration" {
 		return Fleet{}, strictyaml.FileProblems{File: File, Problems: strictyaml.Problems{{Line: doc.Line("kind"), Field: "kind",
-			Message: "is AgentConfiguration: this file configures the agent of one node, and lies there as /etc/perch/perch.yaml; the perch.yaml of a repository says what the nodes run, and its kind is " + Kind}}}
+			Message: "is AgentConfiguration: the agent configuration belongs on the node, at /etc/perch/perch.yaml; " +
+				"the fleet file in the repository defines what the nodes run and must have kind " + Kind}}}
 	}
 	var f Fleet
-	problems := strictyaml.DecodeRest(data, &f) // the rest is checked as well, to report all mistakes at once
+	// Validate the decodable fields as well, so that all problems are reported at once.
+	problems := strictyaml.DecodeRest(data, &f)
 	for i, p := range problems {
-		_, label, inSelector := strings.Cut(p.Field, ".nodeSelector.") // most labels have dots in them
-		if p.Message == "unknown field" && inSelector && !strings.HasPrefix(label, "matchExpressions[") {
-			problems[i].Message += "; labels stand below matchLabels: nodeSelector: {matchLabels: {name: value}}"
+		// Use the whole remainder of the path, because most label keys contain dots.
+		_, label, inSelector := strings.Cut(p.Field, ".nodeSelector.")
+		isMisplacedLabel := inSelector && !strings.HasPrefix(label, "matchExpressions[")
+		if p.Message == "unknown field" && isMisplacedLabel {
+			problems[i].Message += "; labels belong under matchLabels: nodeSelector: {matchLabels: {name: value}}"
 		}
 	}
-	problems = append(problems, f.problems(doc, problems)...)
+	problems = append(problems, f.validate(doc, problems)...)
 	if len(problems) > 0 {
 		problems.Sort()
 		return Fleet{}, strictyaml.FileProblems{File: File, Problems: problems}

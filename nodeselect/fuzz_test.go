@@ -124,8 +124,8 @@ func waits(t *testing.T, fleet Fleet, node Node) string {
 	if err != nil {
 		t.Errorf("an accepted file has no windows: %v", err)
 	}
-	if named := slices.ContainsFunc(fleet.Maintenance, func(m Maintenance) bool { return isFor(m.Nodes, node) }); named != ws.Any() {
-		t.Errorf("a window is for %s: %v, and it has some: %v", node, named, ws.Any())
+	if named := slices.ContainsFunc(fleet.Maintenance, func(m Maintenance) bool { return isFor(m.Nodes, node) }); named != ws.HasWindows() {
+		t.Errorf("a window is for %s: %v, and it has some: %v", node, named, ws.HasWindows())
 	}
 	return ws.Describe(time.Date(2026, time.November, 24, 12, 0, 0, 0, time.UTC))
 }

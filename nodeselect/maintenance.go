@@ -8,22 +8,22 @@ import (
 	"github.com/perch-gitops/perch/nodeselect/window"
 )
 
-// Maintenance is a window, and the nodes that change only in it.
+// Maintenance is a maintenance window and the nodes that it applies to.
 type Maintenance struct {
 	Nodes
 	window.Window
 }
 
-// maxWindows bounds the cost of each check.
+// maxWindows limits the cost of checking whether a window is open.
 const maxWindows = 100
 
-// Windows returns when a node may change.
+// Windows returns the maintenance windows that apply to a node.
 func (f Fleet) Windows(n Node) (window.Windows, error) {
 	var windows []window.Window
 	for i, m := range f.Maintenance {
 		ok, err := m.matches(n)
 		if err != nil {
-			return window.Windows{}, fmt.Errorf("%s: windows[%d]: %w", File, i, err)
+			return window.Windows{}, fmt.Errorf("fleet file %s: windows[%d]: %w", File, i, err)
 		}
 		if ok {
 			windows = append(windows, m.Window)
@@ -31,19 +31,19 @@ func (f Fleet) Windows(n Node) (window.Windows, error) {
 	}
 	ws, err := window.New(windows...)
 	if err != nil {
-		return window.Windows{}, fmt.Errorf("%s: %w", File, err)
+		return window.Windows{}, fmt.Errorf("fleet file %s: %w", File, err)
 	}
 	return ws, nil
 }
 
-func (v *validator) windows(all []Maintenance) {
+func (v *validator) validateWindows(all []Maintenance) {
 	if len(all) > maxWindows {
-		v.add("windows", "there are %d, and must be %d at most", len(all), maxWindows)
+		v.add("windows", "must have at most %d items, got %d", maxWindows, len(all))
 		return
 	}
 	for i, m := range all {
 		field := fmt.Sprintf("windows[%d]", i)
-		v.nodes(field, m.Nodes)
+		v.validateNodes(field, m.Nodes)
 		problems, _ := errors.AsType[strictyaml.Problems](m.Validate())
 		for _, p := range problems {
 			v.add(field+"."+p.Field, "%s", p.Message)

@@ -58,7 +58,7 @@ func TestANodeThatNoWindowIsForMayAlwaysChange(t *testing.T) {
 		if err != nil || f.AllowUrgent {
 			t.Fatalf("%+v, %v", f, err)
 		}
-		if ws, err := f.Windows(Node{Name: "n"}); err != nil || ws.Any() {
+		if ws, err := f.Windows(Node{Name: "n"}); err != nil || ws.HasWindows() {
 			t.Errorf("%s: %+v, %v", file, ws, err)
 		}
 	}
@@ -81,21 +81,21 @@ func TestAWindowThatCannotBeReadIsNotLeftOut(t *testing.T) {
 func TestWhatIsWrongWithWindowsIsSaidAllAtOnce(t *testing.T) {
 	const daily = ", schedule: '@daily', duration: 1h}\n"
 	for name, tt := range map[string]struct{ in, want string }{
-		"no node":               {"- schedule: '@daily'\n  duration: 1h\n", "perch.yaml line 5: windows[0]: says neither nodeSelector nor nodeNames; to match every node write nodeSelector: {}"},
-		"a pattern":             {"- {nodeNames: [a, '[']" + daily, `perch.yaml line 5: windows[0].nodeNames[1]: "[" is no pattern: syntax error in pattern`},
+		"no node":               {"- schedule: '@daily'\n  duration: 1h\n", "perch.yaml line 5: windows[0]: must set nodeSelector or nodeNames; use nodeSelector: {} to match every node"},
+		"a pattern":             {"- {nodeNames: [a, '[']" + daily, `perch.yaml line 5: windows[0].nodeNames[1]: invalid pattern "[": syntax error in pattern`},
 		"a selector":            {"- {nodeSelector: {matchExpressions: [{key: a, operator: Is}]}" + daily, `perch.yaml line 5: windows[0].nodeSelector: "Is" is not a valid label selector operator`},
-		"30 February":           {"- nodeSelector: {}\n  duration: 1h\n  schedule: 0 0 30 2 *\n", `perch.yaml line 7: windows[0].schedule: "0 0 30 2 *" is a time that never comes`},
+		"30 February":           {"- nodeSelector: {}\n  duration: 1h\n  schedule: 0 0 30 2 *\n", `perch.yaml line 7: windows[0].schedule: "0 0 30 2 *" never matches any date`},
 		"a path":                {"- {nodeSelector: {}, path: overlays/a" + daily, "perch.yaml line 5: windows[0].path: unknown field"},
-		"a number of hours":     {"- nodeSelector: {}\n  schedule: '@daily'\n  duration: 4\n", "perch.yaml line 7: windows[0].duration: must be a string, is a number; a duration has a unit, like 30s or 4h"},
+		"a number of hours":     {"- nodeSelector: {}\n  schedule: '@daily'\n  duration: 4\n", "perch.yaml line 7: windows[0].duration: must be a string, got a number; a duration requires a unit, such as 30s or 4h"},
 		"a field in lower case": {"- {nodeSelector: {}, timezone: UTC" + daily, "perch.yaml line 5: windows[0].timezone: unknown field; did you mean timeZone?"},
-		"too many":              {strings.Repeat("- {nodeSelector: {}"+daily, maxWindows+1), fmt.Sprintf("perch.yaml line 4: windows: there are %d, and must be %d at most", maxWindows+1, maxWindows)},
+		"too many":              {strings.Repeat("- {nodeSelector: {}"+daily, maxWindows+1), fmt.Sprintf("perch.yaml line 4: windows: must have at most %d items, got %d", maxWindows, maxWindows+1)},
 		"everything": {"- nodeNames: [\"\"]\n  schedule: '@every 1h'\n  duration: 0s\n  timeZone: Local\n- duration: 1h\n",
-			"perch.yaml line 5: windows[0].nodeNames[0]: is empty; to match every node write \"*\"\n" +
-				"perch.yaml line 6: windows[0].schedule: \"@every 1h\" has no time of day: it would count from whenever an agent starts; write five fields, such as \"0 2 * * 6\" for Saturdays at 02:00, or @daily\n" +
-				"perch.yaml line 7: windows[0].duration: \"0s\" is too short: must be 1m or more\n" +
-				"perch.yaml line 8: windows[0].timeZone: \"Local\" is not the same on all machines; write a name of the IANA database, such as Europe/Berlin\n" +
-				"perch.yaml line 9: windows[1]: says neither nodeSelector nor nodeNames; to match every node write nodeSelector: {}\n" +
-				"perch.yaml line 9: windows[1].schedule: is missing; write five fields, such as \"0 2 * * 6\" for Saturdays at 02:00, or @daily"},
+			"perch.yaml line 5: windows[0].nodeNames[0]: must not be empty; use \"*\" to match every node\n" +
+				"perch.yaml line 6: windows[0].schedule: \"@every 1h\" is not supported because the interval would depend on when the agent starts; use five cron fields, such as \"0 2 * * 6\" for Saturdays at 02:00, or @daily\n" +
+				"perch.yaml line 7: windows[0].duration: \"0s\" is too short: must be at least 1m\n" +
+				"perch.yaml line 8: windows[0].timeZone: time zone \"Local\" is machine-specific; use an IANA time zone name, such as Europe/Berlin\n" +
+				"perch.yaml line 9: windows[1]: must set nodeSelector or nodeNames; use nodeSelector: {} to match every node\n" +
+				"perch.yaml line 9: windows[1].schedule: is required; use five cron fields, such as \"0 2 * * 6\" for Saturdays at 02:00, or @daily"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Parse([]byte(header + "overlays: []\nwindows:\n" + tt.in))

@@ -9,12 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// Nodes says which nodes something is for: those whose labels match the selector, and whose names match one of the patterns.
-// What is not given, matches; if neither is, there are none.
+// Nodes selects the nodes whose labels match the selector and whose names match one of the patterns. An omitted field
+// matches every node, but if both are omitted, no node matches.
 type Nodes struct {
-	// NodeSelector matches the node's labels; {} matches every node.
+	// NodeSelector matches the node's labels. An empty selector ({}) matches every node.
 	NodeSelector *metav1.LabelSelector `json:"nodeSelector,omitempty"`
-	// NodeNames are patterns of path.Match, of which one must match the node's name.
+	// NodeNames lists path.Match patterns, one of which must match the node's name.
 	NodeNames []string `json:"nodeNames,omitempty"`
 }
 
@@ -46,7 +46,7 @@ func (ns Nodes) matches(n Node) (bool, error) {
 	return false, nil
 }
 
-func (ns Nodes) wants() string {
+func (ns Nodes) describeRequirements() string {
 	var parts []string
 	if ns.NodeSelector != nil {
 		s := metav1.FormatLabelSelector(ns.NodeSelector)
@@ -56,17 +56,19 @@ func (ns Nodes) wants() string {
 		parts = append(parts, "labels "+s)
 	}
 	if len(ns.NodeNames) > 0 {
-		parts = append(parts, "a name like "+strings.Join(ns.NodeNames, " or "))
+		parts = append(parts, "a name matching "+strings.Join(ns.NodeNames, " or "))
 	}
 	return strings.Join(parts, " and ")
 }
 
-func (v *validator) nodes(field string, ns Nodes) {
-	if ns.NodeSelector == nil && len(ns.NodeNames) == 0 && !v.at[field+".nodeNames"] && !v.at[field+".nodeSelector"] {
-		v.add(field, "says neither nodeSelector nor nodeNames; to match every node write nodeSelector: {}")
+func (v *validator) validateNodes(field string, ns Nodes) {
+	isEmpty := ns.NodeSelector == nil && len(ns.NodeNames) == 0
+	isReported := v.invalidFields[field+".nodeNames"] || v.invalidFields[field+".nodeSelector"]
+	if isEmpty && !isReported {
+		v.add(field, "must set nodeSelector or nodeNames; use nodeSelector: {} to match every node")
 	}
 	if ns.NodeSelector != nil {
-		// The message names key, operator or value, and why it cannot be.
+		// The error identifies the invalid key, operator or value and gives the reason.
 		if _, err := metav1.LabelSelectorAsSelector(ns.NodeSelector); err != nil {
 			v.add(field+".nodeSelector", "%v", err)
 		}
@@ -74,9 +76,9 @@ func (v *validator) nodes(field string, ns Nodes) {
 	for i, pattern := range ns.NodeNames {
 		field := fmt.Sprintf("%s.nodeNames[%d]", field, i)
 		if pattern == "" {
-			v.add(field, "is empty; to match every node write \"*\"")
+			v.add(field, "must not be empty; use \"*\" to match every node")
 		} else if _, err := path.Match(pattern, ""); err != nil {
-			v.add(field, "%q is no pattern: %v", pattern, err)
+			v.add(field, "invalid pattern %q: %v", pattern, err)
 		}
 	}
 }

@@ -6,53 +6,61 @@ import (
 	"strings"
 )
 
-// Guard is a check that a node makes before it writes anything; see sync/guard.
+// Guard is the name of a safety check that a node runs before it writes anything. See package sync/guard.
 type Guard string
 
-// The guards, as an error names them.
+// These are the guard names that appear in errors and overrides.
 const (
-	EtcdVersion         Guard = "EtcdVersion"         // etcd goes to a version that does not read its data
-	VersionSkew         Guard = "VersionSkew"         // versions that do not fit together: Kubernetes' skew policy, etcd's minimum patch, an API server that rejects existing tokens or data
-	KubeletNotReady     Guard = "KubeletNotReady"     // the kubelet would not do what the change needs
-	ForeignFile         Guard = "ForeignFile"         // a file that is not perch's is in the way
-	LastControlPlanePod Guard = "LastControlPlanePod" // the node would stop being a control plane, or lose the etcd that its API server uses
-	EtcdQuorum          Guard = "EtcdQuorum"          // etcd would lose its quorum without this node's member
+	// EtcdVersion blocks a change to an etcd version that cannot read the existing data.
+	EtcdVersion Guard = "EtcdVersion"
+	// VersionSkew blocks incompatible versions: a violation of the Kubernetes skew policy or of etcd's minimum patch
+	// version, or an API server that would reject existing tokens or data.
+	VersionSkew Guard = "VersionSkew"
+	// KubeletNotReady blocks a change that the kubelet would not carry out.
+	KubeletNotReady Guard = "KubeletNotReady"
+	// ForeignFile blocks a change that conflicts with an unmanaged file.
+	ForeignFile Guard = "ForeignFile"
+	// LastControlPlanePod blocks a change that removes the node's control plane or the etcd that its API server uses.
+	LastControlPlanePod Guard = "LastControlPlanePod"
+	// EtcdQuorum blocks a change if etcd would lose quorum without this node's member.
+	EtcdQuorum Guard = "EtcdQuorum"
 )
 
-var guards = []string{string(EtcdVersion), string(VersionSkew), string(KubeletNotReady), string(ForeignFile), string(LastControlPlanePod), string(EtcdQuorum)}
+var guardNames = []string{string(EtcdVersion), string(VersionSkew), string(KubeletNotReady), string(ForeignFile), string(LastControlPlanePod), string(EtcdQuorum)}
 
-// Override allows a change that a guard refuses. It names exactly what the guard refused, so that an old one in the
-// file does not cover the next change.
+// Override allows a change that a guard blocks. It identifies the exact change, so that a stale override does not apply
+// to a later one.
 type Override struct {
 	Guard Guard `json:"guard"`
-	// Of is copied from the error, letter by letter. It is the same on all nodes.
+	// Of identifies the blocked change and must be copied verbatim from the error message. It is the same on all nodes.
 	Of string `json:"of"`
 }
 
 // Validate checks an override that does not come from a fleet file.
 func (o Override) Validate() error {
-	v := validator{at: map[string]bool{}}
-	v.overrides([]Override{o})
-	return v.found.Err()
+	v := validator{invalidFields: map[string]bool{}}
+	v.validateOverrides([]Override{o})
+	return v.problems.Err()
 }
 
-func (v *validator) overrides(overrides []Override) {
-	first, known := map[Override]int{}, strings.Join(guards, ", ")
+func (v *validator) validateOverrides(overrides []Override) {
+	firstIndex := map[Override]int{}
+	known := strings.Join(guardNames, ", ")
 	for i, o := range overrides {
 		field := fmt.Sprintf("overrides[%d]", i)
 		if o.Guard == "" {
-			v.add(field+".guard", "is missing; there are %s", known)
-		} else if !slices.Contains(guards, string(o.Guard)) {
-			v.add(field+".guard", "%q is no guard; there are %s", o.Guard, known)
+			v.add(field+".guard", "is required; supported values: %s", known)
+		} else if !slices.Contains(guardNames, string(o.Guard)) {
+			v.add(field+".guard", "unknown guard %q; supported values: %s", o.Guard, known)
 		}
 		if o.Of == "" {
-			v.add(field+".of", "is missing; copy it from the refusal")
+			v.add(field+".of", "is required; copy it from the guard's error message")
 			continue
 		}
-		if at, twice := first[o]; twice {
-			v.add(field, "stands in overrides[%d] already", at)
+		if previous, isDuplicate := firstIndex[o]; isDuplicate {
+			v.add(field, "duplicates overrides[%d]", previous)
 			continue
 		}
-		first[o] = i
+		firstIndex[o] = i
 	}
 }

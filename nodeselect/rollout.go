@@ -10,43 +10,45 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// Rollout says in which order the nodes of a fleet change, and how many of them at once.
+// Rollout defines the order in which the nodes of a fleet change and how many change at once.
 type Rollout struct {
-	// Groups come one after the other, as in the file. A node is in the first one that matches it; what none of them matches
-	// comes last, in a group called DefaultGroup.
+	// Groups are rolled out in the listed order. A node belongs to the first group that matches it. Unmatched nodes
+	// belong to DefaultGroup, which is rolled out last.
 	Groups []Group `json:"groups"`
 }
 
-// Group is a group of nodes that change one after the other.
+// Group is a set of nodes that form one stage of a rollout.
 type Group struct {
 	Name string `json:"name"`
 	Nodes
-	// MaxUnavailable is how many of the group's nodes may change or be unavailable at once: a number, or a percentage of them,
-	// rounded down, but at least 1. Absent is 1.
+	// MaxUnavailable is the number of nodes in the group that may be changing or unavailable at once. It is an absolute
+	// number or a percentage, which is rounded down to no less than 1. It defaults to 1.
 	MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
-	// Soak is for how long all nodes of the group run a commit before the next group begins with it.
+	// Soak is how long all nodes in the group must run a commit before the next group starts to apply it.
 	Soak metav1.Duration `json:"soak,omitempty"`
-	// Pause keeps the group, and those that come after it, from beginning anything new.
+	// Pause prevents this group and all later groups from starting new changes.
 	Pause bool `json:"pause,omitempty"`
 }
 
-// DefaultGroup is the group of the nodes that no other one matches. They change one at a time.
+// DefaultGroup is the name of the group for nodes that match no other group. Its nodes change one at a time.
 const DefaultGroup = "default"
 
-// maxGroups and maxGroupName bound the cost of reading the cluster, and the names of Leases.
+// maxGroups limits the cost of reading the cluster state, and maxGroupNameLength limits the length of Lease names.
 const (
-	maxGroups    = 100
-	maxGroupName = 40
+	maxGroups          = 100
+	maxGroupNameLength = 40
 )
 
-// Place is a node's place in a rollout.
+// Place is a node's position in the rollout order.
 type Place struct {
-	Group  Group
-	Index  int     // of the group among all, from 0
-	Before []Group // that come first, in order
+	Group Group
+	// Index is the 0-based position of Group among all groups.
+	Index int
+	// Before lists the preceding groups in order.
+	Before []Group
 }
 
-// Place returns a node's place.
+// Place returns a node's position in the rollout order.
 func (f Fleet) Place(n Node) (Place, error) {
 	var groups []Group
 	if f.Rollout != nil {
@@ -55,7 +57,7 @@ func (f Fleet) Place(n Node) (Place, error) {
 	for i, g := range groups {
 		ok, err := g.matches(n)
 		if err != nil {
-			return Place{}, fmt.Errorf("%s: rollout.groups[%d]: %w", File, i, err)
+			return Place{}, fmt.Errorf("fleet file %s: rollout.groups[%d]: %w", File, i, err)
 		}
 		if ok {
 			return Place{Group: g, Index: i, Before: groups[:i:i]}, nil
@@ -64,19 +66,19 @@ func (f Fleet) Place(n Node) (Place, error) {
 	return Place{Group: Group{Name: DefaultGroup}, Index: len(groups), Before: groups}, nil
 }
 
-// Most is how many of so many nodes may change or be unavailable at once.
+// Most returns how many nodes may be changing or unavailable at once in a group of the given size.
 func (g Group) Most(nodes int) int {
 	if g.MaxUnavailable == nil {
 		return 1
 	}
-	most, err := intstr.GetScaledValueFromIntOrPercent(g.MaxUnavailable, nodes, false)
+	limit, err := intstr.GetScaledValueFromIntOrPercent(g.MaxUnavailable, nodes, false)
 	if err != nil {
-		return 1 // cannot happen after validation
+		return 1 // Validation rules this out.
 	}
-	return max(1, most)
+	return max(1, limit)
 }
 
-// Unavailable is MaxUnavailable as it is written.
+// Unavailable returns MaxUnavailable as written in the fleet file, or "1" if it is unset.
 func (g Group) Unavailable() string {
 	if g.MaxUnavailable == nil {
 		return "1"
@@ -84,39 +86,39 @@ func (g Group) Unavailable() string {
 	return g.MaxUnavailable.String()
 }
 
-func (v *validator) rollout(r *Rollout) {
+func (v *validator) validateRollout(r *Rollout) {
 	if r == nil {
 		return
 	}
 	if len(r.Groups) > maxGroups {
-		v.add("rollout.groups", "there are %d, and must be %d at most", len(r.Groups), maxGroups)
+		v.add("rollout.groups", "must have at most %d items, got %d", maxGroups, len(r.Groups))
 		return
 	}
-	first := map[string]int{}
+	firstIndex := map[string]int{}
 	for i, g := range r.Groups {
 		field := fmt.Sprintf("rollout.groups[%d]", i)
-		v.groupName(field+".name", g.Name)
-		if at, twice := first[g.Name]; twice && g.Name != "" {
-			v.add(field+".name", "%q stands in rollout.groups[%d] already", g.Name, at)
+		v.validateGroupName(field+".name", g.Name)
+		if previous, isDuplicate := firstIndex[g.Name]; isDuplicate && g.Name != "" {
+			v.add(field+".name", "%q is already used by rollout.groups[%d]", g.Name, previous)
 		} else {
-			first[g.Name] = i
+			firstIndex[g.Name] = i
 		}
-		v.nodes(field, g.Nodes)
-		v.maxUnavailable(field+".maxUnavailable", g.MaxUnavailable)
+		v.validateNodes(field, g.Nodes)
+		v.validateMaxUnavailable(field+".maxUnavailable", g.MaxUnavailable)
 		if g.Soak.Duration < 0 {
-			v.add(field+".soak", "is %s, must not be negative", g.Soak.Duration)
+			v.add(field+".soak", "must not be negative, got %s", g.Soak.Duration)
 		}
 	}
 }
 
-func (v *validator) groupName(field, name string) {
+func (v *validator) validateGroupName(field, name string) {
 	switch {
 	case name == "":
-		v.add(field, "is missing")
+		v.add(field, "is required")
 	case name == DefaultGroup:
-		v.add(field, "%q is the group of the nodes that no other one matches; give it another name", name)
-	case len(name) > maxGroupName:
-		v.add(field, "has %d characters, and must have %d at most", len(name), maxGroupName)
+		v.add(field, "%q is reserved for nodes that match no other group; choose another name", name)
+	case len(name) > maxGroupNameLength:
+		v.add(field, "must be at most %d characters, got %d", maxGroupNameLength, len(name))
 	default:
 		for _, message := range validation.IsDNS1123Label(name) {
 			v.add(field, "%q: %s", name, message)
@@ -124,15 +126,17 @@ func (v *validator) groupName(field, name string) {
 	}
 }
 
-func (v *validator) maxUnavailable(field string, value *intstr.IntOrString) {
+func (v *validator) validateMaxUnavailable(field string, value *intstr.IntOrString) {
 	switch {
 	case value == nil:
 	case value.Type == intstr.Int && value.IntVal < 1:
-		v.add(field, "is %d, must be 1 at least; to keep the group as it is write pause: true", value.IntVal)
+		v.add(field, "must be at least 1, got %d; use pause: true to stop changes in this group", value.IntVal)
 	case value.Type == intstr.String:
-		digits, percent := strings.CutSuffix(value.StrVal, "%")
-		if n, err := strconv.Atoi(digits); !percent || err != nil || n < 1 || n > 100 || digits != strconv.Itoa(n) {
-			v.add(field, "is %q, must be a number, or a percentage from 1%% to 100%%", value.StrVal)
+		digits, hasPercentSign := strings.CutSuffix(value.StrVal, "%")
+		n, err := strconv.Atoi(digits)
+		isPercentage := hasPercentSign && err == nil && digits == strconv.Itoa(n)
+		if !isPercentage || n < 1 || n > 100 {
+			v.add(field, "must be an integer or a percentage from 1%% to 100%%, got %q", value.StrVal)
 		}
 	}
 }

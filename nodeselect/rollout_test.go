@@ -55,20 +55,20 @@ func TestEachNodeHasOnePlace(t *testing.T) {
 
 func TestInvalidRollouts(t *testing.T) {
 	for _, c := range []struct{ group, want string }{
-		{`{nodeNames: ["*"]}`, "rollout.groups[0].name: is missing"},
-		{`{name: default, nodeNames: ["*"]}`, "rollout.groups[0].name: \"default\" is the group"},
+		{`{nodeNames: ["*"]}`, "rollout.groups[0].name: is required"},
+		{`{name: default, nodeNames: ["*"]}`, "rollout.groups[0].name: \"default\" is reserved"},
 		{`{name: No_Label, nodeNames: ["*"]}`, "rollout.groups[0].name"},
-		{`{name: ` + strings.Repeat("a", 41) + `, nodeNames: ["*"]}`, "must have 40 at most"},
-		{`{name: a}`, "says neither nodeSelector nor nodeNames"},
+		{`{name: ` + strings.Repeat("a", 41) + `, nodeNames: ["*"]}`, "must be at most 40 characters"},
+		{`{name: a}`, "must set nodeSelector or nodeNames"},
 		{`{name: a, nodeNames: ["["]}`, "rollout.groups[0].nodeNames[0]"},
-		{`{name: a, nodeNames: ["*"], maxUnavailable: 0}`, "write pause: true"},
+		{`{name: a, nodeNames: ["*"], maxUnavailable: 0}`, "use pause: true"},
 		{`{name: a, nodeNames: ["*"], maxUnavailable: "0%"}`, "from 1% to 100%"},
 		{`{name: a, nodeNames: ["*"], maxUnavailable: "101%"}`, "from 1% to 100%"},
 		{`{name: a, nodeNames: ["*"], maxUnavailable: "some"}`, "from 1% to 100%"},
 		{`{name: a, nodeNames: ["*"], maxUnavailable: "+5%"}`, "from 1% to 100%"},
 		{`{name: a, nodeNames: ["*"], soak: -1s}`, "must not be negative"},
 		{`{name: a, nodeNames: ["*"], maxSurge: 1}`, "maxSurge"},
-		{`{name: a, nodeNames: ["*"]}, {name: a, nodeNames: ["*"]}`, "rollout.groups[1].name: \"a\" stands in rollout.groups[0] already"},
+		{`{name: a, nodeNames: ["*"]}, {name: a, nodeNames: ["*"]}`, "rollout.groups[1].name: \"a\" is already used by rollout.groups[0]"},
 	} {
 		_, err := Parse([]byte("apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: []\nrollout:\n  groups: [" + c.group + "]\n"))
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "line 5") {

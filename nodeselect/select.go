@@ -12,16 +12,15 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Node is this node as its agent's configuration describes it. Labels are those and no
-// others: neither kubernetes.io/hostname nor a role is implied, since the node's object,
-// which has them, may be unreachable or not exist yet.
+// Node is a node as described by its agent configuration. It has only the configured labels. Neither
+// kubernetes.io/hostname nor a role label is implied, because the Node object may be unreachable or may not exist yet.
 type Node struct {
 	Name   string            `json:"name,omitempty"`
 	Labels map[string]string `json:"labels,omitempty"`
 }
 
-// Validate says whether the name and the labels could be those of a Node of Kubernetes.
-// The error is of type strictyaml.Problems; its fields are name and labels[KEY].
+// Validate checks that the name and labels are valid for a Kubernetes Node. The error is of type strictyaml.Problems,
+// with the fields name and labels[KEY].
 func (n Node) Validate() error {
 	var ps strictyaml.Problems
 	for _, msg := range validation.IsDNS1123Subdomain(n.Name) {
@@ -30,7 +29,7 @@ func (n Node) Validate() error {
 	for _, key := range slices.Sorted(maps.Keys(n.Labels)) {
 		field := "labels[" + key + "]"
 		for _, msg := range validation.IsQualifiedName(key) {
-			ps.Add(field, "the key: %s", msg)
+			ps.Add(field, "invalid key: %s", msg)
 		}
 		for _, msg := range validation.IsValidLabelValue(n.Labels[key]) {
 			ps.Add(field, "%q: %s", n.Labels[key], msg)
@@ -39,7 +38,7 @@ func (n Node) Validate() error {
 	return ps.Err()
 }
 
-// String gives name and labels: `cp-1 (role=control-plane,zone=a)`.
+// String returns the name and labels, such as `"cp-1" (role=control-plane,zone=a)`.
 func (n Node) String() string {
 	if len(n.Labels) == 0 {
 		return fmt.Sprintf("%q (no labels)", n.Name)
@@ -47,43 +46,44 @@ func (n Node) String() string {
 	return fmt.Sprintf("%q (%s)", n.Name, labels.FormatLabels(n.Labels))
 }
 
-// Select returns the paths of the overlays for a node, in the order of the file, each once.
+// Select returns the paths of the overlays that apply to a node, in file order and without duplicates.
 //
-// That there is none is an error unless the fleet allows it: an empty result must never be
-// taken for an instruction to remove every Pod.
+// It returns an error if no overlay matches, unless AllowEmpty is set. An empty result must never be mistaken for an
+// instruction to remove every Pod.
 func (f Fleet) Select(n Node) ([]string, error) {
 	var paths []string
 	for i, o := range f.Overlays {
 		ok, err := o.matches(n)
 		if err != nil {
-			return nil, fmt.Errorf("%s: overlays[%d]: %w", File, i, err)
+			return nil, fmt.Errorf("fleet file %s: overlays[%d]: %w", File, i, err)
 		}
 		if ok && !slices.Contains(paths, o.Path) {
 			paths = append(paths, o.Path)
 		}
 	}
 	if len(paths) == 0 && !f.AllowEmpty {
-		none := &NoMatchError{Node: n}
+		noMatch := &NoMatchError{Node: n}
 		for _, o := range f.Overlays {
-			none.Wants = append(none.Wants, o.Path+" wants "+o.wants())
+			noMatch.Wants = append(noMatch.Wants, o.Path+" requires "+o.describeRequirements())
 		}
-		return nil, none
+		return nil, noMatch
 	}
 	return paths, nil
 }
 
-// NoMatchError says that no overlay is for a node, and what each one wants.
+// NoMatchError is returned when no overlay matches a node.
 type NoMatchError struct {
-	Node  Node
-	Wants []string // such as "overlays/edge wants a name like edge-*"
+	Node Node
+	// Wants describes the requirements of each overlay, such as "overlays/edge requires a name matching edge-*".
+	Wants []string
 }
 
-// Error says what to compare.
+// Error describes the node and the requirements of each overlay.
 func (e *NoMatchError) Error() string {
-	wants := ": it lists none"
+	details := ": no overlays are defined"
 	if len(e.Wants) > 0 {
-		wants = "\n  " + strings.Join(e.Wants, "\n  ")
+		details = "\n  " + strings.Join(e.Wants, "\n  ")
 	}
-	return fmt.Sprintf("%s: no overlay is for node %s%s\n", File, e.Node, wants) +
-		"set node.labels in the agent's own configuration on this node, or allowEmpty: true here to let a node run none"
+	return fmt.Sprintf("fleet file %s: no overlay matches node %s%s\n", File, e.Node, details) +
+		"set node.labels in this node's agent configuration, or set allowEmpty: true in the fleet file to allow nodes without an overlay"
 }

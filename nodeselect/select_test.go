@@ -70,7 +70,7 @@ func TestANodeThatNoOverlayIsForIsAnErrorThatSaysWhatToCompare(t *testing.T) {
 	if !errors.As(err, &none) || none.Node.Name != "n1" {
 		t.Fatalf("got %v", err)
 	}
-	for _, want := range []string{`"n1"`, "role=worker", "zone=a", "a wants labels role=cp", "b wants a name like x or z", "allowEmpty"} {
+	for _, want := range []string{`"n1"`, "role=worker", "zone=a", "a requires labels role=cp", "b requires a name matching x or z", "allowEmpty"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("the error does not say %q:\n%v", want, err)
 		}
@@ -90,29 +90,29 @@ func TestAZeroOverlayMatchesNothing(t *testing.T) {
 func TestParseSaysLineAndFieldOfEverythingThatIsWrong(t *testing.T) {
 	overlay := func(s string) string { return header + "overlays:\n" + s }
 	for name, tt := range map[string]struct{ in, want string }{
-		"another version":            {"apiVersion: perch/v2\nkind: Fleet\noverlays: []\n", `perch.yaml line 1: apiVersion: must be perch/v1alpha1, is "perch/v2"`},
-		"another kind":               {"apiVersion: perch/v1alpha1\nkind: fleet\n", `perch.yaml line 2: kind: must be Fleet, is "fleet"`},
-		"no selector":                {overlay("- path: a\n"), "perch.yaml line 4: overlays[0]: says neither nodeSelector nor nodeNames; to match every node write nodeSelector: {}"},
-		"an empty list of names":     {overlay("- path: a\n  nodeNames: []\n"), "perch.yaml line 4: overlays[0]: says neither nodeSelector nor nodeNames; to match every node write nodeSelector: {}"},
-		"no path":                    {overlay("- nodeSelector: {}\n"), "perch.yaml line 4: overlays[0].path: is missing"},
-		"an absolute path":           {overlay("- path: /etc\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "/etc" is absolute: must be relative to the root of the repository`},
-		"a path out of the tree":     {overlay("- path: a/../../b\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "a/../../b" leaves the repository`},
-		"the parent":                 {overlay("- path: ..\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: ".." leaves the repository`},
-		"the parent, in other words": {overlay("- path: a/../..\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "a/../.." leaves the repository`},
-		"a path that is not clean":   {overlay("- path: ./a/\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "./a/" must be written "a"`},
-		"the same path twice":        {overlay("- path: a\n  nodeSelector: {}\n- path: a\n  nodeNames: [x]\n"), `perch.yaml line 6: overlays[1].path: "a" stands in overlays[0] already: give that one a selector that matches all its nodes`},
-		"a bad pattern":              {overlay("- path: a\n  nodeNames: [x, \"[\"]\n"), `perch.yaml line 5: overlays[0].nodeNames[1]: "[" is no pattern: syntax error in pattern`},
-		"an empty pattern":           {overlay("- path: a\n  nodeNames: [\"\"]\n"), `perch.yaml line 5: overlays[0].nodeNames[0]: is empty; to match every node write "*"`},
+		"another version":            {"apiVersion: perch/v2\nkind: Fleet\noverlays: []\n", `perch.yaml line 1: apiVersion: must be perch/v1alpha1, got "perch/v2"`},
+		"another kind":               {"apiVersion: perch/v1alpha1\nkind: fleet\n", `perch.yaml line 2: kind: must be Fleet, got "fleet"`},
+		"no selector":                {overlay("- path: a\n"), "perch.yaml line 4: overlays[0]: must set nodeSelector or nodeNames; use nodeSelector: {} to match every node"},
+		"an empty list of names":     {overlay("- path: a\n  nodeNames: []\n"), "perch.yaml line 4: overlays[0]: must set nodeSelector or nodeNames; use nodeSelector: {} to match every node"},
+		"no path":                    {overlay("- nodeSelector: {}\n"), "perch.yaml line 4: overlays[0].path: is required"},
+		"an absolute path":           {overlay("- path: /etc\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "/etc" must be relative to the repository root`},
+		"a path out of the tree":     {overlay("- path: a/../../b\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "a/../../b" is outside the repository`},
+		"the parent":                 {overlay("- path: ..\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: ".." is outside the repository`},
+		"the parent, in other words": {overlay("- path: a/../..\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "a/../.." is outside the repository`},
+		"a path that is not clean":   {overlay("- path: ./a/\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "./a/" must be written as "a"`},
+		"the same path twice":        {overlay("- path: a\n  nodeSelector: {}\n- path: a\n  nodeNames: [x]\n"), `perch.yaml line 6: overlays[1].path: "a" is already listed in overlays[0]: use a single entry with a selector that matches all of its nodes`},
+		"a bad pattern":              {overlay("- path: a\n  nodeNames: [x, \"[\"]\n"), `perch.yaml line 5: overlays[0].nodeNames[1]: invalid pattern "[": syntax error in pattern`},
+		"an empty pattern":           {overlay("- path: a\n  nodeNames: [\"\"]\n"), `perch.yaml line 5: overlays[0].nodeNames[0]: must not be empty; use "*" to match every node`},
 		"a bad operator":             {overlay("- path: a\n  nodeSelector: {matchExpressions: [{key: a, operator: Is}]}\n"), `perch.yaml line 5: overlays[0].nodeSelector: "Is" is not a valid label selector operator`},
 		"a bad label value":          {overlay("- path: a\n  nodeSelector: {matchLabels: {a: \"b c\"}}\n"), "perch.yaml line 5: overlays[0].nodeSelector: values[0][a]: Invalid value: \"b c\""},
-		"a label with dots":          {overlay("- path: a\n  nodeSelector: {node-role.kubernetes.io/control-plane: \"\"}\n"), "perch.yaml line 5: overlays[0].nodeSelector.node-role.kubernetes.io/control-plane: unknown field; labels stand below matchLabels: nodeSelector: {matchLabels: {name: value}}"},
-		"labels without matchLabels": {overlay("- path: a\n  nodeSelector: {role: cp}\n"), "perch.yaml line 5: overlays[0].nodeSelector.role: unknown field; labels stand below matchLabels: nodeSelector: {matchLabels: {name: value}}"},
-		"a name instead of a list":   {overlay("- path: a\n  nodeNames: cp-1\n"), "perch.yaml line 5: overlays[0].nodeNames: must be a list, is a string"},
+		"a label with dots":          {overlay("- path: a\n  nodeSelector: {node-role.kubernetes.io/control-plane: \"\"}\n"), "perch.yaml line 5: overlays[0].nodeSelector.node-role.kubernetes.io/control-plane: unknown field; labels belong under matchLabels: nodeSelector: {matchLabels: {name: value}}"},
+		"labels without matchLabels": {overlay("- path: a\n  nodeSelector: {role: cp}\n"), "perch.yaml line 5: overlays[0].nodeSelector.role: unknown field; labels belong under matchLabels: nodeSelector: {matchLabels: {name: value}}"},
+		"a name instead of a list":   {overlay("- path: a\n  nodeNames: cp-1\n"), "perch.yaml line 5: overlays[0].nodeNames: must be a list, got a string"},
 		"a field in the wrong case":  {overlay("- path: a\n  nodeselector: {}\n  nodeNames: [x]\n"), "perch.yaml line 5: overlays[0].nodeselector: unknown field; did you mean nodeSelector?"},
-		"a pointer of Git LFS":       {"version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n", "perch.yaml: is a pointer of Git LFS, whose files are not fetched: commit the file itself: git lfs untrack FILE, git add --renormalize FILE"},
-		"a syntax error only":        {"kind: 'x\n", "perch.yaml line 2: invalid YAML: found unexpected end of stream: the quotation mark that opens here is not closed"},
-		"two errors at once":         {header + "foo: 1\noverlays:\n- path: /a\n  nodeSelector: {}\n", "perch.yaml line 3: foo: unknown field\nperch.yaml line 5: overlays[0].path: \"/a\" is absolute: must be relative to the root of the repository"},
-		"a wrong type said once":     {"apiVersion: 1\nkind: Fleet\n", "perch.yaml line 1: apiVersion: must be a string, is a number"},
+		"a pointer of Git LFS":       {"version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n", "perch.yaml: is a Git LFS pointer, and LFS objects are not fetched: commit the file itself with git lfs untrack FILE, then git add --renormalize FILE"},
+		"a syntax error only":        {"kind: 'x\n", "perch.yaml line 2: invalid YAML: found unexpected end of stream: the quote that opens on this line is not closed"},
+		"two errors at once":         {header + "foo: 1\noverlays:\n- path: /a\n  nodeSelector: {}\n", "perch.yaml line 3: foo: unknown field\nperch.yaml line 5: overlays[0].path: \"/a\" must be relative to the repository root"},
+		"a wrong type said once":     {"apiVersion: 1\nkind: Fleet\n", "perch.yaml line 1: apiVersion: must be a string, got a number"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Parse([]byte(tt.in))

@@ -9,71 +9,72 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// problems returns what is wrong with the values, other than at fields that are known to be
-// wrong already.
-func (f Fleet) problems(doc strictyaml.Document, known strictyaml.Problems) strictyaml.Problems {
-	v := validator{at: map[string]bool{}}
+// validate returns the problems with the decoded values. It skips fields that already have a problem in known.
+func (f Fleet) validate(doc strictyaml.Document, known strictyaml.Problems) strictyaml.Problems {
+	v := validator{invalidFields: map[string]bool{}}
 	for _, p := range known {
-		v.at[p.Field] = true
+		v.invalidFields[p.Field] = true
 	}
-	if v.at[""] { // after a problem that is about no field, nothing of the document is known
+	// A document-level problem means that nothing was decoded.
+	if v.invalidFields[""] {
 		return nil
 	}
-	v.fleet(f)
-	for i, p := range v.found {
-		v.found[i].Line = doc.Near(p.Field)
+	v.validateFleet(f)
+	for i, p := range v.problems {
+		v.problems[i].Line = doc.Near(p.Field)
 	}
-	return v.found
+	return v.problems
 }
 
+// validator collects the problems in a fleet file, except for fields that failed to decode.
 type validator struct {
-	found strictyaml.Problems
-	at    map[string]bool
+	problems      strictyaml.Problems
+	invalidFields map[string]bool
 }
 
 func (v *validator) add(field, format string, args ...any) {
-	if !v.at[field] {
-		v.found.Add(field, format, args...)
+	if !v.invalidFields[field] {
+		v.problems.Add(field, format, args...)
 	}
 }
 
-func (v *validator) fleet(f Fleet) {
+func (v *validator) validateFleet(f Fleet) {
 	if f.APIVersion != APIVersion {
-		v.add("apiVersion", "must be %s, is %q", APIVersion, f.APIVersion)
+		v.add("apiVersion", "must be %s, got %q", APIVersion, f.APIVersion)
 	}
 	if f.Kind != Kind {
-		v.add("kind", "must be %s, is %q", Kind, f.Kind)
+		v.add("kind", "must be %s, got %q", Kind, f.Kind)
 	}
-	first := map[string]int{}
+	firstIndex := map[string]int{}
 	for i, o := range f.Overlays {
 		field := fmt.Sprintf("overlays[%d]", i)
-		if msg := badPath(o.Path); msg != "" {
+		if msg := describeInvalidPath(o.Path); msg != "" {
 			v.add(field+".path", "%s", msg)
 		}
-		v.nodes(field, o.Nodes)
-		if at, twice := first[o.Path]; twice && o.Path != "" {
-			v.add(field+".path", "%q stands in overlays[%d] already: give that one a selector that matches all its nodes", o.Path, at)
+		v.validateNodes(field, o.Nodes)
+		if previous, isDuplicate := firstIndex[o.Path]; isDuplicate && o.Path != "" {
+			v.add(field+".path", "%q is already listed in overlays[%d]: use a single entry with a selector that matches all of its nodes", o.Path, previous)
 			continue
 		}
-		first[o.Path] = i
+		firstIndex[o.Path] = i
 	}
-	v.overrides(f.Overrides)
-	v.windows(f.Maintenance)
-	v.rollout(f.Rollout)
+	v.validateOverrides(f.Overrides)
+	v.validateWindows(f.Maintenance)
+	v.validateRollout(f.Rollout)
 }
 
-func badPath(p string) string {
+func describeInvalidPath(p string) string {
 	switch {
 	case p == "":
-		return "is missing"
+		return "is required"
 	case path.IsAbs(p):
-		return fmt.Sprintf("%q is absolute: must be relative to the root of the repository", p)
+		return fmt.Sprintf("%q must be relative to the repository root", p)
 	case strings.HasPrefix(path.Clean(p)+"/", "../"):
-		return fmt.Sprintf("%q leaves the repository", p)
+		return fmt.Sprintf("%q is outside the repository", p)
 	case strings.Contains(p, "\\"):
-		return fmt.Sprintf("%q must be written with slashes", p)
+		return fmt.Sprintf("%q must use forward slashes", p)
 	case path.Clean(p) != p || !fs.ValidPath(p):
-		return fmt.Sprintf("%q must be written %q", p, path.Clean(p))
+		return fmt.Sprintf("%q must be written as %q", p, path.Clean(p))
 	}
 	return ""
 }
