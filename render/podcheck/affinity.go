@@ -9,9 +9,11 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
 
-// NeedsAPI returns the field by which a Pod asks for labels of its node that the kubelet learns from the API server alone; empty if it
-// has none. When the node boots without an API server, the kubelet admits static Pods by the labels that it gives its Node itself
-// (pkg/kubelet/kubelet_node_status.go, initialNode), labels being those of --node-labels. A Pod that is refused then is not tried again.
+// FindAPIDependentField returns the Pod field that requires node labels which are available only from the API server,
+// or an empty string if there is none. labels holds the kubelet's --node-labels.
+//
+// When a node boots without an API server, the kubelet admits static Pods based on the labels that it sets itself
+// (pkg/kubelet/kubelet_node_status.go, initialNode). It does not retry a Pod that it has rejected.
 func NeedsAPI(pod *corev1.Pod, nodeName string, labels map[string]string) string {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: nodeName, Labels: map[string]string{
 		corev1.LabelHostname: nodeName, corev1.LabelOSStable: runtime.GOOS, corev1.LabelArchStable: runtime.GOARCH,

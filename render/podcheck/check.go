@@ -1,17 +1,15 @@
-// Package podcheck accepts exactly what this kubelet would run: the kubelet's own decoding and validation, and stricter.
+// Package podcheck validates static Pod manifests with the kubelet's own decoding and validation, plus stricter checks.
 //
-// The kubelet reads a file of its staticPodPath in pkg/kubelet/config/common.go,
-// tryDecodeSinglePod (Kubernetes v1.37): decode and default, apply its own defaults for static
-// Pods, validate as the API server would, and refuse references to API objects. Check
-// calls the same functions in the same order, but goes on after the first mistake, and
-// refuses besides what the kubelet would silently misread: a field that it does not know, a
-// field in the wrong case, a key that stands twice, a second document.
+// The kubelet reads each file in its staticPodPath with tryDecodeSinglePod (pkg/kubelet/config/common.go, Kubernetes
+// v1.37). It decodes the Pod, applies the API defaults and its own defaults for static Pods, validates the Pod as the
+// API server would, and rejects references to API objects. Check calls the same functions in the same order, but
+// continues after the first error. It also rejects input that the kubelet would silently misread: unknown fields,
+// fields in the wrong case, duplicate keys and additional documents.
 //
-// An older kubelet has other rules: see Kubelet. What it decides later, on admission, depends on the node: host ports are
-// looked at by Set, node affinity by NeedsAPI, resources are not.
+// Older kubelets have different rules; see Kubelet. Admission depends on the node: FindConflicts checks host ports and
+// FindAPIDependentField checks node affinity. Resource requests are not checked.
 //
-// This package and sync/images are the only ones of perch that may import k8s.io/kubernetes, whose packages
-// promise nothing to importers.
+// Only this package and sync/images may import k8s.io/kubernetes, which makes no compatibility guarantees.
 package podcheck
 
 import (
@@ -23,29 +21,29 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/kubernetes/pkg/api/legacyscheme"
 	"k8s.io/kubernetes/pkg/apis/core"
-	// Registers the types of the core API, and their defaults, with legacyscheme.
+	// This import registers the core API types and their defaults with legacyscheme.
 	_ "k8s.io/kubernetes/pkg/apis/core/install"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Check decodes a manifest and says everything for which the kubelet of the named node
-// would refuse or misread it. The Pod that it returns is as the manifest says it:
-// without defaults, and without what the kubelet adds.
+// Check decodes a manifest and reports every reason why the kubelet on the named node would reject or misread it. The
+// returned Pod contains only the fields in the manifest, without defaults or additions by the kubelet.
 //
-// The error is of type strictyaml.Problems. Lines are those of data; Field is a path such
-// as spec.containers[0].image, empty where the manifest as a whole is refused.
+// The error is of type strictyaml.Problems. Line numbers refer to data. Field is a path such as
+// spec.containers[0].image, or empty if the whole manifest is rejected.
 func Check(data []byte, nodeName string) (*corev1.Pod, error) { return check(data, nodeName, false) }
 
-// CheckWithConfigMaps is Check of a Pod whose ConfigMaps are still to be put in their places: it may refer to some, and mount Secrets.
+// CheckWithConfigMaps is like Check, but allows ConfigMap references and Secret volumes. It is meant for Pods whose
+// references have not been resolved yet.
 func CheckWithConfigMaps(data []byte, nodeName string) (*corev1.Pod, error) {
 	return check(data, nodeName, true)
 }
 
 func check(data []byte, nodeName string, withConfigMaps bool) (*corev1.Pod, error) {
-	gates.RLock()
-	defer gates.RUnlock()
-	doc, err := onlyDocument(data)
+	featureGatesMu.RLock()
+	defer featureGatesMu.RUnlock()
+	doc, err := parsePodDocument(data)
 	if err != nil {
 		return nil, err
 	}
@@ -57,10 +55,10 @@ func check(data []byte, nodeName string, withConfigMaps bool) (*corev1.Pod, erro
 	}
 	internal, err := decode(text)
 	if err == nil {
-		problems = append(problems, nulls(text)...)
-		problems = append(problems, own(internal, doc, nodeName)...)
-		problems = append(problems, standIn(internal, pod)...)
-		problems = append(problems, kubelets(internal, nodeName, withConfigMaps)...)
+		problems = append(problems, checkNullMapValues(text)...)
+		problems = append(problems, validateStrictRules(internal, doc, nodeName)...)
+		problems = append(problems, validateStandIn(internal, pod)...)
+		problems = append(problems, validateAsKubelet(internal, nodeName, withConfigMaps)...)
 	} else if len(problems) == 0 {
 		problems = strictyaml.Problems{{Message: err.Error()}}
 	}
@@ -76,13 +74,13 @@ func check(data []byte, nodeName string, withConfigMaps bool) (*corev1.Pod, erro
 	return pod, nil
 }
 
-// onlyDocument refuses what is not exactly one Pod before anything is decoded: the kubelet
-// would take the first document and drop the rest in silence.
-func onlyDocument(data []byte) (strictyaml.Document, error) {
+// parsePodDocument rejects input that is not exactly one Pod. The kubelet would use the first document and silently
+// ignore the rest.
+func parsePodDocument(data []byte) (strictyaml.Document, error) {
 	docs, err := strictyaml.Documents(data)
 	if err == nil && len(docs) > 1 {
 		return strictyaml.Document{}, strictyaml.Problems{{Line: docs[1].Start(),
-			Message: "there is a second document, which the kubelet would silently ignore: one Pod a file"}}
+			Message: "found a second document, which the kubelet would silently ignore: use one file per Pod"}}
 	}
 	doc, err := strictyaml.Single(data)
 	if err != nil {
@@ -96,18 +94,20 @@ func onlyDocument(data []byte) (strictyaml.Document, error) {
 	p := strictyaml.Problem{Field: "kind", Line: doc.Near("kind")}
 	switch {
 	case !doc.IsMapping():
-		p.Field, p.Message = "", "is no Kubernetes object: must be a mapping with apiVersion: v1 and kind: Pod"
+		p.Field = ""
+		p.Message = "is not a Kubernetes object: must be a mapping with apiVersion: v1 and kind: Pod"
 	case kind == "" || apiVersion == "":
-		p.Message = "apiVersion and kind must be given: the kubelet runs v1 Pods"
+		p.Message = "apiVersion and kind are required: the kubelet runs v1 Pods"
 	case strings.HasSuffix(kind, "List"):
-		p.Message = fmt.Sprintf("is %s: the kubelet reads one Pod a file and refuses lists", kind)
+		p.Message = fmt.Sprintf("is %s: the kubelet reads one Pod per file and rejects lists", kind)
 	default:
-		p.Message = fmt.Sprintf("is %s, apiVersion %s: the kubelet runs v1 Pods from files and nothing else", kind, apiVersion)
+		p.Message = fmt.Sprintf("is %s, apiVersion %s: the kubelet runs only v1 Pods from files", kind, apiVersion)
 	}
 	return strictyaml.Document{}, strictyaml.Problems{p}
 }
 
-// ToJSON is the kubelet's conversion of a file, with panics turned into errors: on a disk there may be anything.
+// ToJSON converts a manifest to JSON as the kubelet does. It turns panics into errors, because a file on disk can
+// contain anything.
 func ToJSON(data []byte) (text []byte, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -117,7 +117,7 @@ func ToJSON(data []byte) (text []byte, err error) {
 	return utilyaml.ToJSON(data)
 }
 
-// decode decodes and defaults as the kubelet does.
+// decode decodes a Pod and applies defaults as the kubelet does.
 func decode(text []byte) (*core.Pod, error) {
 	obj, err := runtime.Decode(legacyscheme.Codecs.UniversalDecoder(), text)
 	if err != nil {
@@ -125,7 +125,7 @@ func decode(text []byte) (*core.Pod, error) {
 	}
 	pod, ok := obj.(*core.Pod)
 	if !ok {
-		return nil, fmt.Errorf("it decodes to %T, not to a Pod", obj)
+		return nil, fmt.Errorf("expected a Pod, got %T", obj)
 	}
 	return pod, nil
 }

@@ -16,48 +16,51 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// ConfigMap decodes the JSON of a ConfigMap, and says everything for which an API server would refuse it, or drop a part of it in silence.
-// It returns what can be read in any case, so that a Pod which uses it is not blamed for the rest.
-func ConfigMap(text []byte) (*corev1.ConfigMap, strictyaml.Problems) {
-	found, internal := new(corev1.ConfigMap), new(core.ConfigMap)
-	return found, object(text, found, internal, func() field.ErrorList { return validation.ValidateConfigMap(internal) })
+// DecodeConfigMap decodes a ConfigMap from JSON and reports everything that an API server would reject or silently
+// drop. It always returns the decodable part, so that Pods that use the ConfigMap do not get follow-up errors.
+func DecodeConfigMap(text []byte) (*corev1.ConfigMap, strictyaml.Problems) {
+	configMap, internal := new(corev1.ConfigMap), new(core.ConfigMap)
+	return configMap, decodeAndValidate(text, configMap, internal, func() field.ErrorList { return validation.ValidateConfigMap(internal) })
 }
 
-// Secret is ConfigMap for a Secret. All its values are in Data, wherever they were written.
-func Secret(text []byte) (*corev1.Secret, strictyaml.Problems) {
-	found, internal := new(corev1.Secret), new(core.Secret)
-	ps := object(text, found, internal, func() field.ErrorList { return validation.ValidateSecret(internal) })
-	found.Data, found.StringData = internal.Data, nil
-	return found, ps
+// DecodeSecret is like DecodeConfigMap, but for a Secret. Values from stringData are merged into Data.
+func DecodeSecret(text []byte) (*corev1.Secret, strictyaml.Problems) {
+	secret, internal := new(corev1.Secret), new(core.Secret)
+	problems := decodeAndValidate(text, secret, internal, func() field.ErrorList { return validation.ValidateSecret(internal) })
+	secret.Data = internal.Data
+	secret.StringData = nil
+	return secret, problems
 }
 
-// object reads JSON into found, and that into Kubernetes' internal type, which it validates.
-func object(text []byte, found metav1.Object, internal any, validate func() field.ErrorList) (ps strictyaml.Problems) {
-	strict, err := kjson.UnmarshalStrict(text, found)
+// decodeAndValidate decodes JSON into obj, converts obj to the internal Kubernetes type and validates the result.
+func decodeAndValidate(text []byte, obj metav1.Object, internal any, validate func() field.ErrorList) (problems strictyaml.Problems) {
+	strictErrs, err := kjson.UnmarshalStrict(text, obj)
 	if err != nil {
-		return explainDecodeError(text, found, err)
+		return explainDecodeError(text, obj, err)
 	}
-	for _, err := range strict {
+	for _, err := range strictErrs {
 		p := strictyaml.Problem{Message: err.Error()}
-		if at, is := errors.AsType[kjson.FieldError](err); is {
-			p.Field, p.Message = at.FieldPath(), "unknown field"
+		if fieldErr, ok := errors.AsType[kjson.FieldError](err); ok {
+			p.Field = fieldErr.FieldPath()
+			p.Message = "unknown field"
 		}
-		ps = append(ps, p)
+		problems = append(problems, p)
 	}
-	found.SetNamespace(cmp.Or(found.GetNamespace(), metav1.NamespaceDefault))
-	if err := legacyscheme.Scheme.Convert(found, internal, nil); err != nil {
-		return append(ps, strictyaml.Problem{Message: err.Error()})
+	obj.SetNamespace(cmp.Or(obj.GetNamespace(), metav1.NamespaceDefault))
+	if err := legacyscheme.Scheme.Convert(obj, internal, nil); err != nil {
+		return append(problems, strictyaml.Problem{Message: err.Error()})
 	}
-	for _, p := range invalid(validate()) {
+	for _, p := range toProblems(validate()) {
 		if p.Field == "[]" { // ValidateConfigMap reports the total size at an empty path.
 			p.Field = "data"
 		}
-		ps = append(ps, p)
+		problems = append(problems, p)
 	}
-	return ps
+	return problems
 }
 
-// explainDecodeError names each field that cannot be decoded, and decodes the others. The error of the decoder has Go types but no key.
+// explainDecodeError reports each field that cannot be decoded, and decodes the others. The decoder's own error
+// mentions Go types but not the key.
 func explainDecodeError(text []byte, into any, err error) strictyaml.Problems {
 	problems := strictyaml.DecodeRest(strictyaml.FromJSON(text), into)
 	if len(problems) == 0 {
@@ -72,7 +75,7 @@ func explainDecodeError(text []byte, into any, err error) strictyaml.Problems {
 		case strings.Contains(p.Message, "illegal base64"):
 			p.Message = "is not valid base64"
 		case isBase64Field && strings.HasPrefix(p.Message, "must be a list"): // The Go type is []byte.
-			p.Message = strings.Replace(p.Message, "a list", "a string in base64", 1)
+			p.Message = strings.Replace(p.Message, "a list", "a base64-encoded string", 1)
 		}
 	}
 	return problems

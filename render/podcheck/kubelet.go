@@ -16,32 +16,33 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// kubelets is the kubelet's own validation of a decoded and defaulted Pod
-// (pkg/kubelet/config/common.go, from applyDefaults on), with all its findings; withConfigMaps is CheckWithConfigMaps.
-func kubelets(pod *core.Pod, nodeName string, withConfigMaps bool) strictyaml.Problems {
+// validateAsKubelet runs the kubelet's validation on a decoded and defaulted Pod (pkg/kubelet/config/common.go,
+// starting at applyDefaults) and returns all problems. If withConfigMaps is true, it allows the same references as
+// CheckWithConfigMaps.
+func validateAsKubelet(pod *core.Pod, nodeName string, withConfigMaps bool) strictyaml.Problems {
 	if pod.Name == "" {
-		return nil // own has reported it; the kubelet stops here, too
+		// validateStrictRules reports the missing name. The kubelet also stops here.
+		return nil
 	}
-	// As every kubelet does (cmd/kubelet/app/server.go): without it, privileged containers are refused.
+	// Every kubelet allows privileged containers (cmd/kubelet/app/server.go). Validation would reject them otherwise.
 	capabilities.Initialize(capabilities.Capabilities{AllowPrivileged: true})
-	asStatic(pod, nodeName)
+	applyStaticPodDefaults(pod, nodeName)
 	opts := podutil.GetValidationOptionsFromPodSpecAndMeta(&pod.Spec, nil, &pod.ObjectMeta, nil)
-	return append(invalid(validation.ValidatePodCreate(pod, opts)), references(pod, withConfigMaps)...)
+	return append(toProblems(validation.ValidatePodCreate(pod, opts)), checkAPIReferences(pod, withConfigMaps)...)
 }
 
-// invalid is what a validation of Kubernetes has found.
-func invalid(found field.ErrorList) (ps strictyaml.Problems) {
-	for _, err := range found {
-		ps = append(ps, strictyaml.Problem{Field: err.Field, Message: err.ErrorBody()})
+// toProblems converts Kubernetes validation errors to Problems.
+func toProblems(errs field.ErrorList) (problems strictyaml.Problems) {
+	for _, err := range errs {
+		problems = append(problems, strictyaml.Problem{Field: err.Field, Message: err.ErrorBody()})
 	}
-	return ps
+	return problems
 }
 
-// asStatic does what the kubelet does to a Pod from a file before it validates it
-// (applyDefaults), and adds the annotations that perch will write into the file: they count
-// towards the limit on the size of annotations.
-func asStatic(pod *core.Pod, nodeName string) {
-	// Stands for the hash of the file: as long, and as valid.
+// applyStaticPodDefaults applies the defaults that the kubelet sets on a static Pod before validation (applyDefaults).
+// It also adds the annotations that perch writes, because they count toward the annotation size limit.
+func applyStaticPodDefaults(pod *core.Pod, nodeName string) {
+	// This placeholder has the same length and format as the file's hash.
 	uid := strings.Repeat("0", 32)
 	pod.UID = cmp.Or(pod.UID, types.UID(uid))
 	pod.Name = pod.Name + "-" + strings.ToLower(nodeName)

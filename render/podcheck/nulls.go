@@ -13,18 +13,19 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// nulls returns each key of a label, annotation, resource or the like whose value is null. Elsewhere a null means "not set",
-// and is left out of the manifest that perch writes; but of such a key the kubelet makes an empty text or zero.
-func nulls(text []byte) (ps strictyaml.Problems) {
+// checkNullMapValues returns a problem for each null value in a map, such as labels, annotations or resources.
+// Elsewhere null means unset and is omitted from the written manifest, but the kubelet reads a null map value as an
+// empty string or zero.
+func checkNullMapValues(text []byte) (problems strictyaml.Problems) {
 	var doc any
 	if err := json.Unmarshal(text, &doc); err != nil {
-		return nil // decode has reported it
+		return nil // decode reports invalid JSON.
 	}
-	return nullsOf(doc, reflect.TypeFor[corev1.Pod](), "")
+	return findNullMapValues(doc, reflect.TypeFor[corev1.Pod](), "")
 }
 
-// nullsOf looks for them in a value that is decoded into a type.
-func nullsOf(value any, t reflect.Type, field string) (ps strictyaml.Problems) {
+// findNullMapValues searches value, which decodes into type t, for null map values.
+func findNullMapValues(value any, t reflect.Type, field string) (problems strictyaml.Problems) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -33,22 +34,22 @@ func nullsOf(value any, t reflect.Type, field string) (ps strictyaml.Problems) {
 	switch t.Kind() {
 	case reflect.Slice:
 		for i, e := range list {
-			ps = append(ps, nullsOf(e, t.Elem(), fmt.Sprintf("%s[%d]", field, i))...)
+			problems = append(problems, findNullMapValues(e, t.Elem(), fmt.Sprintf("%s[%d]", field, i))...)
 		}
 	case reflect.Struct:
 		for _, f := range reflect.VisibleFields(t) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			if inner, there := mapping[name]; there && name != "" {
-				ps = append(ps, nullsOf(inner, f.Type, strings.TrimPrefix(field+"."+name, "."))...)
+			if inner, ok := mapping[name]; ok && name != "" {
+				problems = append(problems, findNullMapValues(inner, f.Type, strings.TrimPrefix(field+"."+name, "."))...)
 			}
 		}
 	case reflect.Map:
 		for _, key := range slices.Sorted(maps.Keys(mapping)) {
 			if mapping[key] == nil {
-				ps = append(ps, strictyaml.Problem{Field: field + "[" + key + "]",
-					Message: "must not be null: the kubelet reads that as empty or zero; leave the key out, or write what is meant"})
+				problems = append(problems, strictyaml.Problem{Field: field + "[" + key + "]",
+					Message: "must not be null: the kubelet treats null as empty or zero; remove the key or set a value"})
 			}
 		}
 	}
-	return ps
+	return problems
 }

@@ -112,12 +112,12 @@ spec:
 	}
 	for _, want := range []string{
 		"line 7: spec.hostnetwork: unknown field",
-		"line 3: metadata.namespace: must be given",
-		"line 5: metadata.uid: must not be given",
-		"line 8: spec.serviceAccountName: a static Pod cannot use a service account: the kubelet starts it before",
+		"line 3: metadata.namespace: is required",
+		"line 5: metadata.uid: must not be set",
+		"line 8: spec.serviceAccountName: a static Pod cannot use a service account: the kubelet starts static Pods before",
 		"line 11: spec.volumes[0].configMap: a static Pod cannot use a ConfigMap",
 		"line 13: spec.containers[0].name: Invalid value: \"C\"",
-		"line 15: spec.containers[0].image: duplicate key, first on line 14",
+		"line 15: spec.containers[0].image: duplicate key, first defined on line 14",
 		"line 18: spec.containers[0].env[0].valueFrom.secretKeyRef: a static Pod cannot use a Secret",
 	} {
 		if !strings.Contains(err.Error(), want) {

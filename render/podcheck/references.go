@@ -16,94 +16,103 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// references returns every field by which a Pod refers to an API object, but for those that CheckWithConfigMaps allows. The kubelet's own
-// function decides. It stops at the first reference and names no field, so it gets each part of the Pod alone.
-func references(pod *core.Pod, withConfigMaps bool) strictyaml.Problems {
+// checkAPIReferences returns a problem for each field that refers to an API object, except for the references that
+// withConfigMaps allows. It relies on the kubelet's own check, which stops at the first reference and does not identify
+// the field, so each part of the Pod is checked separately.
+func checkAPIReferences(pod *core.Pod, withConfigMaps bool) strictyaml.Problems {
 	found, resource, err := podutil.HasAPIObjectReference(pod)
 	if !found && err == nil {
 		return nil
 	}
-	s := search{withConfigMaps: withConfigMaps}
-	spec, _ := generic(pod).(map[string]any)
-	delete(spec, "serviceAccount") // the old name of serviceAccountName
-	s.part("spec", spec, func(spec any) any { return spec })
-	if len(s.found)+s.passed > 0 {
-		return s.found
+	s := referenceSearch{withConfigMaps: withConfigMaps}
+	spec, _ := unstructuredSpec(pod).(map[string]any)
+	// serviceAccount is the deprecated alias of serviceAccountName.
+	delete(spec, "serviceAccount")
+	s.visit("spec", spec, func(spec any) any { return spec })
+	if len(s.problems)+s.allowedCount > 0 {
+		return s.problems
 	}
 	if err == nil {
 		err = fmt.Errorf("the Pod refers to %s", cmp.Or(resource, "an API object"))
 	}
-	return strictyaml.Problems{{Field: "spec", Message: err.Error() + ": the kubelet refuses it in a static Pod"}}
+	return strictyaml.Problems{{Field: "spec", Message: err.Error() + ": the kubelet does not allow this in a static Pod"}}
 }
 
-type search struct {
-	found          strictyaml.Problems
-	withConfigMaps bool // they may be referred to, and Secrets by volumes
-	passed         int  // references to those
+// referenceSearch holds the state of one checkAPIReferences call.
+type referenceSearch struct {
+	problems strictyaml.Problems
+	// withConfigMaps allows ConfigMap references and Secret volumes.
+	withConfigMaps bool
+	// allowedCount counts the references that withConfigMaps has allowed.
+	allowedCount int
 }
 
-// part finds the references in a part of a spec. Within returns a spec with nothing but this part.
-func (s *search) part(field string, part any, within func(any) any) {
-	resource := referred(within(part))
+// visit finds the references in one part of a Pod spec. toSpec wraps a value in a spec that contains only this part.
+func (s *referenceSearch) visit(field string, part any, toSpec func(any) any) {
+	resource := referencedResource(toSpec(part))
 	if resource == "" {
 		return
 	}
-	before := len(s.found) + s.passed
+	before := len(s.problems) + s.allowedCount
 	switch part := part.(type) {
 	case map[string]any:
-		if whole := referred(within(map[string]any{})); whole != "" { // whatever is in it
-			resource = whole
+		// The mapping may be a reference regardless of its content.
+		if emptyResource := referencedResource(toSpec(map[string]any{})); emptyResource != "" {
+			resource = emptyResource
 			break
 		}
 		for _, key := range slices.Sorted(maps.Keys(part)) {
-			s.part(field+"."+key, part[key], func(v any) any { return within(map[string]any{key: v}) })
+			s.visit(field+"."+key, part[key], func(v any) any { return toSpec(map[string]any{key: v}) })
 		}
 	case []any:
 		for i, item := range part {
-			s.part(fmt.Sprintf("%s[%d]", field, i), item, func(v any) any { return within([]any{v}) })
+			s.visit(fmt.Sprintf("%s[%d]", field, i), item, func(v any) any { return toSpec([]any{v}) })
 		}
 	}
-	if len(s.found)+s.passed > before {
+	if len(s.problems)+s.allowedCount > before {
 		return
 	}
-	if kind, _, _ := strings.Cut(resource, " (via "); s.withConfigMaps && (kind == "configmaps" || isSecretVolume(field)) {
-		s.passed++
+	kind, _, _ := strings.Cut(resource, " (via ")
+	isResolvable := kind == "configmaps" || isSecretVolume(field)
+	if s.withConfigMaps && isResolvable {
+		s.allowedCount++
 	} else {
-		s.found = append(s.found, strictyaml.Problem{Field: strings.TrimSuffix(field, ".name"),
-			Message: "a static Pod cannot use " + cmp.Or(kinds[resource], kinds[kind], resource) + ": the kubelet starts it before there is any API to read that from" + insteadOfSecret(field)})
+		s.problems = append(s.problems, strictyaml.Problem{Field: strings.TrimSuffix(field, ".name"),
+			Message: "a static Pod cannot use " + cmp.Or(resourceDescriptions[resource], resourceDescriptions[kind], resource) + ": the kubelet starts static Pods before the API server is available" + secretEnvHint(field)})
 	}
 }
 
-// isSecretVolume reports whether a field is the Secret of a volume, or of a projected one.
+// isSecretVolume reports whether field is the Secret source of a volume or of a projected volume.
 func isSecretVolume(field string) bool {
 	return strings.HasPrefix(field, "spec.volumes[") && strings.HasSuffix(field, "].secret")
 }
 
-// insteadOfSecret says how to get a Secret's value into the environment.
-func insteadOfSecret(field string) string {
+// secretEnvHint returns advice if field puts a Secret into the environment, and an empty string otherwise.
+func secretEnvHint(field string) string {
 	field = strings.TrimSuffix(field, ".name")
-	if !strings.HasSuffix(field, ".secretKeyRef") && !strings.HasSuffix(field, ".secretRef") || strings.HasPrefix(field, "spec.volumes[") {
+	isSecretRef := strings.HasSuffix(field, ".secretKeyRef") || strings.HasSuffix(field, ".secretRef")
+	if !isSecretRef || strings.HasPrefix(field, "spec.volumes[") {
 		return ""
 	}
-	return "; in the environment everybody could read it who can read the Pod: mount the Secret as a volume, and have the program read the file"
+	return "; an environment variable would expose it to anyone who can read the Pod: mount the Secret as a volume and read it from the file"
 }
 
-// kinds are people's words for the resources.
-var kinds = map[string]string{
+// resourceDescriptions maps resource names to the wording used in error messages.
+var resourceDescriptions = map[string]string{
 	"clustertrustbundles": "a ClusterTrustBundle", "configmaps": "a ConfigMap", "csidrivers": "a CSI volume",
 	"endpoints": "a GlusterFS volume, which needs Endpoints", "persistentvolumeclaims": "a PersistentVolumeClaim",
-	"persistentvolumeclaims (via ephemeral volumes)": "a generic ephemeral volume, which makes a PersistentVolumeClaim",
+	"persistentvolumeclaims (via ephemeral volumes)": "a generic ephemeral volume, which creates a PersistentVolumeClaim",
 	"podcertificates": "a PodCertificateRequest", "resourceclaims": "a ResourceClaim",
-	"secrets": "a Secret", "secrets (via azureFile volumes)": "an Azure file, which needs a Secret",
-	"serviceaccounts": "a service account", "serviceaccounts (via projected volumes)": "a service account's token",
+	"secrets": "a Secret", "secrets (via azureFile volumes)": "an Azure File volume, which needs a Secret",
+	"serviceaccounts": "a service account", "serviceaccounts (via projected volumes)": "a service account token",
 }
 
-// referred names the resource that a spec refers to, empty if there is none.
-func referred(spec any) string {
-	var written corev1.PodSpec
+// referencedResource returns the API resource that spec refers to, or an empty string if there is none.
+func referencedResource(spec any) string {
+	var versioned corev1.PodSpec
 	var pod core.Pod
 	text, err := json.Marshal(spec)
-	if err != nil || json.Unmarshal(text, &written) != nil || k8s_api_v1.Convert_v1_PodSpec_To_core_PodSpec(&written, &pod.Spec, nil) != nil {
+	if err != nil || json.Unmarshal(text, &versioned) != nil || k8s_api_v1.Convert_v1_PodSpec_To_core_PodSpec(&versioned, &pod.Spec, nil) != nil {
 		return ""
 	}
 	_, resource, _ := podutil.HasAPIObjectReference(&pod)

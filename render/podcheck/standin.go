@@ -11,93 +11,98 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// The annotations of a stand-in: a static Pod that runs only while the normal Pod that it stands in for cannot. See sync/standin.
+// These annotations define a stand-in, which is a static Pod that runs only while the normal Pod that it replaces
+// cannot. See package sync/standin.
 const (
-	StandsInFor   = "perch/stands-in-for"   // a label selector for the normal Pods, which are of the same namespace
-	StandsInUntil = "perch/stands-in-until" // "ready"
+	// StandsInForAnnotation holds a label selector for the normal Pods, which must be in the same namespace.
+	StandsInFor = "perch/stands-in-for"
+	// StandsInUntilAnnotation, set to "ready", keeps the stand-in running until the normal Pod is ready.
+	StandsInUntil = "perch/stands-in-until"
 )
 
-// What a stand-in has. The number is what the kubelet gives Pods of that class; for a static Pod it does not look it up.
+// A stand-in must set both StandInPriorityClass and StandInPriority. The priority is the value of that class, which the
+// kubelet does not resolve for static Pods.
 const (
 	StandInPriorityClass = "system-node-critical"
 	StandInPriority      = 2000001000
 )
 
-// standIn returns why a stand-in could not start when it is needed, or not make way afterwards. The Pod is defaulted; written is the same as it is in
-// the manifest.
-func standIn(pod *core.Pod, written *corev1.Pod) (ps strictyaml.Problems) {
-	add := ps.Add
-	standsInFor, is := pod.Annotations[StandsInFor]
+// validateStandIn reports settings that would prevent a stand-in from starting when it is needed or from yielding to
+// the normal Pod afterward. pod has defaults applied; original is the same Pod as written in the manifest.
+func validateStandIn(pod *core.Pod, original *corev1.Pod) (problems strictyaml.Problems) {
+	add := problems.Add
+	standsInFor, isStandIn := pod.Annotations[StandsInFor]
 	until, hasUntil := pod.Annotations[StandsInUntil]
 	if hasUntil && until != "ready" {
-		add(annotation(StandsInUntil), "%q must be ready; without the annotation a stand-in makes way as soon as the normal Pod has a container", until)
+		add(annotationField(StandsInUntil), "must be \"ready\", got %q; without the annotation, a stand-in stops as soon as the normal Pod has a container", until)
 	}
-	if !is {
+	if !isStandIn {
 		if hasUntil {
-			add(annotation(StandsInUntil), "is only for a stand-in: %s is missing", StandsInFor)
+			add(annotationField(StandsInUntil), "is valid only on a stand-in: %s is missing", StandsInFor)
 		}
-		return ps
+		return problems
 	}
 	if selector, err := labels.Parse(standsInFor); err != nil {
-		add(annotation(StandsInFor), "must be a label selector: %v", err)
+		add(annotationField(StandsInFor), "must be a label selector: %v", err)
 	} else if selector.Empty() {
-		add(annotation(StandsInFor), "must select the normal Pods by a label: an empty selector selects all Pods")
+		add(annotationField(StandsInFor), "must select the normal Pods by a label: an empty selector selects all Pods")
 	}
-	standInComponents(written, add)
+	validateStandInComponents(original, add)
 	if len(pod.Spec.NodeSelector) > 0 {
-		add("spec.nodeSelector", "must not be given in a stand-in: when the node boots without an API server, the kubelet does not know its labels, and refuses the Pod for good; "+
-			"perch.yaml selects the nodes")
+		add("spec.nodeSelector", "must not be set on a stand-in: when the node boots without an API server, its labels are unavailable and the kubelet permanently rejects the Pod; "+
+			"select the nodes in the fleet file instead")
 	}
-	if priority := pod.Spec.Priority; pod.Spec.PriorityClassName != StandInPriorityClass || priority == nil || *priority != StandInPriority {
-		add("spec.priorityClassName", "a stand-in needs priorityClassName: %s and priority: %d: it has no requests that would keep its place on a full node", StandInPriorityClass, StandInPriority)
+	hasPriority := pod.Spec.Priority != nil && *pod.Spec.Priority == StandInPriority
+	if pod.Spec.PriorityClassName != StandInPriorityClass || !hasPriority {
+		add("spec.priorityClassName", "a stand-in requires priorityClassName: %s and priority: %d, because it has no resource requests to protect it on a full node", StandInPriorityClass, StandInPriority)
 	}
 	if r := pod.Spec.Resources; r != nil && len(r.Requests)+len(r.Limits) > 0 {
-		add("spec.resources", mustNotPushOut)
+		add("spec.resources", standInResourcesMessage)
 	}
 	for i, volume := range pod.Spec.Volumes {
 		if volume.Image != nil && volume.Image.PullPolicy == core.PullAlways {
-			add(fmt.Sprintf("spec.volumes[%d].image.pullPolicy", i), mustNotPull)
+			add(fmt.Sprintf("spec.volumes[%d].image.pullPolicy", i), standInPullPolicyMessage)
 		}
 	}
-	standInContainers("spec.initContainers", pod.Spec.InitContainers, add)
-	standInContainers("spec.containers", pod.Spec.Containers, add)
-	return ps
+	validateStandInContainers("spec.initContainers", pod.Spec.InitContainers, add)
+	validateStandInContainers("spec.containers", pod.Spec.Containers, add)
+	return problems
 }
 
-func annotation(key string) string { return "metadata.annotations[" + key + "]" }
+func annotationField(key string) string { return "metadata.annotations[" + key + "]" }
 
 const (
-	mustNotPushOut = "must not be given in a stand-in: on a full node the kubelet would end other Pods for it"
-	mustNotPull    = "must not be Always in a stand-in, which it also is by default for an image without a tag or with the tag latest: " +
-		"the registry may be away with the API server; name a version, or set IfNotPresent"
+	standInResourcesMessage  = "must not be set on a stand-in: on a full node, the kubelet would evict other Pods to admit it"
+	standInPullPolicyMessage = "must not be Always on a stand-in (the default for images that are untagged or tagged latest): " +
+		"the registry may be unavailable while the API server is down; pin a version or set IfNotPresent"
 )
 
-// standInComponents refuses what cannot run twice.
-func standInComponents(pod *corev1.Pod, add func(field, format string, args ...any)) {
+// validateStandInComponents rejects control plane components that cannot run alongside the normal Pod.
+func validateStandInComponents(pod *corev1.Pod, add func(field, format string, args ...any)) {
 	if controlplane.Runs(pod, controlplane.Etcd) {
-		add(annotation(StandsInFor), "an etcd cannot have a stand-in: it would be another member, or a second one with the same data; etcd stays a static Pod")
+		add(annotationField(StandsInFor), "etcd cannot have a stand-in: it would be an additional member or a second instance with the same data; keep etcd as a static Pod")
 	}
 	server, runs := controlplane.Find(pod, controlplane.APIServer)
 	if runs && server.Hidden == "" && server.Get("permit-port-sharing") != "true" {
-		add("spec.containers", "an API server that is a stand-in needs --permit-port-sharing=true, and so does the normal one: "+
-			"it makes way once that is ready, which it cannot get while the port is taken")
+		add("spec.containers", "a stand-in API server requires --permit-port-sharing=true, as does the normal one: "+
+			"the stand-in stops only after the normal Pod is ready, which cannot happen unless they share the port")
 	}
 }
 
-func standInContainers(field string, containers []core.Container, add func(field, format string, args ...any)) {
+func validateStandInContainers(field string, containers []core.Container, add func(field, format string, args ...any)) {
 	for i, c := range containers {
-		at := fmt.Sprintf("%s[%d]", field, i)
+		containerField := fmt.Sprintf("%s[%d]", field, i)
 		for j, port := range c.Ports {
 			if port.HostPort > 0 {
-				add(fmt.Sprintf("%s.ports[%d]", at, j), "must not take port %d of the node in a stand-in: the kubelet would refuse the normal Pod for good when it comes back; "+
-					"leave it out: with hostNetwork a program can listen at a port that is not declared", port.HostPort)
+				add(fmt.Sprintf("%s.ports[%d]", containerField, j), "must not use host port %d on a stand-in: the kubelet would permanently reject the normal Pod when it returns; "+
+					"remove the entry: with hostNetwork, a container can listen on an undeclared port", port.HostPort)
 			}
 		}
 		if len(c.Resources.Requests)+len(c.Resources.Limits) > 0 {
-			add(at+".resources", mustNotPushOut)
+			add(containerField+".resources", standInResourcesMessage)
 		}
 		if c.ImagePullPolicy == core.PullAlways {
-			add(at+".imagePullPolicy", mustNotPull)
+			add(containerField+".imagePullPolicy", standInPullPolicyMessage)
 		}
 	}
 }

@@ -20,17 +20,19 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Kubelet is a kubelet whose rules may differ from those of the newest one, which Check uses.
+// Kubelet describes a kubelet whose rules may differ from those of the latest version, which Check uses.
 type Kubelet struct {
-	Version  string          // like "v1.34.3"
-	Features map[string]bool // its feature gates, as its configuration and its flags set them
+	// Version is the kubelet version, such as "v1.34.3".
+	Version string
+	// Features holds the feature gates set by the kubelet's configuration and flags.
+	Features map[string]bool
 }
 
-// Refuses returns for what this kubelet would refuse a manifest that Check accepts, and which fields it would run the Pod without.
-// A kubelet drops a file that it refuses, and ends the Pod that runs. Nothing is said for a version that is none.
+// Validate reports why this kubelet would reject a manifest that Check accepts, and which fields it would ignore. A
+// kubelet that rejects a file also terminates the running Pod. Validate returns nil if Version cannot be parsed.
 //
-// The rules are those of the newest kubelet with the features of this one's version: Kubernetes keeps what is new behind a feature
-// gate, and remembers of each in which version it was on (pkg/features/kube_features.go).
+// It applies the rules of the latest kubelet with the feature gates of this version. Kubernetes puts new fields behind
+// feature gates and records the versions in which each gate is enabled (pkg/features/kube_features.go).
 func (k Kubelet) Refuses(data []byte) (problems strictyaml.Problems) {
 	v, err := version.ParseMajorMinor(k.Version)
 	if err != nil {
@@ -40,15 +42,15 @@ func (k Kubelet) Refuses(data []byte) (problems strictyaml.Problems) {
 	if err != nil {
 		return strictyaml.Problems{{Message: err.Error()}}
 	}
-	k.emulate(v, func() {
+	k.withFeatureGates(v, func() {
 		pod, err := decode(text)
 		if err != nil {
-			return // Check has reported it
+			return // Check reports decoding errors.
 		}
-		problems = kubelets(pod, "node", false)
-		for _, field := range ignored(text) {
+		problems = validateAsKubelet(pod, "node", false)
+		for _, field := range findIgnoredFields(text) {
 			if !slices.ContainsFunc(problems, func(p strictyaml.Problem) bool { return p.Field == field }) {
-				problems = append(problems, strictyaml.Problem{Field: field, Message: "is not known to this kubelet, or its feature is off: the Pod would run without it"})
+				problems = append(problems, strictyaml.Problem{Field: field, Message: "is not supported by this kubelet, or its feature gate is disabled: the field would be ignored"})
 			}
 		}
 	})
@@ -56,63 +58,68 @@ func (k Kubelet) Refuses(data []byte) (problems strictyaml.Problems) {
 	return problems
 }
 
-// gates is held by whoever reads or changes Kubernetes' feature gates, which a process has only once.
-var gates sync.RWMutex
+// featureGatesMu guards the Kubernetes feature gates, which are global to the process.
+var featureGatesMu sync.RWMutex
 
-// emulate calls do while the feature gates are those of this kubelet.
-func (k Kubelet) emulate(v *version.Version, do func()) {
-	gates.Lock()
-	defer gates.Unlock()
+// withFeatureGates calls fn with the global feature gates set to those of this kubelet.
+func (k Kubelet) withFeatureGates(v *version.Version, fn func()) {
+	featureGatesMu.Lock()
+	defer featureGatesMu.Unlock()
 	gate := utilfeature.DefaultMutableFeatureGate
-	before := gate.EmulationVersion()
-	versioned := gate.(featuregate.MutableVersionedFeatureGateWithLogger) // the others warn on stderr
-	// With a patch, so that it is never the version from before: only another one sets all gates anew.
+	previousVersion := gate.EmulationVersion()
+	// The methods without a logger write warnings to stderr.
+	versioned := gate.(featuregate.MutableVersionedFeatureGateWithLogger)
+	// Add a patch version so that the version always differs from the current one. The gates are recomputed only when
+	// it changes.
 	if err := versioned.SetEmulationVersionWithLogger(klog.Logger{}, v.WithPatch(1)); err != nil {
 		return
 	}
-	set := k.settable(gate)
-	if len(set) > 0 {
-		gate.(featuregate.MutableFeatureGateWithLogger).SetFromMapWithLogger(klog.Logger{}, set) //nolint:errcheck // see settable
+	features := k.settableFeatures(gate)
+	if len(features) > 0 {
+		gate.(featuregate.MutableFeatureGateWithLogger).SetFromMapWithLogger(klog.Logger{}, features) //nolint:errcheck // settableFeatures has validated them.
 	}
 	defer func() {
-		for name := range set {
-			gate.ResetFeatureValueToDefault(featuregate.Feature(name)) //nolint:errcheck // it was set
+		for name := range features {
+			gate.ResetFeatureValueToDefault(featuregate.Feature(name)) //nolint:errcheck // The feature was set above.
 		}
-		versioned.SetEmulationVersionWithLogger(klog.Logger{}, before) //nolint:errcheck // which it had
+		versioned.SetEmulationVersionWithLogger(klog.Logger{}, previousVersion) //nolint:errcheck // The previous version is valid.
 	}()
-	do()
+	fn()
 }
 
-// settable are the features of the kubelet's configuration that can be set at its version. Those that were removed since are on.
-func (k Kubelet) settable(gate featuregate.MutableVersionedFeatureGate) map[string]bool {
-	all, set := gate.GetAll(), maps.Clone(k.Features)
-	maps.DeleteFunc(set, func(name string, _ bool) bool {
-		spec, known := all[featuregate.Feature(name)]
+// settableFeatures returns the configured feature gates that can be set at the kubelet's version. Gates that have since
+// been removed are treated as enabled.
+func (k Kubelet) settableFeatures(gate featuregate.MutableVersionedFeatureGate) map[string]bool {
+	specs := gate.GetAll()
+	features := maps.Clone(k.Features)
+	maps.DeleteFunc(features, func(name string, _ bool) bool {
+		spec, known := specs[featuregate.Feature(name)]
 		return !known || spec.LockToDefault
 	})
-	if err := gate.DeepCopy().(featuregate.MutableFeatureGateWithLogger).SetFromMapWithLogger(klog.Logger{}, set); err != nil {
-		return nil // no kubelet starts with them
+	if err := gate.DeepCopy().(featuregate.MutableFeatureGateWithLogger).SetFromMapWithLogger(klog.Logger{}, features); err != nil {
+		return nil // A kubelet would not start with these settings.
 	}
-	return set
+	return features
 }
 
-// ignored returns the fields that a manifest sets and that have no effect with the feature gates as they are: an API server takes
-// them off a Pod, but nobody does so for one from a file.
-func ignored(text []byte) []string {
-	var written corev1.Pod // without defaults, which nobody has written
+// findIgnoredFields returns the fields of a manifest that have no effect under the current feature gates. The API
+// server drops such fields from a Pod, but nothing does so for a static Pod.
+func findIgnoredFields(text []byte) []string {
+	// Decode without defaults, so that only fields in the manifest are reported.
+	var versioned corev1.Pod
 	var pod core.Pod
-	if json.Unmarshal(text, &written) != nil || k8s_api_v1.Convert_v1_Pod_To_core_Pod(&written, &pod, nil) != nil {
+	if json.Unmarshal(text, &versioned) != nil || k8s_api_v1.Convert_v1_Pod_To_core_Pod(&versioned, &pod, nil) != nil {
 		return nil
 	}
-	before := generic(&pod)
+	before := unstructuredSpec(&pod)
 	template := core.PodTemplateSpec{Spec: pod.Spec}
 	podutil.DropDisabledTemplateFields(&template, nil)
 	pod.Spec = template.Spec
-	return lost(before, generic(&pod), "spec")
+	return findDroppedFields(before, unstructuredSpec(&pod), "spec")
 }
 
-// generic is a Pod's spec as JSON has it.
-func generic(pod *core.Pod) (spec any) {
+// unstructuredSpec returns a Pod's spec as unstructured JSON data.
+func unstructuredSpec(pod *core.Pod) (spec any) {
 	var out corev1.Pod
 	if err := k8s_api_v1.Convert_core_Pod_To_v1_Pod(pod, &out, nil); err != nil {
 		return nil
@@ -124,14 +131,14 @@ func generic(pod *core.Pod) (spec any) {
 	return spec
 }
 
-// lost returns the fields of before that after does not have.
-func lost(before, after any, field string) (fields []string) {
+// findDroppedFields returns the fields of before that are missing or different in after.
+func findDroppedFields(before, after any, field string) (fields []string) {
 	switch before := before.(type) {
 	case map[string]any:
 		after, _ := after.(map[string]any)
 		for _, key := range slices.Sorted(maps.Keys(before)) {
-			if left, there := after[key]; there {
-				fields = append(fields, lost(before[key], left, field+"."+key)...)
+			if remaining, ok := after[key]; ok {
+				fields = append(fields, findDroppedFields(before[key], remaining, field+"."+key)...)
 			} else {
 				fields = append(fields, field+"."+key)
 			}
@@ -142,7 +149,7 @@ func lost(before, after any, field string) (fields []string) {
 			return []string{field}
 		}
 		for i := range before {
-			fields = append(fields, lost(before[i], after[i], fmt.Sprintf("%s[%d]", field, i))...)
+			fields = append(fields, findDroppedFields(before[i], after[i], fmt.Sprintf("%s[%d]", field, i))...)
 		}
 	default:
 		if !reflect.DeepEqual(before, after) {

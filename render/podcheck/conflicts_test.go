@@ -14,7 +14,7 @@ func TestSetRefusesPodsThatOneNodeCannotRunTogether(t *testing.T) {
 		a, b string
 		want string // what is said; empty is nothing
 	}{
-		"the same host port":                      {port("containerPort: 1, hostPort: 80"), port("containerPort: 2, hostPort: 80"), "Pods n/a and n/b both want host port 80/TCP"},
+		"the same host port":                      {port("containerPort: 1, hostPort: 80"), port("containerPort: 2, hostPort: 80"), "Pods n/a and n/b both use host port 80/TCP"},
 		"TCP is the default protocol":             {port("containerPort: 1, hostPort: 80"), port("containerPort: 2, hostPort: 80, protocol: TCP"), "80/TCP"},
 		"two protocols":                           {port("containerPort: 1, hostPort: 53, protocol: TCP"), port("containerPort: 2, hostPort: 53, protocol: UDP"), ""},
 		"two addresses":                           {port("containerPort: 1, hostPort: 80, hostIP: 10.0.0.1"), port("containerPort: 2, hostPort: 80, hostIP: 10.0.0.2"), ""},
@@ -44,7 +44,7 @@ func TestSetRefusesPodsThatOneNodeCannotRunTogether(t *testing.T) {
 }
 
 func TestSetRefusesAPodThatIsThereTwice(t *testing.T) {
-	if cs := Set(podOf(t, "a", "{}"), podOf(t, "b", "{}"), podOf(t, "a", "{}")); len(cs) != 1 || cs[0] != (Clash{0, 2, "Pod n/a is there twice"}) {
+	if cs := Set(podOf(t, "a", "{}"), podOf(t, "b", "{}"), podOf(t, "a", "{}")); len(cs) != 1 || cs[0] != (Conflict{0, 2, "Pod n/a is defined twice"}) {
 		t.Errorf("got %v", cs)
 	}
 	other := podOf(t, "a", "{}")
