@@ -1,7 +1,8 @@
-// Package configmap gives a static Pod what ConfigMaps give any other: folders of its node in place of volumes, and values in place of
-// references. Pure.
+// Package configmap makes ConfigMaps and Secrets available to static Pods. It replaces volumes with directories on the
+// node, and environment references with literal values. It performs no I/O.
 //
-// What a container finds there is what the kubelet would have put there. The places in its sources are named where that is not obvious.
+// Containers see the same content that the kubelet would have provided. Comments cite the kubelet source where the
+// behavior is not obvious.
 package configmap
 
 import (
@@ -15,137 +16,152 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Objects are the ConfigMaps and Secrets that may be used; kind is one of these two words. Secrets are for volumes only: whoever can read Pods
-// in the cluster reads their environment.
-type Objects interface {
-	// Get returns one, nil if there is none of that name.
+// ObjectSource provides the ConfigMaps and Secrets that a Pod may use. The kind argument is "ConfigMap" or "Secret".
+// Secrets may be used only in volumes, because anyone who can read a Pod can read its environment.
+type ObjectSource interface {
+	// Get returns the named object, or nil if it does not exist.
 	Get(kind, namespace, name string) *Object
-	// Others lists the objects of a kind, for the error about a missing one.
+	// DescribeAlternatives lists the existing objects of a kind, for use in the error about a missing one.
 	Others(kind, namespace, name string) string
-	// SkipOptional is called for a field of the Pod that refers to an optional object which is missing.
+	// SkipOptional is called when a Pod field refers to an optional object that does not exist.
 	SkipOptional(field, kind, namespace, name string)
 }
 
-// Object is a ConfigMap, or a Secret as one that has nothing but BinaryData.
+// Object is a ConfigMap or a Secret. A Secret is represented as a ConfigMap that has only BinaryData.
 type Object struct {
 	*corev1.ConfigMap
-	Encrypted map[string]Encrypted // of a Secret: by key, the values that sops has encrypted
-	Unusable  map[string]string    // by key, the reason why no Pod may use a value
+	// Encrypted holds the sops-encrypted values of a Secret by key.
+	Encrypted map[string]Encrypted
+	// Unusable maps each key that Pods must not use to the reason.
+	Unusable map[string]string
 }
 
-// Apply puts ConfigMaps and Secrets into their places in a Pod, of which doc is the generic document, and returns the folders that it mounts then.
-// The error is of type strictyaml.Problems; doc is of no use after one. The Pod may be one that the kubelet refuses.
-func Apply(doc map[string]any, pod *corev1.Pod, from Objects) ([]Folder, error) {
-	a := &applying{pod: pod, from: from, mounts: map[string][]mount{}}
+// Apply resolves a Pod's ConfigMap and Secret references by modifying doc, the unstructured form of pod, and returns
+// the directories that the Pod then mounts. The Pod does not have to be valid. The error is of type
+// strictyaml.Problems; doc must not be used after an error.
+func Apply(doc map[string]any, pod *corev1.Pod, objects ObjectSource) ([]Directory, error) {
+	a := &applier{pod: pod, objects: objects, mounts: map[string][]mount{}}
 	a.spec, _ = doc["spec"].(map[string]any)
-	containers := a.containers()
+	containers := a.listContainers()
 	for _, c := range containers {
-		a.findMounts(c)
+		a.collectMounts(c)
 	}
 	for i, volume := range pod.Spec.Volumes {
-		a.volume(fmt.Sprintf("spec.volumes[%d]", i), volume, element(a.spec, "volumes", i))
+		a.replaceVolume(fmt.Sprintf("spec.volumes[%d]", i), volume, listElement(a.spec, "volumes", i))
 	}
 	for _, c := range containers {
-		a.environment(c)
+		a.resolveEnv(c)
 	}
-	if len(a.folders) > 0 {
-		a.annotate(doc)
+	if len(a.directories) > 0 {
+		a.annotatePod(doc)
 	}
-	return a.folders, a.problems.Err()
+	return a.directories, a.problems.Err()
 }
 
-type applying struct {
-	pod      *corev1.Pod
-	spec     map[string]any
-	from     Objects
-	mounts   map[string][]mount // by volume
-	folders  []Folder
-	problems strictyaml.Problems
-	bytes    int // that it has taken from ConfigMaps
+// applier holds the state of one Apply call.
+type applier struct {
+	pod     *corev1.Pod
+	spec    map[string]any
+	objects ObjectSource
+	// mounts is keyed by volume name.
+	mounts      map[string][]mount
+	directories []Directory
+	problems    strictyaml.Problems
+	// usedBytes counts the bytes that the Pod has taken from ConfigMaps and Secrets.
+	usedBytes int
 }
 
-func (a *applying) problem(field, format string, args ...any) {
+func (a *applier) addProblem(field, format string, args ...any) {
 	a.problems = append(a.problems, strictyaml.Problem{Field: field, Message: fmt.Sprintf(format, args...)})
 }
 
-// container is one container as Kubernetes' type, and as it is written.
+// container is a container in both typed and unstructured form.
 type container struct {
 	corev1.Container
-	field   string
-	written map[string]any
+	field string
+	doc   map[string]any
 }
 
-func (a *applying) containers() (all []container) {
+func (a *applier) listContainers() (all []container) {
 	for i, c := range a.pod.Spec.InitContainers {
-		all = append(all, container{c, fmt.Sprintf("spec.initContainers[%d]", i), element(a.spec, "initContainers", i)})
+		all = append(all, container{c, fmt.Sprintf("spec.initContainers[%d]", i), listElement(a.spec, "initContainers", i)})
 	}
 	for i, c := range a.pod.Spec.Containers {
-		all = append(all, container{c, fmt.Sprintf("spec.containers[%d]", i), element(a.spec, "containers", i)})
+		all = append(all, container{c, fmt.Sprintf("spec.containers[%d]", i), listElement(a.spec, "containers", i)})
 	}
 	return all
 }
 
-// element is a mapping in a list, nil where null is written. The typed Pod was read from the same document, so the list is there.
-func element(of map[string]any, list string, i int) map[string]any {
-	found, _ := of[list].([]any)[i].(map[string]any)
+// listElement returns the mapping at index i of a list, or nil if the element is null. The list must exist, which holds
+// because the typed Pod was decoded from the same document.
+func listElement(parent map[string]any, list string, i int) map[string]any {
+	found, _ := parent[list].([]any)[i].(map[string]any)
 	return found
 }
 
-// get returns a ConfigMap or Secret of the Pod's namespace. One that is optional may be missing.
-func (a *applying) get(field, kind, name string, optional *bool) *Object {
-	found := a.from.Get(kind, a.pod.Namespace, name)
-	if found == nil && !is(optional) {
-		a.problem(field, "the overlay renders no %s %s/%s%s", kind, a.pod.Namespace, name, a.from.Others(kind, a.pod.Namespace, name))
+// getObject returns a ConfigMap or Secret from the Pod's namespace. If the object does not exist, it returns nil and,
+// unless the reference is optional, records a problem.
+func (a *applier) getObject(field, kind, name string, optional *bool) *Object {
+	found := a.objects.Get(kind, a.pod.Namespace, name)
+	if found == nil && !isTrue(optional) {
+		a.addProblem(field, "%s %s/%s not found in the overlay%s", kind, a.pod.Namespace, name, a.objects.Others(kind, a.pod.Namespace, name))
 	} else if found == nil {
-		a.from.SkipOptional(field, kind, a.pod.Namespace, name)
+		a.objects.SkipOptional(field, kind, a.pod.Namespace, name)
 	}
 	return found
 }
 
-// What a Pod may take from ConfigMaps, in bytes: as much as a whole overlay may render. And how many problems are looked for: an error names fewer.
-const mostBytes, enoughProblems = 8 << 20, 100
+const (
+	// maxPodBytes limits the ConfigMap data that one Pod may use. It equals the limit for a whole overlay.
+	maxPodBytes = 8 << 20
+	// maxProblems limits the number of problems that are collected. An error message lists fewer than this.
+	maxProblems = 100
+)
 
-// ended reports whether there is no use in going on. A few kilobytes can name one ConfigMap, or a missing one, any number of times.
-func (a *applying) ended() bool { return a.bytes > mostBytes || len(a.problems) > enoughProblems }
+// isOverLimit reports whether processing should stop. A small manifest can refer to the same ConfigMap, or to a missing
+// one, any number of times.
+func (a *applier) isOverLimit() bool {
+	return a.usedBytes > maxPodBytes || len(a.problems) > maxProblems
+}
 
-// isUsable reports whether the Pod may use a key, and records a problem if it may not.
-func (a *applying) isUsable(field string, from *Object, key string) bool {
-	reason, isUnusable := from.Unusable[key]
+// checkUsable reports whether the Pod may use a key, and records a problem if it may not.
+func (a *applier) checkUsable(field string, object *Object, key string) bool {
+	reason, isUnusable := object.Unusable[key]
 	if isUnusable {
-		a.problem(field, "%s", reason)
+		a.addProblem(field, "%s", reason)
 	}
 	return !isUnusable
 }
 
-// fits counts what is taken of a ConfigMap, before it is copied.
-func (a *applying) fits(field string, from *Object, key string) bool {
-	const more = 64 // what an empty one costs
-	before := a.bytes
-	a.bytes += len(key) + len(from.Data[key]) + len(from.BinaryData[key]) + more
+// reserveBytes counts a key toward maxPodBytes before it is copied, and reports whether it fits.
+func (a *applier) reserveBytes(field string, object *Object, key string) bool {
+	const overheadBytes = 64 // Even an empty value uses memory.
+	before := a.usedBytes
+	a.usedBytes += len(key) + len(object.Data[key]) + len(object.BinaryData[key]) + overheadBytes
 	advice := ""
-	if encrypted := from.Encrypted[key]; encrypted.SecretKey != nil {
-		a.bytes += len(encrypted.Text)
-		advice = fmt.Sprintf(" and Secrets: each key counts with the whole size of %q, so split that file", encrypted.Name)
+	if encrypted := object.Encrypted[key]; encrypted.SecretKey != nil {
+		a.usedBytes += len(encrypted.Text)
+		advice = fmt.Sprintf(" and Secrets: each key counts as the full size of %q, so split that file", encrypted.Name)
 	}
-	if before <= mostBytes && a.bytes > mostBytes {
-		a.problem(field, "with this the Pod uses more than %d MiB of ConfigMaps%s", mostBytes>>20, advice)
+	if before <= maxPodBytes && a.usedBytes > maxPodBytes {
+		a.addProblem(field, "the Pod uses more than %d MiB of ConfigMaps%s", maxPodBytes>>20, advice)
 	}
-	return a.bytes <= mostBytes
+	return a.usedBytes <= maxPodBytes
 }
 
-func is(b *bool) bool { return b != nil && *b }
+func isTrue(b *bool) bool { return b != nil && *b }
 
-// annotate names the folders on the Pod; see Annotation.
-func (a *applying) annotate(doc map[string]any) {
+// annotatePod records the digests of the Pod's directories in Annotation.
+func (a *applier) annotatePod(doc map[string]any) {
 	var digests []string
-	for _, folder := range a.folders {
-		digests = append(digests, folder.Digest())
+	for _, dir := range a.directories {
+		digests = append(digests, dir.Digest())
 	}
 	slices.Sort(digests)
-	metadata := doc["metadata"].(map[string]any) // it has the name
+	metadata := doc["metadata"].(map[string]any) // The metadata exists because the Pod has a name.
 	annotations, _ := metadata["annotations"].(map[string]any)
-	if _, there := annotations[Annotation]; there {
-		a.problem("metadata.annotations["+Annotation+"]", "must not be given: perch sets it")
+	if _, exists := annotations[Annotation]; exists {
+		a.addProblem("metadata.annotations["+Annotation+"]", "must not be set: it is managed by perch")
 	}
 	annotations = maps.Clone(annotations)
 	if annotations == nil {

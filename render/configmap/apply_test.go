@@ -162,26 +162,26 @@ func TestAPodWithoutConfigMapsStaysAsItIs(t *testing.T) {
 func TestWhatCannotBeInPlaceOfConfigMaps(t *testing.T) {
 	const mount = "  containers: [{name: c, volumeMounts: [{name: v, mountPath: /v}]}]\n"
 	for name, test := range map[string]struct{ spec, want string }{
-		"a ConfigMap that is not there": {mount + "  volumes: [{name: v, configMap: {name: audits}}]\n", "spec.volumes[0].configMap.name: the overlay renders no ConfigMap kube-system/audits; there are other ConfigMaps"},
+		"a ConfigMap that is not there": {mount + "  volumes: [{name: v, configMap: {name: audits}}]\n", "spec.volumes[0].configMap.name: ConfigMap kube-system/audits not found in the overlay; there are other ConfigMaps"},
 		"a key that is not there": {mount + "  volumes: [{name: v, configMap: {name: extra, items: [{key: level, path: l}]}}]\n",
-			`spec.volumes[0].configMap.items[0].key: there is no "level" in ConfigMap kube-system/extra, which has LAST, LEVEL`},
+			`spec.volumes[0].configMap.items[0].key: key "level" not found in ConfigMap kube-system/extra (keys: LAST, LEVEL)`},
 		"a subPath that is not there": {"  containers: [{name: c, volumeMounts: [{name: v, mountPath: /v, subPath: a}]}]\n  volumes: [{name: v, configMap: {name: extra}}]\n",
-			`spec.containers[0].volumeMounts[0].subPath: there is no "a" in volume "v", which has LAST, LEVEL: the kubelet would make an empty folder of it`},
+			`spec.containers[0].volumeMounts[0].subPath: "a" not found in volume "v" (files: LAST, LEVEL): the kubelet would create an empty directory in its place`},
 		"a subPathExpr": {"  initContainers: [{name: c, volumeMounts: [{name: v, mountPath: /v, subPathExpr: $(A)}]}]\n  volumes: [{name: v, configMap: {name: extra}}]\n",
 			"spec.initContainers[0].volumeMounts[0].subPathExpr: cannot be used"},
 		"a volume where a file is": {"  containers: [{name: c, volumeMounts: [{name: v, mountPath: /v}, {name: w, mountPath: /v/LAST}]}]\n  volumes: [{name: v, configMap: {name: extra}}]\n",
-			`spec.volumes[0]: "LAST" is a file, and something else is to be in its place, or in it`},
+			`spec.volumes[0]: "LAST" is a file, but another file or mount requires it to be a directory`},
 		"a file in a file": {mount + "  volumes: [{name: v, configMap: {name: extra, items: [{key: LAST, path: a}, {key: LEVEL, path: a/b}]}}]\n", `spec.volumes[0]: "a" is a file`},
 		"a mode by which nobody reads": {mount + "  volumes: [{name: v, configMap: {name: extra, defaultMode: 0044, items: [{key: LAST, path: a}]}}]\n",
-			`spec.volumes[0]: the mode 044 of "a" does not let root read it`},
+			`spec.volumes[0]: mode 044 of "a" must allow its owner, root, to read it`},
 		"a volume that only the kubelet can fill": {mount + "  volumes: [{name: v, projected: {sources: [{downwardAPI: {}}, {configMap: {name: extra}}]}}]\n",
 			"spec.volumes[0].projected.sources[0]: cannot share a volume with a ConfigMap"},
 		"owners": {mount + "  volumes: [{name: v, configMap: {name: extra, defaultUser: 7, items: [{key: LAST, path: a, user: 8}]}}]\n",
 			"spec.volumes[0]: defaultUser is not supported"},
 		"a variable's key that is not there": {"  containers: [{name: c, env: [{name: A, valueFrom: {configMapKeyRef: {name: audit, key: blob}}}]}]\n",
-			`spec.containers[0].env[0].valueFrom.configMapKeyRef.key: there is no text "blob" in ConfigMap`},
+			`spec.containers[0].env[0].valueFrom.configMapKeyRef.key: key "blob" not found in the data of ConfigMap`},
 		"one large text a thousand times": {mount + "  volumes: [{name: v, configMap: {name: large, items: [" + strings.Repeat("{key: a, path: a},", 1000) + "]}}]\n",
-			"spec.volumes[0].configMap.items[7]: with this the Pod uses more than 8 MiB of ConfigMaps"},
+			"spec.volumes[0].configMap.items[7]: the Pod uses more than 8 MiB of ConfigMaps"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, _, err := apply(t, test.spec); err == nil || !strings.HasPrefix(err.Error(), test.want) {

@@ -8,88 +8,91 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// mount is one place at which a container mounts a volume.
+// mount is a volume mount of one container.
 type mount struct {
 	corev1.VolumeMount
-	field   string
-	written map[string]any
-	inside  []string // where other volumes are mounted in it
+	field string
+	doc   map[string]any
+	// nestedMounts lists the relative paths at which other volumes are mounted inside this one.
+	nestedMounts []string
 }
 
-// longestMount is the longest path that Linux takes.
-const longestMount = 4096
+// maxMountPathBytes is the maximum path length on Linux.
+const maxMountPathBytes = 4096
 
-// findMounts notes where a container mounts each volume, and what it mounts inside of that.
-func (a *applying) findMounts(c container) {
-	all, at := make([]mount, len(c.VolumeMounts)), map[string]*mount{}
+// collectMounts records a container's volume mounts and the mounts nested in each.
+func (a *applier) collectMounts(c container) {
+	mounts := make([]mount, len(c.VolumeMounts))
+	byPath := map[string]*mount{}
 	for i, m := range c.VolumeMounts {
-		all[i] = mount{VolumeMount: m, field: fmt.Sprintf("%s.volumeMounts[%d]", c.field, i), written: element(c.written, "volumeMounts", i)}
-		if len(m.MountPath) <= longestMount {
-			at[path.Clean(m.MountPath)] = &all[i]
+		mounts[i] = mount{VolumeMount: m, field: fmt.Sprintf("%s.volumeMounts[%d]", c.field, i), doc: listElement(c.doc, "volumeMounts", i)}
+		if len(m.MountPath) <= maxMountPathBytes {
+			byPath[path.Clean(m.MountPath)] = &mounts[i]
 		}
 	}
-	for name := range at {
-		for dir := range above(name) {
-			if around := at[dir]; around != nil { // what lies further out has nothing to do with it
-				around.inside = append(around.inside, name[len(dir)+1:])
+	for name := range byPath {
+		for dir := range parentDirs(name) {
+			// Only the nearest enclosing mount needs the mount point.
+			if parent := byPath[dir]; parent != nil {
+				parent.nestedMounts = append(parent.nestedMounts, name[len(dir)+1:])
 				break
 			}
 		}
 	}
-	for _, m := range all {
+	for _, m := range mounts {
 		a.mounts[m.Name] = append(a.mounts[m.Name], m)
 	}
 }
 
-// mountpoints are the folders in which a Pod mounts other volumes within this one. Nothing can make them later, since it is read only; so the
-// kubelet makes them beforehand (pkg/volume/util/nested_volumes.go).
-func (a *applying) mountpoints(volume string, of Folder) (folders []string) {
-	there := of.Directories()
+// findMountPoints returns the subdirectories of a volume on which the Pod mounts other volumes. They cannot be created
+// later because the volume is read-only, so the kubelet creates them in advance (pkg/volume/util/nested_volumes.go).
+func (a *applier) findMountPoints(volume string, content Directory) (mountPoints []string) {
+	existing := content.Directories()
 	for _, m := range a.mounts[volume] {
-		for _, inside := range m.inside {
-			dir := path.Join(m.SubPath, inside)
+		for _, nested := range m.nestedMounts {
+			dir := path.Join(m.SubPath, nested)
 			switch {
-			case !isInside(inside):
-				a.problem(m.field+".mountPath", "another volume is mounted at %q, which leads out of volume %q: use absolute mount paths without \"..\"", m.MountPath+"/"+inside, volume)
+			case !isInside(nested):
+				a.addProblem(m.field+".mountPath", "another volume is mounted at %q, which is outside volume %q: use absolute mount paths without \"..\"", m.MountPath+"/"+nested, volume)
 				continue
 			case !isInside(dir):
-				continue // mount refuses the subPath.
-			case tooLong(dir):
-				a.problem(m.field+".mountPath", "another volume is mounted inside this one at %.40q…, which is too long for a file system", inside)
+				continue // updateMounts rejects the subPath.
+			case isPathTooLong(dir):
+				a.addProblem(m.field+".mountPath", "another volume is mounted inside this one at %.40q…, which exceeds the file system's path length limit", nested)
 				continue
 			}
-			if _, is := slices.BinarySearch(there, dir); !is {
-				folders = append(folders, dir)
+			if _, exists := slices.BinarySearch(existing, dir); !exists {
+				mountPoints = append(mountPoints, dir)
 			}
 		}
 	}
-	slices.Sort(folders)
-	return slices.Compact(folders)
+	slices.Sort(mountPoints)
+	return slices.Compact(mountPoints)
 }
 
-// mount has containers mount a folder as they would the volume: the kubelet lets nobody write to a ConfigMap, and anybody to the node's
-// folders (pkg/kubelet/kubelet_pods.go, makeMounts).
-func (a *applying) mount(volume string, folder Folder) {
-	there := folder.Paths()
+// updateMounts makes all mounts of a volume read-only and validates their subpaths. The kubelet enforces read-only
+// mounts for ConfigMaps but not for host paths (pkg/kubelet/kubelet_pods.go, makeMounts).
+func (a *applier) updateMounts(volume string, dir Directory) {
+	paths := dir.Paths()
 	for _, m := range a.mounts[volume] {
-		if m.written != nil {
-			m.written["readOnly"] = true
+		if m.doc != nil {
+			m.doc["readOnly"] = true
 		}
 		subPath := path.Clean(m.SubPath)
 		switch {
-		case a.ended():
+		case a.isOverLimit():
 			return
 		case m.SubPathExpr != "":
-			a.problem(m.field+".subPathExpr", "cannot be used with a ConfigMap in a static Pod, since the kubelet would make a folder of what is not there: write it out as subPath")
-		case subPath != "." && !there[subPath]:
-			a.problem(m.field+".subPath", "there is no %q in volume %q, which has %s: the kubelet would make an empty folder of it", m.SubPath, volume, list(folder.names()))
+			a.addProblem(m.field+".subPathExpr", "cannot be used with a ConfigMap in a static Pod, because the kubelet would create a directory for a missing path: use subPath instead")
+		case subPath != "." && !paths[subPath]:
+			a.addProblem(m.field+".subPath", "%q not found in volume %q (files: %s): the kubelet would create an empty directory in its place", m.SubPath, volume, formatNames(dir.filePaths()))
 		}
 	}
 }
 
-func (f Folder) names() (all []string) {
-	for _, file := range f.Files {
-		all = append(all, file.Path)
+func (d Directory) filePaths() (paths []string) {
+	for _, file := range d.Files {
+		paths = append(paths, file.Path)
 	}
-	return all
+	return paths
 }

@@ -8,13 +8,13 @@ import (
 
 func TestApply_KeepsEntriesInsideTheVolume(t *testing.T) {
 	for name, test := range map[string]struct{ mounts, items, want string }{
-		"relative mount paths": {`{name: v, mountPath: ".."}, {name: w, mountPath: "../../../x"}`, "", `volumeMounts[0].mountPath: another volume is mounted at "../../../x", which leads out of volume "v"`},
-		"the parent directory": {`{name: v, mountPath: ".."}, {name: w, mountPath: "../.."}`, "", "leads out of volume"},
+		"relative mount paths": {`{name: v, mountPath: ".."}, {name: w, mountPath: "../../../x"}`, "", `volumeMounts[0].mountPath: another volume is mounted at "../../../x", which is outside volume "v"`},
+		"the parent directory": {`{name: v, mountPath: ".."}, {name: w, mountPath: "../.."}`, "", "is outside volume"},
 		"a subPath":            {`{name: v, mountPath: /v, subPath: ../..}, {name: w, mountPath: /v/x}`, "", "volumeMounts[0].subPath"},
 		"an absolute subPath":  {`{name: v, mountPath: /v, subPath: /etc}, {name: w, mountPath: /v/x}`, "", "volumeMounts[0].subPath"},
-		"an item":              {`{name: v, mountPath: /v}`, "{key: LAST, path: a/../../x}", `items[0]: the path "a/../../x" must name a file inside the volume`},
+		"an item":              {`{name: v, mountPath: /v}`, "{key: LAST, path: a/../../x}", `items[0]: path "a/../../x" must name a file inside the volume`},
 		"an item without name": {`{name: v, mountPath: /v}`, "{key: LAST, path: ./}", "must name a file inside the volume"},
-		"a long name":          {`{name: v, mountPath: /v}, {name: w, mountPath: /v/` + strings.Repeat("x", 256) + `}`, "", "too long for a file system"},
+		"a long name":          {`{name: v, mountPath: /v}, {name: w, mountPath: /v/` + strings.Repeat("x", 256) + `}`, "", "exceeds the file system's path length limit"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, entries, err := apply(t, "  containers: [{name: c, volumeMounts: ["+test.mounts+"]}]\n"+

@@ -49,8 +49,8 @@ func TestSecretsBecomeFilesThatStayEncrypted(t *testing.T) {
 		})
 	}
 	for name, test := range map[string]struct{ volume, want string }{
-		"a Secret that is not there": {"secret: {secretName: none}", "spec.volumes[0].secret: the overlay renders no Secret kube-system/none; there are other Secrets"},
-		"a key that is not there":    {"secret: {secretName: encryption, items: [{key: a, path: a}]}", `spec.volumes[0].secret.items[0].key: there is no "a" in Secret kube-system/encryption, which has config.yaml, plain`},
+		"a Secret that is not there": {"secret: {secretName: none}", "spec.volumes[0].secret: Secret kube-system/none not found in the overlay; there are other Secrets"},
+		"a key that is not there":    {"secret: {secretName: encryption, items: [{key: a, path: a}]}", `spec.volumes[0].secret.items[0].key: key "a" not found in Secret kube-system/encryption (keys: config.yaml, plain)`},
 	} {
 		if _, _, err := apply(t, "  volumes: [{name: v, "+test.volume+"}]\n"); err == nil || err.Error() != test.want {
 			t.Errorf("%s: got %v", name, err)

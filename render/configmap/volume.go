@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// source is one ConfigMap or Secret of a volume.
-type source struct {
+// volumeSource is a ConfigMap or Secret that contributes files to a volume.
+type volumeSource struct {
 	kind     string
 	field    string
 	name     string
@@ -20,148 +20,154 @@ type source struct {
 	optional *bool
 }
 
-// volume puts a folder of the node in the place of a volume that holds ConfigMaps or Secrets. Any other stays.
-func (a *applying) volume(field string, v corev1.Volume, written map[string]any) {
-	sources, mode, user := a.sources(field, v)
+// replaceVolume replaces a ConfigMap, Secret or projected volume with a host directory. Other volumes are left
+// unchanged.
+func (a *applier) replaceVolume(field string, v corev1.Volume, doc map[string]any) {
+	sources, mode, user := a.volumeSources(field, v)
 	if len(sources) == 0 {
 		return
 	}
 	if user != nil {
-		a.problem(field, "defaultUser is not supported: the files are root's; let others read them by their mode, or by the Pod's fsGroup")
+		a.addProblem(field, "defaultUser is not supported: the files are owned by root; grant access with the file mode or the Pod's fsGroup")
 	}
-	folder := Folder{}
+	dir := Directory{}
 	if s := a.pod.Spec.SecurityContext; s != nil {
-		folder.Group = s.FSGroup
+		dir.Group = s.FSGroup
 	}
 	files := map[string]File{}
 	for _, s := range sources {
-		a.files(files, s, mode)
+		a.addFiles(files, s, mode)
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		file := files[name]
 		if file.Mode&0o400 == 0 {
-			a.problem(field, "the mode %#o of %q does not let root read it, whose file it is", file.Mode, name)
+			a.addProblem(field, "mode %#o of %q must allow its owner, root, to read it", file.Mode, name)
 		}
-		if folder.Group != nil {
-			file.Mode |= 0o440 // pkg/volume/volume_linux.go, changeFilePermission, for a volume that is read only
+		if dir.Group != nil {
+			// The kubelet does the same for read-only volumes (pkg/volume/volume_linux.go, changeFilePermission).
+			file.Mode |= 0o440
 		}
-		folder.Files = append(folder.Files, file)
+		dir.Files = append(dir.Files, file)
 	}
-	folder.Folders = a.mountpoints(v.Name, folder)
-	a.checkPaths(field, folder)
-	a.mount(v.Name, folder)
-	delete(written, "configMap")
-	delete(written, "secret")
-	delete(written, "projected")
-	written["hostPath"] = map[string]any{"path": folder.Path(), "type": string(corev1.HostPathDirectory)}
-	a.folders = append(a.folders, folder)
+	dir.Folders = a.findMountPoints(v.Name, dir)
+	a.checkPaths(field, dir)
+	a.updateMounts(v.Name, dir)
+	delete(doc, "configMap")
+	delete(doc, "secret")
+	delete(doc, "projected")
+	doc["hostPath"] = map[string]any{"path": dir.Path(), "type": string(corev1.HostPathDirectory)}
+	a.directories = append(a.directories, dir)
 }
 
-// sources returns the ConfigMaps and Secrets of a volume; none if it has none.
-func (a *applying) sources(field string, v corev1.Volume) (sources []source, mode *int32, user *int64) {
+// volumeSources returns the ConfigMaps and Secrets of a volume, if any, with the volume's default mode and user.
+func (a *applier) volumeSources(field string, v corev1.Volume) (sources []volumeSource, mode *int32, user *int64) {
 	if c := v.ConfigMap; c != nil {
-		return []source{{"ConfigMap", field + ".configMap", c.Name, c.Items, c.Optional}}, c.DefaultMode, c.DefaultUser
+		return []volumeSource{{"ConfigMap", field + ".configMap", c.Name, c.Items, c.Optional}}, c.DefaultMode, c.DefaultUser
 	}
 	if s := v.Secret; s != nil {
-		return []source{{"Secret", field + ".secret", s.SecretName, s.Items, s.Optional}}, s.DefaultMode, s.DefaultUser
+		return []volumeSource{{"Secret", field + ".secret", s.SecretName, s.Items, s.Optional}}, s.DefaultMode, s.DefaultUser
 	}
 	if v.Projected == nil {
 		return nil, nil, nil
 	}
-	other := -1
+	otherIndex := -1
 	for i, s := range v.Projected.Sources {
-		at := fmt.Sprintf("%s.projected.sources[%d]", field, i)
+		sourceField := fmt.Sprintf("%s.projected.sources[%d]", field, i)
 		if c := s.ConfigMap; c != nil {
-			sources = append(sources, source{"ConfigMap", at + ".configMap", c.Name, c.Items, c.Optional})
+			sources = append(sources, volumeSource{"ConfigMap", sourceField + ".configMap", c.Name, c.Items, c.Optional})
 		} else if s := s.Secret; s != nil {
-			sources = append(sources, source{"Secret", at + ".secret", s.Name, s.Items, s.Optional})
+			sources = append(sources, volumeSource{"Secret", sourceField + ".secret", s.Name, s.Items, s.Optional})
 		} else {
-			other = i
+			otherIndex = i
 		}
 	}
-	if len(sources) > 0 && other >= 0 {
-		a.problem(fmt.Sprintf("%s.projected.sources[%d]", field, other), "cannot share a volume with a ConfigMap or Secret: perch writes that one's files, and only the kubelet knows these; give them a volume of their own")
+	if len(sources) > 0 && otherIndex >= 0 {
+		a.addProblem(fmt.Sprintf("%s.projected.sources[%d]", field, otherIndex), "cannot share a volume with a ConfigMap or Secret: perch writes those files, but only the kubelet can provide this source; move it to a separate volume")
 	}
 	return sources, v.Projected.DefaultMode, v.Projected.DefaultUser
 }
 
-// files adds those of one source; of two with one path the last one counts (pkg/volume/configmap, MakePayload; pkg/volume/projected, collectData).
-func (a *applying) files(files map[string]File, s source, defaultMode *int32) {
-	if a.ended() {
+// addFiles adds the files of one source. If two files have the same path, the last one wins (pkg/volume/configmap,
+// MakePayload; pkg/volume/projected, collectData).
+func (a *applier) addFiles(files map[string]File, s volumeSource, defaultMode *int32) {
+	if a.isOverLimit() {
 		return
 	}
-	named := s.field
-	if s.kind == "ConfigMap" { // the Secret of a volume has a secretName
-		named += ".name"
+	nameField := s.field
+	// A Secret volume uses secretName instead of name.
+	if s.kind == "ConfigMap" {
+		nameField += ".name"
 	}
-	found := a.get(named, s.kind, s.name, s.optional)
-	if found == nil {
+	object := a.getObject(nameField, s.kind, s.name, s.optional)
+	if object == nil {
 		return
 	}
-	put := func(field, key, name string, mode *int32) {
-		if tooLong(name) {
-			a.problem(field, "the path %.40q… is longer than a disk takes", name)
+	addFile := func(field, key, name string, mode *int32) {
+		if isPathTooLong(name) {
+			a.addProblem(field, "path %.40q… exceeds the file system's path length limit", name)
 			return
 		}
 		if !isInside(path.Clean(name)) {
-			a.problem(field, "the path %q must name a file inside the volume", name)
+			a.addProblem(field, "path %q must name a file inside the volume", name)
 			return
 		}
-		if !a.isUsable(field, found, key) || !a.fits(field, found, key) {
+		if !a.checkUsable(field, object, key) || !a.reserveBytes(field, object, key) {
 			return
 		}
-		data := found.BinaryData[key]
-		if text, is := found.Data[key]; is {
+		data := object.BinaryData[key]
+		if text, ok := object.Data[key]; ok {
 			data = []byte(text)
 		}
 		file := File{Path: path.Clean(name), Mode: uint32(corev1.ConfigMapVolumeSourceDefaultMode), Data: data, Secret: s.kind == "Secret"}
 		if mode != nil {
-			file.Mode = uint32(*mode) //nolint:gosec // from 0 to 0777: podcheck has looked
+			file.Mode = uint32(*mode) //nolint:gosec // podcheck ensures a value from 0 to 0777.
 		}
-		if encrypted, is := found.Encrypted[key]; is {
-			file.Data, file.Encrypted = nil, &encrypted
+		if encrypted, ok := object.Encrypted[key]; ok {
+			file.Data = nil
+			file.Encrypted = &encrypted
 		}
 		files[file.Path] = file
 	}
 	if len(s.items) == 0 {
-		for _, key := range keys(found) {
-			put(s.field, key, key, defaultMode)
+		for _, key := range sortedKeys(object) {
+			addFile(s.field, key, key, defaultMode)
 		}
 	}
 	for i, item := range s.items {
-		if a.ended() {
+		if a.isOverLimit() {
 			return
 		}
 		field := fmt.Sprintf("%s.items[%d]", s.field, i)
 		if item.User != nil {
-			a.problem(field+".user", "is not supported: the file is root's; let others read it by its mode, or by the Pod's fsGroup")
+			a.addProblem(field+".user", "is not supported: the file is owned by root; grant access with the file mode or the Pod's fsGroup")
 		}
-		if has(found, item.Key) {
-			put(field, item.Key, item.Path, cmp.Or(item.Mode, defaultMode))
-		} else if !is(s.optional) {
-			a.problem(field+".key", "there is no %q in %s %s/%s, which has %s", item.Key, s.kind, a.pod.Namespace, s.name, list(keys(found)))
+		if hasKey(object, item.Key) {
+			addFile(field, item.Key, item.Path, cmp.Or(item.Mode, defaultMode))
+		} else if !isTrue(s.optional) {
+			a.addProblem(field+".key", "key %q not found in %s %s/%s (keys: %s)", item.Key, s.kind, a.pod.Namespace, s.name, formatNames(sortedKeys(object)))
 		}
 	}
 }
 
-func has(m *Object, key string) bool {
-	_, text := m.Data[key]
-	_, binary := m.BinaryData[key]
-	return text || binary
+func hasKey(m *Object, key string) bool {
+	_, inData := m.Data[key]
+	_, inBinaryData := m.BinaryData[key]
+	return inData || inBinaryData
 }
 
-// tooLong reports whether no disk takes a path. The kubelet refuses one of more than 4096 bytes, which leaves no room for where it is.
-func tooLong(name string) bool {
-	const longestName, longestPath = 255, 2048
-	return len(name) > longestPath || slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > longestName })
+// isPathTooLong reports whether a path is too long to create on disk. The kubelet's own limit of 4096 bytes leaves no
+// room for the volume's location.
+func isPathTooLong(name string) bool {
+	const maxNameBytes, maxPathBytes = 255, 2048
+	return len(name) > maxPathBytes || slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > maxNameBytes })
 }
 
-// checkPaths refuses what cannot lie beside each other.
-func (a *applying) checkPaths(field string, f Folder) {
-	folders := f.Directories()
-	for _, file := range f.Files {
-		if _, is := slices.BinarySearch(folders, file.Path); is {
-			a.problem(field, "%q is a file, and something else is to be in its place, or in it", file.Path)
+// checkPaths rejects paths that are used as both a file and a directory.
+func (a *applier) checkPaths(field string, dir Directory) {
+	subdirs := dir.Directories()
+	for _, file := range dir.Files {
+		if _, isDir := slices.BinarySearch(subdirs, file.Path); isDir {
+			a.addProblem(field, "%q is a file, but another file or mount requires it to be a directory", file.Path)
 		}
 	}
 }
