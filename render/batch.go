@@ -16,112 +16,121 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 )
 
-// Batch renders for many nodes of one tree, and gives each what Overlays would, at the cost of one rendering of each overlay:
-// kustomize knows nothing of nodes, and of the checks of a Pod two depend on the node's name, on how long it is and on whether it is
-// the Pod's spec.nodeName. The time limit applies to each overlay, and not to all of a node's. Not safe for concurrent use.
+// Batch renders one tree for many nodes. It returns the same results as Overlays, but builds each overlay only once.
+// This works because kustomize's output does not depend on the node, and only two Pod checks do: they use the length of
+// the node name and compare the name with spec.nodeName.
+//
+// The timeout applies to each overlay instead of to all overlays of a node. A Batch is not safe for concurrent use.
 type Batch struct {
 	renderer renderer
 	tree     fs.FS
-	parts    map[string]built  // by overlay
-	sets     map[string]answer // by overlays and what matters of the node's name
-	made     *sync.Map         // what kustomize has made, by its input; a build that took too long may still be adding to it
+	// builtOverlays is keyed by overlay path.
+	builtOverlays map[string]builtOverlay
+	// results is keyed by resultKey.
+	results map[string]nodeResult
+	// buildCache holds kustomize's output, keyed by a hash of its input. A build that has timed out may still write to
+	// it.
+	buildCache *sync.Map
 }
 
-// answer is the result for a node. The manifests are shared.
-type answer struct {
+// nodeResult is the result of rendering for a node. The manifests are shared between nodes.
+type nodeResult struct {
 	manifests Manifests
 	err       error
 }
 
 // NewBatch returns a Batch for a tree.
 func NewBatch(tree fs.FS) *Batch {
-	return newRenderer().batch(tree, new(sync.Map))
+	return newRenderer().newBatch(tree, new(sync.Map))
 }
 
-func (r renderer) batch(tree fs.FS, made *sync.Map) *Batch {
-	return &Batch{renderer: r, tree: tree, parts: map[string]built{}, sets: map[string]answer{}, made: made}
+func (r renderer) newBatch(tree fs.FS, buildCache *sync.Map) *Batch {
+	return &Batch{renderer: r, tree: tree, builtOverlays: map[string]builtOverlay{}, results: map[string]nodeResult{}, buildCache: buildCache}
 }
 
-// Beside returns a Batch for another tree, such as an earlier commit. What both have in common is built once.
-func (b *Batch) Beside(tree fs.FS) *Batch { return b.renderer.batch(tree, b.made) }
+// Beside returns a Batch for another tree, such as an earlier commit. Overlays that are identical in both trees are
+// built only once.
+func (b *Batch) Beside(tree fs.FS) *Batch { return b.renderer.newBatch(tree, b.buildCache) }
 
-// Overlays is the function of that name, for the tree of the batch. Nodes share the Pods that it returns: they are for reading.
+// Overlays is like the package-level Overlays function, for the batch's tree. The returned Pods are shared between
+// nodes and must not be modified.
 func (b *Batch) Overlays(ctx context.Context, overlays []string, nodeName string) (Manifests, error) {
-	var parts []built
-	for _, overlay := range distinct(overlays) {
-		part, err := b.part(ctx, overlay)
+	var parts []builtOverlay
+	for _, overlay := range sortedUnique(overlays) {
+		part, err := b.buildOverlay(ctx, overlay)
 		if err != nil {
 			return nil, fmt.Errorf("render overlay %q: %w", overlay, err)
 		}
 		parts = append(parts, part)
 	}
-	key := setKey(parts, nodeName)
-	if known, ok := b.sets[key]; ok {
-		return slices.Clone(known.manifests), known.err
+	key := resultKey(parts, nodeName)
+	if cached, ok := b.results[key]; ok {
+		return slices.Clone(cached.manifests), cached.err
 	}
-	var a answer
-	if b.tooMuch(parts) {
-		a.manifests, a.err = b.renderer.overlays(ctx, b.tree, overlays, nodeName)
+	var result nodeResult
+	if b.exceedsLimits(parts) {
+		result.manifests, result.err = b.renderer.renderOverlays(ctx, b.tree, overlays, nodeName)
 	} else {
-		a.manifests, a.err = joinOverlays(parts, nodeName)
+		result.manifests, result.err = joinOverlays(parts, nodeName)
 	}
-	if same(a.err, nodeName) {
-		b.sets[key] = a
+	if isCacheable(result.err, nodeName) {
+		b.results[key] = result
 	}
-	return slices.Clone(a.manifests), a.err
+	return slices.Clone(result.manifests), result.err
 }
 
-// part builds an overlay, unless that was done before.
-func (b *Batch) part(ctx context.Context, overlay string) (built, error) {
-	if known, ok := b.parts[overlay]; ok {
-		return known, nil
+// buildOverlay builds an overlay or returns the cached result.
+func (b *Batch) buildOverlay(ctx context.Context, overlay string) (builtOverlay, error) {
+	if cached, ok := b.builtOverlays[overlay]; ok {
+		return cached, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, b.renderer.limits.time, errTooLong)
+	ctx, cancel := context.WithTimeoutCause(ctx, b.renderer.limits.timeout, errRenderTimeout)
 	defer cancel()
 	r := b.renderer
-	r.run = b.once
-	part, err := r.build(ctx, newSource(ctx, b.tree, r.limits), overlay)
+	r.run = b.runCached
+	part, err := r.build(ctx, newTreeReader(ctx, b.tree, r.limits), overlay)
 	if err != nil {
 		return part, err
 	}
-	part.walker.memory = nil // it is no longer needed, and holds a copy of every file
-	b.parts[overlay] = part
+	// Release the file system, which holds a copy of every file.
+	part.walker.memory = nil
+	b.builtOverlays[overlay] = part
 	return part, nil
 }
 
-// once runs kustomize unless it has been run on the very same files.
-func (b *Batch) once(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
-	files, err := contents(memory)
+// runCached runs kustomize unless it has already run on identical files.
+func (b *Batch) runCached(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
+	files, err := readAllFiles(memory)
 	if err != nil {
 		return nil, err
 	}
-	key := sha256.Sum256(fmt.Appendf(nil, "%x %x", dir, files)) // fmt sorts them
-	if known, ok := b.made.Load(key); ok {
-		return known.(resmap.ResMap), nil
+	key := sha256.Sum256(fmt.Appendf(nil, "%x %x", dir, files)) // fmt prints maps in key order.
+	if cached, ok := b.buildCache.Load(key); ok {
+		return cached.(resmap.ResMap), nil
 	}
 	objects, err := b.renderer.run(memory, dir)
 	if err == nil {
-		b.made.Store(key, objects)
+		b.buildCache.Store(key, objects)
 	}
 	return objects, err
 }
 
-// setKey is equal for two nodes only if they get the same result, except for the node's name in it.
-func setKey(parts []built, nodeName string) string {
+// resultKey returns a key that is equal for two nodes only if their results differ in nothing but the node name.
+func resultKey(parts []builtOverlay, nodeName string) string {
 	var key strings.Builder
-	alike := len(validation.IsDNS1123Subdomain(nodeName)) == 0
+	dependsOnlyOnLength := len(validation.IsDNS1123Subdomain(nodeName)) == 0
 	for _, part := range parts {
 		key.WriteString(strconv.Quote(part.walker.overlay))
-		alike = alike && !part.namesNode()
+		dependsOnlyOnLength = dependsOnlyOnLength && !part.hasNodeName()
 	}
-	if alike {
+	if dependsOnlyOnLength {
 		return key.String() + strconv.Itoa(len(nodeName))
 	}
 	return key.String() + nodeName
 }
 
-// namesNode reports whether a Pod is for one node only.
-func (b built) namesNode() bool {
+// hasNodeName reports whether any object sets spec.nodeName.
+func (b builtOverlay) hasNodeName() bool {
 	if b.objects == nil {
 		return false
 	}
@@ -131,9 +140,9 @@ func (b built) namesNode() bool {
 	})
 }
 
-// same reports whether a result is the same for all nodes whose names have this length. An error may contain the name, and one
-// that is not the repository's fault may not come again.
-func same(err error, nodeName string) bool {
+// isCacheable reports whether a result is valid for all nodes with the same key. An error is not cacheable if it
+// contains the node name, or if it was not caused by the repository and may therefore be transient.
+func isCacheable(err error, nodeName string) bool {
 	if err == nil {
 		return true
 	}
@@ -141,9 +150,10 @@ func same(err error, nodeName string) bool {
 	return ok && !slices.ContainsFunc(problems, func(p Problem) bool { return strings.Contains(p.String(), nodeName) })
 }
 
-// tooMuch reports whether one node's overlays together exceed the limits, although each is within them.
-func (b *Batch) tooMuch(parts []built) bool {
-	files, bytes := map[string]bool{}, int64(0)
+// exceedsLimits reports whether a node's overlays exceed the limits in total, even though each is within them.
+func (b *Batch) exceedsLimits(parts []builtOverlay) bool {
+	files := map[string]bool{}
+	var bytes int64
 	for _, part := range parts {
 		for name, content := range part.walker.src.files {
 			if !files[name] {
@@ -152,5 +162,5 @@ func (b *Batch) tooMuch(parts []built) bool {
 			}
 		}
 	}
-	return len(files) > b.renderer.limits.files || bytes > b.renderer.limits.bytes
+	return len(files) > b.renderer.limits.maxFiles || bytes > b.renderer.limits.maxReadBytes
 }

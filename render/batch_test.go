@@ -67,16 +67,16 @@ type counted struct {
 func (c *counted) run(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.runs = append(c.runs, strings.TrimPrefix(dir, mount+"/")); c.fail != nil {
+	if c.runs = append(c.runs, strings.TrimPrefix(dir, memoryRoot+"/")); c.fail != nil {
 		return nil, c.fail
 	}
-	return kustomize(memory, dir)
+	return runKustomize(memory, dir)
 }
 
 func TestAThousandNodesCostOneRenderingOfEachOverlay(t *testing.T) {
 	tree := treeOf(fleet)
 	c := &counted{}
-	b := renderer{limits: defaultLimits, run: c.run}.batch(tree, new(sync.Map))
+	b := renderer{limits: defaultLimits, run: c.run}.newBatch(tree, new(sync.Map))
 	for i := range 1000 {
 		ms, err := b.Overlays(t.Context(), []string{"well", "longer"}, fmt.Sprintf("node-%d", i))
 		if err != nil || len(ms) != 2 {
@@ -103,26 +103,26 @@ func TestAThousandNodesCostOneRenderingOfEachOverlay(t *testing.T) {
 // Files, and bytes, are bounded for all of a node's overlays together.
 func TestABatchKeepsTheLimitsOfANode(t *testing.T) {
 	tree := treeOf(fleet)
-	for name, set := range map[string]func(*limits){"files": func(l *limits) { l.files = 3 }, "bytes": func(l *limits) { l.bytes = 450 }} {
-		r := renderer{limits: defaultLimits, run: kustomize}
+	for name, set := range map[string]func(*limits){"files": func(l *limits) { l.maxFiles = 3 }, "bytes": func(l *limits) { l.maxReadBytes = 450 }} {
+		r := renderer{limits: defaultLimits, run: runKustomize}
 		set(&r.limits)
-		b := r.batch(tree, new(sync.Map))
+		b := r.newBatch(tree, new(sync.Map))
 		for _, overlay := range []string{"well", "longer"} {
 			if _, err := b.Overlays(t.Context(), []string{overlay}, "cp-1"); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		_, want := r.overlays(t.Context(), tree, []string{"well", "longer"}, "cp-1")
+		_, want := r.renderOverlays(t.Context(), tree, []string{"well", "longer"}, "cp-1")
 		_, err := b.Overlays(t.Context(), []string{"well", "longer"}, "cp-1")
-		if want == nil || !strings.Contains(want.Error(), "needs more than") || !reflect.DeepEqual(err, want) {
+		if want == nil || !strings.Contains(want.Error(), "exceeds") || !reflect.DeepEqual(err, want) {
 			t.Errorf("%s: %v, want %v", name, err, want)
 		}
 	}
 }
 
 func TestABatchDoesNotCacheErrorsOfTheMachine(t *testing.T) {
-	c := &counted{fail: timeout{errors.New("no memory")}}
-	b := renderer{limits: defaultLimits, run: c.run}.batch(treeOf(fleet), new(sync.Map))
+	c := &counted{fail: transientError{errors.New("no memory")}}
+	b := renderer{limits: defaultLimits, run: c.run}.newBatch(treeOf(fleet), new(sync.Map))
 	if _, err := b.Overlays(t.Context(), []string{"well"}, "cp-1"); err == nil || errors.As(err, new(Problems)) {
 		t.Fatal(err)
 	}
@@ -139,8 +139,8 @@ func TestABatchDoesNotCacheErrorsOfTheMachine(t *testing.T) {
 
 func TestAClashSaysWhere(t *testing.T) {
 	for set, want := range map[string]string{
-		"well port":  `well/p.yaml line 3: Pods kube-system/b and kube-system/a both want host port 80/TCP`,
-		"well twice": `well/p.yaml line 3: Pod kube-system/a is there twice: overlay "twice" (twice/p.yaml) and overlay "well" (well/p.yaml)`,
+		"well port":  `well/p.yaml line 3: Pods kube-system/b and kube-system/a both use host port 80/TCP`,
+		"well twice": `well/p.yaml line 3: Pod kube-system/a is defined twice: overlay "twice" (twice/p.yaml) and overlay "well" (well/p.yaml)`,
 	} {
 		if _, err := overlays(t, treeOf(fleet), strings.Fields(set)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", set, err)

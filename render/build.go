@@ -17,19 +17,19 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// building is held by the one build that may run: kustomize keeps its OpenAPI schema in global variables.
-var building = make(chan struct{}, 1)
+// buildSemaphore allows one build at a time, because kustomize keeps its OpenAPI schema in global variables.
+var buildSemaphore = make(chan struct{}, 1)
 
-// build runs kustomize on an overlay in memory.
+// runBuild runs kustomize on an overlay in memory.
 //
-// kustomize takes no context and cannot be stopped. If ctx ends first, its goroutine goes on: it uses only its own
-// memory, and still holds building, so that there is never a second one. Until it ends, each later build fails when its
-// own ctx ends. The limits on the input make that unlikely.
-func build(ctx context.Context, memory filesys.FileSystem, overlay string, run runFunc) (resmap.ResMap, error) {
+// kustomize takes no context and cannot be canceled. If ctx is done first, the goroutine keeps running. It touches only
+// its own memory and keeps holding buildSemaphore, so there is never a second one. Until it finishes, each later build
+// fails when its own context is done. The input limits make this unlikely.
+func runBuild(ctx context.Context, memory filesys.FileSystem, overlay string, run runFunc) (resmap.ResMap, error) {
 	select {
-	case building <- struct{}{}:
+	case buildSemaphore <- struct{}{}:
 	case <-ctx.Done():
-		return nil, timeout{fmt.Errorf("wait for an earlier build that has not ended: %w", context.Cause(ctx))}
+		return nil, transientError{fmt.Errorf("wait for the previous build to finish: %w", context.Cause(ctx))}
 	}
 	type result struct {
 		objects resmap.ResMap
@@ -37,28 +37,28 @@ func build(ctx context.Context, memory filesys.FileSystem, overlay string, run r
 	}
 	done := make(chan result, 1)
 	go func() {
-		defer func() { <-building }()
-		objects, err := recovered(memory, overlay, run)
+		defer func() { <-buildSemaphore }()
+		objects, err := runWithRecover(memory, overlay, run)
 		done <- result{objects, err}
 	}()
 	select {
 	case r := <-done:
 		return r.objects, r.err
 	case <-ctx.Done():
-		return nil, timeout{fmt.Errorf("kustomize did not end: %w", context.Cause(ctx))}
+		return nil, transientError{fmt.Errorf("kustomize did not finish: %w", context.Cause(ctx))}
 	}
 }
 
-// timeout is an error that is not the repository's fault, as far as can be told.
-type timeout struct{ error }
+// transientError is an error that is not known to be caused by the repository, such as a timeout.
+type transientError struct{ error }
 
-func (t timeout) Unwrap() error { return t.error }
+func (e transientError) Unwrap() error { return e.error }
 
-// runFunc is kustomize; a test puts something slow or something that panics in its place.
+// runFunc runs kustomize. Tests substitute functions that are slow or panic.
 type runFunc func(filesys.FileSystem, string) (resmap.ResMap, error)
 
-func kustomize(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
-	// What an earlier build may have left behind decides how lists are merged.
+func runKustomize(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
+	// Reset the schema, because one left by an earlier build would affect how lists are merged.
 	openapi.ResetOpenAPI()
 	objects, err := krusty.MakeKustomizer(&krusty.Options{
 		Reorder:          krusty.ReorderOptionNone,
@@ -69,25 +69,26 @@ func kustomize(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
 		return nil, err
 	}
 	for _, object := range objects.Resources() {
-		object.YNode().Style = yaml.FlowStyle // see check: it is written and read again
+		// The object is serialized and parsed again; see checkFile.
+		object.YNode().Style = yaml.FlowStyle
 	}
 	return objects, nil
 }
 
-// recovered turns a panic into an error: kustomize panics on some unexpected input.
-func recovered(memory filesys.FileSystem, overlay string, run runFunc) (objects resmap.ResMap, err error) {
+// runWithRecover calls run and turns a panic into an error, because kustomize panics on some unexpected input.
+func runWithRecover(memory filesys.FileSystem, overlay string, run runFunc) (objects resmap.ResMap, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("kustomize panicked: %v", r)
 		}
 	}()
-	objects, err = run(memory, path.Join(mount, inMemory(overlay)))
-	if err != nil && !errors.As(err, new(timeout)) {
-		// One line, and the paths as they are in the repository.
-		err = fmt.Errorf("kustomize: %s", sanitize.Middle(inTree(strings.ReplaceAll(sanitize.OneLine(err.Error()), mount+"/", "")), mostError))
+	objects, err = run(memory, path.Join(memoryRoot, toMemoryPath(overlay)))
+	if err != nil && !errors.As(err, new(transientError)) {
+		// Reduce the message to one line and restore the repository paths.
+		err = fmt.Errorf("kustomize: %s", sanitize.Middle(restoreTreePaths(strings.ReplaceAll(sanitize.OneLine(err.Error()), memoryRoot+"/", "")), maxErrorBytes))
 	}
 	return objects, err
 }
 
-// mostError is how long an error of kustomize may be, in bytes. It can hold whole objects.
-const mostError = 4000
+// maxErrorBytes limits the length of a kustomize error, which can contain whole objects.
+const maxErrorBytes = 4000

@@ -13,7 +13,7 @@ import (
 
 func TestAPanicOfKustomizeIsAnError(t *testing.T) {
 	r := renderer{limits: defaultLimits, run: func(filesys.FileSystem, string) (resmap.ResMap, error) { panic("oh") }}
-	_, err := r.overlays(context.Background(), treeOf(one("")), []string{"o"}, "n")
+	_, err := r.renderOverlays(context.Background(), treeOf(one("")), []string{"o"}, "n")
 	if err == nil || !strings.Contains(err.Error(), `render overlay "o": kustomize panicked: oh`) {
 		t.Errorf("got %v", err)
 	}
@@ -27,17 +27,17 @@ func TestABuildThatDoesNotEndIsLeftAndNoSecondOneRunsBesideIt(t *testing.T) {
 	r := renderer{limits: defaultLimits, run: func(m filesys.FileSystem, dir string) (resmap.ResMap, error) {
 		close(started)
 		<-release
-		return kustomize(m, dir)
+		return runKustomize(m, dir)
 	}}
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { <-started; cancel() }()
-	_, err := r.overlays(ctx, treeOf(one("")), []string{"o"}, "n")
+	_, err := r.renderOverlays(ctx, treeOf(one("")), []string{"o"}, "n")
 	if !errors.Is(err, context.Canceled) || errors.As(err, new(Problems)) {
 		t.Errorf("got %v", err)
 	}
-	second := renderer{limits: defaultLimits, run: kustomize}
-	second.limits.time = 20 * time.Millisecond
-	if _, err := second.overlays(context.Background(), treeOf(one("")), []string{"o"}, "n"); !errors.Is(err, errTooLong) || !strings.Contains(err.Error(), "earlier build") {
+	second := renderer{limits: defaultLimits, run: runKustomize}
+	second.limits.timeout = 20 * time.Millisecond
+	if _, err := second.renderOverlays(context.Background(), treeOf(one("")), []string{"o"}, "n"); !errors.Is(err, errRenderTimeout) || !strings.Contains(err.Error(), "previous build") {
 		t.Errorf("the second: %v", err)
 	}
 	close(release)

@@ -14,63 +14,64 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// childSays comes before an error about the input. kustomize's own output comes before it, and is not read.
-const childSays = "\x00error\x00"
+// childErrorMarker precedes a build error on the child's stderr. It separates the error from kustomize's own output,
+// which is ignored.
+const childErrorMarker = "\x00error\x00"
 
-// Child does one build and nothing else: it reads from in, and writes to out and errors to says. It first limits its process. It returns
-// the exit code.
-func Child(in io.Reader, out, says io.Writer) int {
-	objects, err := childBuild(in)
+// Child runs a single build in a child process and returns the exit code. It limits the process's memory, reads the
+// request from in, and writes the result to out and errors to errOut.
+func Child(in io.Reader, out, errOut io.Writer) int {
+	objects, err := buildInChild(in)
 	if err == nil {
 		_, err = out.Write(objects)
 	}
 	if err != nil {
-		fmt.Fprint(says, childSays, sanitize.Middle(err.Error(), mostError)) //nolint:errcheck // there is nobody else to tell
+		fmt.Fprint(errOut, childErrorMarker, sanitize.Middle(err.Error(), maxErrorBytes)) //nolint:errcheck // A failed write cannot be reported.
 		return 1
 	}
 	return 0
 }
 
-func childBuild(in io.Reader) (objects []byte, err error) {
+func buildInChild(in io.Reader) (objects []byte, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("kustomize panicked: %v", r)
 		}
 	}()
-	if err := confine(); err != nil {
+	if err := limitMemory(); err != nil {
 		return nil, err
 	}
-	var j job
-	if err := gob.NewDecoder(in).Decode(&j); err != nil {
-		return nil, fmt.Errorf("read what to build: %w", err)
+	var request buildRequest
+	if err := gob.NewDecoder(in).Decode(&request); err != nil {
+		return nil, fmt.Errorf("decode build request: %w", err)
 	}
 	memory := filesys.MakeFsInMemory()
-	for name, content := range j.Files {
+	for name, content := range request.Files {
 		if err := memory.WriteFile(name, content); err != nil {
 			return nil, err
 		}
 	}
-	built, err := kustomize(memory, j.Dir)
+	result, err := runKustomize(memory, request.Dir)
 	if err != nil {
 		return nil, err
 	}
-	if n := built.Size(); n > defaultLimits.pods {
-		return nil, fmt.Errorf("renders %d objects, more than %d", n, defaultLimits.pods)
+	if n := result.Size(); n > defaultLimits.maxObjects {
+		return nil, fmt.Errorf("renders %d objects, exceeding the limit of %d", n, defaultLimits.maxObjects)
 	}
-	return written(built)
+	return encodeObjects(result)
 }
 
-// written encodes objects for the parent process.
-func written(built resmap.ResMap) ([]byte, error) {
-	var all bytes.Buffer
-	for _, object := range built.Resources() {
+// encodeObjects encodes objects for the parent process.
+func encodeObjects(objects resmap.ResMap) ([]byte, error) {
+	var out bytes.Buffer
+	for _, object := range objects.Resources() {
 		text, err := json.Marshal(object)
 		if err != nil {
 			return nil, err
 		}
-		all.WriteString("---\n")
-		all.Write(strictyaml.FromJSON(text))
-		all.WriteByte('\n')
+		out.WriteString("---\n")
+		out.Write(strictyaml.FromJSON(text))
+		out.WriteByte('\n')
 	}
-	return all.Bytes(), nil
+	return out.Bytes(), nil
 }

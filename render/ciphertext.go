@@ -13,26 +13,28 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Nodes decrypt only the files of Secrets. This file keeps encrypted values from reaching a Pod in any other way.
+// Nodes decrypt only files that belong to Secrets. The checks in this file prevent encrypted values from reaching a Pod
+// in any other way.
 
-// allowCiphertextAnnotation, set to "true" on a ConfigMap, passes its encrypted values on to a Pod that decrypts them itself.
+// allowCiphertextAnnotation, when set to "true" on a ConfigMap, allows encrypted values for Pods that decrypt them.
 const allowCiphertextAnnotation = "perch/allow-ciphertext"
 
-const copiedPlaceholderMessage = "is copied from an encrypted value of a Secret, which only the node can decrypt: remove the replacement, and mount the Secret"
+const copiedPlaceholderMessage = "is copied from an encrypted value of a Secret, which only the node can decrypt: remove the replacement and mount the Secret"
 
 var encodedPlaceholderPrefix = base64.StdEncoding.EncodeToString([]byte(placeholderPrefix))
 
-// isCopiedPlaceholder reports whether a value contains a placeholder, as replacements copy it from data or from stringData.
+// isCopiedPlaceholder reports whether value contains a placeholder that a replacement has copied from data or
+// stringData.
 func (w *walker) isCopiedPlaceholder(value string) bool {
 	return len(w.placeholders) > 0 && (strings.Contains(value, placeholderPrefix) || strings.Contains(value, encodedPlaceholderPrefix))
 }
 
-// checkNoPlaceholder refuses a Pod into which an encrypted value was copied.
+// checkNoPlaceholder rejects a Pod into which an encrypted value was copied.
 func (w *walker) checkNoPlaceholder(pod []byte) error {
 	if len(w.placeholders) == 0 {
 		return nil
 	}
-	for _, doc := range w.src.documents(pod) {
+	for _, doc := range w.src.parseDocuments(pod) {
 		if field, _, found := doc.Find(w.isCopiedPlaceholder); found {
 			return strictyaml.Problems{{Field: field, Message: copiedPlaceholderMessage}}
 		}
@@ -41,7 +43,7 @@ func (w *walker) checkNoPlaceholder(pod []byte) error {
 }
 
 // findCiphertext returns a message for each key of a ConfigMap whose value is encrypted.
-func (c *configs) findCiphertext(name string, configMap *corev1.ConfigMap) map[string]string {
+func (c *configObjects) findCiphertext(name string, configMap *corev1.ConfigMap) map[string]string {
 	values := map[string]string{}
 	maps.Copy(values, configMap.Data)
 	for key, value := range configMap.BinaryData {
@@ -54,17 +56,17 @@ func (c *configs) findCiphertext(name string, configMap *corev1.ConfigMap) map[s
 		case c.walker.isCopiedPlaceholder(value):
 			messages[key] = fmt.Sprintf("key %q of ConfigMap %s %s", key, name, copiedPlaceholderMessage)
 		case !isAllowed && sops.IsCiphertext([]byte(value)):
-			messages[key] = fmt.Sprintf("key %q of ConfigMap %s%s is encrypted with sops, and perch decrypts only Secrets: name the file under files of a secretGenerator, and mount the Secret; "+
+			messages[key] = fmt.Sprintf("key %q of ConfigMap %s%s is encrypted with sops, but perch decrypts only Secrets: list the file under files in a secretGenerator and mount the Secret; "+
 				"if the Pod decrypts it itself, annotate the ConfigMap with %s: \"true\"", key, name, c.walker.describeEncryptedSource(value), allowCiphertextAnnotation)
 		}
 	}
 	return messages
 }
 
-// describeEncryptedSource names the generator's file that contains an encrypted value, for a message.
+// describeEncryptedSource returns a message fragment that names the generator file containing an encrypted value.
 func (w *walker) describeEncryptedSource(value string) string {
 	var files []string
-	for text, file := range w.encrypted {
+	for text, file := range w.encryptedFiles {
 		if strings.Contains(text, value) {
 			files = append(files, file)
 		}

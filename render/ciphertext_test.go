@@ -8,7 +8,7 @@ import (
 func TestConfigMap_Ciphertext(t *testing.T) {
 	const (
 		volume   = "  volumes: [{name: c, configMap: {name: c}}]\n"
-		refusal  = `(file "o/a.env") is encrypted with sops, and perch decrypts only Secrets`
+		refusal  = `(file "o/a.env") is encrypted with sops, but perch decrypts only Secrets`
 		allowed  = ", options: {annotations: {perch/allow-ciphertext: 'true'}}"
 		variable = "    env: [{name: A, valueFrom: {configMapKeyRef: {name: c, key: PASSWORD}}}]\n"
 	)

@@ -9,29 +9,29 @@ import (
 	"strings"
 )
 
-// This file rewrites the errors of kustomize about ConfigMaps and Secrets. kustomize names no file in them,
-// and prints Go values or whole objects, including the values of Secrets.
+// This file rewrites kustomize's errors about ConfigMaps and Secrets. Those errors do not name a file, and they print
+// Go values or whole objects, including Secret data.
 
 var (
 	// These three errors come from api/resmap/reswrangler.go, appendReplaceOrMerge.
-	generatorIDError    = regexp.MustCompile(`Kind:"(ConfigMap|Secret)"[^}]*\}, Name:"([^"]*)", Namespace:"([^"]*)"\} (does not exist|exists)`)
-	ambiguousMergeError = regexp.MustCompile(`that could accept merge of (ConfigMap|Secret)\.v1\.\[noGrp\]/(\S+)\.[^.\s]+`)
-	duplicateIDError    = regexp.MustCompile(`already registered id: (ConfigMap|Secret)\.v1\.\[noGrp\]/(\S+)\.[^.\s]+`)
+	generatorIDPattern    = regexp.MustCompile(`Kind:"(ConfigMap|Secret)"[^}]*\}, Name:"([^"]*)", Namespace:"([^"]*)"\} (does not exist|exists)`)
+	ambiguousMergePattern = regexp.MustCompile(`that could accept merge of (ConfigMap|Secret)\.v1\.\[noGrp\]/(\S+)\.[^.\s]+`)
+	duplicateIDPattern    = regexp.MustCompile(`already registered id: (ConfigMap|Secret)\.v1\.\[noGrp\]/(\S+)\.[^.\s]+`)
 	// This error comes from api/internal/builtins/NamespaceTransformer.go.
-	namespaceConflictError = regexp.MustCompile(`produces ID conflict: .*?"kind":"(ConfigMap|Secret)"(?:.*?"name":"([^"]*)")?`)
+	namespaceConflictPattern = regexp.MustCompile(`produces ID conflict: .*?"kind":"(ConfigMap|Secret)"(?:.*?"name":"([^"]*)")?`)
 	// This error comes from api/filters/nameref/nameref.go, selectReferral.
-	ambiguousReferenceError = regexp.MustCompile(`found multiple possible referrals: (ConfigMap|Secret)\.`)
+	ambiguousReferencePattern = regexp.MustCompile(`found multiple possible referrals: (ConfigMap|Secret)\.`)
 
 	// kustomize quotes the error of a component, once for each level.
-	escapedQuote      = regexp.MustCompile(`\\+"`)
-	includedDirectory = regexp.MustCompile(`recursed accumulation of path '([^']*)'`)
+	escapedQuotePattern      = regexp.MustCompile(`\\+"`)
+	includedDirectoryPattern = regexp.MustCompile(`recursed accumulation of path '([^']*)'`)
 )
 
 // definition is a generator or a manifest that creates a ConfigMap or Secret.
 type definition struct {
 	name      string
 	namespace string
-	at        from
+	location  location
 }
 
 func (d definition) String() string {
@@ -39,31 +39,32 @@ func (d definition) String() string {
 	if d.namespace != "" {
 		name = d.namespace + "/" + name
 	}
-	return fmt.Sprintf("%s (%s line %d)", name, d.at.file, d.at.line)
+	return fmt.Sprintf("%s (%s line %d)", name, d.location.file, d.location.line)
 }
 
-// explainConfigError returns the place and the cause of an error of kustomize. The message is empty if the error is about something else.
-func (w *walker) explainConfigError(err error) (at from, message string) {
-	text := escapedQuote.ReplaceAllString(err.Error(), `"`)
-	if match := generatorIDError.FindStringSubmatch(text); match != nil {
+// explainConfigError returns the location and cause of a kustomize error about a ConfigMap or Secret. The message is
+// empty for any other error.
+func (w *walker) explainConfigError(err error) (at location, message string) {
+	text := escapedQuotePattern.ReplaceAllString(err.Error(), `"`)
+	if match := generatorIDPattern.FindStringSubmatch(text); match != nil {
 		if match[4] == "exists" {
 			return w.explainExistingTarget(text, match[1], match[2])
 		}
 		return w.explainMissingTarget(text, match[1], match[2])
 	}
-	if match := ambiguousMergeError.FindStringSubmatch(text); match != nil {
+	if match := ambiguousMergePattern.FindStringSubmatch(text); match != nil {
 		kind, name := match[1], match[2]
-		return w.failedGenerator(text, kind, name, true).at,
-			fmt.Sprintf("more than one %s has or had the name %q: rename one of %s", kind, name, joinDefinitions(w.definitionsOf(kind, name)))
+		return w.findFailedGenerator(text, kind, name, true).location,
+			fmt.Sprintf("more than one %s has or had the name %q: rename one of %s", kind, name, joinDefinitions(w.findDefinitions(kind, name)))
 	}
-	if match := duplicateIDError.FindStringSubmatch(text); match != nil {
+	if match := duplicateIDPattern.FindStringSubmatch(text); match != nil {
 		return w.explainDuplicate(match[1], match[2], "")
 	}
-	if match := namespaceConflictError.FindStringSubmatch(text); match != nil {
+	if match := namespaceConflictPattern.FindStringSubmatch(text); match != nil {
 		return w.explainDuplicate(match[1], match[2], " in the namespace that the kustomization sets")
 	}
-	if match := ambiguousReferenceError.FindStringSubmatch(text); match != nil {
-		return from{}, fmt.Sprintf("a Pod refers to a name that more than one %s has or had: give different names to %s", match[1], joinDefinitions(w.definitions(match[1])))
+	if match := ambiguousReferencePattern.FindStringSubmatch(text); match != nil {
+		return location{}, fmt.Sprintf("a Pod refers to a name that more than one %s has or had: use distinct names for %s", match[1], joinDefinitions(w.listDefinitions(match[1])))
 	}
 	switch {
 	case strings.Contains(text, "wrong node kind"):
@@ -73,68 +74,69 @@ func (w *walker) explainConfigError(err error) (at from, message string) {
 	case strings.Contains(text, "number of previous names"):
 		return w.explainCommaInName()
 	}
-	return from{}, ""
+	return location{}, ""
 }
 
-// explainNonMapping finds the field of a ConfigMap or Secret in which kustomize has expected a mapping.
-func (w *walker) explainNonMapping(errText string) (at from, message string) {
+// explainNonMapping finds the ConfigMap or Secret field in which kustomize expected a mapping.
+func (w *walker) explainNonMapping(errText string) (at location, message string) {
 	for _, file := range w.resources {
-		for _, doc := range w.src.documents(w.src.files[file]) {
+		for _, doc := range w.src.parseDocuments(w.src.files[file]) {
 			kind, _ := doc.Scalar("kind")
 			if !slices.Contains(configKinds, kind) || !strings.Contains(errText, kind+".v1.") {
 				continue
 			}
 			for _, field := range []string{"metadata.labels", "metadata.annotations", "stringData"} {
 				if text, _ := doc.Scalar(field); text != "" || doc.Len(field) > 0 {
-					return from{file, doc.Line(field), field}, "must be a mapping"
+					return location{file, doc.Line(field), field}, "must be a mapping"
 				}
 			}
 		}
 	}
-	return from{}, ""
+	return location{}, ""
 }
 
-// explainMergeKey finds a key that kustomize takes for the merge key of YAML.
-func (w *walker) explainMergeKey() (at from, message string) {
+// explainMergeKey finds a generator key that kustomize mistakes for the YAML merge key.
+func (w *walker) explainMergeKey() (at location, message string) {
 	for _, g := range w.generators {
 		if source, found := g.keys["<<"]; found {
-			return source.at, "a key must consist of letters, digits, '-', '_' and '.'"
+			return source.location, "a key must consist of letters, digits, '-', '_' and '.'"
 		}
 	}
-	return from{}, ""
+	return location{}, ""
 }
 
-func (w *walker) explainMissingTarget(errText, kind, name string) (from, string) {
-	g := w.failedGenerator(errText, kind, name, true)
-	message := fmt.Sprintf("behavior: %s needs an existing %s %q, but the resources of this kustomization have none in the generator's namespace: remove behavior, or correct name and namespace", g.behavior, kind, name)
-	if others := w.definitions(kind); len(others) > 0 {
+func (w *walker) explainMissingTarget(errText, kind, name string) (location, string) {
+	g := w.findFailedGenerator(errText, kind, name, true)
+	message := fmt.Sprintf("behavior: %s requires an existing %s %q, but this kustomization's resources have none in the generator's namespace: remove behavior, or fix the name and namespace", g.behavior, kind, name)
+	if others := w.listDefinitions(kind); len(others) > 0 {
 		message += "; the overlay defines " + joinDefinitions(others)
 	}
-	return g.at, message
+	return g.location, message
 }
 
-func (w *walker) explainExistingTarget(errText, kind, name string) (from, string) {
-	g := w.failedGenerator(errText, kind, name, false)
-	others := slices.DeleteFunc(w.definitionsOf(kind, name), func(d definition) bool { return d.at == g.at })
+func (w *walker) explainExistingTarget(errText, kind, name string) (location, string) {
+	g := w.findFailedGenerator(errText, kind, name, false)
+	others := slices.DeleteFunc(w.findDefinitions(kind, name), func(d definition) bool { return d.location == g.location })
 	message := fmt.Sprintf("%s %q is already defined: %s; rename this one, or set behavior to merge or replace", kind, name, joinDefinitions(others))
 	if g.behavior != "" {
 		message += fmt.Sprintf(" instead of %q", g.behavior)
 	}
-	return g.at, message
+	return g.location, message
 }
 
-func (w *walker) explainDuplicate(kind, name, where string) (at from, message string) {
-	definitions := w.definitionsOf(kind, name)
+func (w *walker) explainDuplicate(kind, name, where string) (at location, message string) {
+	definitions := w.findDefinitions(kind, name)
 	if len(definitions) > 0 {
-		at = definitions[len(definitions)-1].at
+		at = definitions[len(definitions)-1].location
 	}
 	return at, fmt.Sprintf("%s %q is defined or included more than once%s: %s; keep one, or rename the others", kind, name, where, joinDefinitions(definitions))
 }
 
-// failedGenerator returns the generator that an error is about. It prefers the kustomization that kustomize was building.
-func (w *walker) failedGenerator(errText, kind, name string, modifiesExisting bool) *generator {
+// findFailedGenerator returns the generator that caused an error. It prefers one in the kustomization that kustomize
+// was building.
+func (w *walker) findFailedGenerator(errText, kind, name string, modifiesExisting bool) *generator {
 	dir := w.overlay
-	for _, match := range includedDirectory.FindAllStringSubmatch(errText, -1) {
+	for _, match := range includedDirectoryPattern.FindAllStringSubmatch(errText, -1) {
 		dir = match[1]
 	}
 	var fallback *generator
@@ -142,7 +144,7 @@ func (w *walker) failedGenerator(errText, kind, name string, modifiesExisting bo
 		if g.kind != kind || g.name != name || g.modifiesExisting() != modifiesExisting {
 			continue
 		}
-		if path.Dir(g.at.file) == dir {
+		if path.Dir(g.location.file) == dir {
 			return g
 		}
 		fallback = g
@@ -150,29 +152,30 @@ func (w *walker) failedGenerator(errText, kind, name string, modifiesExisting bo
 	return cmp.Or(fallback, &generator{})
 }
 
-// definitions returns the manifests and generators of the overlay that create an object of a kind.
-func (w *walker) definitions(kind string) (all []definition) {
+// listDefinitions returns the overlay's manifests and generators that create an object of the given kind.
+func (w *walker) listDefinitions(kind string) (all []definition) {
 	for _, file := range w.resources {
-		for _, doc := range w.src.documents(w.src.files[file]) {
+		for _, doc := range w.src.parseDocuments(w.src.files[file]) {
 			if docKind, _ := doc.Scalar("kind"); docKind != kind {
 				continue
 			}
 			name, _ := doc.Scalar("metadata.name")
 			namespace, _ := doc.Scalar("metadata.namespace")
-			all = append(all, definition{name, namespace, from{file, doc.Near("metadata.name"), "metadata.name"}})
+			all = append(all, definition{name, namespace, location{file, doc.Near("metadata.name"), "metadata.name"}})
 		}
 	}
 	for _, g := range w.generators {
 		if g.kind == kind && !g.modifiesExisting() {
-			all = append(all, definition{g.name, g.namespace, g.at})
+			all = append(all, definition{g.name, g.namespace, g.location})
 		}
 	}
 	return all
 }
 
-// definitionsOf returns the definitions with a name or, if there are none, those to whose names a prefix or suffix can have been added.
-func (w *walker) definitionsOf(kind, name string) []definition {
-	similar := slices.DeleteFunc(w.definitions(kind), func(d definition) bool { return !strings.Contains(name, d.name) })
+// findDefinitions returns the definitions with the given name. If there are none, it returns those that could have that
+// name after a prefix or suffix is added.
+func (w *walker) findDefinitions(kind, name string) []definition {
+	similar := slices.DeleteFunc(w.listDefinitions(kind), func(d definition) bool { return !strings.Contains(name, d.name) })
 	exact := slices.DeleteFunc(slices.Clone(similar), func(d definition) bool { return d.name != name })
 	if len(exact) > 0 {
 		return exact
@@ -192,14 +195,15 @@ func joinDefinitions(definitions []definition) string {
 	return strings.Join(names, ", ")
 }
 
-// explainCommaInName finds the cause of a panic: kustomize joins the earlier names of an object with commas (api/internal/utils/makeResIds.go).
-func (w *walker) explainCommaInName() (at from, message string) {
+// explainCommaInName finds a name that makes kustomize panic because it contains a comma. kustomize joins an object's
+// previous names with commas (api/internal/utils/makeResIds.go).
+func (w *walker) explainCommaInName() (at location, message string) {
 	for _, kind := range configKinds {
-		for _, d := range w.definitions(kind) {
+		for _, d := range w.listDefinitions(kind) {
 			if strings.Contains(d.name+d.namespace, ",") {
-				return d.at, fmt.Sprintf("the name and namespace of %s %q must consist of lower case letters, digits, '-' and '.'", kind, d.name)
+				return d.location, fmt.Sprintf("the name and namespace of %s %q must consist of lowercase letters, digits, '-' and '.'", kind, d.name)
 			}
 		}
 	}
-	return from{}, ""
+	return location{}, ""
 }

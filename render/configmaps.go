@@ -22,22 +22,25 @@ import (
 // configKinds are the kinds of objects that an overlay may render besides Pods.
 var configKinds = []string{"ConfigMap", "Secret"}
 
-// configs are the ConfigMaps and Secrets that an overlay renders. One is read, and checked, once a Pod asks for it: there may be hundreds,
-// for other Pods.
-type configs struct {
+// configObjects holds the ConfigMaps and Secrets that an overlay renders. They are decoded and validated on first use,
+// because there may be hundreds that belong to other Pods.
+type configObjects struct {
 	walker *walker
-	found  map[string]map[string]*resource.Resource // by kind, and by namespace/name
-	read   map[*resource.Resource]*configmap.Object
-	fleet  *nodeselect.Fleet // nil: it was not needed yet
+	// resources is keyed by kind and then by namespace/name.
+	resources map[string]map[string]*resource.Resource
+	decoded   map[*resource.Resource]*configmap.Object
+	// fleet is loaded on first use.
+	fleet *nodeselect.Fleet
 
-	podWarnings strictyaml.Problems // about the Pod that is being rendered
+	// podWarnings holds the warnings about the Pod that is being rendered.
+	podWarnings strictyaml.Problems
 }
 
-// configs returns those among some objects, and the others.
-func (w *walker) configs(objects []*resource.Resource) (c *configs, others []*resource.Resource) {
-	c = &configs{walker: w, found: map[string]map[string]*resource.Resource{"ConfigMap": {}, "Secret": {}}, read: map[*resource.Resource]*configmap.Object{}}
+// splitConfigObjects separates the ConfigMaps and Secrets from the other objects.
+func (w *walker) splitConfigObjects(objects []*resource.Resource) (c *configObjects, others []*resource.Resource) {
+	c = &configObjects{walker: w, resources: map[string]map[string]*resource.Resource{"ConfigMap": {}, "Secret": {}}, decoded: map[*resource.Resource]*configmap.Object{}}
 	for _, object := range objects {
-		if ofKind := c.found[object.GetKind()]; ofKind != nil && object.GetApiVersion() == "v1" {
+		if ofKind := c.resources[object.GetKind()]; ofKind != nil && object.GetApiVersion() == "v1" {
 			ofKind[cmp.Or(object.GetNamespace(), metav1.NamespaceDefault)+"/"+object.GetName()] = object
 		} else {
 			others = append(others, object)
@@ -46,59 +49,61 @@ func (w *walker) configs(objects []*resource.Resource) (c *configs, others []*re
 	return c, others
 }
 
-// apply puts ConfigMaps and Secrets into their places in a Pod, and returns that as a document of its own. The error says everything that is wrong with the Pod, but for what
-// only shows afterwards.
-func (c *configs) apply(doc map[string]any, text []byte, nodeName string) (map[string]any, []configmap.Folder, error) {
-	_, refused := podcheck.CheckWithConfigMaps(text, nodeName)
+// resolveReferences resolves a Pod's ConfigMap and Secret references and returns the result as a new document. The
+// error lists all problems with the Pod that can be detected before the references are resolved.
+func (c *configObjects) resolveReferences(doc map[string]any, text []byte, nodeName string) (map[string]any, []configmap.Directory, error) {
+	_, checkErr := podcheck.CheckWithConfigMaps(text, nodeName)
 	m, err := fromDocument(doc)
 	if err != nil {
-		return nil, nil, errors.Join(refused, err)
+		return nil, nil, errors.Join(checkErr, err)
 	}
-	folders, missing := configmap.Apply(m.doc, m.Pod, c)
-	var all strictyaml.Problems
-	for _, err := range []error{refused, missing} {
-		if ps, is := errors.AsType[strictyaml.Problems](err); is {
-			all = append(all, ps...)
+	dirs, applyErr := configmap.Apply(m.doc, m.Pod, c)
+	var problems strictyaml.Problems
+	for _, err := range []error{checkErr, applyErr} {
+		if ps, ok := errors.AsType[strictyaml.Problems](err); ok {
+			problems = append(problems, ps...)
 		}
 	}
-	return m.doc, folders, all.Err()
+	return m.doc, dirs, problems.Err()
 }
 
-// Get returns a ConfigMap or Secret, nil if the overlay renders none of that name.
-func (c *configs) Get(kind, namespace, name string) *configmap.Object {
+// Get returns a ConfigMap or Secret, or nil if the overlay does not render one with that name.
+func (c *configObjects) Get(kind, namespace, name string) *configmap.Object {
 	return c.get(kind, namespace+"/"+name)
 }
 
-func (c *configs) get(kind, name string) *configmap.Object {
-	found := c.found[kind][name]
-	if found == nil || c.read[found] != nil {
-		return c.read[found]
+func (c *configObjects) get(kind, name string) *configmap.Object {
+	res := c.resources[kind][name]
+	if res == nil || c.decoded[res] != nil {
+		return c.decoded[res]
 	}
-	object, problems := &configmap.Object{ConfigMap: new(corev1.ConfigMap)}, strictyaml.Problems(nil)
-	c.read[found] = object
-	if text, err := found.MarshalJSON(); err != nil {
+	object := &configmap.Object{ConfigMap: new(corev1.ConfigMap)}
+	var problems strictyaml.Problems
+	c.decoded[res] = object
+	if text, err := res.MarshalJSON(); err != nil {
 		problems.Add("", "%v", err)
 	} else if kind == "Secret" {
-		problems = c.readSecret(found, text, object)
+		problems = c.readSecret(res, text, object)
 	} else {
-		object.ConfigMap, problems = podcheck.ConfigMap(text)
+		object.ConfigMap, problems = podcheck.DecodeConfigMap(text)
 		object.Unusable = c.findCiphertext(name, object.ConfigMap)
 	}
 	for _, p := range problems {
-		c.problem(kind, name, p)
+		c.addProblem(kind, name, p)
 	}
 	return object
 }
 
-func (c *configs) problem(kind, name string, p strictyaml.Problem) {
-	at, p := c.locate(c.found[kind][name], p)
-	c.walker.problem(at.file, at.line, p.Field, "%s %s: %s", kind, name, p.Message)
+func (c *configObjects) addProblem(kind, name string, p strictyaml.Problem) {
+	at, p := c.locate(c.resources[kind][name], p)
+	c.walker.addProblem(at.file, at.line, p.Field, "%s %s: %s", kind, name, p.Message)
 }
 
-// locate finds where a problem of a ConfigMap or Secret was written, and returns the problem in the terms of that place.
-func (c *configs) locate(object *resource.Resource, p strictyaml.Problem) (from, strictyaml.Problem) {
+// locate returns the source location of a problem with a ConfigMap or Secret, and the problem as it applies to that
+// source.
+func (c *configObjects) locate(object *resource.Resource, p strictyaml.Problem) (location, strictyaml.Problem) {
 	w := c.walker
-	origin := w.origin(object, nil)
+	origin := w.takeOrigin(object, nil)
 	if at, p, found := w.locateInGenerator(object.GetKind(), object.GetName(), origin, p); found {
 		return at, p
 	}
@@ -114,7 +119,7 @@ func (c *configs) locate(object *resource.Resource, p strictyaml.Problem) (from,
 	}
 	// A file may also hold a Pod or another object with a similar name.
 	longestName := 0
-	for _, doc := range w.documentsOf(origin, object.GetName()) {
+	for _, doc := range w.findDocuments(origin, object.GetName()) {
 		kind, _ := doc.Scalar("kind")
 		name, _ := doc.Scalar("metadata.name")
 		if kind == object.GetKind() && len(name) > longestName {
@@ -126,45 +131,48 @@ func (c *configs) locate(object *resource.Resource, p strictyaml.Problem) (from,
 }
 
 func stringDataOf(object *resource.Resource) map[string]any {
-	value, _ := object.GetFieldValue("stringData") //nolint:errcheck // a missing field has no keys
+	value, _ := object.GetFieldValue("stringData") //nolint:errcheck // A missing field has no keys.
 	values, _ := value.(map[string]any)
 	return values
 }
 
 // SkipOptional warns if the missing object exists in another namespace, which is rarely intended.
-func (c *configs) SkipOptional(field, kind, namespace, name string) {
+func (c *configObjects) SkipOptional(field, kind, namespace, name string) {
 	if other := c.findInOtherNamespace(kind, namespace, name); other != "" {
 		c.podWarnings.Add(field, "runs without the optional %s %s/%s, because %s is in another namespace: set `namespace: %[2]s` in the kustomization", kind, namespace, name, other)
 	}
 }
 
-// findInOtherNamespace returns the namespace/name of an object that has a name, with or without a hash suffix, in another namespace.
-func (c *configs) findInOtherNamespace(kind, namespace, name string) string {
-	for _, other := range slices.Sorted(maps.Keys(c.found[kind])) {
+// findInOtherNamespace returns the namespace/name of an object with the given name, with or without a hash suffix, in
+// another namespace.
+func (c *configObjects) findInOtherNamespace(kind, namespace, name string) string {
+	for _, other := range slices.Sorted(maps.Keys(c.resources[kind])) {
 		otherNamespace, otherName, _ := strings.Cut(other, "/")
 		suffix, hasName := strings.CutPrefix(otherName, name)
-		if otherNamespace != namespace && hasName && (suffix == "" || hashSuffix.MatchString(suffix)) {
+		isSameName := hasName && (suffix == "" || hashSuffixPattern.MatchString(suffix))
+		if otherNamespace != namespace && isSameName {
 			return other
 		}
 	}
 	return ""
 }
 
-// hashSuffix matches the suffix that kustomize adds to the name of a generated object (api/hasher/hasher.go, encode).
-var hashSuffix = regexp.MustCompile(`^-[2456789bcdfghkmt]{10}$`)
+// hashSuffixPattern matches the suffix that kustomize adds to the name of a generated object (api/hasher/hasher.go, encode).
+var hashSuffixPattern = regexp.MustCompile(`^-[2456789bcdfghkmt]{10}$`)
 
-// Others says which there are of a kind. kustomize names one by a hash of its content, and tells that to Pods of the same namespace only.
-func (c *configs) Others(kind, namespace, name string) string {
-	names := slices.Sorted(maps.Keys(c.found[kind]))
+// DescribeAlternatives lists the existing objects of a kind. kustomize appends a content hash to a generated name, but
+// updates references only in Pods of the same namespace.
+func (c *configObjects) Others(kind, namespace, name string) string {
+	names := slices.Sorted(maps.Keys(c.resources[kind]))
 	if len(names) == 0 {
-		return ", nor any other: " + strings.ToLower(kind[:1]) + kind[1:] + "Generator makes one of files"
+		return "; the overlay has no " + kind + "s: use a " + strings.ToLower(kind[:1]) + kind[1:] + "Generator to create one from files"
 	}
 	if other := c.findInOtherNamespace(kind, namespace, name); other != "" {
-		return fmt.Sprintf("; there is %s: give both one namespace, by `namespace: %s` in the kustomization", other, namespace)
+		return fmt.Sprintf("; found %s in another namespace: set `namespace: %s` in the kustomization", other, namespace)
 	}
-	const few = 10
-	if more := len(names) - few; more > 0 {
-		names = append(names[:few], fmt.Sprintf("%d more", more))
+	const maxListed = 10
+	if more := len(names) - maxListed; more > 0 {
+		names = append(names[:maxListed], fmt.Sprintf("%d more", more))
 	}
-	return "; there are " + strings.Join(names, ", ")
+	return "; available: " + strings.Join(names, ", ")
 }

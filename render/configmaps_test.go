@@ -97,15 +97,15 @@ func TestAFileOfAConfigMapIsWhatIsWritten(t *testing.T) {
 func TestConfigMapsThatCannotBeUsed(t *testing.T) {
 	for name, test := range map[string]struct{ tree, want string }{
 		"another namespace": {strings.Replace(auditOverlay(""), "namespace: kube-system\nresources", "resources", 1),
-			`render overlay "o": o/p.yaml line 5: Pod kube-system/p: spec.containers[0].env[0].valueFrom.configMapKeyRef.name: the overlay renders no ConfigMap kube-system/audit; there is default/audit-`},
+			`render overlay "o": o/p.yaml line 5: Pod kube-system/p: spec.containers[0].env[0].valueFrom.configMapKeyRef.name: ConfigMap kube-system/audit not found in the overlay; found default/audit-`},
 		"none at all": {"-- o/kustomization.yaml --\nresources: [p.yaml]\n" + auditPod,
-			`o/p.yaml line 6: Pod kube-system/p: spec.volumes[0].configMap.name: the overlay renders no ConfigMap kube-system/audit, nor any other: configMapGenerator makes one of files`},
+			`o/p.yaml line 6: Pod kube-system/p: spec.volumes[0].configMap.name: ConfigMap kube-system/audit not found in the overlay; the overlay has no ConfigMaps: use a configMapGenerator to create one from files`},
 		"a misspelt field": {"-- o/kustomization.yaml --\nresources: [p.yaml, c.yaml]\n" + auditPod + "-- o/c.yaml --\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: audit, namespace: kube-system}\ndata: {policy.yaml: a, LEVEL: b}\ndate: {}\n",
 			`o/c.yaml line 5: date: ConfigMap kube-system/audit: unknown field`},
 		"a volume that the kubelet would refuse": {strings.Replace(auditOverlay(""), "path: policy.yaml}", "path: ../policy.yaml}", 1),
 			`o/p.yaml line 6: Pod kube-system/p: spec.volumes[0].configMap.items[0].path: Invalid value: "../policy.yaml"`},
 		"no Pod": {"-- o/kustomization.yaml --\nconfigMapGenerator: [{name: audit, literals: [a=b]}]\n",
-			`render overlay "o": renders no Pod, only ConfigMaps`},
+			`render overlay "o": renders no Pods, only ConfigMaps`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ms, err := overlays(t, treeOf(test.tree), "o")

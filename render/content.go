@@ -14,15 +14,14 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Bytes is the file as it is written for the kubelet: the content with perch/digest and
-// perch/attempt. A higher attempt gives a Pod a new UID without changing what it is.
-// The same manifest and attempt give the same bytes.
-func (m Manifest) Bytes(attempt int) []byte { return marshal(m.stamped(attempt, "")) }
+// Bytes returns the file that is written for the kubelet: the content plus the perch/digest and perch/attempt
+// annotations. A higher attempt gives the Pod a new UID without changing its spec. The result is deterministic.
+func (m Manifest) Bytes(attempt int) []byte { return marshal(m.stampedDocument(attempt, "")) }
 
-// stamped is the generic document as it is written.
-func (m Manifest) stamped(attempt int, uid string) map[string]any {
+// stampedDocument returns the unstructured document with the stamp applied.
+func (m Manifest) stampedDocument(attempt int, uid string) map[string]any {
 	if m.doc == nil {
-		// One put together by hand: what it holds is what its Data says.
+		// The Manifest was constructed directly, so derive the document from Data.
 		parsed, err := parse(m.Data)
 		if err != nil {
 			panic(fmt.Sprintf("render: manifest %s has no content: %v", m, err))
@@ -30,8 +29,8 @@ func (m Manifest) stamped(attempt int, uid string) map[string]any {
 		m.doc = parsed.doc
 	}
 	stamped := maps.Clone(m.doc)
-	metadata := cloned(stamped["metadata"])
-	annotations := cloned(metadata["annotations"])
+	metadata := cloneMapping(stamped["metadata"])
+	annotations := cloneMapping(metadata["annotations"])
 	annotations[DigestAnnotation] = m.Digest
 	annotations[AttemptAnnotation] = strconv.Itoa(attempt)
 	metadata["annotations"] = annotations
@@ -42,22 +41,21 @@ func (m Manifest) stamped(attempt int, uid string) map[string]any {
 	return stamped
 }
 
-// Content is what the digest is over, as YAML: for a rendered manifest its Data, for one found on disk that file without
-// comments and without our two annotations. It is what two manifests are compared by.
+// Content returns the YAML that the digest covers, which is used to compare manifests. For a rendered manifest it
+// equals Data. For a manifest read from disk, it is the file without comments and without the stamp.
 func (m Manifest) Content() []byte { return marshal(m.doc) }
 
-// cloned copies a mapping, and makes one of anything else.
-func cloned(v any) map[string]any {
+// cloneMapping returns a shallow copy of v if it is a mapping, and an empty mapping otherwise.
+func cloneMapping(v any) map[string]any {
 	if m, ok := v.(map[string]any); ok && m != nil {
 		return maps.Clone(m)
 	}
 	return map[string]any{}
 }
 
-// normalise takes out of a Pod's generic document what is not content: what we have
-// stamped it with, an annotations mapping that is empty then, the status (which the kubelet
-// overwrites) and nulls (which mean "not set").
-func normalise(doc map[string]any) map[string]any {
+// normalize removes everything that is not content from an unstructured Pod: the stamp, the annotations mapping if that
+// leaves it empty, the status (which the kubelet overwrites) and nulls (which mean unset).
+func normalize(doc map[string]any) map[string]any {
 	doc, _ = withoutNulls(doc).(map[string]any)
 	delete(doc, "status")
 	metadata, _ := doc["metadata"].(map[string]any)
@@ -73,7 +71,8 @@ func normalise(doc map[string]any) map[string]any {
 	return doc
 }
 
-// withoutNulls copies a value and leaves out the nulls of mappings. In a list a null has a place and stays.
+// withoutNulls returns a deep copy of v without null mapping values. Nulls in lists are kept, because their position
+// matters.
 func withoutNulls(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -92,18 +91,18 @@ func withoutNulls(v any) any {
 		return out
 	case float64:
 		if v == 0 {
-			return 0.0 // YAML does not write the sign of -0.0, and the digest of what is read back must be the same
+			// YAML drops the sign of -0.0, and the digest must not change when the file is read back.
+			return 0.0
 		}
 	}
 	return v
 }
 
-// contentDigest is SHA-256, in hex, over the canonical JSON (sorted keys, no spaces) of a
-// normalised document.
+// contentDigest returns the hex-encoded SHA-256 of the canonical JSON (sorted keys, no whitespace) of a normalized
+// document.
 //
-// It is over the generic document, not over a Pod of Kubernetes' types, and applies no
-// defaults: a new version of perch, linked against newer types, must come to the same
-// digest, else upgrading perch would restart every Pod of the fleet.
+// It hashes the unstructured document instead of a typed Pod, and applies no defaults. A perch version that is built
+// with newer Kubernetes types must compute the same digest, or upgrading perch would restart every Pod in the fleet.
 func contentDigest(doc map[string]any) (string, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
@@ -115,7 +114,8 @@ func contentDigest(doc map[string]any) (string, error) {
 	return hex.EncodeToString(sum[:]), nil
 }
 
-// marshal writes a document that came from JSON or YAML, keys sorted; it cannot fail for one.
+// marshal encodes a document as YAML with sorted keys. It cannot fail for a document that was decoded from JSON or
+// YAML.
 func marshal(doc map[string]any) []byte {
 	data, err := toYAML(doc)
 	if err != nil {
@@ -124,7 +124,7 @@ func marshal(doc map[string]any) []byte {
 	return data
 }
 
-// toYAML writes a value as YAML. On the way sigs.k8s.io/yaml reads its JSON as YAML.
+// toYAML encodes v as YAML. The intermediate JSON is escaped, because sigs.k8s.io/yaml parses it as YAML.
 func toYAML(v any) ([]byte, error) {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -133,7 +133,8 @@ func toYAML(v any) ([]byte, error) {
 	text = strictyaml.FromJSON(text)
 	out, err := yaml.JSONToYAML(text)
 	if err == nil && bytes.Contains(text, []byte(`"\t`)) {
-		// Its writer makes a block of a text whose first line begins with a tab, which no reader takes. JSON is YAML, too.
+		// The encoder writes a multi-line string that starts with a tab as a block scalar that no parser accepts. Fall
+		// back to JSON, which is also valid YAML.
 		if _, err := yaml.YAMLToJSON(out); err != nil {
 			return append(text, '\n'), nil
 		}

@@ -63,7 +63,7 @@ func (a anyCase) Lstat(name string) (fs.FileInfo, error) {
 
 func TestWhatOnlyADiskFindsIsMissing(t *testing.T) {
 	tree := treeOf("-- o/kustomization.yaml --\nresources: [P.yaml]\n-- o/p.yaml --\n" + pod("p"))
-	if _, err := overlays(t, anyCase{tree}, "o"); err == nil || !strings.Contains(err.Error(), `there is no "o/P.yaml" in the repository`) {
+	if _, err := overlays(t, anyCase{tree}, "o"); err == nil || !strings.Contains(err.Error(), `"o/P.yaml" not found in the repository`) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -1,11 +1,10 @@
-// Package render turns overlays into checked Pod manifests. Same input, same bytes.
+// Package render turns overlays into validated Pod manifests. The same input always produces the same bytes.
 //
-// Rendering is hermetic: kustomize runs in memory on the files that the overlays name,
-// every one of which lies in the tree. No network, no plugins, no environment, no files
-// outside the tree, and nothing of the tree that the overlays do not need is read.
-// Each Pod is then checked as the kubelet of this node would check it, and more
-// strictly; see the package podcheck.
+// Rendering is hermetic. kustomize runs in memory on the files that the overlays refer to, all of which must be inside
+// the tree. It has no access to the network, plugins, the environment or other files, and files that the overlays do
+// not need are never read. Each Pod is then validated with the kubelet's rules and some stricter ones; see package
+// podcheck.
 //
-// kustomize merges lists by a schema of Kubernetes 1.21 that is built into it: a merge
-// patch replaces a list field that is newer, where kubectl would merge it.
+// kustomize merges lists based on its built-in Kubernetes 1.21 schema. A strategic merge patch therefore replaces newer
+// list fields that kubectl would merge.
 package render

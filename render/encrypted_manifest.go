@@ -15,39 +15,42 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// The MAC of an encrypted Secret manifest covers its name, its namespace and the order of its values, all of which kustomize may change. So
-// kustomize gets the manifest with a placeholder for each encrypted value, and the node gets the file as it is in Git.
+// The MAC of an encrypted Secret manifest covers its name, its namespace and the order of its values, all of which
+// kustomize may change. kustomize therefore receives the manifest with a placeholder for each encrypted value, and the
+// node receives the file as it is in Git.
 
 const (
-	// A placeholder is a JSON object because Kubernetes requires one in Secrets of the Docker types (pkg/apis/core/validation, ValidateSecret).
-	// The length of the prefix is a multiple of three, so that placeholders also share a prefix in base64.
+	// placeholderPrefix starts every placeholder. A placeholder is a JSON object, because Kubernetes requires one in
+	// Docker config Secrets (pkg/apis/core/validation, ValidateSecret). The length of the prefix is a multiple of
+	// three, so that placeholders also share a prefix in base64.
 	placeholderPrefix = `{"perch/encrypted-value"`
 
-	encryptOnlyValues = "decrypt the file, and run `sops encrypt --encrypted-regex '^(data|stringData)$' --in-place` on it"
+	encryptOnlyValuesHint = "decrypt the file and run `sops encrypt --encrypted-regex '^(data|stringData)$' --in-place` on it"
 )
 
-// checkManifests is check for a file of objects or patches, which sops may have encrypted.
-func (w *walker) checkManifests(file string, content []byte, role role) (forKustomize []byte) {
-	if !sops.Encrypted(content) {
-		return w.check(file, content, role)
+// checkManifests is like checkFile, but for a file of resources or patches that may be encrypted with sops.
+func (w *walker) checkManifests(file string, content []byte, role fileRole) (forKustomize []byte) {
+	if !sops.HasEncryptedValue(content) {
+		return w.checkFile(file, content, role)
 	}
-	docs := w.src.documents(content)
+	docs := w.src.parseDocuments(content)
 	if !slices.ContainsFunc(docs, hasSopsMetadata) {
-		return w.check(file, content, role)
+		return w.checkFile(file, content, role)
 	}
 	if p, found := findEncryptedIdentity(docs); found {
-		w.strict(file, strictyaml.Problems{p})
+		w.addYAMLProblems(file, strictyaml.Problems{p})
 		return nil
 	}
-	checked := w.check(file, content, role)
+	checked := w.checkFile(file, content, role)
 	if checked == nil {
 		return nil
 	}
 	fileDigest, problems := checkEncryptedManifests(file, content, docs)
 	if len(problems) > 0 {
-		// An overlay may delete these objects, or keep them local. The problems count only if one of them is rendered.
+		// An overlay may delete these objects or mark them as local. The problems are reported only if one of the
+		// objects is rendered.
 		for _, p := range problems {
-			w.deferred = append(w.deferred, Problem{Overlay: w.overlay, File: file, Line: p.Line, Field: p.Field, Message: p.Message})
+			w.deferredProblems = append(w.deferredProblems, Problem{Overlay: w.overlay, File: file, Line: p.Line, Field: p.Field, Message: p.Message})
 		}
 		return checked
 	}
@@ -59,7 +62,7 @@ func (w *walker) checkManifests(file string, content []byte, role role) (forKust
 		return placeholder
 	})
 	if err != nil {
-		w.problem(file, 0, "", "cannot be read as encrypted manifests: %v", err)
+		w.addProblem(file, 0, "", "failed to parse encrypted manifests: %v", err)
 	}
 	return replaced
 }
@@ -76,32 +79,34 @@ func isEncryptedValue(value string) bool {
 	return isEncrypted
 }
 
-// findEncryptedIdentity finds an object that kustomize cannot identify without a key.
+// findEncryptedIdentity returns a problem for the first object whose kind or name is encrypted, because kustomize
+// cannot identify such an object.
 func findEncryptedIdentity(docs []strictyaml.Document) (strictyaml.Problem, bool) {
 	for _, doc := range docs {
 		if !hasSopsMetadata(doc) || hasOnlySopsMetadata(doc) {
 			continue
 		}
 		if doc.Line("kind") == 0 {
-			return strictyaml.Problem{Line: doc.Start(), Message: "is encrypted with sops and has no readable kind: if it is a Secret manifest, " + encryptOnlyValues +
-				"; name any other encrypted file under files of a secretGenerator"}, true
+			return strictyaml.Problem{Line: doc.Start(), Message: "is encrypted with sops and has no readable kind: if it is a Secret manifest, " + encryptOnlyValuesHint +
+				"; list any other encrypted file under files in a secretGenerator"}, true
 		}
 		for _, field := range []string{"apiVersion", "kind", "metadata.name", "metadata.namespace"} {
 			if value, _ := doc.Scalar(field); isEncryptedValue(value) {
-				return strictyaml.Problem{Line: doc.Line(field), Field: field, Message: "is encrypted with sops, but rendering has no key: " + encryptOnlyValues}, true
+				return strictyaml.Problem{Line: doc.Line(field), Field: field, Message: "is encrypted with sops, but cannot be decrypted during rendering: " + encryptOnlyValuesHint}, true
 			}
 		}
 	}
 	return strictyaml.Problem{}, false
 }
 
-// checkEncryptedManifests returns the digest of a file, and the reasons why no node could use the file.
+// checkEncryptedManifests returns the digest of an encrypted file and the problems that would make it unusable on every
+// node.
 func checkEncryptedManifests(file string, content []byte, docs []strictyaml.Document) (digest string, problems strictyaml.Problems) {
 	firstMAC, _ := docs[0].Scalar("sops.mac")
 	for _, doc := range docs {
 		if mac, _ := doc.Scalar("sops.mac"); mac != firstMAC {
 			return "", strictyaml.Problems{{Line: doc.Start(),
-				Message: "this document was not encrypted together with the first one, but sops authenticates a file as a whole: move it to a file of its own"}}
+				Message: "this document was not encrypted together with the first one, but sops authenticates a file as a whole: move it to a separate file"}}
 		}
 	}
 	digest, err := sops.Digest(file, content)
@@ -117,14 +122,14 @@ func checkEncryptedManifests(file string, content []byte, docs []strictyaml.Docu
 	return digest, problems
 }
 
-// checkEncryptedFields finds the encrypted values of an object that cannot become files of a Pod.
+// checkEncryptedFields reports the encrypted values of an object that cannot be mounted as files.
 func checkEncryptedFields(doc strictyaml.Document) (problems strictyaml.Problems) {
 	kind, _ := doc.Scalar("kind")
 	if kind != "Secret" {
 		// The MAC is encrypted in every document, and sops writes it last.
 		field, _, found := doc.Find(isEncryptedValue)
 		if found && field != "sops.mac" {
-			problems.Add(field, "is encrypted with sops, but perch decrypts only Secrets, not a %s: move the value to a Secret, and mount that", kind)
+			problems.Add(field, "is encrypted with sops, but perch decrypts only Secrets, not a %s: move the value to a Secret and mount it", kind)
 		}
 		return problems
 	}
@@ -133,20 +138,21 @@ func checkEncryptedFields(doc strictyaml.Document) (problems strictyaml.Problems
 			valueField := field + "[" + key + "]"
 			value, _ := doc.Scalar(valueField)
 			if valueType, isEncrypted := sops.ValueType(value); isEncrypted && valueType != "str" {
-				problems.Add(valueField, "must be a string, but sops has encrypted a value of type %s: quote it with `sops edit`", valueType)
+				problems.Add(valueField, "must be a string, but the encrypted value has type %s: quote it with `sops edit`", valueType)
 			}
 		}
 	}
 	for _, key := range doc.Keys("metadata.labels") {
 		field := "metadata.labels[" + key + "]"
 		if value, _ := doc.Scalar(field); isEncryptedValue(value) {
-			problems.Add(field, "is encrypted with sops, but rendering has no key: %s", encryptOnlyValues)
+			problems.Add(field, "is encrypted with sops, but cannot be decrypted during rendering: %s", encryptOnlyValuesHint)
 		}
 	}
 	return problems
 }
 
-// replaceEncryptedValues removes the metadata of sops from manifests, and puts placeholders in place of the encrypted values of Secrets.
+// replaceEncryptedValues removes the sops metadata from manifests and replaces the encrypted values of Secrets with
+// placeholders.
 func replaceEncryptedValues(manifests []byte, placeholder func(sops.SecretKey) string) ([]byte, error) {
 	var out bytes.Buffer
 	decoder := yaml.NewDecoder(bytes.NewReader(manifests))
@@ -201,7 +207,7 @@ func replaceSecretValues(secret *yaml.Node, index int, placeholder func(sops.Sec
 	}
 }
 
-// fieldValue returns the value of a key of a mapping, or an empty node.
+// fieldValue returns the value of key in a mapping, or an empty node if the key does not exist.
 func fieldValue(mapping *yaml.Node, key string) *yaml.Node {
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
 		if mapping.Content[i].Value == key {

@@ -142,7 +142,7 @@ func TestEncryptedManifest_TamperingIsDetected(t *testing.T) {
 			if ms.Digest() == original {
 				t.Error("the digest is unchanged, so a node would not verify the file")
 			}
-			if _, err := decryptVolume(t, ms); err == nil || !strings.Contains(err.Error(), "was changed after sops had encrypted it") {
+			if _, err := decryptVolume(t, ms); err == nil || !strings.Contains(err.Error(), "was modified after encryption") {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -168,16 +168,16 @@ func TestEncryptedManifest_Refusals(t *testing.T) {
 		tree fstest.MapFS
 		want string
 	}{
-		"an encrypted kind":          {manifestTree(fixture("secret-whole.yaml"), ""), "o/s.yaml line 1: apiVersion: is encrypted with sops, but rendering has no key"},
+		"an encrypted kind":          {manifestTree(fixture("secret-whole.yaml"), ""), "o/s.yaml line 1: apiVersion: is encrypted with sops, but cannot be decrypted during rendering"},
 		"no manifest":                {manifestTree(fixture("tls.key"), ""), "o/s.yaml line 1: is encrypted with sops and has no readable kind"},
 		"an encrypted ConfigMap":     {manifestTree(fixture("configmap.yaml"), ""), "o/s.yaml line 6: data.token: is encrypted with sops, but perch decrypts only Secrets"},
 		"a number":                   {manifestTree(fixture("secret-number.yaml"), ""), "o/s.yaml line 6: stringData[pin]: must be a string"},
-		"a value outside the rule":   {manifestTree(fixture("secret-partly.yaml"), ""), `o/s.yaml line 11: stringData[token]: Secret kube-system/s: "token" is in plain text`},
+		"a value outside the rule":   {manifestTree(fixture("secret-partly.yaml"), ""), `o/s.yaml line 11: stringData[token]: Secret kube-system/s: "token" is in plaintext`},
 		"a value added by hand":      {manifestTree(strings.Replace(secret, "stringData:\n", "stringData:\n    new: hunter2\n", 1), ""), `has a value at "stringData.new" that is not encrypted`},
-		"a value added by a patch":   {manifestTree(secret, "patches: [{target: {kind: Secret}, patch: '- {op: add, path: /stringData/new, value: hunter2}'}]"), `"new" is in plain text`},
+		"a value added by a patch":   {manifestTree(secret, "patches: [{target: {kind: Secret}, patch: '- {op: add, path: /stringData/new, value: hunter2}'}]"), `"new" is in plaintext`},
 		"concatenated files":         {manifestTree(secret+"---\n"+strings.Replace(fixture("secret-typed.yaml"), "name: s", "name: t", 1), ""), "was not encrypted together with the first one"},
 		"no age recipient":           {manifestTree(strings.Replace(secret, "    age:", "    kms:", 1), ""), `file "o/s.yaml" is encrypted for AWS KMS`},
-		"in a List":                  {manifestTree("apiVersion: v1\nkind: List\nitems:\n- "+strings.ReplaceAll(secret, "\n", "\n  "), ""), "put the encrypted Secret in a file of its own"},
+		"in a List":                  {manifestTree("apiVersion: v1\nkind: List\nitems:\n- "+strings.ReplaceAll(secret, "\n", "\n  "), ""), "move the encrypted Secret to a separate file"},
 		"stringData copied to a Pod": {manifestTree(secret, copyTo("stringData.token", "Pod", "spec.containers.0.workingDir")), "spec.containers[0].workingDir: is copied from an encrypted value"},
 		"data copied to a Pod":       {manifestTree(secret, copyTo("data.blob", "Pod", "spec.containers.0.workingDir")), "spec.containers[0].workingDir: is copied from an encrypted value"},
 		"copied to a ConfigMap":      {manifestTree(secret, mountConfigMap+copyTo("stringData.token", "ConfigMap", "data.a")), "is copied from an encrypted value"},

@@ -9,18 +9,22 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Problem is one thing that is wrong with what the repository says.
+// Problem is a single error in the content of the repository.
 type Problem struct {
 	Overlay string
-	File    string // relative to the tree; empty where it cannot be told
-	Line    int    // 1-based; 0 where it cannot be told
-	Pod     string // namespace/name; empty where it is not about a Pod
+	// File is relative to the tree, or empty if it is unknown.
+	File string
+	// Line is the 1-based line number, or 0 if it is unknown.
+	Line int
+	// Pod is the namespace/name of the affected Pod, if any.
+	Pod     string
 	Field   string
 	Message string
 }
 
-// String gives the one line that a person reads:
-// render overlay "overlays/cp": base/etcd.yaml line 12: Pod kube-system/etcd: spec.hostnetwork: unknown field
+// String formats the problem on one line:
+//
+//	render overlay "overlays/cp": base/etcd.yaml line 12: Pod kube-system/etcd: spec.hostnetwork: unknown field
 func (p Problem) String() string {
 	msg := strictyaml.Problem{Field: p.Field, Message: p.Message}.String()
 	if p.Pod != "" {
@@ -35,14 +39,14 @@ func (p Problem) String() string {
 	return msg
 }
 
-// Problems is everything that is wrong with what the repository says. To render the same
-// again gives the same; any other error of Overlays is about this attempt alone.
+// Problems lists all errors in the content of the repository. Rendering the same input again produces the same
+// Problems, whereas any other error from Overlays may be transient.
 type Problems []Problem
 
-// Error gives one line for each problem.
-func (ps Problems) Error() string { return strictyaml.LinesOf(ps, Problem.String) }
+// Error returns one line per problem.
+func (ps Problems) Error() string { return strictyaml.JoinLines(ps, Problem.String) }
 
-// sorted orders by overlay, file and line, and leaves out a problem that repeats the one before it.
+// sorted orders the problems by overlay, file and line, and removes consecutive duplicates.
 func (ps Problems) sorted() Problems {
 	slices.SortStableFunc(ps, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Overlay, b.Overlay), cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line))
@@ -50,10 +54,10 @@ func (ps Problems) sorted() Problems {
 	return slices.Compact(ps)
 }
 
-// problemsIn returns the problems that an error holds. Any other error is one problem.
-func problemsIn(err error) strictyaml.Problems {
-	if ps, are := errors.AsType[strictyaml.Problems](err); are {
-		return ps
+// toProblems returns the problems that err wraps. Any other error becomes a single problem.
+func toProblems(err error) strictyaml.Problems {
+	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
+		return problems
 	}
 	return strictyaml.Problems{{Message: err.Error()}}
 }

@@ -33,7 +33,7 @@ func TestErrorsNameOverlayFileLineAndField(t *testing.T) {
 		},
 		"a patch that takes a needed field away": {
 			one("patches: [{path: j.yaml, target: {kind: Pod}}]", "-- o/j.yaml --\n- op: remove\n  path: /metadata/namespace\n"),
-			`render overlay "o": o/j.yaml line 2: Pod p: metadata.namespace: must be given: the kubelet would silently take "default"`,
+			`render overlay "o": o/j.yaml line 2: Pod p: metadata.namespace: is required: the kubelet would silently use "default"`,
 		},
 		"a value that a patch replaced": {
 			one("patches: [{path: add.yaml}]", "-- o/add.yaml --\n"+strings.ReplaceAll(pod("p"), "i:1", "\"\"")),
@@ -41,7 +41,7 @@ func TestErrorsNameOverlayFileLineAndField(t *testing.T) {
 		},
 		"a patch whose container is misspelt": {
 			one("patches: [{path: add.yaml}]", "-- o/add.yaml --\napiVersion: v1\nkind: Pod\nmetadata: {name: p, namespace: kube-system}\nspec:\n  containers:\n  - name: cc\n    args: [x]\n"),
-			`render overlay "o": o/add.yaml line 6: Pod kube-system/p: spec.containers[0].image: Required value: the Pod has no container "cc" that this patch could change, so it adds one; did you mean c?`,
+			`render overlay "o": o/add.yaml line 6: Pod kube-system/p: spec.containers[0].image: Required value: the Pod has no container "cc", so this patch adds one; did you mean c?`,
 		},
 		"an inline patch whose container is misspelt": {
 			one("patches:\n- target: {kind: Pod}\n  patch: |\n    apiVersion: v1\n    kind: Pod\n    metadata: {name: any}\n    spec: {containers: [{name: cc, args: [x]}]}"),
@@ -67,70 +67,70 @@ func TestErrorsNameOverlayFileLineAndField(t *testing.T) {
 		},
 		"a pointer of Git LFS": {
 			"-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + lfsPointer,
-			`render overlay "o": o/kustomization.yaml line 1: resources[0]: "o/p.yaml" is a pointer of Git LFS, whose files are not fetched: commit the file itself: git lfs untrack FILE, git add --renormalize FILE`,
+			`render overlay "o": o/kustomization.yaml line 1: resources[0]: "o/p.yaml" is a Git LFS pointer, and LFS objects are not fetched: commit the file itself with git lfs untrack FILE, then git add --renormalize FILE`,
 		},
 		"a pointer of Git LFS as data": {
 			one("configMapGenerator: [{name: c, files: [data.bin]}]", "-- o/data.bin --\n"+lfsPointer),
-			`render overlay "o": o/kustomization.yaml line 2: configMapGenerator[0].files[0]: "o/data.bin" is a pointer of Git LFS, whose files are not fetched: commit the file itself: git lfs untrack FILE, git add --renormalize FILE`,
+			`render overlay "o": o/kustomization.yaml line 2: configMapGenerator[0].files[0]: "o/data.bin" is a Git LFS pointer, and LFS objects are not fetched: commit the file itself with git lfs untrack FILE, then git add --renormalize FILE`,
 		},
 		"no namespace": {
 			"-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + strings.Replace(pod("p"), "  namespace: kube-system\n", "", 1),
-			`render overlay "o": o/p.yaml line 3: Pod p: metadata.namespace: must be given: the kubelet would silently take "default"`,
+			`render overlay "o": o/p.yaml line 3: Pod p: metadata.namespace: is required: the kubelet would silently use "default"`,
 		},
 		"a Secret in plain text": {
 			one("", "-- o/kustomization.yaml --\nresources: [s.yaml]\n-- o/s.yaml --\napiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: hunter2}\n"),
-			`render overlay "o": o/s.yaml line 4: stringData[password]: Secret default/s: "password" is in plain text, and Git keeps it for everybody who can read the repository: encrypt it with sops, under data or stringData of a Secret manifest or as a file of a secretGenerator, and change the secret; or allow such Secrets by allowPlainSecrets: true in perch.yaml. One that only replacements read is left out by the annotation config.kubernetes.io/local-config: "true"`,
+			`render overlay "o": o/s.yaml line 4: stringData[password]: Secret default/s: "password" is in plaintext and remains readable in the Git history: encrypt it with sops, under data or stringData of a Secret manifest or as a file of a secretGenerator, and rotate the secret; or set allowPlainSecrets: true in the fleet file (perch.yaml). To exclude a Secret that only replacements use, annotate it with config.kubernetes.io/local-config: "true"`,
 		},
 		"a Deployment": {
 			one("", "-- o/kustomization.yaml --\nresources: [d.yaml]\n-- o/d.yaml --\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d}\n"),
-			`render overlay "o": o/d.yaml line 2: Deployment "d" (apps/v1): only Pods can be rendered, since the kubelet runs nothing else from files`,
+			`render overlay "o": o/d.yaml line 2: Deployment "d" (apps/v1): only Pods can be rendered, because the kubelet runs only Pods from files`,
 		},
 		"a wave that is none": {
 			"-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + strings.Replace(pod("p"), "spec:", "  annotations:\n    perch/wave: soon\nspec:", 1),
-			`render overlay "o": o/p.yaml line 7: Pod kube-system/p: metadata.annotations[perch/wave]: "soon" must be a whole number from 0 to 1000`,
+			`render overlay "o": o/p.yaml line 7: Pod kube-system/p: metadata.annotations[perch/wave]: "soon" must be an integer from 0 to 1000`,
 		},
 		"our own annotation": {
 			"-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + strings.Replace(pod("p"), "spec:", "  annotations: {perch/digest: x}\nspec:", 1),
-			`render overlay "o": o/p.yaml line 6: Pod kube-system/p: metadata.annotations[perch/digest]: must not be given: perch sets it`,
+			`render overlay "o": o/p.yaml line 6: Pod kube-system/p: metadata.annotations[perch/digest]: must not be set: it is managed by perch`,
 		},
 		"Kind for kind": {
 			one("", "-- o/kustomization.yaml --\nresources: [d.yaml]\n-- o/d.yaml --\napiVersion: v1\nKind: Pod\nmetadata: {name: d}\n"),
-			`render overlay "o": o/d.yaml line 2: kind: is missing; there is "Kind": did you mean "kind"?`,
+			`render overlay "o": o/d.yaml line 2: kind: is missing; found "Kind": did you mean "kind"?`,
 		},
 		"a duplicate key in the second document": {
 			one("", "-- o/kustomization.yaml --\nresources: [d.yaml]\n-- o/d.yaml --\n"+pod("a")+"---\n"+pod("b", "    image: j\n")),
-			`render overlay "o": o/d.yaml line 20: spec.containers[0].image: duplicate key, first on line 19`,
+			`render overlay "o": o/d.yaml line 20: spec.containers[0].image: duplicate key, first defined on line 19`,
 		},
 		"a syntax error in a resource": {
 			one("", "-- o/kustomization.yaml --\nresources: [d.yaml]\n-- o/d.yaml --\napiVersion: v1\n\tkind: Pod\n"),
-			`render overlay "o": o/d.yaml line 2: invalid YAML: it is indented with a tab; YAML takes spaces only`,
+			`render overlay "o": o/d.yaml line 2: invalid YAML: the line is indented with a tab; YAML must be indented with spaces`,
 		},
 		"an empty resource": {
 			one("", "-- o/kustomization.yaml --\nresources: [d.yaml]\n-- o/d.yaml --\n# nothing\n"),
 			`render overlay "o": o/d.yaml: is empty`,
 		},
-		"a missing resource":          {one("components: [../c]"), `render overlay "o": o/kustomization.yaml line 2: components[0]: there is no "c" in the repository`},
-		"a missing file, maybe a URL": {one("patches: [{path: bitbucket.org/org/p.yaml}]"), `o/kustomization.yaml line 2: patches[0].path: there is no "o/bitbucket.org/org/p.yaml" in the repository; if it is remote: perch renders without network; copy (vendor) it into the repository and name it by a relative path`},
-		"an absolute path":            {one("patches: [{path: /etc/passwd}]"), `o/kustomization.yaml line 2: patches[0].path: "/etc/passwd" is absolute: must be relative to the folder of this file`},
-		"a path out of the tree":      {one("components: [../../c]"), `o/kustomization.yaml line 2: components[0]: "../../c" leaves the repository`},
-		"a file of another folder":    {one("patches: [{path: ../x.yaml}]", "-- x.yaml --\na: b\n"), `o/kustomization.yaml line 2: patches[0].path: "../x.yaml" is outside the folder of this file: kustomize takes only folders from elsewhere`},
-		"no kustomization":            {"-- o/p.yaml --\n" + pod("p"), `render overlay "o": there is no kustomization.yaml in "o"`},
-		"no folder":                   {"-- x --\n", `render overlay "o": there is no "o" in the repository`},
-		"two kustomizations":          {one("", "-- o/Kustomization --\nresources: [p.yaml]\n"), `render overlay "o": there is more than one kustomization in "o": o/kustomization.yaml, o/Kustomization`},
+		"a missing resource":          {one("components: [../c]"), `render overlay "o": o/kustomization.yaml line 2: components[0]: "c" not found in the repository`},
+		"a missing file, maybe a URL": {one("patches: [{path: bitbucket.org/org/p.yaml}]"), `o/kustomization.yaml line 2: patches[0].path: "o/bitbucket.org/org/p.yaml" not found in the repository; if it is remote: perch renders without network access; vendor it into the repository and use a relative path`},
+		"an absolute path":            {one("patches: [{path: /etc/passwd}]"), `o/kustomization.yaml line 2: patches[0].path: "/etc/passwd" is absolute: must be relative to this kustomization's directory`},
+		"a path out of the tree":      {one("components: [../../c]"), `o/kustomization.yaml line 2: components[0]: "../../c" is outside the repository`},
+		"a file of another folder":    {one("patches: [{path: ../x.yaml}]", "-- x.yaml --\na: b\n"), `o/kustomization.yaml line 2: patches[0].path: "../x.yaml" is outside this kustomization's directory: kustomize can include only directories from other locations`},
+		"no kustomization":            {"-- o/p.yaml --\n" + pod("p"), `render overlay "o": no kustomization.yaml found in "o"`},
+		"no folder":                   {"-- x --\n", `render overlay "o": "o" not found in the repository`},
+		"two kustomizations":          {one("", "-- o/Kustomization --\nresources: [p.yaml]\n"), `render overlay "o": found multiple kustomization files in "o": o/kustomization.yaml, o/Kustomization`},
 		"a cycle":                     {"-- o/kustomization.yaml --\nresources: [../a]\n-- a/kustomization.yaml --\nresources: [../o]\n", `render overlay "o": a/kustomization.yaml line 1: resources[0]: "o" includes itself: o → a → o`},
 		"a base above":                {"-- o/kustomization.yaml --\nresources: [b]\n-- o/b/kustomization.yaml --\nresources: [..]\n", `o/b/kustomization.yaml line 1: resources[0]: "o" includes itself`},
-		"a component as a base":       {"-- o/kustomization.yaml --\nresources: [../c]\n-- c/kustomization.yaml --\napiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\n", `c/kustomization.yaml line 2: kind: is "Component", but must be Kustomization where it is included like this`},
-		"a base as a component":       {one("components: [../c]", "-- c/kustomization.yaml --\nnamePrefix: x\n"), `c/kustomization.yaml line 1: kind: is "", but must be Component where it is included like this`},
-		"an overlay of nothing":       {"-- o/kustomization.yaml --\nnamePrefix: x\n", `render overlay "o": renders nothing: that is never taken for an instruction to remove every Pod`},
-		"a patch without its target":  {one("patches: [{path: add.yaml}]", "-- o/add.yaml --\n"+pod("q")), `render overlay "o": o/add.yaml line 4: metadata.name: there is no Pod kube-system/q that this patch could change; there are Pod kube-system/p`},
+		"a component as a base":       {"-- o/kustomization.yaml --\nresources: [../c]\n-- c/kustomization.yaml --\napiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\n", `c/kustomization.yaml line 2: kind: must be Kustomization when included this way, got "Component"`},
+		"a base as a component":       {one("components: [../c]", "-- c/kustomization.yaml --\nnamePrefix: x\n"), `c/kustomization.yaml line 1: kind: must be Component when included this way, got ""`},
+		"an overlay of nothing":       {"-- o/kustomization.yaml --\nnamePrefix: x\n", `render overlay "o": renders nothing: refusing to treat this as a request to remove all Pods`},
+		"a patch without its target":  {one("patches: [{path: add.yaml}]", "-- o/add.yaml --\n"+pod("q")), `render overlay "o": o/add.yaml line 4: metadata.name: patch target Pod kube-system/q not found; available: Pod kube-system/p`},
 		"a patch without a namespace": {
 			one("patches:\n- patch: |\n    apiVersion: v1\n    kind: Pod\n    metadata: {name: p}\n    spec: {hostPID: true}"),
-			`render overlay "o": o/kustomization.yaml line 3: metadata.name: there is no Pod p without a namespace that this patch could change; there are Pod kube-system/p`,
+			`render overlay "o": o/kustomization.yaml line 3: metadata.name: patch target Pod p (no namespace) not found; available: Pod kube-system/p`,
 		},
-		"an alias bomb": {one("", "-- o/p.yaml --\na: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\ne: [*d,*d,*d,*d,*d,*d,*d,*d,*d,*d]\n"), `o/p.yaml line 1: invalid YAML: aliases expand to too much`},
+		"an alias bomb": {one("", "-- o/p.yaml --\na: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\ne: [*d,*d,*d,*d,*d,*d,*d,*d,*d,*d]\n"), `o/p.yaml line 1: invalid YAML: aliases expand to too many nodes`},
 		"a file name that is too long": {
 			"-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + pod(strings.Repeat("p", 230)),
-			`metadata.name: the file name ` + strings.Repeat("p", 230) + `.yaml is longer than 220 bytes`,
+			`metadata.name: file name ` + strings.Repeat("p", 230) + `.yaml exceeds 220 bytes`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -172,8 +172,8 @@ func TestOverlaysThatClash(t *testing.T) {
 		"-- d/kustomization.yaml --\nresources: [d.yaml]\n-- d/d.yaml --\n" + pod("d", "    ports: [{containerPort: 80}]\n  hostNetwork: true\n"))
 	_, err := overlays(t, tree, "d", "c", "b", "a")
 	for _, want := range []string{
-		`Pod kube-system/p is there twice: overlay "a" (base/p.yaml) and overlay "b" (base/p.yaml)`,
-		`Pods kube-system/c and kube-system/d both want host port 80/TCP: the kubelet would refuse one of them for good: overlay "c" (c/c.yaml) and overlay "d" (d/d.yaml)`,
+		`Pod kube-system/p is defined twice: overlay "a" (base/p.yaml) and overlay "b" (base/p.yaml)`,
+		`Pods kube-system/c and kube-system/d both use host port 80/TCP: the kubelet would permanently reject one of them: overlay "c" (c/c.yaml) and overlay "d" (d/d.yaml)`,
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("missing %q in:\n%v", want, err)

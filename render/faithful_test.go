@@ -17,11 +17,11 @@ import (
 
 // asFromChild gives what the process of its own would: its answer is text.
 func asFromChild(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
-	objects, err := kustomize(memory, dir)
+	objects, err := runKustomize(memory, dir)
 	if err != nil {
 		return nil, err
 	}
-	text, err := written(objects)
+	text, err := encodeObjects(objects)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func TestWhatIsWrittenIsWhatIsRendered(t *testing.T) {
 			t.Fatalf("seed %d: %v\n%s", seed, err, text)
 		}
 		tree := fstest.MapFS{"o/kustomization.yaml": {Data: []byte(k)}, "o/p.yaml": {Data: []byte(text)}}
-		got, err := renderer{limits: defaultLimits, run: asFromChild}.overlays(context.Background(), tree, []string{"o"}, "cp-1")
+		got, err := renderer{limits: defaultLimits, run: asFromChild}.renderOverlays(context.Background(), tree, []string{"o"}, "cp-1")
 		if err != nil {
 			t.Errorf("seed %d: %v\n%s", seed, err, text)
 		} else if got[0].Digest != want.Digest {
@@ -111,7 +111,7 @@ func TestATextOfAPatchIsWhatIsRendered(t *testing.T) {
 
 func TestATextThatBeginsWithATab(t *testing.T) {
 	tree := treeOf("-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + pod("p", "    args: [\"\\ta\\nb\"]\n"))
-	ms, err := renderer{limits: defaultLimits, run: asFromChild}.overlays(context.Background(), tree, []string{"o"}, "cp-1")
+	ms, err := renderer{limits: defaultLimits, run: asFromChild}.renderOverlays(context.Background(), tree, []string{"o"}, "cp-1")
 	if err != nil || !slices.Equal(ms[0].Pod.Spec.Containers[0].Args, []string{"\ta\nb"}) {
 		t.Fatalf("got %v, %v", ms, err)
 	}
@@ -138,7 +138,7 @@ func TestAnAnnotationIsTheTextThatIsWritten(t *testing.T) {
 		"in a JSON patch":  one("patches: [{path: x.yaml, target: {kind: Pod}}]\n-- o/x.yaml --\n- op: add\n  path: /metadata/annotations\n  value:\n" + withoutNull(annotations)),
 		"in a merge patch": one("patches: [{path: x.yaml}]\n-- o/x.yaml --\napiVersion: v1\nkind: Pod\nmetadata:\n  name: p\n  namespace: kube-system\n  annotations:\n" + withoutNull(annotations)),
 	} {
-		ms, err := renderer{limits: defaultLimits, run: asFromChild}.overlays(context.Background(), treeOf(tree), []string{"o"}, "cp-1")
+		ms, err := renderer{limits: defaultLimits, run: asFromChild}.renderOverlays(context.Background(), treeOf(tree), []string{"o"}, "cp-1")
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -201,9 +201,9 @@ func TestWhatKustomizeWouldChangeIsRefused(t *testing.T) {
 	const test = `{target: {kind: Pod}, patch: '[{"op": "test", "path": "/kind", "value": "Pod"}]'}`
 	const twice = "patches: [" + test + ", " + test + "]"
 	for name, c := range map[string]struct{ tree, want string }{
-		"yes for true":           {"-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + pod("p", "  hostNetwork: yes\n"), "o/p.yaml line 10: Pod kube-system/p: spec.hostNetwork: must be true or false, is a string (so may be yes,"},
-		"a number as a name":     {"-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + strings.Replace(pod("p"), "metadata:\n", "metadata:\n  annotations: {\"1\": a}\n", 1), "o/p.yaml line 4: metadata.annotations[1]: kustomize takes no annotation whose name is a number"},
-		"a next-line character":  {one("commonAnnotations: {a: \"b\\Nc\"}"), "o/kustomization.yaml line 2: commonAnnotations.a: has a control character"},
+		"yes for true":           {"-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + pod("p", "  hostNetwork: yes\n"), "o/p.yaml line 10: Pod kube-system/p: spec.hostNetwork: must be true or false, got a string (yes, no, on, off, y and n may be read as strings"},
+		"a number as a name":     {"-- o/kustomization.yaml --\nresources: [p.yaml]\n-- o/p.yaml --\n" + strings.Replace(pod("p"), "metadata:\n", "metadata:\n  annotations: {\"1\": a}\n", 1), "o/p.yaml line 4: metadata.annotations[1]: kustomize does not support annotation keys that are numbers"},
+		"a next-line character":  {one("commonAnnotations: {a: \"b\\Nc\"}"), "o/kustomization.yaml line 2: commonAnnotations.a: contains a control character"},
 		"a tab, and two patches": {"-- o/kustomization.yaml --\nresources: [p.yaml]\n" + twice + "\n-- o/p.yaml --\n" + pod("p", "    args: [\"\\ta\\nb\"]\n"), "o/p.yaml line 10: spec.containers[0].args[0]: kustomize: yaml:"},
 	} {
 		_, err := overlays(t, treeOf(c.tree), "o")

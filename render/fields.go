@@ -1,6 +1,6 @@
 package render
 
-//lint:file-ignore SA1019 repositories have the deprecated fields too, and each path in them has to be seen
+//lint:file-ignore SA1019 Repositories may use deprecated fields, whose paths must also be checked.
 
 import (
 	"fmt"
@@ -10,20 +10,20 @@ import (
 	"sigs.k8s.io/kustomize/api/types"
 )
 
-// Fields of a kustomization that are not followed, with the reason for a person.
-var refusedFields = map[string]string{
-	"openapi":                     "is not supported: it changes how every later build merges lists",
-	"helmCharts":                  "is not supported: helm is never run; commit the rendered Pods",
-	"helmGlobals":                 "is not supported: helm is never run; commit the rendered Pods",
-	"helmChartInflationGenerator": "is not supported: helm is never run; commit the rendered Pods",
-	"generators":                  "is not supported: only plugins could be named; configMapGenerator and secretGenerator work",
-	"validators":                  "is not supported: only plugins could be named; perch checks every Pod itself",
-	"buildMetadata":               "is not supported: it would put the version of kustomize into every Pod, and a new perch would restart them",
+// unsupportedFields maps the kustomization fields that are rejected to the error message for each.
+var unsupportedFields = map[string]string{
+	"openapi":                     "is not supported: it would change how lists are merged in all later builds",
+	"helmCharts":                  "is not supported: perch does not run Helm; commit the rendered Pods instead",
+	"helmGlobals":                 "is not supported: perch does not run Helm; commit the rendered Pods instead",
+	"helmChartInflationGenerator": "is not supported: perch does not run Helm; commit the rendered Pods instead",
+	"generators":                  "is not supported: perch does not run plugins; use configMapGenerator or secretGenerator",
+	"validators":                  "is not supported: perch does not run plugins, and validates every Pod itself",
+	"buildMetadata":               "is not supported: it would add the kustomize version to every Pod, so upgrading perch would restart them",
 }
 
-// knownFields are the ones that are walked, or hold no path. A field that a later kustomize
-// adds is in neither list and refused, until somebody has looked whether it names files.
-var knownFields = map[string]bool{
+// supportedFields lists the kustomization fields whose paths are followed or that contain no paths. A field added by a
+// later kustomize version is in neither list, and is rejected until it has been reviewed for file references.
+var supportedFields = map[string]bool{
 	"apiVersion": true, "kind": true, "metadata": true,
 	"namePrefix": true, "nameSuffix": true, "namespace": true,
 	"commonLabels": true, "labels": true, "commonAnnotations": true,
@@ -34,94 +34,103 @@ var knownFields = map[string]bool{
 	"configurations": true, "transformers": true,
 }
 
-// role says what a path of a kustomization may name.
-type role int
+// fileRole describes what a path in a kustomization may refer to.
+type fileRole int
 
 const (
-	objects       role = iota // a file of objects, or a folder with a kustomization
-	component                 // a folder with a kustomization of kind Component
-	data                      // a file of anything
-	yamlFile                  // a YAML file that is no object
-	patch                     // a YAML file that is a patch
-	inlineOrPatch             // a patch: itself, or a file
-	inlinePatch               // a patch itself
-	plugin                    // a configuration of a builtin transformer: itself, or a file
+	// roleResource is a file of objects or a kustomization directory.
+	roleResource fileRole = iota
+	// roleComponent is a directory with a kustomization of kind Component.
+	roleComponent
+	// roleData is a file with arbitrary content.
+	roleData
+	// roleYAML is a YAML file that is not a Kubernetes object.
+	roleYAML
+	// rolePatch is a patch file.
+	rolePatch
+	// rolePatchOrInline is a patch file or an inline patch.
+	rolePatchOrInline
+	// roleInlinePatch is an inline patch.
+	roleInlinePatch
+	// roleTransformer is the configuration of a builtin transformer, either inline or in a file.
+	roleTransformer
 )
 
-// reference is one place of a kustomization that names a file or folder.
+// reference is a kustomization entry that refers to a file or directory.
 type reference struct {
-	field string
-	value string
-	role  role
-	at    *string
-	key   string // stands before the file at that place
+	field     string
+	value     string
+	role      fileRole
+	pathField *string
+	// keyPrefix is the "KEY=" that precedes the path of a generator file.
+	keyPrefix string
 
-	targeted bool // a patch with a target
+	// hasTarget is true for a patch that has a target selector.
+	hasTarget bool
 }
 
-func (r reference) set(file string) { *r.at = r.key + file }
+func (r reference) setPath(file string) { *r.pathField = r.keyPrefix + file }
 
-// referenceList collects them.
+// referenceList collects the references of a kustomization.
 type referenceList []reference
 
-func (refs *referenceList) add(role role, field string, at *string) {
-	*refs = append(*refs, reference{field: field, value: *at, role: role, at: at})
+func (refs *referenceList) add(role fileRole, field string, at *string) {
+	*refs = append(*refs, reference{field: field, value: *at, role: role, pathField: at})
 }
 
-func (refs *referenceList) list(role role, field string, ps []string) {
-	for i := range ps {
-		refs.add(role, fmt.Sprintf("%s[%d]", field, i), &ps[i])
+func (refs *referenceList) addAll(role fileRole, field string, paths []string) {
+	for i := range paths {
+		refs.add(role, fmt.Sprintf("%s[%d]", field, i), &paths[i])
 	}
 }
 
-func (refs *referenceList) patches(field string, patches []types.Patch) {
+func (refs *referenceList) addPatches(field string, patches []types.Patch) {
 	for i, p := range patches {
 		if p.Path != "" {
-			*refs = append(*refs, reference{field: fmt.Sprintf("%s[%d].path", field, i), value: p.Path, role: patch, at: &patches[i].Path, targeted: p.Target != nil})
+			*refs = append(*refs, reference{field: fmt.Sprintf("%s[%d].path", field, i), value: p.Path, role: rolePatch, pathField: &patches[i].Path, hasTarget: p.Target != nil})
 		}
 	}
 }
 
-// generator adds the files of a ConfigMap or Secret that is made, which is of use as the
-// source of a replacement.
-func (refs *referenceList) generator(field string, s *types.KvPairSources) {
+// addGenerator adds the source files of a generated ConfigMap or Secret.
+func (refs *referenceList) addGenerator(field string, s *types.KvPairSources) {
 	for i, entry := range s.FileSources {
-		key, file, keyed := strings.Cut(entry, "=")
-		if !keyed {
+		key, file, hasKey := strings.Cut(entry, "=")
+		if !hasKey {
 			key, file = path.Base(entry), entry
 		}
-		*refs = append(*refs, reference{field: fmt.Sprintf("%s.files[%d]", field, i), value: file, role: data, at: &s.FileSources[i], key: key + "="})
+		*refs = append(*refs, reference{field: fmt.Sprintf("%s.files[%d]", field, i), value: file, role: roleData, pathField: &s.FileSources[i], keyPrefix: key + "="})
 	}
-	refs.list(data, field+".envs", s.EnvSources)
+	refs.addAll(roleData, field+".envs", s.EnvSources)
 	if s.EnvSource != "" {
-		refs.add(data, field+".env", &s.EnvSource)
+		refs.add(roleData, field+".env", &s.EnvSource)
 	}
 }
 
-// references lists every place of a kustomization that names a file or folder. It is the
-// only function that knows them: what it does not list, kustomize does not get.
-func references(k *types.Kustomization) (refs referenceList) {
-	refs.list(objects, "resources", k.Resources)
-	refs.list(objects, "bases", k.Bases)
-	refs.list(component, "components", k.Components)
-	refs.list(yamlFile, "crds", k.Crds)
-	refs.list(yamlFile, "configurations", k.Configurations)
-	refs.list(plugin, "transformers", k.Transformers)
-	refs.patches("patches", k.Patches)
-	refs.patches("patchesJson6902", k.PatchesJson6902)
+// listReferences returns every entry of a kustomization that refers to a file or directory. It is the only function
+// that enumerates them, so kustomize never receives a file that is not listed here.
+func listReferences(k *types.Kustomization) (refs referenceList) {
+	refs.addAll(roleResource, "resources", k.Resources)
+	refs.addAll(roleResource, "bases", k.Bases)
+	refs.addAll(roleComponent, "components", k.Components)
+	refs.addAll(roleYAML, "crds", k.Crds)
+	refs.addAll(roleYAML, "configurations", k.Configurations)
+	refs.addAll(roleTransformer, "transformers", k.Transformers)
+	refs.addPatches("patches", k.Patches)
+	refs.addPatches("patchesJson6902", k.PatchesJson6902)
 	for i := range k.PatchesStrategicMerge {
-		refs.add(inlineOrPatch, fmt.Sprintf("patchesStrategicMerge[%d]", i), (*string)(&k.PatchesStrategicMerge[i]))
+		refs.add(rolePatchOrInline, fmt.Sprintf("patchesStrategicMerge[%d]", i), (*string)(&k.PatchesStrategicMerge[i]))
 	}
 	for i := range k.Replacements {
 		if at := &k.Replacements[i].Path; *at != "" {
-			refs.add(yamlFile, fmt.Sprintf("replacements[%d].path", i), at)
+			refs.add(roleYAML, fmt.Sprintf("replacements[%d].path", i), at)
 		}
 	}
 	for i := range k.ConfigMapGenerator {
-		refs.generator(fmt.Sprintf("configMapGenerator[%d]", i), &k.ConfigMapGenerator[i].KvPairSources)
+		refs.addGenerator(fmt.Sprintf("configMapGenerator[%d]", i), &k.ConfigMapGenerator[i].KvPairSources)
 	}
 	for i := range k.SecretGenerator {
-		refs.generator(fmt.Sprintf("secretGenerator[%d]", i), &k.SecretGenerator[i].KvPairSources)
+		refs.addGenerator(fmt.Sprintf("secretGenerator[%d]", i), &k.SecretGenerator[i].KvPairSources)
 	}
 	return refs
 }

@@ -33,7 +33,7 @@ func TestEveryFieldOfAKustomizationIsKnown(t *testing.T) {
 	}
 	for _, f := range fields {
 		top := strings.FieldsFunc(f, func(r rune) bool { return strings.ContainsRune(".[]{} ", r) })[0]
-		if refusedFields[top] == "" && !knownFields[top] {
+		if unsupportedFields[top] == "" && !supportedFields[top] {
 			t.Errorf("%s is neither known nor refused", top)
 		}
 	}

@@ -95,9 +95,9 @@ func fuzzedTree(text []byte) fstest.MapFS {
 func renderOnce(t *testing.T, tree fstest.MapFS) (Manifests, string) {
 	t.Helper()
 	witness := &listing{plainFS{FS: tree}}
-	r := renderer{limits: defaultLimits, run: kustomize}
-	r.limits.time = 20 * time.Second // far above what 32 KiB can need
-	ms, err := r.overlays(context.Background(), witness, []string{"o"}, "cp-1")
+	r := renderer{limits: defaultLimits, run: runKustomize}
+	r.limits.timeout = 20 * time.Second // far above what 32 KiB can need
+	ms, err := r.renderOverlays(context.Background(), witness, []string{"o"}, "cp-1")
 	for name, n := range witness.opens {
 		if file := tree[name]; !fs.ValidPath(name) || n > 1 || file == nil || !file.Mode.IsRegular() {
 			t.Errorf("%q was opened %d times", name, n)
@@ -245,8 +245,8 @@ func rewritten(t *testing.T, doc map[string]any) map[string][]byte {
 	more := maps.Clone(doc)
 	more["status"] = map[string]any{"phase": "Running"}
 	more["nothing"] = nil
-	metadata := cloned(more["metadata"])
-	annotations := cloned(metadata["annotations"])
+	metadata := cloneMapping(more["metadata"])
+	annotations := cloneMapping(metadata["annotations"])
 	annotations[DigestAnnotation], annotations[AttemptAnnotation], annotations["nothing"] = "x", "7", nil
 	metadata["annotations"] = annotations
 	more["metadata"] = metadata

@@ -17,22 +17,23 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// kustomize's errors about generators name no file, and some print the values of a Secret. So generators are checked before kustomize runs, by
-// its rules (api/kv/kv.go and api/internal/generators/utils.go).
+// kustomize's errors about generators do not name a file, and some print Secret data. Generators are therefore
+// validated before kustomize runs, using the same rules (api/kv/kv.go and api/internal/generators/utils.go).
 
 // generator is one entry of a configMapGenerator or a secretGenerator.
 type generator struct {
-	kind      string // ConfigMap or Secret
+	// kind is "ConfigMap" or "Secret".
+	kind      string
 	name      string
 	namespace string
 	behavior  string
-	at        from
+	location  location
 	keys      map[string]keySource
 }
 
-// keySource is the place that gives a generated object one of its keys.
+// keySource is the location that defines one key of a generated object.
 type keySource struct {
-	at        from
+	location  location
 	inEnvFile bool
 }
 
@@ -41,15 +42,17 @@ func (g *generator) modifiesExisting() bool {
 	return behavior == types.BehaviorMerge || behavior == types.BehaviorReplace
 }
 
-// describeKey names a key for a message. In a Secret's env file, what looks like a key may be a line of a value that spans several lines.
+// describeKey describes a key for an error message. It does not quote keys from a Secret's env file, because an
+// apparent key may be a line of a multi-line value.
 func (g *generator) describeKey(key string, source keySource) string {
 	if g.kind == "Secret" && source.inEnvFile {
-		return "the key in this line"
+		return "the key on this line"
 	}
 	return fmt.Sprintf("the key %q", key)
 }
 
-// readGenerators records the generators of a kustomization whose references have been followed, and their problems.
+// readGenerators records and validates the generators of a kustomization. Its references must already have been
+// followed.
 func (w *walker) readGenerators(file string, doc strictyaml.Document, k *types.Kustomization) {
 	for i, args := range k.ConfigMapGenerator {
 		w.readGenerator("ConfigMap", file, doc, fmt.Sprintf("configMapGenerator[%d]", i), args.GeneratorArgs)
@@ -60,13 +63,13 @@ func (w *walker) readGenerators(file string, doc strictyaml.Document, k *types.K
 }
 
 func (w *walker) readGenerator(kind, file string, doc strictyaml.Document, field string, args types.GeneratorArgs) {
-	locate := func(subfield string) from { return from{file, doc.Near(field + subfield), field + subfield} }
-	g := &generator{kind: kind, name: args.Name, namespace: args.Namespace, behavior: args.Behavior, at: locate(""), keys: map[string]keySource{}}
+	locate := func(subfield string) location { return location{file, doc.Near(field + subfield), field + subfield} }
+	g := &generator{kind: kind, name: args.Name, namespace: args.Namespace, behavior: args.Behavior, location: locate(""), keys: map[string]keySource{}}
 	w.generators = append(w.generators, g)
 	if g.name == "" {
-		w.problemAt(locate(".name"), "is missing: Pods refer to the %s by this name", kind)
+		w.addProblemAt(locate(".name"), "is missing: Pods refer to the %s by this name", kind)
 	}
-	// The paths come from the document, since follow has rewritten those in args.
+	// Read the paths from the document, because followReference has rewritten those in args.
 	envFields := make([]string, len(args.EnvSources))
 	for i := range envFields {
 		envFields[i] = fmt.Sprintf(".envs[%d]", i)
@@ -79,20 +82,20 @@ func (w *walker) readGenerator(kind, file string, doc strictyaml.Document, field
 	for i, literal := range args.LiteralSources {
 		at := locate(fmt.Sprintf(".literals[%d]", i))
 		if key, _, found := strings.Cut(literal, "="); found && key != "" {
-			w.addKey(g, key, keySource{at: at})
+			w.addKey(g, key, keySource{location: at})
 		} else {
-			w.problemAt(at, "must have the form KEY=VALUE")
+			w.addProblemAt(at, "must have the form KEY=VALUE")
 		}
 	}
 	for i, source := range args.FileSources {
 		at := locate(fmt.Sprintf(".files[%d]", i))
 		key, _, found := strings.Cut(source, "=")
 		switch {
-		case !found: // follow has refused the path.
+		case !found: // followReference has rejected the path.
 		case key == "":
-			w.problemAt(at, `has no key before "=": write FILE or KEY=FILE`)
+			w.addProblemAt(at, `has no key before "=": use FILE or KEY=FILE`)
 		default:
-			w.addKey(g, key, keySource{at: at})
+			w.addKey(g, key, keySource{location: at})
 		}
 	}
 }
@@ -100,42 +103,43 @@ func (w *walker) readGenerator(kind, file string, doc strictyaml.Document, field
 func (w *walker) readEnvFile(g *generator, file string) {
 	content := w.src.files[file]
 	if sops.IsUTF16(content) {
-		w.problem(file, 1, "", "is encoded in UTF-16, and kustomize reads env files as UTF-8: save it as UTF-8")
+		w.addProblem(file, 1, "", "is encoded in UTF-16, but kustomize reads env files as UTF-8: save it as UTF-8")
 		return
 	}
 	scanner := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(content, []byte("\ufeff"))))
-	at := from{file: file, line: 1}
+	at := location{file: file, line: 1}
 	for ; scanner.Scan(); at.line++ {
 		if !utf8.Valid(scanner.Bytes()) {
-			w.problemAt(at, "is not valid UTF-8, which kustomize requires of env files: save the file as UTF-8")
+			w.addProblemAt(at, "is not valid UTF-8, which kustomize requires of env files: save the file as UTF-8")
 			return
 		}
 		key, _, _ := strings.Cut(strings.TrimLeftFunc(scanner.Text(), unicode.IsSpace), "=")
 		if key == "" || key[0] == '#' {
 			continue
 		}
-		if !w.addKey(g, key, keySource{at: at, inEnvFile: true}) {
+		if !w.addKey(g, key, keySource{location: at, inEnvFile: true}) {
 			return // A file of another format would repeat this problem on most lines.
 		}
 	}
 	if scanner.Err() != nil {
-		w.warnAt(at, "is longer than %d KiB, so kustomize ignores this line and all later ones: put the value in a file of its own, and name that under files", bufio.MaxScanTokenSize>>10)
+		w.addWarningAt(at, "is longer than %d KiB, so kustomize ignores this line and all later ones: move the value to a separate file and list it under files", bufio.MaxScanTokenSize>>10)
 	}
 }
 
 // addKey records a key of a generator, and reports whether the key is new.
 func (w *walker) addKey(g *generator, key string, source keySource) bool {
 	if first, exists := g.keys[key]; exists {
-		w.problemAt(source.at, "%s %q already has %s from %s line %d: remove or rename one of them", g.kind, g.name, g.describeKey(key, source), first.at.file, first.at.line)
+		w.addProblemAt(source.location, "%s %q already has %s from %s line %d: remove or rename one of them", g.kind, g.name, g.describeKey(key, source), first.location.file, first.location.line)
 		return false
 	}
 	g.keys[key] = source
 	return true
 }
 
-// generatorsOf returns the generators that can have contributed to a rendered object, the likeliest first. Prefixes, suffixes and a hash may
-// have been added to the name, so the longest name wins; among equal names, an overlay wins over its bases.
-func (w *walker) generatorsOf(kind, renderedName string) []*generator {
+// findGenerators returns the generators that may have contributed to a rendered object, most likely first. The name may
+// have gained prefixes, suffixes and a hash, so the longest matching name wins. Among equal names, an overlay wins over
+// its bases.
+func (w *walker) findGenerators(kind, renderedName string) []*generator {
 	var found []*generator
 	for _, g := range slices.Backward(w.generators) {
 		if g.kind == kind && strings.Contains(renderedName, g.name) {
@@ -146,24 +150,26 @@ func (w *walker) generatorsOf(kind, renderedName string) []*generator {
 	return found
 }
 
-// locateInGenerator returns a problem of a rendered object at the generator that causes it. origin is the file that defines the object.
-func (w *walker) locateInGenerator(kind, renderedName, origin string, p strictyaml.Problem) (from, strictyaml.Problem, bool) {
-	generators := w.generatorsOf(kind, renderedName)
+// locateInGenerator maps a problem with a rendered object to the generator that caused it. origin is the file that
+// defines the object.
+func (w *walker) locateInGenerator(kind, renderedName, origin string, p strictyaml.Problem) (location, strictyaml.Problem, bool) {
+	generators := w.findGenerators(kind, renderedName)
 	_, key, _ := strings.Cut(strings.TrimSuffix(p.Field, "]"), "[")
 	for _, g := range generators {
 		source, hasKey := g.keys[key]
-		if !hasKey || g.at.file != origin && !g.modifiesExisting() {
+		contributes := g.location.file == origin || g.modifiesExisting()
+		if !hasKey || !contributes {
 			continue
 		}
 		if kind == "Secret" && source.inEnvFile && len(validation.IsConfigMapKey(key)) > 0 {
-			p = strictyaml.Problem{Message: "this line must have the form KEY=VALUE, with only letters, digits, '-', '_' and '.' in KEY; name a file with a value of several lines under files"}
+			p = strictyaml.Problem{Message: "this line must have the form KEY=VALUE, with only letters, digits, '-', '_' and '.' in KEY; put multi-line values in a separate file and list it under files"}
 		}
-		return source.at, p, true
+		return source.location, p, true
 	}
 	for _, g := range generators {
-		if g.at.file == origin {
-			return g.at, p, true
+		if g.location.file == origin {
+			return g.location, p, true
 		}
 	}
-	return from{}, p, false
+	return location{}, p, false
 }

@@ -88,14 +88,14 @@ func attackTree(o *outside, kustomization string) string {
 // or the test would prove nothing.
 func TestNothingReachesTheNetwork(t *testing.T) {
 	o := newOutside(t)
-	render := func(kustomization string, g guards) error {
-		r := renderer{limits: defaultLimits, run: kustomize, guards: g}
-		_, err := r.overlays(context.Background(), treeOf(attackTree(o, kustomization)), []string{"o"}, "cp-1")
+	render := func(kustomization string, g networkGuards) error {
+		r := renderer{limits: defaultLimits, run: runKustomize, guards: g}
+		_, err := r.renderOverlays(context.Background(), treeOf(attackTree(o, kustomization)), []string{"o"}, "cp-1")
 		return err
 	}
 	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
-			err := render(attack.kustomization, guards{})
+			err := render(attack.kustomization, networkGuards{})
 			if err == nil || !strings.Contains(err.Error(), "o/kustomization.yaml line ") {
 				t.Errorf("refused with no file and line: %v", err)
 			}
@@ -105,14 +105,14 @@ func TestNothingReachesTheNetwork(t *testing.T) {
 			if n := o.reached(); n != 0 {
 				t.Errorf("reached %d times", n)
 			}
-			if err := render(attack.kustomization, guards{noInertPaths: true}); err == nil || o.reached() != 0 {
+			if err := render(attack.kustomization, networkGuards{skipPathRewrite: true}); err == nil || o.reached() != 0 {
 				t.Errorf("refusal alone does not hold: %v", err)
 			}
-			if err := render(attack.kustomization, guards{noRefusal: true}); err == nil || o.reached() != 0 {
+			if err := render(attack.kustomization, networkGuards{skipPathCheck: true}); err == nil || o.reached() != 0 {
 				t.Errorf("inert paths alone do not hold: %v", err)
 			}
 			if !attack.harmless {
-				err := render(attack.kustomization, guards{noRefusal: true, noInertPaths: true})
+				err := render(attack.kustomization, networkGuards{skipPathCheck: true, skipPathRewrite: true})
 				if o.reached() == 0 {
 					t.Errorf("the attack is none: %v", err)
 				}
@@ -125,7 +125,7 @@ func TestFieldsThatRunOrFetchAreRefused(t *testing.T) {
 	o := newOutside(t)
 	for name, tt := range map[string]struct{ kustomization, want string }{
 		"openapi":              {"openapi: {path: URL/schema.json}", `o/kustomization.yaml line 2: openapi: is not supported`},
-		"helm charts":          {"helmCharts: [{name: x, repo: URL}]", "line 2: helmCharts: is not supported: helm is never run"},
+		"helm charts":          {"helmCharts: [{name: x, repo: URL}]", "line 2: helmCharts: is not supported: perch does not run Helm"},
 		"helm globals":         {"helmGlobals: {chartHome: x}", "line 2: helmGlobals: is not supported"},
 		"old helm charts":      {"helmChartInflationGenerator: [{chartName: x}]", "line 2: helmChartInflationGenerator: is not supported"},
 		"generators":           {"generators: [g.yaml]", "line 2: generators: is not supported"},
@@ -134,13 +134,13 @@ func TestFieldsThatRunOrFetchAreRefused(t *testing.T) {
 		"an unknown field":     {"hooks: [x]", "line 2: hooks: unknown field"},
 		"OpenAPI in capitals":  {"OpenAPI: {path: URL/schema.json}", `o/kustomization.yaml line 2: openapi: is not supported`},
 		"a nested unknown":     {"patches: [{pth: x}]", "line 2: patches[0].pth: unknown field"},
-		"a duplicate field":    {"namePrefix: a\nnamePrefix: b", "line 3: namePrefix: duplicate key, first on line 2"},
+		"a duplicate field":    {"namePrefix: a\nnamePrefix: b", "line 3: namePrefix: duplicate key, first defined on line 2"},
 		"an exec function":     {"transformers: [t.yaml]\n-- o/t.yaml --\napiVersion: x/v1\nkind: T\nmetadata:\n  name: t\n  annotations:\n    config.kubernetes.io/function: |\n      exec: {path: ./run}", "o/t.yaml line 6: metadata.annotations[config.kubernetes.io/function]: is not supported"},
-		"a container":          {"transformers:\n- |\n  apiVersion: x/v1\n  kind: T\n  metadata: {name: t, annotations: {config.kubernetes.io/function: \"container: {image: i}\"}}", "o/kustomization.yaml line 3: transformers[0]: in line 2 of it: kind: x/v1 \"T\" cannot run"},
-		"a helm transformer":   {"transformers: [t.yaml]\n-- o/t.yaml --\napiVersion: builtin\nkind: HelmChartInflationGenerator\nmetadata: {name: t}", `o/t.yaml line 2: kind: builtin "HelmChartInflationGenerator" cannot run`},
-		"a builtin that reads": {"transformers: [t.yaml]\n-- o/t.yaml --\napiVersion: builtin\nkind: PatchTransformer\nmetadata: {name: t}\npath: URL/x", `o/t.yaml line 2: kind: builtin "PatchTransformer" cannot run`},
-		"a list of plugins":    {"transformers: [t.yaml]\n-- o/t.yaml --\napiVersion: v1\nkind: List\nitems: []", `o/t.yaml line 2: kind: v1 "List" cannot run`},
-		"a folder of plugins":  {"transformers: [t]\n-- o/t/kustomization.yaml --\nresources: [x.yaml]", `"o/t" is a folder, not a file`},
+		"a container":          {"transformers:\n- |\n  apiVersion: x/v1\n  kind: T\n  metadata: {name: t, annotations: {config.kubernetes.io/function: \"container: {image: i}\"}}", "o/kustomization.yaml line 3: transformers[0]: line 2 of the inline YAML: kind: x/v1 \"T\" is not supported: perch does not run programs"},
+		"a helm transformer":   {"transformers: [t.yaml]\n-- o/t.yaml --\napiVersion: builtin\nkind: HelmChartInflationGenerator\nmetadata: {name: t}", `o/t.yaml line 2: kind: builtin "HelmChartInflationGenerator" is not supported: perch does not run programs`},
+		"a builtin that reads": {"transformers: [t.yaml]\n-- o/t.yaml --\napiVersion: builtin\nkind: PatchTransformer\nmetadata: {name: t}\npath: URL/x", `o/t.yaml line 2: kind: builtin "PatchTransformer" is not supported: perch does not run programs`},
+		"a list of plugins":    {"transformers: [t.yaml]\n-- o/t.yaml --\napiVersion: v1\nkind: List\nitems: []", `o/t.yaml line 2: kind: v1 "List" is not supported: perch does not run programs`},
+		"a folder of plugins":  {"transformers: [t]\n-- o/t/kustomization.yaml --\nresources: [x.yaml]", `"o/t" is a directory, not a file`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := strings.NewReplacer("URL", o.url).Replace(one(tt.kustomization))
@@ -160,7 +160,7 @@ func TestInertPathsAreTheSamePaths(t *testing.T) {
 		"a": "./a", "./a/": "./a", "../a": "../a", "..": "..", ".": "./.", "a/../b": "./b", "a//b": "./a/b", "http://x/y": "./http:/x/y",
 		"git@h:o/r": "./git@h:o/r", "/etc": "./etc", "github.com/o/r": "./github.com/o/r", "../../x//y": "../../x/y",
 	} {
-		if got := inert(in); got != want {
+		if got := toLocalPath(in); got != want {
 			t.Errorf("inert(%q) = %q, want %q", in, got, want)
 		}
 	}

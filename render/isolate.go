@@ -19,48 +19,48 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// kustomize cannot be stopped, and a few kilobytes can make it use any amount of memory: a JSON patch may copy its own copies, and each
-// replacement may double the one before. So the agent runs it in a process of its own, which can be killed, and whose memory the kernel
-// limits.
+// kustomize cannot be canceled, and a few kilobytes of input can make it use unbounded memory: a JSON patch can copy
+// its own copies, and each replacement can double the previous one. The agent therefore runs kustomize in a child
+// process that can be killed and whose memory is limited by the kernel.
 
-// isolated is the command that runs Child; empty as long as builds run in this process.
-var isolated []string
+// childCommand is the command that runs Child. If it is empty, builds run in this process.
+var childCommand []string
 
-// Isolate makes all later builds run in a command, which has to call Child. Call it when a program starts.
-func Isolate(command ...string) { isolated = command }
+// Isolate makes all later builds run in a child process. The command must call Child. Call Isolate at program startup.
+func Isolate(command ...string) { childCommand = command }
 
-// job is what the child builds: an overlay, and the files that it may read.
-type job struct {
+// buildRequest is the input of the child process: an overlay and the files that it may read.
+type buildRequest struct {
 	Dir   string
 	Files map[string][]byte
 }
 
-// childMemory bounds what a build holds, in bytes. A build of 500 Pods of 4 KB takes about a tenth.
-const childMemory = 512 << 20
+// maxChildMemoryBytes limits the memory of one build. A build of 500 Pods of 4 KB each uses about a tenth of it.
+const maxChildMemoryBytes = 512 << 20
 
-// inChild returns a func that runs kustomize in a process of its own, within limits.
-func inChild(command []string, l limits) runFunc {
+// newChildRunner returns a runFunc that runs kustomize in a child process with the given limits.
+func newChildRunner(command []string, l limits) runFunc {
 	return func(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
-		files, err := contents(memory)
+		files, err := readAllFiles(memory)
 		if err != nil {
 			return nil, err
 		}
-		var question bytes.Buffer
-		if err := gob.NewEncoder(&question).Encode(job{dir, files}); err != nil {
+		var request bytes.Buffer
+		if err := gob.NewEncoder(&request).Encode(buildRequest{dir, files}); err != nil {
 			return nil, err
 		}
-		answer, err := ask(&question, command, l)
+		response, err := runChild(&request, command, l)
 		if err != nil {
 			return nil, err
 		}
-		return resmap.NewFactory(provider.NewDefaultDepProvider().GetResourceFactory()).NewResMapFromBytes(answer)
+		return resmap.NewFactory(provider.NewDefaultDepProvider().GetResourceFactory()).NewResMapFromBytes(response)
 	}
 }
 
-// contents are all files that kustomize can read.
-func contents(memory filesys.FileSystem) (map[string][]byte, error) {
+// readAllFiles returns all files that kustomize can read, by path.
+func readAllFiles(memory filesys.FileSystem) (map[string][]byte, error) {
 	files := map[string][]byte{}
-	return files, memory.Walk(mount, func(name string, info fs.FileInfo, err error) error {
+	return files, memory.Walk(memoryRoot, func(name string, info fs.FileInfo, err error) error {
 		if err == nil && !info.IsDir() {
 			files[name], err = memory.ReadFile(name)
 		}
@@ -68,63 +68,79 @@ func contents(memory filesys.FileSystem) (map[string][]byte, error) {
 	})
 }
 
-func ask(question io.Reader, command []string, l limits) ([]byte, error) {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), l.time, errTooLong)
+// runChild runs command with request on its stdin and returns its stdout.
+func runChild(request io.Reader, command []string, l limits) ([]byte, error) {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), l.timeout, errRenderTimeout)
 	defer cancel()
-	// The child ends with the thread that has started it, should this process be killed.
+	// The kernel kills the child when the thread that started it exits, so stay on that thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	c := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // it is this program
-	c.Env = []string{"GOTRACEBACK=none"}                      // and no PATH: there is nothing for it to run
-	c.Dir = "/"
-	c.Stdin = question
-	out, said := &bounded{room: l.rendered, full: cancel}, new(tail)
-	c.Stdout, c.Stderr = out, said
-	bind(c)
-	err := c.Run()
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // The command is perch itself.
+	// PATH is omitted because the child runs no other programs.
+	cmd.Env = []string{"GOTRACEBACK=none"}
+	cmd.Dir = "/"
+	cmd.Stdin = request
+	stdout := &limitedWriter{remaining: l.maxRenderedBytes, onOverflow: cancel}
+	stderr := new(tailWriter)
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
+	killWithParent(cmd)
+	err := cmd.Run()
 	switch {
-	case out.over:
-		return nil, fmt.Errorf("renders more than %d bytes", l.rendered)
+	case stdout.overflowed:
+		return nil, fmt.Errorf("rendered output exceeds %d bytes", l.maxRenderedBytes)
 	case ctx.Err() != nil:
-		return nil, timeout{fmt.Errorf("kustomize did not end: %w", context.Cause(ctx))}
+		return nil, transientError{fmt.Errorf("kustomize did not finish: %w", context.Cause(ctx))}
 	case err == nil:
-		return out.kept, nil
+		return stdout.buf, nil
 	}
-	text := string(said.kept)
-	if _, ours, is := strings.Cut(text, childSays); is {
-		return nil, errors.New(ours)
+	text := string(stderr.buf)
+	if _, message, found := strings.Cut(text, childErrorMarker); found {
+		return nil, errors.New(message)
 	}
-	noRoom := func(says string) bool { return strings.Contains(text, says) }
-	// For a thread's stack, in a build with cgo; and in Go's runtime itself, whose collector may use memory that it did not get. (A mistake in kustomize is a panic.)
-	if noRoom("out of memory") || noRoom("cannot allocate") || noRoom("pthread_create failed") || noRoom("SIGSEGV: segmentation violation\nPC=") {
-		return nil, fmt.Errorf("needs more than %d MiB of memory to be rendered: is something copied over and over?", childMemory>>20)
+	if isOutOfMemory(text) {
+		return nil, fmt.Errorf("rendering needs more than %d MiB of memory: check for values that are copied repeatedly", maxChildMemoryBytes>>20)
 	}
-	return nil, timeout{fmt.Errorf("kustomize's process ended by itself: %w: %s", err, sanitize.Message(text, 500))} // killed or never started, by this machine
+	// The process was killed or failed to start, which is a problem with this machine.
+	return nil, transientError{fmt.Errorf("kustomize process exited unexpectedly: %w: %s", err, sanitize.Message(text, 500))}
 }
 
-// tail keeps the end of what is written: kustomize may warn at length before the error comes.
-type tail struct{ kept []byte }
+// isOutOfMemory reports whether the child's stderr shows that it ran out of memory.
+func isOutOfMemory(stderr string) bool {
+	return strings.Contains(stderr, "out of memory") ||
+		strings.Contains(stderr, "cannot allocate") ||
+		// A cgo build failed to allocate a thread stack.
+		strings.Contains(stderr, "pthread_create failed") ||
+		// The garbage collector used memory that it failed to allocate. A bug in kustomize would panic instead.
+		strings.Contains(stderr, "SIGSEGV: segmentation violation\nPC=")
+}
 
-func (t *tail) Write(p []byte) (int, error) {
-	t.kept = append(t.kept, p...)
-	t.kept = t.kept[max(0, len(t.kept)-16<<10):]
+// tailWriter keeps the end of its input, because kustomize may print many warnings before the error.
+type tailWriter struct{ buf []byte }
+
+func (t *tailWriter) Write(p []byte) (int, error) {
+	t.buf = append(t.buf, p...)
+	t.buf = t.buf[max(0, len(t.buf)-16<<10):]
 	return len(p), nil
 }
 
-// bounded keeps what is written, up to a bound. It has no other method: io.Copy would use it in place of Write.
-type bounded struct {
-	kept []byte
-	room int
-	full func() // called when there is more
-	over bool
+// limitedWriter buffers its input up to a limit. It must not implement ReadFrom, which io.Copy would call instead of
+// Write.
+type limitedWriter struct {
+	buf       []byte
+	remaining int
+	// onOverflow is called once when the input exceeds the limit.
+	onOverflow func()
+	overflowed bool
 }
 
-func (b *bounded) Write(p []byte) (int, error) {
-	take := p[:min(len(p), b.room)]
-	b.kept, b.room = append(b.kept, take...), b.room-len(take)
-	if len(take) < len(p) && !b.over {
-		b.over = true
-		b.full()
+func (b *limitedWriter) Write(p []byte) (int, error) {
+	take := p[:min(len(p), b.remaining)]
+	b.buf = append(b.buf, take...)
+	b.remaining -= len(take)
+	if len(take) < len(p) && !b.overflowed {
+		b.overflowed = true
+		b.onOverflow()
 	}
 	return len(p), nil
 }

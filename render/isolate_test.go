@@ -78,9 +78,9 @@ func TestWhatIsWrongIsSaidTheSameByAProcessOfItsOwn(t *testing.T) {
 // A build that took too long must not block the next one, which may be of the fix.
 func TestACancelledBuildLetsTheNextOneRun(t *testing.T) {
 	short := defaultLimits
-	short.time = 200 * time.Millisecond
-	_, err := renderer{limits: short, run: inChild([]string{"/bin/sleep", "100"}, short)}.overlays(context.Background(), nested(), []string{"o"}, "cp-1")
-	if err == nil || !strings.Contains(err.Error(), "took too long") {
+	short.timeout = 200 * time.Millisecond
+	_, err := renderer{limits: short, run: newChildRunner([]string{"/bin/sleep", "100"}, short)}.renderOverlays(context.Background(), nested(), []string{"o"}, "cp-1")
+	if err == nil || !strings.Contains(err.Error(), "timed out") {
 		t.Fatalf("got %v", err)
 	}
 	inItsOwnProcess(t)
@@ -93,10 +93,10 @@ func TestOfAnEndlessAnswerNoMoreIsKeptThanAllowed(t *testing.T) {
 	Isolate("/bin/cat", "/dev/zero")
 	t.Cleanup(func() { Isolate() })
 	memory := filesys.MakeFsInMemory()
-	if err := memory.WriteFile(mount+"/o/kustomization.yaml", nil); err != nil {
+	if err := memory.WriteFile(memoryRoot+"/o/kustomization.yaml", nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := inChild(isolated, defaultLimits)(memory, mount+"/o"); err == nil || !strings.Contains(err.Error(), "renders more than") {
+	if _, err := newChildRunner(childCommand, defaultLimits)(memory, memoryRoot+"/o"); err == nil || !strings.Contains(err.Error(), "rendered output exceeds") {
 		t.Errorf("got %v", err)
 	}
 }

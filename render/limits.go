@@ -2,26 +2,35 @@ package render
 
 import "time"
 
-// limits bounds what a repository, hostile or not, can make rendering cost. They are far above
-// what a control plane needs and far below what hurts a node.
+// limits bounds the resources that rendering a repository can use, even a malicious one. The defaults are far above the
+// needs of a control plane and far below a level that would harm a node.
 type limits struct {
-	files    int           // files read
-	bytes    int64         // bytes read
-	depth    int           // kustomizations, each of which includes the next
-	visits   int           // kustomizations entered; one that two others include counts twice
-	pods     int           // Pods that one overlay renders
-	rendered int           // bytes of the Pods that one overlay renders
-	included int           // bytes of the objects that it names; what is included twice counts twice
-	time     time.Duration // for everything
+	// maxFiles limits the number of files read.
+	maxFiles int
+	// maxReadBytes limits the total size of the files read.
+	maxReadBytes int64
+	// maxDepth limits the nesting of kustomizations.
+	maxDepth int
+	// maxKustomizations limits the kustomizations visited. One that is included twice counts twice.
+	maxKustomizations int
+	// maxObjects limits the number of objects that one overlay renders.
+	maxObjects int
+	// maxRenderedBytes limits the total size of the Pods that one overlay renders.
+	maxRenderedBytes int
+	// maxIncludedBytes limits the total size of an overlay's resource files. One that is included twice counts twice.
+	maxIncludedBytes int
+	// timeout limits the total rendering time.
+	timeout time.Duration
 }
 
 var defaultLimits = limits{
-	files:    2000,
-	bytes:    32 << 20,
-	depth:    32,
-	visits:   1000,
-	pods:     500,
-	rendered: 8 << 20,
-	included: 16 << 20, // twice as much, since comments and blanks are not rendered
-	time:     30 * time.Second,
+	maxFiles:          2000,
+	maxReadBytes:      32 << 20,
+	maxDepth:          32,
+	maxKustomizations: 1000,
+	maxObjects:        500,
+	maxRenderedBytes:  8 << 20,
+	// Allow twice the rendered size, because comments and whitespace are not rendered.
+	maxIncludedBytes: 16 << 20,
+	timeout:          30 * time.Second,
 }

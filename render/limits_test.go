@@ -11,7 +11,7 @@ import (
 
 func TestLinksAndIrregularFilesAreRefused(t *testing.T) {
 	base := one("patches: [{path: sub/x.yaml}]")
-	for name, mode := range map[string]fs.FileMode{"is a symbolic link": fs.ModeSymlink, "is neither a file nor a folder": fs.ModeNamedPipe} {
+	for name, mode := range map[string]fs.FileMode{"is a symbolic link": fs.ModeSymlink, "is neither a file nor a directory": fs.ModeNamedPipe} {
 		for _, file := range []string{"o/sub/x.yaml", "o/sub", "o/p.yaml", "o/kustomization.yaml", "o"} {
 			tree := treeOf(base)
 			tree["o/sub/x.yaml"] = &fstest.MapFile{Data: []byte("a: b\n")}
@@ -37,17 +37,17 @@ func TestLimits(t *testing.T) {
 		set  func(*limits)
 		want string
 	}{
-		"files":    {func(l *limits) { l.files = 10 }, "needs more than 10 files"},
-		"bytes":    {func(l *limits) { l.bytes = 1000 }, "needs more than 1000 bytes of files"},
-		"depth":    {func(l *limits) { l.depth = 2 }, "more than 2 kustomizations deep"},
-		"visits":   {func(l *limits) { l.visits = 3 }, "or 3 in all"},
-		"pods":     {func(l *limits) { l.pods = 2 }, "renders 3 objects, more than 2"},
-		"included": {func(l *limits) { l.included = 500 }, `more than 500 bytes of objects are included`},
-		"rendered": {func(l *limits) { l.rendered = 500 }, "renders more than 500 bytes"},
+		"files":    {func(l *limits) { l.maxFiles = 10 }, "exceeds the limit of 10 files"},
+		"bytes":    {func(l *limits) { l.maxReadBytes = 1000 }, "total file size exceeds 1000 bytes"},
+		"depth":    {func(l *limits) { l.maxDepth = 2 }, "exceed the limit of 2 nesting levels"},
+		"visits":   {func(l *limits) { l.maxKustomizations = 3 }, "or 3 in total"},
+		"pods":     {func(l *limits) { l.maxObjects = 2 }, "renders 3 objects, exceeding the limit of 2"},
+		"included": {func(l *limits) { l.maxIncludedBytes = 500 }, `exceeds the limit of 500 bytes of resources`},
+		"rendered": {func(l *limits) { l.maxRenderedBytes = 500 }, "rendered output exceeds 500 bytes"},
 	} {
-		r := renderer{limits: defaultLimits, run: kustomize}
+		r := renderer{limits: defaultLimits, run: runKustomize}
 		tt.set(&r.limits)
-		_, err := r.overlays(context.Background(), tree, []string{"overlays/cp"}, "cp-1")
+		_, err := r.renderOverlays(context.Background(), tree, []string{"overlays/cp"}, "cp-1")
 		if err == nil || !strings.Contains(err.Error(), tt.want) || !errors.As(err, new(Problems)) {
 			t.Errorf("%s: got %v", name, err)
 		}

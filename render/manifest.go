@@ -14,42 +14,55 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// The annotations that perch knows. The first two are perch's own: they are put
-// on when a file is written for the kubelet and are no part of the content.
+// These are the Pod annotations that perch uses. The first two are added when a file is written for the kubelet, and
+// are not part of the manifest's content.
 const (
-	DigestAnnotation  = "perch/digest"  // the manifest's Digest
-	AttemptAnnotation = "perch/attempt" // how often this content has been written, so that the kubelet takes it for a new Pod
-	WaveAnnotation    = "perch/wave"    // set by the user; see Manifest.Wave
+	// DigestAnnotation holds Manifest.Digest.
+	DigestAnnotation = "perch/digest"
+	// AttemptAnnotation counts how often the content has been written, so that the kubelet treats each write as a new
+	// Pod.
+	AttemptAnnotation = "perch/attempt"
+	// WaveAnnotation is set by the user. See Manifest.Wave.
+	WaveAnnotation = "perch/wave"
 )
 
-// Manifest is one Pod as a file of the kubelet's staticPodPath.
+// Manifest is a Pod manifest for the kubelet's staticPodPath.
 type Manifest struct {
 	Namespace string
-	Name      string // metadata.name, without the node's name that the kubelet adds
-	File      string // base name: see FileName; for one read from disk the name it was found under
-	Overlay   string // empty for one read from disk
-	Digest    string // 64 hex digits; see contentDigest
-	Data      []byte // the YAML without our two annotations; for one read from disk the bytes as found
-	Pod       *corev1.Pod
-	Stamp     Stamp
+	// Name is metadata.name, without the node name suffix that the kubelet adds.
+	Name string
+	// File is the base name of the file. It comes from FileName unless the manifest was read from disk.
+	File string
+	// Overlay is the overlay that rendered the manifest. It is empty if the manifest was read from disk.
+	Overlay string
+	// Digest is the hex-encoded SHA-256 of the content. See contentDigest.
+	Digest string
+	// Data is the rendered YAML without the stamp, or the unmodified file if the manifest was read from disk.
+	Data  []byte
+	Pod   *corev1.Pod
+	Stamp Stamp
 
-	// Volumes are the folders that the Pod mounts in place of ConfigMaps and Secrets, with their files. One read from disk names them only.
+	// Volumes holds the directories that the Pod mounts in place of ConfigMaps and Secrets. Parse leaves it empty,
+	// because a manifest file contains only their paths.
 	Volumes []configmap.Folder
-	// Source is the YAML with references to ConfigMaps, as the overlay has it. Nil if there are none, and for one read from disk.
+	// Source is the YAML before ConfigMap references were resolved. It is nil if there are no references or the
+	// manifest was read from disk.
 	Source []byte
 
-	origin   string   // the file of the tree that the Pod came from
-	warnings Problems // of its overlay, if it is the overlay's first manifest
+	// origin is the file in the tree that defines the Pod.
+	origin string
+	// warnings holds the overlay's warnings. It is set only on the overlay's first manifest.
+	warnings Problems
 
-	// doc is the generic document that Pod was decoded from, without our two
-	// annotations: what the digest is over and what Bytes writes.
+	// doc is the unstructured document that Pod was decoded from, without the stamp. It is the input to the digest and
+	// to Bytes.
 	doc map[string]any
 }
 
-// FileName is the file for a Pod: kubeadm's own names in kube-system, so that a node
-// which kubeadm set up can be taken over, and the namespace in front elsewhere. The
-// kubelet's UID covers the path (pkg/kubelet/config/common.go, applyDefaults), so a Pod
-// must never change file. Neither part can hold a "_".
+// FileName returns the manifest file name for a Pod. Pods in kube-system use kubeadm's file names, so that a node set
+// up by kubeadm can be adopted. Other Pods are prefixed with their namespace, which is unambiguous because neither part
+// can contain "_". The kubelet includes the path in the Pod's UID (pkg/kubelet/config/common.go, applyDefaults), so a
+// Pod's file name must never change.
 func FileName(namespace, name string) string {
 	if namespace == "kube-system" {
 		return name + ".yaml"
@@ -57,10 +70,10 @@ func FileName(namespace, name string) string {
 	return namespace + "_" + name + ".yaml"
 }
 
-// inVolumes is how many bytes its files have.
-func (m Manifest) inVolumes() (n int) {
-	for _, folder := range m.Volumes {
-		for _, file := range folder.Files {
+// volumeBytes returns the total size of the files in the manifest's volumes.
+func (m Manifest) volumeBytes() (n int) {
+	for _, dir := range m.Volumes {
+		for _, file := range dir.Files {
 			n += len(file.Data)
 			if file.Encrypted != nil {
 				n += len(file.Encrypted.Text)
@@ -70,12 +83,13 @@ func (m Manifest) inVolumes() (n int) {
 	return n
 }
 
-// String names the Pod: "kube-system/etcd".
+// String returns the Pod's namespace and name, such as "kube-system/etcd".
 func (m Manifest) String() string { return m.Namespace + "/" + m.Name }
 
-// Wave returns when in a change this Pod comes, lowest first: 0 to 1000. The annotation perch/wave decides, else the
-// component that it runs: etcd before what stores in it, the API server before its clients. An annotation that is no
-// such number counts as absent: Overlays refuses it, but a file adopted from disk may hold anything.
+// Wave returns the Pod's position within a change, from 0 to 1000; lower waves are applied first. The perch/wave
+// annotation takes precedence. Otherwise the wave depends on the component: etcd comes before the API server, and the
+// API server before its clients. An invalid annotation is ignored, because a file adopted from disk may contain one
+// even though Overlays rejects it.
 func (m Manifest) Wave() int {
 	if m.Pod == nil {
 		return defaultWave
@@ -85,14 +99,17 @@ func (m Manifest) Wave() int {
 	}
 	wave := defaultWave
 	for _, c := range controlplane.Of(m.Pod) {
-		if first, ok := componentWaves[c.Name]; ok {
-			wave = min(wave, first)
+		if componentWave, ok := componentWaves[c.Name]; ok {
+			wave = min(wave, componentWave)
 		}
 	}
 	return wave
 }
 
-const defaultWave, maxWave = 30, 1000
+const (
+	defaultWave = 30
+	maxWave     = 1000
+)
 
 var componentWaves = map[string]int{
 	controlplane.Etcd:              0,
@@ -109,15 +126,15 @@ func parseWave(s string) (int, error) {
 	return int(n), nil
 }
 
-// Manifests is a node's set, sorted by File.
+// Manifests is the set of manifests for one node, sorted by File.
 type Manifests []Manifest
 
-// Sort puts the set into the order that its type promises.
+// Sort sorts the manifests by File.
 func (ms Manifests) Sort() {
 	slices.SortFunc(ms, func(a, b Manifest) int { return strings.Compare(a.File, b.File) })
 }
 
-// Of returns the manifest of a file, or nil.
+// Of returns the manifest with the given file name, or nil if there is none.
 func (ms Manifests) Of(file string) *Manifest {
 	for i := range ms {
 		if ms[i].File == file {
@@ -127,8 +144,8 @@ func (ms Manifests) Of(file string) *Manifest {
 	return nil
 }
 
-// Digest names the set as a revision: 64 hex digits, SHA-256 over the sorted (file,
-// digest) pairs, each string preceded by its length so that no two sets are written alike.
+// Digest returns the hex-encoded SHA-256 that identifies the set as a revision. It hashes the sorted (file, digest)
+// pairs with a length prefix on each string, so that different sets never produce the same input.
 func (ms Manifests) Digest() string {
 	sorted := slices.Clone(ms)
 	sorted.Sort()

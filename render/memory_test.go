@@ -23,8 +23,8 @@ func TestAPatchThatCopiesWhatItHasCopiedTakesNoMoreMemoryThanAllowed(t *testing.
 	tree := nested()
 	tree["o/kustomization.yaml"] = &fstest.MapFile{Data: []byte("resources: [p.yaml]\npatches: [{target: {kind: Pod}, patch: '" + patch.String() + "]'}]\n")}
 	patient := defaultLimits
-	patient.time = 10 * time.Minute // else a busy machine ends it first
-	_, err := renderer{limits: patient, run: inChild(isolated, patient)}.overlays(context.Background(), tree, []string{"o"}, "cp-1")
+	patient.timeout = 10 * time.Minute // else a busy machine ends it first
+	_, err := renderer{limits: patient, run: newChildRunner(childCommand, patient)}.renderOverlays(context.Background(), tree, []string{"o"}, "cp-1")
 	if err == nil || !strings.Contains(err.Error(), "more than 512 MiB of memory") {
 		t.Errorf("got %v", err)
 	}

@@ -10,45 +10,44 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// locate finds where a field of a rendered Pod was written: in the last patch that made it what
-// it is, else in the file that the Pod came from, at the closest thing that is there.
-// rendered is the Pod as it came out.
-func (w *walker) locate(rendered []byte, name, field, origin string) from {
-	at := from{file: origin, field: field}
+// locate returns the source location of a field of a rendered Pod. This is the last patch that set the field or, if
+// there is none, the nearest existing field in the file that defines the Pod.
+func (w *walker) locate(rendered []byte, name, field, origin string) location {
+	at := location{file: origin, field: field}
 	if origin == "" {
-		at.file = w.anyFileOf(name)
+		at.file = w.findResourceFile(name)
 	}
 	var out strictyaml.Document
-	if docs := w.src.documents(rendered); len(docs) == 1 {
+	if docs := w.src.parseDocuments(rendered); len(docs) == 1 {
 		out = docs[0]
 	}
 	if field != "" {
 		for _, p := range slices.Backward(w.patches) {
-			if line := p.sets(w.src.documents(p.content), name, field, out); line > 0 {
-				return from{p.file, cmp.Or(p.line, line), field}
+			if line := p.findSettingLine(w.src.parseDocuments(p.content), name, field, out); line > 0 {
+				return location{p.file, cmp.Or(p.line, line), field}
 			}
 		}
 	}
-	if docs := w.documentsOf(at.file, name); len(docs) > 0 {
-		at.line = docs[0].Near(translate(field, out, docs[0]))
+	if docs := w.findDocuments(at.file, name); len(docs) > 0 {
+		at.line = docs[0].Near(translateIndices(field, out, docs[0]))
 	}
 	return at
 }
 
-// anyFileOf returns a resource file that has an object whose name is a part of a rendered
-// one's: a prefix or suffix may have been added. It is asked where a patch removed the origin.
-func (w *walker) anyFileOf(name string) string {
+// findResourceFile returns a resource file with an object whose name is part of the rendered name, which may have
+// gained a prefix or suffix. It is the fallback when a patch has removed the origin annotation.
+func (w *walker) findResourceFile(name string) string {
 	for _, file := range w.resources {
-		if len(w.documentsOf(file, name)) > 0 {
+		if len(w.findDocuments(file, name)) > 0 {
 			return file
 		}
 	}
 	return w.overlay
 }
 
-// documentsOf returns the documents of a file that an object of that name can have come from.
-func (w *walker) documentsOf(file, name string) (docs []strictyaml.Document) {
-	all := w.src.documents(w.src.files[file])
+// findDocuments returns the documents in file that may define the object with the given rendered name.
+func (w *walker) findDocuments(file, name string) (docs []strictyaml.Document) {
+	all := w.src.parseDocuments(w.src.files[file])
 	for _, d := range all {
 		if n, ok := d.Scalar("metadata.name"); ok && strings.Contains(name, n) {
 			docs = append(docs, d)
@@ -60,111 +59,130 @@ func (w *walker) documentsOf(file, name string) (docs []strictyaml.Document) {
 	return docs
 }
 
-var index = regexp.MustCompile(`\[(\d+)\]`)
+var indexPattern = regexp.MustCompile(`\[(\d+)\]`)
 
-// translate rewrites the indices of a field of one document to those that the elements
-// of the same name have in another: patches add and reorder elements. An index without a name stays.
-func translate(field string, from, to strictyaml.Document) string {
-	there, done := "", 0 // the field in the other document, as far as this one is done
-	for _, at := range index.FindAllStringIndex(field, -1) {
-		list, i := there+field[done:at[0]], field[at[0]:at[1]]
-		if name, ok := from.Scalar(field[:at[1]] + ".name"); ok {
-			if same, _ := to.Scalar(list + i + ".name"); same != name {
-				i = fmt.Sprintf("[%d]", indexOf(to, list, name)) // no document has an element -1
+// translateIndices rewrites the list indices in a field path of src to the indices of the elements with the same names
+// in dst, because patches add and reorder elements. The index of an unnamed element is unchanged.
+func translateIndices(field string, src, dst strictyaml.Document) string {
+	// translated is the path in dst that corresponds to field[:done].
+	translated := ""
+	done := 0
+	for _, match := range indexPattern.FindAllStringIndex(field, -1) {
+		list := translated + field[done:match[0]]
+		subscript := field[match[0]:match[1]]
+		if name, ok := src.Scalar(field[:match[1]] + ".name"); ok {
+			if dstName, _ := dst.Scalar(list + subscript + ".name"); dstName != name {
+				// A missing element yields -1, which matches nothing.
+				subscript = fmt.Sprintf("[%d]", indexByName(dst, list, name))
 			}
 		}
-		there, done = list+i, at[1]
+		translated = list + subscript
+		done = match[1]
 	}
-	return there + field[done:]
+	return translated + field[done:]
 }
 
-// patchText is one patch of an overlay.
-type patchText struct {
-	content  []byte
-	targeted bool   // the kustomization says what it is for, whatever name it has
-	file     string // where it is written
-	line     int    // for one inside a kustomization: where that is
+// patchSource is the content and location of one patch in an overlay.
+type patchSource struct {
+	content []byte
+	// hasTarget is true if the kustomization selects the target, in which case the name in the patch is ignored.
+	hasTarget bool
+	// file is the file that contains the patch.
+	file string
+	// line is the position of an inline patch in its kustomization.
+	line int
 }
 
-// sets returns the line on which a patch, which has these documents, made a field what it is, 0 if it did not: a
-// strategic merge patch as a field, a JSON patch as a path.
-func (p patchText) sets(docs []strictyaml.Document, name, field string, out strictyaml.Document) int {
+// findSettingLine returns the line on which the patch, parsed as docs, sets field to its rendered value, or 0 if it
+// does not. It handles both strategic merge patches and JSON patches.
+func (p patchSource) findSettingLine(docs []strictyaml.Document, name, field string, rendered strictyaml.Document) int {
 	for _, doc := range docs {
 		if !doc.IsMapping() {
-			if line := inJSONPatch(doc, field, out); line > 0 {
+			if line := findJSONPatchLine(doc, field, rendered); line > 0 {
 				return line
 			}
 			continue
 		}
-		target, named := doc.Scalar("metadata.name")
-		here := translate(field, out, doc)
-		if line := doc.Line(here); line > 0 && (p.targeted || !named || strings.Contains(name, target)) && sameScalar(doc, here, out, field) {
+		target, hasName := doc.Scalar("metadata.name")
+		patchField := translateIndices(field, rendered, doc)
+		appliesToPod := p.hasTarget || !hasName || strings.Contains(name, target)
+		if line := doc.Line(patchField); line > 0 && appliesToPod && isSameScalar(doc, patchField, rendered, field) {
 			return line
 		}
 	}
 	return 0
 }
 
-// inJSONPatch finds the last operation that made a field what it is, also inside of what it has put there.
-func inJSONPatch(doc strictyaml.Document, field string, out strictyaml.Document) int {
-	want := steps(field)
-	gone := out.Line(field) == 0
+// findJSONPatchLine returns the line of the last operation that sets field to its rendered value, either directly or as
+// part of a larger value.
+func findJSONPatchLine(doc strictyaml.Document, field string, rendered strictyaml.Document) int {
+	fieldSegments := splitField(field)
+	isAbsent := rendered.Line(field) == 0
 	for i := doc.Len("") - 1; i >= 0; i-- {
 		op := fmt.Sprintf("[%d].", i)
 		verb, _ := doc.Scalar(op + "op")
 		pointer, _ := doc.Scalar(op + "path")
-		at := strings.Split(strings.TrimPrefix(pointer, "/"), "/")
-		if verb == "test" || !covers(at, want) {
+		pointerSegments := strings.Split(strings.TrimPrefix(pointer, "/"), "/")
+		if verb == "test" || !isPointerPrefix(pointerSegments, fieldSegments) {
 			continue
 		}
-		put, rest := doc.Line(op+"value") > 0, below(want[len(at):])
-		switch there, made := below(want[:len(at)]), op+"value"; {
-		case !put && (gone && rest == "" || verb == "copy" || verb == "move"), put && rest == "" && sameScalar(doc, made, out, field):
+		valueField := op + "value"
+		hasValue := doc.Line(valueField) > 0
+		targetField := joinSegments(fieldSegments[:len(pointerSegments)])
+		rest := joinSegments(fieldSegments[len(pointerSegments):])
+		removesField := isAbsent && rest == ""
+		isCopyOrMove := verb == "copy" || verb == "move"
+		switch {
+		case !hasValue && (removesField || isCopyOrMove), hasValue && rest == "" && isSameScalar(doc, valueField, rendered, field):
 			return doc.Line(op + "path")
-		case !put || rest == "" || !sameScalar(doc, made+"[name]", out, there+"[name]"): // an element of a list may have moved since
-		case gone, doc.Line(made+rest) > 0 && sameScalar(doc, made+rest, out, field):
-			return doc.Near(made + rest)
+		case !hasValue || rest == "" || !isSameScalar(doc, valueField+"[name]", rendered, targetField+"[name]"):
+			// The operation is unrelated. Names are compared because a list element may have moved since.
+		case isAbsent, doc.Line(valueField+rest) > 0 && isSameScalar(doc, valueField+rest, rendered, field):
+			return doc.Near(valueField + rest)
 		}
 	}
 	return 0
 }
 
-var fieldStep = regexp.MustCompile(`\[([^\]]*)\]|[^.\[\]]+`)
+var fieldSegmentPattern = regexp.MustCompile(`\[([^\]]*)\]|[^.\[\]]+`)
 
-// steps takes a field apart: its names, keys and indices.
-func steps(field string) []string {
-	all := fieldStep.FindAllString(field, -1)
-	for i, s := range all {
-		all[i] = strings.Trim(s, "[]")
+// splitField splits a field path into its names, keys and indices.
+func splitField(field string) []string {
+	segments := fieldSegmentPattern.FindAllString(field, -1)
+	for i, s := range segments {
+		segments[i] = strings.Trim(s, "[]")
 	}
-	return all
+	return segments
 }
 
-// below puts steps together again.
-func below(steps []string) string {
-	if len(steps) == 0 {
+// joinSegments joins segments into a field path in bracket notation.
+func joinSegments(segments []string) string {
+	if len(segments) == 0 {
 		return ""
 	}
-	return "[" + strings.Join(steps, "][") + "]"
+	return "[" + strings.Join(segments, "][") + "]"
 }
 
-var place = regexp.MustCompile(`^(\d+|-)$`)
+var listPositionPattern = regexp.MustCompile(`^(\d+|-)$`)
 
-// covers says whether a field lies at a JSON pointer or in what is there. What was put into a list may be at another place of it now.
-func covers(pointer, field []string) bool {
+// isPointerPrefix reports whether field is at or below a JSON pointer. A final list index matches any index, because an
+// inserted element may have moved since.
+func isPointerPrefix(pointer, field []string) bool {
 	if len(pointer) > len(field) {
 		return false
 	}
 	for i, p := range pointer {
-		if strings.NewReplacer("~1", "/", "~0", "~").Replace(p) != field[i] && !(i == len(pointer)-1 && place.MatchString(p) && place.MatchString(field[i])) {
+		isEqual := strings.NewReplacer("~1", "/", "~0", "~").Replace(p) == field[i]
+		isFinalIndex := i == len(pointer)-1 && listPositionPattern.MatchString(p) && listPositionPattern.MatchString(field[i])
+		if !isEqual && !isFinalIndex {
 			return false
 		}
 	}
 	return true
 }
 
-// sameScalar says whether two fields have one value, as far as they are scalars.
-func sameScalar(a strictyaml.Document, fieldA string, b strictyaml.Document, fieldB string) bool {
+// isSameScalar reports whether two fields are equal scalars or are both non-scalar.
+func isSameScalar(a strictyaml.Document, fieldA string, b strictyaml.Document, fieldB string) bool {
 	va, okA := a.Scalar(fieldA)
 	vb, okB := b.Scalar(fieldB)
 	return okA == okB && va == vb

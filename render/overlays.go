@@ -16,41 +16,40 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// Overlays renders overlays, given as folders of the tree, and checks that the node of that
-// name can run what comes out: each Pod, and all of them together. The order of the
-// overlays does not matter. No overlay gives no manifests; an overlay that renders nothing
-// is an error.
+// Overlays renders the given overlay directories of tree, and checks that the named node can run each resulting Pod and
+// all of them together. The order of the overlays does not matter. An empty list of overlays yields no manifests, but
+// an overlay that renders nothing is an error.
 //
-// The error is of type Problems, and holds all of them, if what the repository says is
-// wrong. Any other (the tree cannot be read, ctx ended, or 30 seconds passed) says
-// nothing about the repository. Either way there are no manifests.
+// If the content of the repository is invalid, the error is of type Problems and lists every problem. Any other error
+// (the tree is unreadable, ctx is done, or the 30-second timeout expires) implies nothing about the repository. No
+// manifests are returned with an error.
 func Overlays(ctx context.Context, tree fs.FS, overlays []string, nodeName string) (Manifests, error) {
-	return newRenderer().overlays(ctx, tree, overlays, nodeName)
+	return newRenderer().renderOverlays(ctx, tree, overlays, nodeName)
 }
 
 func newRenderer() renderer {
-	r := renderer{limits: defaultLimits, run: kustomize}
-	if len(isolated) > 0 {
-		r.run = inChild(isolated, r.limits)
+	r := renderer{limits: defaultLimits, run: runKustomize}
+	if len(childCommand) > 0 {
+		r.run = newChildRunner(childCommand, r.limits)
 	}
 	return r
 }
 
-// renderer has what tests replace.
+// renderer holds the dependencies that tests replace.
 type renderer struct {
 	limits limits
-	guards guards
+	guards networkGuards
 	run    runFunc
 }
 
-var errTooLong = errors.New("rendering took too long")
+var errRenderTimeout = errors.New("rendering timed out")
 
-func (r renderer) overlays(ctx context.Context, tree fs.FS, overlays []string, nodeName string) (Manifests, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, r.limits.time, errTooLong)
+func (r renderer) renderOverlays(ctx context.Context, tree fs.FS, overlays []string, nodeName string) (Manifests, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, r.limits.timeout, errRenderTimeout)
 	defer cancel()
-	src := newSource(ctx, tree, r.limits)
-	var parts []built
-	for _, overlay := range distinct(overlays) {
+	src := newTreeReader(ctx, tree, r.limits)
+	var parts []builtOverlay
+	for _, overlay := range sortedUnique(overlays) {
 		part, err := r.build(ctx, src, overlay)
 		if err != nil {
 			return nil, fmt.Errorf("render overlay %q: %w", overlay, err)
@@ -60,58 +59,60 @@ func (r renderer) overlays(ctx context.Context, tree fs.FS, overlays []string, n
 	return joinOverlays(parts, nodeName)
 }
 
-func distinct(overlays []string) []string {
+func sortedUnique(overlays []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(overlays)))
 }
 
-// built is one overlay as kustomize has made it: the same for every node.
-type built struct {
-	walker  *walker
-	objects resmap.ResMap // nil if the walk has found problems
+// builtOverlay is kustomize's output for one overlay. It is the same for every node.
+type builtOverlay struct {
+	walker *walker
+	// objects is nil if the overlay has problems.
+	objects resmap.ResMap
 }
 
-// build renders one overlay. The error is not the repository's fault.
-func (r renderer) build(ctx context.Context, src *source, overlay string) (built, error) {
+// build runs kustomize on one overlay. Problems in the repository are recorded in the walker; the returned error is for
+// all other failures.
+func (r renderer) build(ctx context.Context, src *treeReader, overlay string) (builtOverlay, error) {
 	w := newWalker(src, overlay, r.guards)
 	if !fs.ValidPath(overlay) || strings.Contains(overlay, "\\") {
-		w.problem("", 0, "", "is no clean, relative path of a folder")
-		return built{walker: w}, nil
+		w.addProblem("", 0, "", "must be a clean, relative directory path")
+		return builtOverlay{walker: w}, nil
 	}
-	if err := w.folder(overlay, from{}, nil, types.KustomizationKind); err != nil || len(w.problems) > 0 {
-		return built{walker: w}, err
+	if err := w.walkDirectory(overlay, location{}, nil, types.KustomizationKind); err != nil || len(w.problems) > 0 {
+		return builtOverlay{walker: w}, err
 	}
-	objects, err := build(ctx, w.memory, overlay, r.run)
-	if errors.As(err, new(timeout)) {
-		return built{walker: w}, err
+	objects, err := runBuild(ctx, w.memory, overlay, r.run)
+	if errors.As(err, new(transientError)) {
+		return builtOverlay{walker: w}, err
 	} else if err != nil {
-		at := cmp.Or(w.tabbed(err), w.failed(err))
-		for _, explain := range []func(error) (from, string){w.unmatched, w.explainConfigError} {
-			if by, why := explain(err); why != "" {
-				at = by
-				err = errors.New(why)
+		at := cmp.Or(w.locateLeadingTab(err), w.locateFailedOperation(err))
+		for _, explain := range []func(error) (location, string){w.explainUnmatchedPatch, w.explainConfigError} {
+			if explainedAt, message := explain(err); message != "" {
+				at = explainedAt
+				err = errors.New(message)
 				break
 			}
 		}
-		w.problems = append(w.problems, w.deferred...)
-		w.problem(at.file, at.line, at.field, "%v", err)
-		return built{walker: w}, nil
+		w.problems = append(w.problems, w.deferredProblems...)
+		w.addProblem(at.file, at.line, at.field, "%v", err)
+		return builtOverlay{walker: w}, nil
 	}
-	return built{w, objects}, nil
+	return builtOverlay{w, objects}, nil
 }
 
-// manifests checks the objects for a node. It may be called for many nodes.
-func (b built) manifests(nodeName string) (Manifests, Problems, error) {
+// manifests validates the objects for a node and returns their manifests. It may be called for many nodes.
+func (b builtOverlay) manifests(nodeName string) (Manifests, Problems, error) {
 	if b.objects == nil {
 		return nil, b.walker.problems, nil
 	}
 	w := *b.walker
 	w.problems = nil
-	ms, err := w.pods(b.objects, nodeName)
+	ms, err := w.renderPods(b.objects, nodeName)
 	return ms, w.problems, err
 }
 
-// joinOverlays joins all overlays of a node, whose Pods must not clash.
-func joinOverlays(parts []built, nodeName string) (Manifests, error) {
+// joinOverlays combines the manifests of a node's overlays and checks them for conflicts.
+func joinOverlays(parts []builtOverlay, nodeName string) (Manifests, error) {
 	var all Manifests
 	var problems Problems
 	for _, part := range parts {
@@ -119,9 +120,10 @@ func joinOverlays(parts []built, nodeName string) (Manifests, error) {
 		if err != nil {
 			return nil, fmt.Errorf("render overlay %q: %w", part.walker.overlay, err)
 		}
-		all, problems = append(all, ms...), append(problems, ps...)
+		all = append(all, ms...)
+		problems = append(problems, ps...)
 	}
-	problems = append(problems, clashes(all, parts)...)
+	problems = append(problems, findConflicts(all, parts)...)
 	if len(problems) > 0 {
 		return nil, problems.sorted()
 	}
@@ -129,29 +131,32 @@ func joinOverlays(parts []built, nodeName string) (Manifests, error) {
 	return all, nil
 }
 
-// clashes returns the Pods that the node cannot run together.
-func clashes(ms Manifests, parts []built) (ps Problems) {
+// findConflicts returns a problem for each pair of Pods that cannot run on the same node.
+func findConflicts(ms Manifests, parts []builtOverlay) (problems Problems) {
 	pods := make([]*corev1.Pod, len(ms))
 	for i, m := range ms {
 		pods[i] = m.Pod
 	}
-	at, last := from{}, -1
+	var at location
+	last := -1
 	for _, c := range podcheck.Set(pods...) {
 		a, b := ms[c.First], ms[c.Second]
-		if c.Second != last { // a Pod may clash with many
-			at, last = nameOf(b, parts), c.Second
+		// Locate each Pod only once, because it may conflict with many others.
+		if c.Second != last {
+			at = locatePodName(b, parts)
+			last = c.Second
 		}
-		ps = append(ps, Problem{File: at.file, Line: at.line, Message: fmt.Sprintf("%s: overlay %q (%s) and overlay %q (%s)", c.Message, a.Overlay, a.origin, b.Overlay, b.origin)})
+		problems = append(problems, Problem{File: at.file, Line: at.line, Message: fmt.Sprintf("%s: overlay %q (%s) and overlay %q (%s)", c.Message, a.Overlay, a.origin, b.Overlay, b.origin)})
 	}
-	return ps
+	return problems
 }
 
-// nameOf finds where a Pod gets its name.
-func nameOf(m Manifest, parts []built) from {
+// locatePodName returns the source location of a Pod's name.
+func locatePodName(m Manifest, parts []builtOverlay) location {
 	for _, part := range parts {
 		if part.walker.overlay == m.Overlay {
 			return part.walker.locate(m.Data, m.Name, "metadata.name", m.origin)
 		}
 	}
-	return from{}
+	return location{}
 }

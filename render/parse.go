@@ -13,15 +13,14 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// maxManifestBytes is where the kubelet stops reading: a file of this size or more
-// fails (pkg/kubelet/config/common.go, maxConfigLength).
+// maxManifestBytes is the file size at which the kubelet refuses to read a manifest (pkg/kubelet/config/common.go,
+// maxConfigLength).
 const maxManifestBytes = 10 << 20
 
-// Parse reads a file as the kubelet's file source does
-// (pkg/kubelet/config/common.go, tryDecodeSinglePod), to learn what a node runs: JSON or
-// YAML, the first document only, unknown fields and fields in the wrong case ignored, a
-// missing namespace is "default". It fails where the kubelet could not read the file
-// either, but checks nothing else: podcheck does.
+// Parse decodes a manifest as the kubelet's file source does (pkg/kubelet/config/common.go, tryDecodeSinglePod), to
+// determine what a node runs. It accepts JSON or YAML, reads only the first document, ignores unknown fields and fields
+// in the wrong case, and defaults the namespace to "default". It fails if the kubelet could not read the file, and
+// leaves all other validation to podcheck.
 //
 // file is the base name, which becomes Manifest.File.
 func Parse(file string, data []byte) (Manifest, error) {
@@ -35,7 +34,7 @@ func Parse(file string, data []byte) (Manifest, error) {
 
 func parse(data []byte) (Manifest, error) {
 	if len(data) >= maxManifestBytes {
-		return Manifest{}, fmt.Errorf("%d bytes are too many: the kubelet reads less than %d", len(data), maxManifestBytes)
+		return Manifest{}, fmt.Errorf("size is %d bytes, but the kubelet requires less than %d", len(data), maxManifestBytes)
 	}
 	text, err := podcheck.ToJSON(data)
 	if err != nil {
@@ -45,7 +44,7 @@ func parse(data []byte) (Manifest, error) {
 	if err := kjson.UnmarshalCaseSensitivePreserveInts(text, &doc); err != nil || doc == nil {
 		return Manifest{}, errors.New("not a Kubernetes object")
 	}
-	if err := isPod(text); err != nil {
+	if err := checkPodType(text); err != nil {
 		return Manifest{}, err
 	}
 	m, err := fromDocument(doc)
@@ -56,9 +55,9 @@ func parse(data []byte) (Manifest, error) {
 	return m, nil
 }
 
-// isPod looks at the type as the kubelet's decoder does: of these two fields alone the case
-// does not matter (apimachinery, SimpleMetaFactory.Interpret).
-func isPod(text []byte) error {
+// checkPodType checks apiVersion and kind as the kubelet's decoder does. These are the only two fields that are matched
+// case-insensitively (apimachinery, SimpleMetaFactory.Interpret).
+func checkPodType(text []byte) error {
 	var meta metav1.TypeMeta
 	if err := json.Unmarshal(text, &meta); err != nil {
 		return err
@@ -69,9 +68,9 @@ func isPod(text []byte) error {
 	return nil
 }
 
-// fromDocument makes a Manifest without File and Data of a Pod's generic document.
-func fromDocument(found map[string]any) (Manifest, error) {
-	doc := normalise(found)
+// fromDocument builds a Manifest from an unstructured Pod. It does not set File or Data.
+func fromDocument(original map[string]any) (Manifest, error) {
+	doc := normalize(original)
 	text, err := json.Marshal(doc)
 	if err != nil {
 		return Manifest{}, err
@@ -88,10 +87,11 @@ func fromDocument(found map[string]any) (Manifest, error) {
 	if err != nil {
 		return Manifest{}, err
 	}
-	return Manifest{Namespace: pod.Namespace, Name: pod.Name, Digest: digest, Pod: pod, Stamp: stampOf(found), doc: doc}, nil
+	return Manifest{Namespace: pod.Namespace, Name: pod.Name, Digest: digest, Pod: pod, Stamp: stampOf(original), doc: doc}, nil
 }
 
-// stampOf reads what perch has put on a generic document. A UID is perch's only beside its digest: in any other file it is content.
+// stampOf returns the stamp of an unstructured Pod. The UID is part of the stamp only if the digest annotation is
+// present; otherwise it is content.
 func stampOf(doc map[string]any) Stamp {
 	metadata, _ := doc["metadata"].(map[string]any)
 	annotations, _ := metadata["annotations"].(map[string]any)

@@ -18,42 +18,42 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// originAnnotation is where kustomize says which file an object came from, since the walker
-// asked it to. It is taken off again.
+// originAnnotation is the annotation in which kustomize records an object's source file. The walker enables it, and
+// takeOrigin removes it.
 const originAnnotation = "config.kubernetes.io/origin"
 
-// maxFileName leaves room, in the 255 bytes of a file name, for what a temporary name adds.
-const maxFileName = 220
+// maxFileNameBytes leaves room for the suffix of a temporary file within the 255-byte limit on file names.
+const maxFileNameBytes = 220
 
-// pods makes manifests of what kustomize rendered, and records what is wrong with them.
-func (w *walker) pods(objects resmap.ResMap, nodeName string) (Manifests, error) {
+// renderPods converts kustomize's output to manifests and records any problems.
+func (w *walker) renderPods(objects resmap.ResMap, nodeName string) (Manifests, error) {
 	if objects.Size() == 0 {
-		w.problem("", 0, "", "renders nothing: that is never taken for an instruction to remove every Pod")
+		w.addProblem("", 0, "", "renders nothing: refusing to treat this as a request to remove all Pods")
 	}
-	if objects.Size() > w.src.limits.pods {
-		w.problem("", 0, "", "renders %d objects, more than %d", objects.Size(), w.src.limits.pods)
+	if objects.Size() > w.src.limits.maxObjects {
+		w.addProblem("", 0, "", "renders %d objects, exceeding the limit of %d", objects.Size(), w.src.limits.maxObjects)
 		return nil, nil
 	}
-	if len(w.deferred) > 0 && slices.ContainsFunc(objects.Resources(), hasSopsField) {
-		w.problems = append(w.problems, w.deferred...)
+	if len(w.deferredProblems) > 0 && slices.ContainsFunc(objects.Resources(), hasSopsField) {
+		w.problems = append(w.problems, w.deferredProblems...)
 		return nil, nil
 	}
-	configs, others := w.configs(objects.Resources())
+	configs, others := w.splitConfigObjects(objects.Resources())
 	configs.checkSecrets()
 	if len(others) == 0 && objects.Size() > 0 {
-		w.problem("", 0, "", "renders no Pod, only ConfigMaps or Secrets: that is never taken for an instruction to remove every Pod")
+		w.addProblem("", 0, "", "renders no Pods, only ConfigMaps or Secrets: refusing to treat this as a request to remove all Pods")
 	}
 	var ms Manifests
 	size := 0
 	for _, object := range others {
-		doc, err := generic(object)
+		doc, err := toUnstructured(object)
 		if err != nil {
 			return nil, err
 		}
-		origin := w.origin(object, doc)
-		m, ok := w.pod(doc, origin, nodeName, configs)
-		if size += len(m.Data) + m.inVolumes(); size > w.src.limits.rendered {
-			w.problem("", 0, "", "renders more than %d bytes", w.src.limits.rendered)
+		origin := w.takeOrigin(object, doc)
+		m, ok := w.renderPod(doc, origin, nodeName, configs)
+		if size += len(m.Data) + m.volumeBytes(); size > w.src.limits.maxRenderedBytes {
+			w.addProblem("", 0, "", "rendered output exceeds %d bytes", w.src.limits.maxRenderedBytes)
 			return nil, nil
 		}
 		if ok {
@@ -66,8 +66,8 @@ func (w *walker) pods(objects resmap.ResMap, nodeName string) (Manifests, error)
 	return ms, nil
 }
 
-// generic gives an object as JSON would: what the digest is over.
-func generic(object *resource.Resource) (map[string]any, error) {
+// toUnstructured converts an object to the unstructured JSON form that the digest covers.
+func toUnstructured(object *resource.Resource) (map[string]any, error) {
 	text, err := object.MarshalJSON()
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", object.CurId(), err)
@@ -79,9 +79,9 @@ func generic(object *resource.Resource) (map[string]any, error) {
 	return doc, nil
 }
 
-// origin returns the file that an object came from, empty where kustomize does not know, and takes
-// its annotation off the document.
-func (w *walker) origin(object *resource.Resource, doc map[string]any) string {
+// takeOrigin returns the source file of an object, or an empty string if it is unknown, and removes the origin
+// annotation from doc.
+func (w *walker) takeOrigin(object *resource.Resource, doc map[string]any) string {
 	metadata, _ := doc["metadata"].(map[string]any)
 	if annotations, ok := metadata["annotations"].(map[string]any); ok {
 		delete(annotations, originAnnotation)
@@ -93,11 +93,11 @@ func (w *walker) origin(object *resource.Resource, doc map[string]any) string {
 	if err != nil || o == nil {
 		return ""
 	}
-	return path.Join(w.overlay, inTree(cmp.Or(o.Path, o.ConfiguredIn)))
+	return path.Join(w.overlay, restoreTreePaths(cmp.Or(o.Path, o.ConfiguredIn)))
 }
 
-// pod checks one object and makes its manifest.
-func (w *walker) pod(doc map[string]any, origin, nodeName string, configs *configs) (Manifest, bool) {
+// renderPod validates one object and returns its manifest.
+func (w *walker) renderPod(doc map[string]any, origin, nodeName string, configs *configObjects) (Manifest, bool) {
 	apiVersion, kind := fmt.Sprint(doc["apiVersion"]), fmt.Sprint(doc["kind"])
 	metadata, _ := doc["metadata"].(map[string]any)
 	name := fmt.Sprint(metadata["name"])
@@ -105,11 +105,11 @@ func (w *walker) pod(doc map[string]any, origin, nodeName string, configs *confi
 		at := w.locate(nil, name, "kind", origin)
 		for _, configKind := range configKinds {
 			if strings.EqualFold(kind, configKind) {
-				w.problem(at.file, at.line, "", "%s %q (%s): a %s must have apiVersion: v1 and kind: %[4]s", kind, name, apiVersion, configKind)
+				w.addProblem(at.file, at.line, "", "%s %q (%s): a %s must have apiVersion: v1 and kind: %[4]s", kind, name, apiVersion, configKind)
 				return Manifest{}, false
 			}
 		}
-		w.problem(at.file, at.line, "", "%s %q (%s): only Pods can be rendered, since the kubelet runs nothing else from files", kind, name, apiVersion)
+		w.addProblem(at.file, at.line, "", "%s %q (%s): only Pods can be rendered, because the kubelet runs only Pods from files", kind, name, apiVersion)
 		return Manifest{}, false
 	}
 	pod := name
@@ -117,12 +117,13 @@ func (w *walker) pod(doc map[string]any, origin, nodeName string, configs *confi
 		pod = fmt.Sprint(ns) + "/" + name
 	}
 	configs.podWarnings = nil
-	m, found, err := configs.manifest(doc, nodeName)
+	m, text, err := configs.buildManifest(doc, nodeName)
 	if err != nil {
-		for _, p := range problemsIn(err) {
-			at := w.locate(found, name, p.Field, origin)
-			if by, why := w.added(found, name, p.Field, at.file); why != "" {
-				at, p.Message = by, p.Message+why
+		for _, p := range toProblems(err) {
+			at := w.locate(text, name, p.Field, origin)
+			if patchAt, explanation := w.explainAddedContainer(text, name, p.Field, at.file); explanation != "" {
+				at = patchAt
+				p.Message += explanation
 			}
 			w.problems = append(w.problems, Problem{Overlay: w.overlay, File: at.file, Line: at.line, Pod: pod, Field: p.Field, Message: p.Message})
 		}
@@ -130,26 +131,29 @@ func (w *walker) pod(doc map[string]any, origin, nodeName string, configs *confi
 	}
 	for _, p := range configs.podWarnings {
 		at := w.locate(m.Source, name, p.Field, origin)
-		w.warnAt(at, "Pod %s: %s", pod, p.Message)
+		w.addWarningAt(at, "Pod %s: %s", pod, p.Message)
 	}
-	m.Overlay, m.origin = w.overlay, origin
+	m.Overlay = w.overlay
+	m.origin = origin
 	return m, true
 }
 
-// manifest checks a Pod, and makes its manifest, with ConfigMaps and Secrets in their places. The error is about the text that comes with it.
-func (c *configs) manifest(doc map[string]any, nodeName string) (m Manifest, text []byte, err error) {
+// buildManifest validates a Pod, resolves its ConfigMap and Secret references, and returns its manifest. Any error
+// refers to the returned text.
+func (c *configObjects) buildManifest(doc map[string]any, nodeName string) (m Manifest, text []byte, err error) {
 	text = marshal(doc)
 	if err := c.walker.checkNoPlaceholder(text); err != nil {
 		return m, text, err
 	}
-	var volumes []configmap.Folder
+	var volumes []configmap.Directory
 	var source []byte
 	if bytes.Contains(text, []byte("configMap")) || bytes.Contains(text, []byte("secret")) {
 		source = text
-		if doc, volumes, err = c.apply(doc, text, nodeName); err != nil {
+		if doc, volumes, err = c.resolveReferences(doc, text, nodeName); err != nil {
 			return m, text, err
 		}
-		if text = marshal(doc); bytes.Equal(source, text) { // it only has these words in it
+		// The Pod may contain these words without referring to any object.
+		if text = marshal(doc); bytes.Equal(source, text) {
 			source = nil
 		}
 	}
@@ -159,22 +163,25 @@ func (c *configs) manifest(doc map[string]any, nodeName string) (m Manifest, tex
 	if m, err = fromDocument(doc); err != nil {
 		return m, text, err
 	}
-	m.File, m.Data, m.Volumes, m.Source = FileName(m.Namespace, m.Name), marshal(m.doc), volumes, source
-	return m, text, limitsOf(m).Err()
+	m.File = FileName(m.Namespace, m.Name)
+	m.Data = marshal(m.doc)
+	m.Volumes = volumes
+	m.Source = source
+	return m, text, checkManifestLimits(m).Err()
 }
 
-// limitsOf are perch's own conditions on a Pod.
-func limitsOf(m Manifest) (ps strictyaml.Problems) {
-	if len(m.File) > maxFileName {
-		ps.Add("metadata.name", "the file name %s is longer than %d bytes", m.File, maxFileName)
+// checkManifestLimits checks the limits on a manifest's file name, size and wave.
+func checkManifestLimits(m Manifest) (problems strictyaml.Problems) {
+	if len(m.File) > maxFileNameBytes {
+		problems.Add("metadata.name", "file name %s exceeds %d bytes", m.File, maxFileNameBytes)
 	}
 	if n := len(m.Bytes(math.MaxInt32)); n >= maxManifestBytes {
-		ps.Add("", "%d bytes are too many: the kubelet reads less than %d", n, maxManifestBytes)
+		problems.Add("", "size is %d bytes, but the kubelet requires less than %d", n, maxManifestBytes)
 	}
 	if wave, ok := m.Pod.Annotations[WaveAnnotation]; ok {
 		if _, err := parseWave(wave); err != nil {
-			ps.Add("metadata.annotations["+WaveAnnotation+"]", "%q must be a whole number from 0 to %d", wave, maxWave)
+			problems.Add("metadata.annotations["+WaveAnnotation+"]", "%q must be an integer from 0 to %d", wave, maxWave)
 		}
 	}
-	return ps
+	return problems
 }

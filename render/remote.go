@@ -7,12 +7,11 @@ import (
 	"strings"
 )
 
-// remotePatterns are the forms that kustomize takes for something to fetch
-// (api/internal/loader IsRemoteFile, api/internal/git NewRepoSpecFromURL), and some that
-// other versions of it did or may. No path in a repository needs to look like them.
+// remotePatterns matches the paths that kustomize treats as remote (api/internal/loader IsRemoteFile, api/internal/git
+// NewRepoSpecFromURL), and some that past or future versions may. No path in a repository needs to have these forms.
 var remotePatterns = []*regexp.Regexp{
 	regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:`),                   // https://…, ssh://…, file://…, http:…, git::…, host:path
-	regexp.MustCompile(`://`),                                         // a scheme further on
+	regexp.MustCompile(`://`),                                         // prefix/scheme://…
 	regexp.MustCompile(`^[^/]*@[^/]*:`),                               // git@host:org/repo
 	regexp.MustCompile(`(?i)^([^/@]*@)?github\.com[/:]`),              // github.com/org/repo
 	regexp.MustCompile(`[?&](ref|version|submodules|timeout|depth)=`), // org/repo?ref=v1
@@ -21,39 +20,41 @@ var remotePatterns = []*regexp.Regexp{
 	regexp.MustCompile(`(^|/)_git/`),                                  // org/project/_git/repo
 }
 
-const vendor = ": perch renders without network; copy (vendor) it into the repository and name it by a relative path"
+const vendorHint = ": perch renders without network access; vendor it into the repository and use a relative path"
 
-// refuse says why a path in a kustomization is not one of a file in the repository; empty if it may be.
-func refuse(p string) string {
+// describeInvalidPath returns the reason why a kustomization path cannot refer to a file in the repository, or an empty
+// string if it can.
+func describeInvalidPath(p string) string {
 	for _, re := range remotePatterns {
 		if re.MatchString(p) {
-			return fmt.Sprintf("%q is remote", p) + vendor
+			return fmt.Sprintf("%q is remote", p) + vendorHint
 		}
 	}
 	switch {
 	case p == "":
-		return "is empty"
+		return "must not be empty"
 	case path.IsAbs(p):
-		return fmt.Sprintf("%q is absolute: must be relative to the folder of this file", p)
+		return fmt.Sprintf("%q is absolute: must be relative to this kustomization's directory", p)
 	case strings.ContainsAny(p, "\\\x00\n\r"):
-		return fmt.Sprintf("%q is no slash-separated path", p)
+		return fmt.Sprintf("%q is not a slash-separated path", p)
 	}
 	return ""
 }
 
-// hint adds to a "no such file" what a path like bitbucket.org/org/repo wants to be.
-func hint(p string) string {
+// remoteHint returns advice for a missing path that looks like a remote one, such as bitbucket.org/org/repo.
+func remoteHint(p string) string {
 	first, rest, _ := strings.Cut(p, "/")
-	if i := strings.LastIndexByte(first, '.'); rest != "" && i > 0 && i < len(first)-1 {
-		return "; if it is remote" + vendor
+	dot := strings.LastIndexByte(first, '.')
+	looksLikeHost := dot > 0 && dot < len(first)-1
+	if rest != "" && looksLikeHost {
+		return "; if it is remote" + vendorHint
 	}
 	return ""
 }
 
-// inert writes a path so that kustomize cannot take it for anything to fetch, whatever
-// it is: it begins with ./ or ../, which rules out a scheme, a user and a host, and is
-// clean, which rules out the "//" and the query forms that need a host in front.
-func inert(p string) string {
+// toLocalPath rewrites any path so that kustomize cannot treat it as remote. The result starts with ./ or ../, which
+// rules out a scheme, user or host. It is also clean, which rules out "//" and the query forms that require a host.
+func toLocalPath(p string) string {
 	p = path.Clean(p)
 	if p == ".." || strings.HasPrefix(p, "../") {
 		return p

@@ -16,82 +16,87 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// checkSecrets refuses plain text in all of them, whether a Pod mounts it or not: it is in Git.
-func (c *configs) checkSecrets() {
-	for _, name := range slices.Sorted(maps.Keys(c.found["Secret"])) {
+// checkSecrets rejects plaintext values in all Secrets. Secrets that no Pod mounts are included, because they are in
+// Git too.
+func (c *configObjects) checkSecrets() {
+	for _, name := range slices.Sorted(maps.Keys(c.resources["Secret"])) {
 		secret := c.get("Secret", name)
 		for _, key := range slices.Sorted(maps.Keys(secret.BinaryData)) {
-			if message := describePlaintext(secret, key); message != "" && !c.allowPlain() {
-				c.problem("Secret", name, strictyaml.Problem{Field: "data[" + key + "]", Message: message})
+			if message := describePlaintext(secret, key); message != "" && !c.allowsPlaintext() {
+				c.addProblem("Secret", name, strictyaml.Problem{Field: "data[" + key + "]", Message: message})
 			}
 		}
 	}
 }
 
-// describePlaintext returns the message for a key of a Secret whose value is readable in Git, and "" for any other key.
+// describePlaintext returns an error message if the value of a Secret key is readable in Git, and an empty string
+// otherwise.
 func describePlaintext(secret *configmap.Object, key string) string {
-	const exposed = "is in plain text, and Git keeps it for everybody who can read the repository"
+	const exposed = "is in plaintext and remains readable in the Git history"
 	encrypted, isEncrypted := secret.Encrypted[key]
 	switch {
 	case len(secret.BinaryData[key]) == 0, encrypted.SecretKey != nil:
 		return ""
 	case !isEncrypted:
 		return fmt.Sprintf("%q %s: encrypt it with sops, under data or stringData of a Secret manifest or as a file of a secretGenerator, "+
-			"and change the secret; or allow such Secrets by allowPlainSecrets: true in %s. "+
-			"One that only replacements read is left out by the annotation config.kubernetes.io/local-config: \"true\"", key, exposed, nodeselect.File)
+			"and rotate the secret; or set allowPlainSecrets: true in the fleet file (%s). "+
+			"To exclude a Secret that only replacements use, annotate it with config.kubernetes.io/local-config: \"true\"", key, exposed, nodeselect.File)
 	case sops.IsAllPlaintext(encrypted.Name, encrypted.Text):
-		return fmt.Sprintf("file %q %s: sops has encrypted none of its values, because of a rule such as encrypted_regex. "+
-			"Correct the rule in .sops.yaml, decrypt the file, change the secrets, and encrypt it again; if it holds no secret, use a ConfigMap", encrypted.Name, exposed)
+		return fmt.Sprintf("file %q %s: sops encrypted none of its values because of a rule such as encrypted_regex. "+
+			"Fix the rule in .sops.yaml, decrypt the file, rotate the secrets and encrypt it again; if it contains no secrets, use a ConfigMap", encrypted.Name, exposed)
 	}
 	return ""
 }
 
-// allowPlain reports whether the fleet file beside the overlays lets Secrets be in plain text. What is wrong with that file others say.
-func (c *configs) allowPlain() bool {
+// allowsPlaintext reports whether the tree's fleet file allows plaintext Secrets. Errors in the fleet file are reported
+// elsewhere.
+func (c *configObjects) allowsPlaintext() bool {
 	if c.fleet == nil {
 		c.fleet = new(nodeselect.Fleet)
 		if data, err := fs.ReadFile(c.walker.src.tree, nodeselect.File); err == nil {
-			*c.fleet, _ = nodeselect.Parse(data) //nolint:errcheck // what is broken allows nothing
+			*c.fleet, _ = nodeselect.Parse(data) //nolint:errcheck // An invalid fleet file allows nothing.
 		}
 	}
 	return c.fleet.AllowPlainSecrets
 }
 
-// readSecret reads a Secret, and says what is wrong with it. What sops has encrypted stays so here: only the node that mounts it has the key.
-func (c *configs) readSecret(found *resource.Resource, text []byte, into *configmap.Object) (ps strictyaml.Problems) {
-	if hasSopsField(found) {
-		ps.Add("sops", "comes from an inline patch or from a List, where its MAC cannot be verified: put the encrypted Secret in a file of its own, and name that file")
-		return ps
+// readSecret decodes and validates a Secret. Encrypted values stay encrypted, because only the node that mounts them
+// has the key.
+func (c *configObjects) readSecret(res *resource.Resource, text []byte, into *configmap.Object) (problems strictyaml.Problems) {
+	if hasSopsField(res) {
+		problems.Add("sops", "comes from an inline patch or from a List, where its MAC cannot be verified: move the encrypted Secret to a separate file and refer to that file")
+		return problems
 	}
-	read, ps := podcheck.Secret(text)
-	if _, is := read.Data["sops_mac"]; is {
-		ps.Add("data", "comes from an encrypted file below envs, whose values cannot be decrypted one by one: name the file below files, and mount it")
-		return ps
+	secret, problems := podcheck.DecodeSecret(text)
+	if _, hasMAC := secret.Data["sops_mac"]; hasMAC {
+		problems.Add("data", "comes from an encrypted file under envs, whose values cannot be decrypted individually: list the file under files and mount it")
+		return problems
 	}
-	into.BinaryData, into.Encrypted = read.Data, map[string]configmap.Encrypted{}
-	for _, key := range slices.Sorted(maps.Keys(read.Data)) {
+	into.BinaryData = secret.Data
+	into.Encrypted = map[string]configmap.Encrypted{}
+	for _, key := range slices.Sorted(maps.Keys(secret.Data)) {
 		field := "data[" + key + "]"
-		value := read.Data[key]
+		value := secret.Data[key]
 		encrypted, isPlaceholder := c.walker.placeholders[string(value)]
 		switch {
 		case isPlaceholder:
 			into.Encrypted[key] = encrypted
 		case c.walker.isCopiedPlaceholder(string(value)):
-			ps.Add(field, "%s", copiedPlaceholderMessage)
+			problems.Add(field, "%s", copiedPlaceholderMessage)
 			delete(into.BinaryData, key)
-		case sops.Encrypted(value):
-			file := cmp.Or(c.walker.encrypted[string(value)], key)
+		case sops.HasEncryptedValue(value):
+			file := cmp.Or(c.walker.encryptedFiles[string(value)], key)
 			digest, err := sops.Digest(file, value)
-			ps.Note(field, err)
+			problems.Note(field, err)
 			into.Encrypted[key] = configmap.Encrypted{Digest: digest, Name: file, Text: value}
-			if isSecretManifest(c.walker.src.documents(value)) {
-				at, _ := c.locate(found, strictyaml.Problem{Field: field})
-				c.walker.warnAt(at, "%q is a Secret manifest, so Pods get the whole manifest as the file %q, not a file for each of its keys: "+
-					"name it under resources instead, with only data and stringData encrypted", file, key)
+			if isSecretManifest(c.walker.src.parseDocuments(value)) {
+				at, _ := c.locate(res, strictyaml.Problem{Field: field})
+				c.walker.addWarningAt(at, "%q is a Secret manifest, so Pods get the whole manifest as the file %q, not a file for each of its keys: "+
+					"list it under resources instead, with only data and stringData encrypted", file, key)
 			}
 		}
 	}
-	return ps
+	return problems
 }
 
 // isSecretManifest reports whether an encrypted file holds a Secret, even if its kind is encrypted.

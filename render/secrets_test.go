@@ -88,11 +88,11 @@ func TestPlainSecretsNeedTheFleetFile(t *testing.T) {
 	plain := "-- o/kustomization.yaml --\nnamespace: kube-system\nresources: [p.yaml]\nsecretGenerator: [{name: s, literals: [password=hunter2]}]\n" + secretPod
 	const fleet = "-- perch.yaml --\napiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: o, nodeSelector: {}}]\n"
 	for name, test := range map[string]struct{ fleet, says string }{
-		"no fleet file":           {"", `"password" is in plain text`},
-		"one that says nothing":   {fleet, `"password" is in plain text`},
-		"one that forbids them":   {fleet + "allowPlainSecrets: false\n", `"password" is in plain text`},
+		"no fleet file":           {"", `"password" is in plaintext`},
+		"one that says nothing":   {fleet, `"password" is in plaintext`},
+		"one that forbids them":   {fleet + "allowPlainSecrets: false\n", `"password" is in plaintext`},
 		"one that allows them":    {fleet + "allowPlainSecrets: true\n", ""},
-		"one that cannot be read": {fleet + "allowPlainSecrets: true\nunknown: 1\n", `"password" is in plain text`},
+		"one that cannot be read": {fleet + "allowPlainSecrets: true\nunknown: 1\n", `"password" is in plaintext`},
 	} {
 		ms, err := overlays(t, treeOf(plain+test.fleet), "o")
 		if test.says != "" {
@@ -130,10 +130,10 @@ func TestSecretsThatCannotBeUsed(t *testing.T) {
 	}{
 		"for a cloud's key":         {foreign, `file "o/encryption.yaml" is encrypted for AWS KMS`},
 		"in the environment":        {with("a", "tls.key", "image: i,", "image: i, env: [{name: A, valueFrom: {secretKeyRef: {name: s, key: a}}}],"), "spec.containers[0].env[0].valueFrom.secretKeyRef: a static Pod cannot use a Secret"},
-		"all in the environment":    {with("a", "tls.key", "image: i,", "image: i, envFrom: [{secretRef: {name: s}}],"), "mount the Secret as a volume, and have the program read the file"},
+		"all in the environment":    {with("a", "tls.key", "image: i,", "image: i, envFrom: [{secretRef: {name: s}}],"), "mount the Secret as a volume and read it from the file"},
 		"to pull images":            {with("a", "tls.key", "spec:", "spec:\n  imagePullSecrets: [{name: s}]"), "spec.imagePullSecrets[0]: a static Pod cannot use a Secret"},
-		"an environment as a whole": {with("a", "settings.env", "files: [a=", "envs: ["), "comes from an encrypted file below envs"},
-		"another name":              {with("a", "tls.key", "secretName: s", "secretName: other"), "the overlay renders no Secret kube-system/other; there are kube-system/s-"},
+		"an environment as a whole": {with("a", "settings.env", "files: [a=", "envs: ["), "comes from an encrypted file under envs"},
+		"another name":              {with("a", "tls.key", "secretName: s", "secretName: other"), "Secret kube-system/other not found in the overlay; available: kube-system/s-"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := overlays(t, test.tree, "o"); err == nil || !strings.Contains(err.Error(), test.says) {
@@ -146,7 +146,7 @@ func TestSecretsThatCannotBeUsed(t *testing.T) {
 func TestSecret_FileWithoutEncryptedValuesIsPlaintext(t *testing.T) {
 	tree := encryptedTree(t, "a", "unmatched.env")
 	_, err := overlays(t, tree, "o")
-	if err == nil || !strings.Contains(err.Error(), `file "o/unmatched.env" is in plain text`) || strings.Contains(err.Error(), "hunter2") {
+	if err == nil || !strings.Contains(err.Error(), `file "o/unmatched.env" is in plaintext`) || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("got %v", err)
 	}
 	tree["perch.yaml"] = &fstest.MapFile{Data: []byte("{apiVersion: perch/v1alpha1, kind: Fleet, overlays: [{path: o, nodeSelector: {}}], allowPlainSecrets: true}")}

@@ -10,67 +10,69 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// source reads the tree: each file once, regular files only, never through a symbolic
-// link, and never more than the limits.
+// treeReader reads files from the tree within the limits. It reads each file once, reads only regular files, and never
+// follows symbolic links.
 //
-// Its errors are either badInput, which is the repository's fault, or the tree's own.
-type source struct {
+// It returns an inputError for problems with the content of the repository. Other errors come from the tree.
+type treeReader struct {
 	ctx    context.Context
 	tree   fs.FS
 	limits limits
 	files  map[string][]byte
-	lists  map[string]map[string]fs.FileMode // of folders, by name
-	bytes  int64
+	// listings caches the entry types of each directory by name.
+	listings  map[string]map[string]fs.FileMode
+	readBytes int64
 
-	parsed      map[string][]strictyaml.Document // by their texts; see documents
+	// parsed caches the results of parseDocuments by input.
+	parsed      map[string][]strictyaml.Document
 	parsedBytes int
 }
 
-func newSource(ctx context.Context, tree fs.FS, l limits) *source {
-	return &source{ctx: ctx, tree: tree, limits: l, files: map[string][]byte{}, lists: map[string]map[string]fs.FileMode{}}
+func newTreeReader(ctx context.Context, tree fs.FS, l limits) *treeReader {
+	return &treeReader{ctx: ctx, tree: tree, limits: l, files: map[string][]byte{}, listings: map[string]map[string]fs.FileMode{}}
 }
 
-// badInput is an error that is the repository's fault.
-type badInput string
+// inputError is an error caused by the content of the repository.
+type inputError string
 
-func (e badInput) Error() string { return string(e) }
+func (e inputError) Error() string { return string(e) }
 
-// kind returns the type of what is at a path; errors.Is(err, fs.ErrNotExist) where nothing is.
-// Every folder on the way is looked at, so that no link is followed. Their listings have the names as they are: asked for a name, a disk
-// may give one with other letter cases, which is not there for the nodes.
-func (s *source) kind(name string) (fs.FileMode, error) {
+// fileType returns the type of the entry at name, or fs.ErrNotExist if there is none. It checks every parent directory,
+// so that no symbolic link is followed. It uses directory listings because a case-insensitive file system would find a
+// name with different case, which does not exist on the nodes.
+func (s *treeReader) fileType(name string) (fs.FileMode, error) {
 	if name == "." {
 		return fs.ModeDir, nil
 	}
 	if !fs.ValidPath(name) {
-		return 0, badInput(fmt.Sprintf("%q is no path inside the repository", name))
+		return 0, inputError(fmt.Sprintf("%q is not a valid path inside the repository", name))
 	}
 	dir := path.Dir(name)
-	if parent, err := s.kind(dir); err != nil {
+	if parent, err := s.fileType(dir); err != nil {
 		return 0, err
 	} else if !parent.IsDir() {
 		return 0, fs.ErrNotExist
 	}
-	list, err := s.list(dir)
+	list, err := s.listDirectory(dir)
 	if err != nil {
 		return 0, err
 	}
-	switch mode, there := list[path.Base(name)]; {
-	case !there:
+	switch mode, exists := list[path.Base(name)]; {
+	case !exists:
 		return 0, fs.ErrNotExist
 	case mode&fs.ModeSymlink != 0:
-		return 0, badInput(fmt.Sprintf("%q is a symbolic link; links are not followed: put the file there instead", name))
+		return 0, inputError(fmt.Sprintf("%q is a symbolic link, and links are not followed: replace it with the file", name))
 	case !mode.IsDir() && !mode.IsRegular():
-		return 0, badInput(fmt.Sprintf("%q is neither a file nor a folder; submodules are not fetched: commit the files themselves", name))
+		return 0, inputError(fmt.Sprintf("%q is neither a file nor a directory; submodules are not fetched: commit the files directly", name))
 	default:
 		return mode, nil
 	}
 }
 
-// list returns the types of what is in a folder, by name.
-func (s *source) list(dir string) (map[string]fs.FileMode, error) {
-	if known, ok := s.lists[dir]; ok {
-		return known, nil
+// listDirectory returns the types of a directory's entries by name.
+func (s *treeReader) listDirectory(dir string) (map[string]fs.FileMode, error) {
+	if cached, ok := s.listings[dir]; ok {
+		return cached, nil
 	}
 	if err := context.Cause(s.ctx); err != nil {
 		return nil, err
@@ -83,54 +85,55 @@ func (s *source) list(dir string) (map[string]fs.FileMode, error) {
 	for _, e := range entries {
 		list[e.Name()] = e.Type()
 	}
-	s.lists[dir] = list
+	s.listings[dir] = list
 	return list, nil
 }
 
-// read returns a file's content.
-func (s *source) read(name string) ([]byte, error) {
+// readFile returns the content of a file.
+func (s *treeReader) readFile(name string) ([]byte, error) {
 	if data, ok := s.files[name]; ok {
 		return data, nil
 	}
-	mode, err := s.kind(name)
+	mode, err := s.fileType(name)
 	if err != nil {
 		return nil, err
 	}
 	if mode.IsDir() {
-		return nil, badInput(fmt.Sprintf("%q is a folder, not a file", name))
+		return nil, inputError(fmt.Sprintf("%q is a directory, not a file", name))
 	}
-	if len(s.files) >= s.limits.files {
-		return nil, badInput(fmt.Sprintf("needs more than %d files", s.limits.files))
+	if len(s.files) >= s.limits.maxFiles {
+		return nil, inputError(fmt.Sprintf("exceeds the limit of %d files", s.limits.maxFiles))
 	}
 	f, err := s.tree.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	left := s.limits.bytes - s.bytes
-	data, err := io.ReadAll(io.LimitReader(f, left+1))
+	remaining := s.limits.maxReadBytes - s.readBytes
+	data, err := io.ReadAll(io.LimitReader(f, remaining+1))
 	if err != nil {
 		return nil, err
 	}
-	if int64(len(data)) > left {
-		return nil, badInput(fmt.Sprintf("needs more than %d bytes of files", s.limits.bytes))
+	if int64(len(data)) > remaining {
+		return nil, inputError(fmt.Sprintf("total file size exceeds %d bytes", s.limits.maxReadBytes))
 	}
-	if why := strictyaml.Pointer(data); why != "" {
-		return nil, badInput(fmt.Sprintf("%q %s", name, why))
+	if reason := strictyaml.DescribeLFSPointer(data); reason != "" {
+		return nil, inputError(fmt.Sprintf("%q %s", name, reason))
 	}
-	s.bytes += int64(len(data))
+	s.readBytes += int64(len(data))
 	s.files[name] = data
 	return data, nil
 }
 
-// documents parses a text as far as it can. Locating problems asks for the same few texts again and again, so they are cached, up to the size of one
-// file in all.
-func (s *source) documents(text []byte) []strictyaml.Document {
-	if docs, known := s.parsed[string(text)]; known {
+// parseDocuments returns the documents in text that precede any syntax error. Locating problems parses the same few
+// files repeatedly, so results are cached for up to strictyaml.MaxBytes of input in total.
+func (s *treeReader) parseDocuments(text []byte) []strictyaml.Document {
+	if docs, ok := s.parsed[string(text)]; ok {
 		return docs
 	}
 	if s.parsedBytes += len(text); s.parsed == nil || s.parsedBytes > strictyaml.MaxBytes {
-		s.parsed, s.parsedBytes = map[string][]strictyaml.Document{}, len(text)
+		s.parsed = map[string][]strictyaml.Document{}
+		s.parsedBytes = len(text)
 	}
 	docs, _ := strictyaml.Documents(text)
 	s.parsed[string(text)] = docs

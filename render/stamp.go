@@ -2,14 +2,17 @@ package render
 
 import "strconv"
 
-// Stamp is what perch has put on a file, a Pod or a sandbox beside the content; zero where that is nothing.
+// Stamp is the metadata that perch adds to a manifest file, and that its Pod and sandbox inherit. It is zero if there
+// is none.
 type Stamp struct {
-	Digest  string // as written: compare with Manifest.Digest to see whether the file was edited since
+	// Digest is the digest at the time of writing. It differs from Manifest.Digest if the file has been edited since.
+	Digest  string
 	Attempt int
-	UID     string // of a file that updates a running Pod in place: that Pod's. See Manifest.Update
+	// UID is the UID of the running Pod if the file updates that Pod in place. See Manifest.Update.
+	UID string
 }
 
-// StampOf reads the two annotations; what is missing or garbage is zero.
+// StampOf returns the stamp in annotations. Missing or invalid values are zero.
 func StampOf(annotations map[string]string) Stamp {
 	stamp := Stamp{Digest: annotations[DigestAnnotation]}
 	if attempt, err := strconv.ParseUint(annotations[AttemptAnnotation], 10, 31); err == nil {
@@ -18,7 +21,8 @@ func StampOf(annotations map[string]string) Stamp {
 	return stamp
 }
 
-// IsOn reports whether a Pod or a sandbox has the annotations of this stamp. Its UID is no annotation.
+// IsOn reports whether the annotations of a Pod or sandbox match the stamp. It ignores the UID, which is not an
+// annotation.
 func (s Stamp) IsOn(annotations map[string]string) bool {
 	return StampOf(annotations) == Stamp{Digest: s.Digest, Attempt: s.Attempt}
 }

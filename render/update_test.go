@@ -50,7 +50,7 @@ func TestAUIDThatPerchHasNotWrittenIsContent(t *testing.T) {
 	if fixed.Digest == plain.Digest || fixed.Stamp.UID != "" || fixed.Pod.UID != "mine" {
 		t.Errorf("digest %s, as without it; stamp %+v", fixed.Digest, fixed.Stamp)
 	}
-	if _, err := podcheck.Check(fixed.Data, "n"); err == nil || !strings.Contains(err.Error(), "metadata.uid: must not be given") {
+	if _, err := podcheck.Check(fixed.Data, "n"); err == nil || !strings.Contains(err.Error(), "metadata.uid: must not be set") {
 		t.Errorf("a user may give one: %v", err)
 	}
 }

@@ -15,202 +15,222 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// walker follows one overlay through its kustomizations before kustomize sees any of them, and
-// copies what they name into a filesystem in memory. It is the first of two
-// means by which nothing leaves the process: what is remote, absolute or outside the
-// tree is refused here. The second is that kustomize never gets a kustomization as it
-// was found, but one written anew in which every path is inert: see inert, and save.
+// walker traverses the kustomizations of one overlay before kustomize runs, and copies the files that they refer to
+// into an in-memory file system.
+//
+// Two independent safeguards keep rendering hermetic. First, the walker rejects paths that are remote, absolute or
+// outside the tree. Second, kustomize receives only rewritten kustomizations in which every path is local; see
+// toLocalPath and saveKustomization.
 type walker struct {
-	src      *source
-	memory   filesys.FileSystem
-	overlay  string
-	guards   guards
-	visits   int
-	included int
-	seen     map[string]bool // kustomizations already copied
-	checked  map[visit]bool  // files already copied
-	problems Problems
-	// Where a field of a rendered Pod may come from, in the order of the walk.
+	src           *treeReader
+	memory        filesys.FileSystem
+	overlay       string
+	guards        networkGuards
+	visits        int
+	includedBytes int
+	// savedKustomizations holds the kustomization files that have been copied into memory.
+	savedKustomizations map[string]bool
+	// copiedFiles holds the other files that have been copied into memory.
+	copiedFiles map[fileVisit]bool
+	problems    Problems
+	// resources and patches list the possible sources of a rendered field, in traversal order.
 	resources []string
-	patches   []patchText
-	encrypted map[string]string // files that sops has encrypted, by their texts
+	patches   []patchSource
+	// encryptedFiles maps the content of each sops-encrypted file to its path.
+	encryptedFiles map[string]string
 
-	generators   []*generator                   // in the order in which kustomize runs them
-	placeholders map[string]configmap.Encrypted // the values of encrypted Secret manifests, by their placeholders
-	deferred     Problems                       // of encrypted manifests; they count only if the overlay renders such an object
-	warnings     Problems
+	// generators is in the order in which kustomize runs them.
+	generators []*generator
+	// placeholders maps each placeholder to the encrypted Secret value that it replaces.
+	placeholders map[string]configmap.Encrypted
+	// deferredProblems holds problems with encrypted manifests, which are reported only if the overlay renders one.
+	deferredProblems Problems
+	warnings         Problems
 }
 
-// visit is a file in one of its roles: the same one may be a Pod, and the data of a ConfigMap.
-type visit struct {
+// fileVisit identifies a file in one role. The same file can be both a Pod and ConfigMap data.
+type fileVisit struct {
 	file string
-	role role
+	role fileRole
 }
 
-// mount is where the tree is in memory: kustomize cannot build at the root of a filesystem.
-const mount = "/tree"
+// memoryRoot is the location of the tree in the in-memory file system. kustomize cannot build at a file system root.
+const memoryRoot = "/tree"
 
-// guards are the two means against the network. Tests switch off one to prove the other.
-type guards struct{ noRefusal, noInertPaths bool }
+// networkGuards controls the two safeguards against network access. Tests disable one to verify the other.
+type networkGuards struct{ skipPathCheck, skipPathRewrite bool }
 
-func newWalker(src *source, overlay string, g guards) *walker {
-	return &walker{src: src, memory: filesys.MakeFsInMemory(), overlay: overlay, guards: g, seen: map[string]bool{}, checked: map[visit]bool{}, encrypted: map[string]string{},
-		placeholders: map[string]configmap.Encrypted{}}
+func newWalker(src *treeReader, overlay string, g networkGuards) *walker {
+	return &walker{
+		src:                 src,
+		memory:              filesys.MakeFsInMemory(),
+		overlay:             overlay,
+		guards:              g,
+		savedKustomizations: map[string]bool{},
+		copiedFiles:         map[fileVisit]bool{},
+		encryptedFiles:      map[string]string{},
+		placeholders:        map[string]configmap.Encrypted{},
+	}
 }
 
-func (w *walker) problem(file string, line int, field, format string, args ...any) {
+func (w *walker) addProblem(file string, line int, field, format string, args ...any) {
 	w.problems = append(w.problems, Problem{Overlay: w.overlay, File: file, Line: line, Field: field, Message: fmt.Sprintf(format, args...)})
 }
 
-// from says where a folder or file is named.
-type from struct {
+// location is a position in a file of the repository.
+type location struct {
 	file  string
 	line  int
 	field string
 }
 
-// blame records an error that is the repository's fault, and returns any other.
-func (w *walker) blame(at from, name string, err error, more string) error {
+// handleReadError records err as a problem if it was caused by the repository, and returns it otherwise.
+func (w *walker) handleReadError(at location, name string, err error, suffix string) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		err = badInput(fmt.Sprintf("there is no %q in the repository", name))
+		err = inputError(fmt.Sprintf("%q not found in the repository", name))
 	}
-	if !errors.As(err, new(badInput)) {
+	if !errors.As(err, new(inputError)) {
 		return fmt.Errorf("read %q: %w", name, err)
 	}
-	w.problem(at.file, at.line, at.field, "%s", err.Error()+more)
+	w.addProblem(at.file, at.line, at.field, "%s", err.Error()+suffix)
 	return nil
 }
 
-// folder walks the kustomization of a folder. The error is one of the tree: problems are recorded.
-func (w *walker) folder(dir string, at from, chain []string, want string) error {
-	for _, above := range chain {
-		if above == dir || dir == "." || strings.HasPrefix(above, dir+"/") {
-			w.problem(at.file, at.line, at.field, "%q includes itself: %s", dir, strings.Join(append(chain, dir), " → "))
+// walkDirectory walks the kustomization in dir. It records problems in the repository, and returns an error only if the
+// tree cannot be read.
+func (w *walker) walkDirectory(dir string, at location, chain []string, wantKind string) error {
+	for _, includer := range chain {
+		isCycle := includer == dir || dir == "." || strings.HasPrefix(includer, dir+"/")
+		if isCycle {
+			w.addProblem(at.file, at.line, at.field, "%q includes itself: %s", dir, strings.Join(append(chain, dir), " → "))
 			return nil
 		}
 	}
-	if w.visits++; len(chain) >= w.src.limits.depth || w.visits > w.src.limits.visits {
-		w.problem(at.file, at.line, at.field, "more than %d kustomizations deep, or %d in all", w.src.limits.depth, w.src.limits.visits)
+	if w.visits++; len(chain) >= w.src.limits.maxDepth || w.visits > w.src.limits.maxKustomizations {
+		w.addProblem(at.file, at.line, at.field, "kustomizations exceed the limit of %d nesting levels or %d in total", w.src.limits.maxDepth, w.src.limits.maxKustomizations)
 		return nil
 	}
-	file, err := w.find(dir, at)
+	file, err := w.findKustomization(dir, at)
 	if err != nil || file == "" {
 		return err
 	}
-	content, err := w.src.read(file)
+	content, err := w.src.readFile(file)
 	if err != nil {
-		return w.blame(at, file, err, "")
+		return w.handleReadError(at, file, err, "")
 	}
 	var k types.Kustomization
-	doc, ok := w.decode(file, content, &k, want)
+	doc, ok := w.decodeKustomization(file, content, &k, wantKind)
 	if !ok {
 		return nil
 	}
-	for _, ref := range references(&k) {
-		at := from{file, doc.Near(ref.field), ref.field}
-		if err := w.follow(dir, at, ref, append(chain, dir)); err != nil {
+	for _, ref := range listReferences(&k) {
+		at := location{file, doc.Near(ref.field), ref.field}
+		if err := w.followReference(dir, at, ref, append(chain, dir)); err != nil {
 			return err
 		}
 	}
-	if !w.seen[file] {
+	if !w.savedKustomizations[file] {
 		w.readGenerators(file, doc, &k)
 	}
-	w.inlinePatches(file, doc, &k)
-	return w.save(file, &k, len(chain) == 0)
+	w.checkInlinePatches(file, doc, &k)
+	return w.saveKustomization(file, &k, len(chain) == 0)
 }
 
-// find returns the one kustomization file of a folder, empty where there is a problem.
-func (w *walker) find(dir string, at from) (string, error) {
-	mode, err := w.src.kind(dir)
+// findKustomization returns the kustomization file in dir. If there is not exactly one, it records a problem and
+// returns an empty string.
+func (w *walker) findKustomization(dir string, at location) (string, error) {
+	mode, err := w.src.fileType(dir)
 	if err != nil {
-		return "", w.blame(at, dir, err, "")
+		return "", w.handleReadError(at, dir, err, "")
 	}
 	if !mode.IsDir() {
-		w.problem(at.file, at.line, at.field, "%q is a file, not a folder", dir)
+		w.addProblem(at.file, at.line, at.field, "%q is a file, not a directory", dir)
 		return "", nil
 	}
 	var found []string
 	for _, name := range konfig.RecognizedKustomizationFileNames() {
 		file := path.Join(dir, name)
-		if _, err := w.src.kind(file); errors.Is(err, fs.ErrNotExist) {
+		if _, err := w.src.fileType(file); errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
-			return "", w.blame(at, file, err, "")
+			return "", w.handleReadError(at, file, err, "")
 		}
 		found = append(found, file)
 	}
 	switch len(found) {
 	case 0:
-		w.problem(at.file, at.line, at.field, "there is no kustomization.yaml in %q", dir)
+		w.addProblem(at.file, at.line, at.field, "no kustomization.yaml found in %q", dir)
 		return "", nil
 	case 1:
 		return found[0], nil
 	}
-	w.problem(at.file, at.line, at.field, "there is more than one kustomization in %q: %s", dir, strings.Join(found, ", "))
+	w.addProblem(at.file, at.line, at.field, "found multiple kustomization files in %q: %s", dir, strings.Join(found, ", "))
 	return "", nil
 }
 
-// decode reads a kustomization strictly and refuses each field that is not walked.
-func (w *walker) decode(file string, content []byte, k *types.Kustomization, want string) (strictyaml.Document, bool) {
+// decodeKustomization decodes a kustomization strictly and rejects unsupported fields.
+func (w *walker) decodeKustomization(file string, content []byte, k *types.Kustomization, wantKind string) (strictyaml.Document, bool) {
 	before := len(w.problems)
-	// As kustomize reads the names of fields (api/types/kustomization.go, Unmarshal).
+	// kustomize matches field names case-insensitively (api/types/kustomization.go, Unmarshal).
 	doc, err := strictyaml.DecodeAnyCase(content, k)
 	if err != nil {
-		w.strict(file, err)
+		w.addYAMLProblems(file, err)
 		return doc, false
 	}
 	for _, key := range doc.Keys("") {
-		if why, refused := refusedFields[key]; refused {
-			w.problem(file, doc.Line(key), key, "%s", why)
-		} else if !knownFields[key] {
-			w.problem(file, doc.Line(key), key, "is not supported")
+		if reason, isUnsupported := unsupportedFields[key]; isUnsupported {
+			w.addProblem(file, doc.Line(key), key, "%s", reason)
+		} else if !supportedFields[key] {
+			w.addProblem(file, doc.Line(key), key, "is not supported")
 		}
 	}
-	if kind := k.Kind; kind != want && (kind != "" || want == types.ComponentKind) {
-		w.problem(file, doc.Near("kind"), "kind", "is %q, but must be %s where it is included like this", kind, want)
+	usesDefaultKind := k.Kind == "" && wantKind != types.ComponentKind
+	if k.Kind != wantKind && !usesDefaultKind {
+		w.addProblem(file, doc.Near("kind"), "kind", "must be %s when included this way, got %q", wantKind, k.Kind)
 	}
 	for _, msg := range k.EnforceFields() {
-		w.problem(file, doc.Near("apiVersion"), "apiVersion", "%s", msg)
+		w.addProblem(file, doc.Near("apiVersion"), "apiVersion", "%s", msg)
 	}
 	if field, line, found := doc.Find(func(text string) bool { return strings.ContainsFunc(text, isControl) }); found {
-		w.problem(file, line, field, "has a control character, which kustomize would change: put the text into a file, and name that")
+		w.addProblem(file, line, field, "contains a control character, which kustomize would alter: move the value to a file and refer to that file")
 	}
 	return doc, len(w.problems) == before
 }
 
-// isControl finds what kustomize, as it writes parts of a kustomization for itself, refuses or takes for a line break.
+// isControl reports whether r is a control character that kustomize rejects or treats as a line break when it
+// reserializes parts of a kustomization.
 func isControl(r rune) bool { return r >= 0x7f && r < 0xa0 }
 
-// strict records the problems of a file that strictyaml found.
-func (w *walker) strict(file string, err error) {
-	for _, p := range problemsIn(err) {
-		w.problem(file, p.Line, p.Field, "%s", p.Message)
+// addYAMLProblems records the problems that strictyaml found in a file.
+func (w *walker) addYAMLProblems(file string, err error) {
+	for _, p := range toProblems(err) {
+		w.addProblem(file, p.Line, p.Field, "%s", p.Message)
 	}
 }
 
-// save writes a kustomization for kustomize: with the paths as they were set by follow, and
-// nothing that types.Kustomization does not know. The topmost asks for the origin of each object.
-func (w *walker) save(file string, k *types.Kustomization, top bool) error {
-	if w.seen[file] {
+// saveKustomization writes a kustomization into memory, with the paths that followReference has rewritten and only the
+// fields of types.Kustomization. It enables origin annotations in the top-level kustomization.
+func (w *walker) saveKustomization(file string, k *types.Kustomization, isTopLevel bool) error {
+	if w.savedKustomizations[file] {
 		return nil
 	}
-	w.seen[file] = true
-	// What kustomize does itself, after a warning on stderr.
+	w.savedKustomizations[file] = true
+	// kustomize would do this itself, but with a warning on stderr.
 	k.FixKustomization()
-	if top {
+	if isTopLevel {
 		k.BuildMetadata = []string{types.OriginAnnotations}
 	}
 	content, err := toYAML(k)
 	if err != nil {
 		return fmt.Errorf("write %q for kustomize: %w", file, err)
 	}
-	return w.put(inMemory(file), content)
+	return w.writeFile(toMemoryPath(file), content)
 }
 
-// put gives kustomize a file.
-func (w *walker) put(file string, content []byte) error {
-	if err := w.memory.WriteFile(path.Join(mount, file), content); err != nil {
-		return fmt.Errorf("copy %q for kustomize: %w", inTree(file), err)
+// writeFile adds a file to kustomize's in-memory file system.
+func (w *walker) writeFile(file string, content []byte) error {
+	if err := w.memory.WriteFile(path.Join(memoryRoot, file), content); err != nil {
+		return fmt.Errorf("copy %q for kustomize: %w", restoreTreePaths(file), err)
 	}
 	return nil
 }

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// failed finds the operation of a JSON patch that kustomize could not carry out: its error names only the operation and its path. There is
-// no place where two patches have the same.
-func (w *walker) failed(err error) (at from) {
+// locateFailedOperation locates the JSON patch operation that kustomize failed to apply. kustomize's error includes
+// only the operation and its path, so the location is empty if several files match.
+func (w *walker) locateFailedOperation(err error) (at location) {
 	words := strings.FieldsFunc(err.Error(), func(r rune) bool { return r == ' ' || r == '\'' })
 	for i, word := range words {
 		words[i] = strings.TrimSuffix(word, ":")
 	}
 	for _, p := range w.patches {
-		for _, doc := range w.src.documents(p.content) {
+		for _, doc := range w.src.parseDocuments(p.content) {
 			for i := range doc.Len("") {
 				op := fmt.Sprintf("[%d].", i)
 				verb, _ := doc.Scalar(op + "op")
@@ -27,9 +27,9 @@ func (w *walker) failed(err error) (at from) {
 					continue
 				}
 				if at.file != "" && at.file != p.file {
-					return from{}
+					return location{}
 				}
-				at = from{file: p.file, line: cmp.Or(p.line, doc.Line(op+"path"))}
+				at = location{file: p.file, line: cmp.Or(p.line, doc.Line(op+"path"))}
 			}
 		}
 	}

@@ -72,12 +72,12 @@ func TestFieldsOfAKustomizationInAnyLetterCase(t *testing.T) {
 }
 
 func TestTheReasonAtTheEndOfALongErrorIsKept(t *testing.T) {
-	said := new(tail)
+	said := new(tailWriter)
 	for range 10000 {
 		said.Write([]byte("a warning\n")) //nolint:errcheck // it takes everything
 	}
 	said.Write([]byte("the reason")) //nolint:errcheck // as above
-	if !strings.HasSuffix(string(said.kept), "the reason") || len(said.kept) > 16<<10 {
-		t.Errorf("kept %d bytes", len(said.kept))
+	if !strings.HasSuffix(string(said.buf), "the reason") || len(said.buf) > 16<<10 {
+		t.Errorf("kept %d bytes", len(said.buf))
 	}
 }
