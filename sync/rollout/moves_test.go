@@ -169,7 +169,7 @@ func TestAPortOfAPodThatStaysIsNotTaken(t *testing.T) {
 	m.write("his.yaml", string(listeners(t, "", "his=80").Manifests[0].Data))
 	m.apply(listeners(t, "c1", "web=8080"), lifecycle.Confirmed)
 	next := listeners(t, "c2", "web=80")
-	has(t, m.apply(next, lifecycle.Refused), "both want host port 80/TCP", filepath.Join(m.dir, "his.yaml"))
+	has(t, m.apply(next, lifecycle.Refused), "both use host port 80/TCP", filepath.Join(m.dir, "his.yaml"))
 	if got := m.files(); got != "his.yaml=v80 web.yaml=v8080" {
 		t.Error(got)
 	}

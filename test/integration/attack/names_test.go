@@ -59,8 +59,8 @@ func names() []attack {
 		{"a Pod of mode 100755", mode("100755"), "Unchanged", "", nil},
 		{"a Pod of mode 100664", mode("100664"), "Unchanged", "", nil},
 		{"a Pod of mode 104755, which is set-user-ID", mode("104755"), "Unchanged", "", nil},
-		{"a Pod of mode 060644, a block device", mode("60644"), "Failed", "content", []string{"web.yaml", "neither a file nor a folder"}},
-		{"a Pod of mode 010644, a pipe", mode("10644"), "Failed", "content", []string{"web.yaml", "neither a file nor a folder"}},
+		{"a Pod of mode 060644, a block device", mode("60644"), "Failed", "content", []string{"web.yaml", "neither a file nor a directory"}},
+		{"a Pod of mode 010644, a pipe", mode("10644"), "Failed", "content", []string{"web.yaml", "neither a file nor a directory"}},
 		{"a mode that is no number", smuggled(mode("rwxr-x")), "Failed", "content", []string{"malformed"}},
 		{"a Pod of the mode of a folder", smuggled(mode(folder)), "Failed", "corrupt", nil},
 		{"a folder of the mode of a Pod", smuggled(func(a *arena) {

@@ -39,7 +39,7 @@ func renders() []attack {
 			a.pushFiles(a.fleet().with(kustomization, "resources: [../../base, web.yaml]\ncomponents: [../../c]\n",
 				"c/kustomization.yaml", "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\ncomponents: [../c]\n"))
 		}, "Failed", "content", nil},
-		{"a JSON patch that copies what it has copied, 40 times over", kustomized("patches:\n- target: {kind: Pod, name: web}\n  patch: |-\n" + copies(40)), "Failed", "content", []string{"512 MiB of memory|took too long"}},
+		{"a JSON patch that copies what it has copied, 40 times over", kustomized("patches:\n- target: {kind: Pod, name: web}\n  patch: |-\n" + copies(40)), "Failed", "content", []string{"512 MiB of memory|rendering timed out"}},
 		{"replicas of a Pod", kustomized("replicas: [{name: web, count: 1000000}]\n"), "Failed", "content", nil},
 		{"a regular expression that takes exponential time elsewhere", kustomized("patches:\n- target: {name: '(((a+)+)+)+$'}\n  patch: '{\"spec\": {\"x\": 1}}'\n"), "Failed", "content", nil},
 		{"a name prefix of 1 MB", kustomized("namePrefix: " + strings.Repeat("x", 1_000_000) + "\n"), "Failed", "content", nil},
@@ -49,8 +49,8 @@ func renders() []attack {
 // slowRenders keep a processor busy until a limit ends them.
 func slowRenders() []attack {
 	return []attack{
-		{"replacements that copy what they have copied, 40 times over", kustomized("replacements:\n" + replacing(40)), "Failed", "content", []string{"512 MiB of memory|took too long"}},
-		{"20 components that patch 400 Pods a hundred times each", slow(20), "Failed", "content", []string{"took too long"}},
+		{"replacements that copy what they have copied, 40 times over", kustomized("replacements:\n" + replacing(40)), "Failed", "content", []string{"512 MiB of memory|rendering timed out"}},
+		{"20 components that patch 400 Pods a hundred times each", slow(20), "Failed", "content", []string{"rendering timed out"}},
 	}
 }
 

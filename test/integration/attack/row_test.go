@@ -191,7 +191,7 @@ func (row attack) unseen(text string) bool {
 	return strings.Contains(text, "not done within") && !silent || strings.Contains(text, tooLong) && !row.isEndless()
 }
 
-const tooLong = "took too long"
+const tooLong = "rendering timed out"
 
 // isEndless reports whether the attack may keep kustomize busy until its time is over.
 func (row attack) isEndless() bool { return strings.Contains(strings.Join(row.says, "|"), tooLong) }

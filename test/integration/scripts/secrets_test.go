@@ -190,8 +190,8 @@ func TestNothingThatPerchWritesOrSaysHoldsASecret(t *testing.T) {
 
 	for _, bad := range []struct{ message, text, says string }{
 		{"for another node alone", v.fixture("foreign.yaml"), "is encrypted for age1ymyk4hyan0epqa0f9xx00zl03q4d3rz2449nmx9gzn3wqq0ee3tspnm4t8"},
-		{"changed without sops", strings.Replace(v.fixture("second.yaml"), "name: key1", "name: key2", 1), "was changed"},
-		{"in plain text", second, "is in plain text"},
+		{"changed without sops", strings.Replace(v.fixture("second.yaml"), "name: key1", "name: key2", 1), "was modified"},
+		{"in plain text", second, "is in plaintext"},
 	} {
 		v.write(encryption, bad.text)
 		says(t, v.commits(bad.message), bad.says)
@@ -217,7 +217,7 @@ func TestNothingThatPerchWritesOrSaysHoldsASecret(t *testing.T) {
 	v.key("other.txt")
 	v.write(encryption, v.fixture("rotated.yaml"))
 	v.sh("cd fleet; git add -A; git commit -q -m rotated; git push -q origin HEAD:main")
-	says(t, v.asks("perch release; perch once -v"), "is encrypted for age1c5hw0dajxpqea8lvml4q6y4kwf6gddy6h2dp4wnwf2njgchna3hsjhc0uj, and this node opens what is encrypted for age1ymyk")
+	says(t, v.asks("perch release; perch once -v"), "is encrypted for age1c5hw0dajxpqea8lvml4q6y4kwf6gddy6h2dp4wnwf2njgchna3hsjhc0uj, but this node can only decrypt files for age1ymyk")
 
 	places, mounted := v.leaks()
 	if len(places) > 0 {
@@ -252,7 +252,7 @@ func TestSecretManifest_OnANode(t *testing.T) {
 
 	// The rendered Secret stays the same, since the kustomization sets the namespace.
 	v.write(secret, strings.Replace(v.fixture("manifest.yaml"), "namespace: default", "namespace: kube-system", 1))
-	says(t, v.commits("edit without sops"), `file "pods/secret.yaml" was changed after sops had encrypted it`)
+	says(t, v.commits("edit without sops"), `file "pods/secret.yaml" was modified after encryption`)
 	checkUnchanged("tampering")
 
 	v.write(secret, v.fixture("manifest-shared.yaml"))

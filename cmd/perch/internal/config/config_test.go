@@ -118,7 +118,7 @@ func TestEveryMistakeIsNamedAtOnceWithItsLine(t *testing.T) {
 		{"unknown and mis-cased fields", "source: {url: /x, urll: /y}\nHealth: {}\n", []string{"line 3: source.urll: unknown field", "line 4: Health"}},
 		{"what other tools call otherwise", "source: {repo: /x, branch: main, auth: {token: x}}\nhealth: none\n",
 			[]string{"line 3: source.repo: unknown field; the repository is the url", "line 3: source.branch: unknown field; a branch is the ref", "line 3: source.auth.token: unknown field", "tokenFile",
-				"line 4: health: must be a mapping, is a string; write health: {mode: none}"}},
+				"line 4: health: must be a mapping, got a string; write health: {mode: none}"}},
 		{"a key twice", "source: {url: /x}\nsource: {url: /y}\n", []string{"line 4: source: duplicate"}},
 		{"values", "source:\n  url: /x\n  schedule: nonsense\n  timeout: -1s\nhealth: {mode: some, deadline: -1s, apiServer: here}\nruntime: {endpoint: /r}\nstate: {dir: relative}\nnode: {labels: {\"bad key!\": x}}\n",
 			[]string{"line 5: source.schedule", "line 6: source.timeout: is -1s", "line 7: health.mode", "line 7: health.deadline", "line 7: health.apiServer", "line 8: runtime.endpoint", "line 9: state.dir", "line 10: node"}},

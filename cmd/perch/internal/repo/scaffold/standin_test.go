@@ -149,7 +149,7 @@ func TestWhatAStandInCannotHave(t *testing.T) {
 		"a token":                          {"  volumes:\n", "  volumes:\n  - {name: kube-api-access-9t, projected: {sources: [{serviceAccountToken: {path: token}}]}}\n", "automountServiceAccountToken: false", ""},
 		"a disk":                           {"  volumes:\n", "  volumes:\n  - {name: data, persistentVolumeClaim: {claimName: data}}\n", "volume data, which only an API server can give it", ""},
 		"no label":                         {"k8s-app: node-local-dns, ", "", "no label", ""},
-		"an etcd":                          {"registry.k8s.io/dns/k8s-dns-node-cache:1.26.7", "registry.k8s.io/etcd:3.6.8-0", "an etcd cannot have a stand-in", ""},
+		"an etcd":                          {"registry.k8s.io/dns/k8s-dns-node-cache:1.26.7", "registry.k8s.io/etcd:3.6.8-0", "etcd cannot have a stand-in", ""},
 		"a Secret is named and not copied": {"  volumes:\n", "  volumes:\n  - {name: key, secret: {secretName: dns-key}}\n", "", "Secret dns-key"},
 		"a variable":                       {"    resources:", "    envFrom: [{configMapRef: {name: zone}}]\n    resources:", "", "ConfigMap zone"},
 	} {
