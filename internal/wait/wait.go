@@ -1,4 +1,4 @@
-// Package wait has waits that can end early.
+// Package wait provides interruptible sleeps and jitter.
 package wait
 
 import (
@@ -7,39 +7,40 @@ import (
 	"time"
 )
 
-// For waits for a time. It returns false if the context ended first.
+// Sleep pauses for the duration d. It returns false if ctx is done first.
 func For(ctx context.Context, d time.Duration) bool { return Until(ctx, d, nil) }
 
-// Until is For, but a value in bell ends the wait as well.
-func Until(ctx context.Context, d time.Duration, bell <-chan struct{}) bool {
+// SleepOrWake is like Sleep, but also returns true as soon as it receives from wake.
+func Until(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
 	}
 	select {
 	case <-ctx.Done():
 		return false
-	case <-bell:
+	case <-wake:
 	case <-time.After(d):
 	}
 	return true
 }
 
-// End wakes the goroutine that waits for a channel with room for one value. It never blocks: a value that is there
-// already has the same effect.
-func End(bell chan<- struct{}) {
+// Wake wakes the goroutine that is waiting on wake, which must have a capacity of one. It never blocks, because a
+// pending value has the same effect.
+func End(wake chan<- struct{}) {
 	select {
-	case bell <- struct{}{}:
+	case wake <- struct{}{}:
 	default:
 	}
 }
 
-// Jitter returns a random time below longest, so that nodes do not act in step. Nil is the global source.
-func Jitter(random *rand.Rand, longest time.Duration) time.Duration {
+// Jitter returns a random duration less than maxDelay, so that nodes do not act in lockstep. If random is nil, the
+// global source is used.
+func Jitter(random *rand.Rand, maxDelay time.Duration) time.Duration {
 	switch {
-	case longest <= 0:
+	case maxDelay <= 0:
 		return 0
 	case random != nil:
-		return time.Duration(random.Int64N(int64(longest)))
+		return time.Duration(random.Int64N(int64(maxDelay)))
 	}
-	return rand.N(longest) //nolint:gosec // it needs no secrecy
+	return rand.N(maxDelay) //nolint:gosec // Jitter is not security-sensitive.
 }
