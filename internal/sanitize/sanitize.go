@@ -1,5 +1,5 @@
-// Package sanitize makes text of strangers safe for logs, terminals and status: nothing in it hides, reorders or ends the text
-// around it.
+// Package sanitize makes untrusted text safe for logs, terminals and status output, so that it cannot hide, reorder or
+// terminate the surrounding text.
 package sanitize
 
 import (
@@ -7,33 +7,34 @@ import (
 	"unicode"
 )
 
-// Text is one line of visible characters: line ends and tabs become spaces, what is not visible goes, and it is cut to limit bytes
-// at the end of a character.
-func Text(text string, limit int) string {
-	text = visible(text)
-	if len(text) <= limit {
+// Text returns text as a single line of visible characters. It replaces line breaks and tabs with spaces, removes
+// invisible characters, and truncates the result to maxBytes at a character boundary.
+func Text(text string, maxBytes int) string {
+	text = stripInvisible(text)
+	if len(text) <= maxBytes {
 		return text
 	}
-	return strings.ToValidUTF8(text[:limit-len("…")], "") + "…"
+	return strings.ToValidUTF8(text[:maxBytes-len("…")], "") + "…"
 }
 
-// Message is Text for an error or a reason, of which it keeps the end as well: Middle.
-func Message(text string, limit int) string { return Middle(visible(text), limit) }
+// Message is like Text but truncates the middle, so that the end of an error message is preserved.
+func Message(text string, maxBytes int) string { return Middle(stripInvisible(text), maxBytes) }
 
-// Middle shortens an error to limit bytes by leaving out its middle: it begins with what was done, and ends with why that failed.
-func Middle(text string, limit int) string {
+// TruncateMiddle shortens text to maxBytes by removing its middle. It suits error messages, which start with the
+// operation and end with the cause.
+func Middle(text string, maxBytes int) string {
 	const gap = " … "
-	if len(text) <= limit {
+	if len(text) <= maxBytes {
 		return text
 	}
-	half := max(0, limit-len(gap)) / 2
+	half := max(0, maxBytes-len(gap)) / 2
 	return strings.ToValidUTF8(text[:half], "") + gap + strings.ToValidUTF8(text[len(text)-half:], "")
 }
 
-// OneLine is a text without its line ends.
+// OneLine collapses each run of whitespace, including line breaks, into a single space.
 func OneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// Hash abbreviates a commit or a digest for people.
+// ShortHash abbreviates a commit hash or digest for display. It returns "none" for an empty string.
 func Hash(hash string) string {
 	if hash == "" {
 		return "none"
@@ -41,7 +42,7 @@ func Hash(hash string) string {
 	return hash[:min(len(hash), 12)]
 }
 
-func visible(text string) string {
+func stripInvisible(text string) string {
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\t' || r == '\r':
@@ -53,9 +54,9 @@ func visible(text string) string {
 	}, strings.ToValidUTF8(text, "\uFFFD")))
 }
 
-// IsControl reports the control characters of ASCII and Latin-1, which a terminal obeys.
+// IsControl reports whether r is an ASCII or Latin-1 control character, which a terminal would interpret.
 func IsControl(r rune) bool { return unicode.IsControl(r) }
 
-// IsInvisible reports the characters that reorder or hide the text around them: a commit's subject must not be able to rewrite
-// the log line that it is shown in.
+// IsInvisible reports whether r can reorder or hide the surrounding text. Such characters would allow a commit subject
+// to rewrite the log line in which it appears.
 func IsInvisible(r rune) bool { return unicode.Is(unicode.Cf, r) || r == '\u2028' || r == '\u2029' }
