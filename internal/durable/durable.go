@@ -1,4 +1,5 @@
-// Package durable changes files so that a power cut leaves the old state or the new one, never something between.
+// Package durable modifies files atomically and durably, so that a power failure leaves either the old state or the new
+// one.
 package durable
 
 import (
@@ -13,28 +14,30 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// Fault is for tests. If it is set, it is called before each change, and may prevent it.
+// FaultHook injects faults in tests. If set, it is called before each modification, which is aborted if it returns an
+// error.
 var Fault func(path string) error
 
-func fault(path string) error {
+func injectFault(path string) error {
 	if Fault == nil {
 		return nil
 	}
 	return Fault(path)
 }
 
-// filePerm keeps manifests and state readable by their owner alone, as kubeadm keeps its manifests.
+// filePerm makes manifests and state accessible only to their owner, as kubeadm does for its manifests.
 const filePerm = 0o600
 
-// WriteFile replaces path with data by one rename(2) and returns once both the content and the name are on the disk.
+// WriteFile atomically replaces path with data, and returns once both the content and the directory entry are on disk.
 //
-// The temporary file lies in the same folder, since a rename into a bind mount fails with EXDEV even within one file
-// system, and its name starts with a dot, since the kubelet reads every other name.
+// The temporary file is created in the same directory, because renaming into a bind mount fails with EXDEV even within
+// one file system. Its name starts with a dot because the kubelet reads all other files.
 func WriteFile(path string, data []byte) error { return WriteFileIf(path, data, nil) }
 
-// WriteFileIf is WriteFile unless check, which may be nil, returns an error. It is asked between fsync(2) and the rename: a busy disk takes seconds for the former.
+// WriteFileIf is like WriteFile, but aborts if check returns an error. The check may be nil. It runs between fsync(2)
+// and the rename, because fsync can take seconds on a busy disk.
 func WriteFileIf(path string, data []byte, check func() error) error {
-	if err := fault(path); err != nil {
+	if err := injectFault(path); err != nil {
 		return err
 	}
 	dir := filepath.Dir(path)
@@ -52,24 +55,25 @@ func WriteFileIf(path string, data []byte, check func() error) error {
 		err = os.Rename(file.Name(), path)
 	}
 	if err != nil {
-		file.Cleanup() //nolint:errcheck // the first error is the one to report
+		file.Cleanup() //nolint:errcheck // The original error takes precedence.
 		return err
 	}
 	return SyncDir(dir)
 }
 
-// Create writes a file that is not there yet, and returns once its content is on the disk. Its name is once the folder is, see SyncDir. Allow may give the
-// file another mode or owner before that; nil: it is its owner's alone.
-func Create(path string, data []byte, allow func(*os.File) error) error {
-	if err := fault(path); err != nil {
+// Create writes a new file and returns once its content is on disk. The directory entry is durable only after SyncDir.
+// If setPermissions is not nil, it can change the mode or owner before the file is synced; otherwise only the owner can
+// access the file.
+func Create(path string, data []byte, setPermissions func(*os.File) error) error {
+	if err := injectFault(path); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
 	if err != nil {
 		return err
 	}
-	if _, err = file.Write(data); err == nil && allow != nil {
-		err = allow(file)
+	if _, err = file.Write(data); err == nil && setPermissions != nil {
+		err = setPermissions(file)
 	}
 	if err == nil {
 		err = file.Sync()
@@ -77,7 +81,7 @@ func Create(path string, data []byte, allow func(*os.File) error) error {
 	return errors.Join(err, file.Close())
 }
 
-// WriteJSON is WriteFile of a value, as people can read it, too.
+// WriteJSON writes value as indented JSON using WriteFile.
 func WriteJSON(path string, value any) error {
 	data, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
@@ -86,26 +90,26 @@ func WriteJSON(path string, value any) error {
 	return WriteFile(path, append(data, '\n'))
 }
 
-// WriteAdvisory replaces path with a value as JSON by one rename(2), without waiting for the disk: it is for data that a power cut may
-// lose.
+// WriteJSONNoSync atomically replaces path with value encoded as JSON, without syncing. Use it for data that may be
+// lost in a power failure.
 func WriteAdvisory(path string, value any) error {
 	data, err := json.Marshal(value)
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", filepath.Base(path), err)
 	}
-	temporary := path + ".new"
-	if err = os.WriteFile(temporary, data, filePerm); err == nil {
-		err = os.Rename(temporary, path)
+	tempPath := path + ".new"
+	if err = os.WriteFile(tempPath, data, filePerm); err == nil {
+		err = os.Rename(tempPath, path)
 	}
 	if err != nil {
-		os.Remove(temporary) //nolint:errcheck // it may never have been there
+		os.Remove(tempPath) //nolint:errcheck // The file may not have been created.
 	}
 	return err
 }
 
-// Remove deletes path and returns once its absence is on the disk. A file that is gone already is no error.
+// Remove deletes path and returns once the deletion is on disk. It is not an error if the file does not exist.
 func Remove(path string) error {
-	if err := fault(path); err != nil {
+	if err := injectFault(path); err != nil {
 		return err
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -114,24 +118,25 @@ func Remove(path string) error {
 	return SyncDir(filepath.Dir(path))
 }
 
-// SyncDir puts the names in a folder on the disk. rename(2) and unlink(2) alone survive a crash of the process, not of
-// the machine, and renameio leaves this step to its caller.
+// SyncDir flushes the entries of a directory to disk. Without it, rename(2) and unlink(2) survive a process crash but
+// not a machine crash. renameio leaves this step to its caller.
 func SyncDir(dir string) error {
-	if Fault != nil { // no test that listens within the process cuts the power
+	if Fault != nil {
+		// In-process tests cannot simulate a power failure, so the sync is skipped.
 		return Fault(dir)
 	}
 	handle, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
-	defer handle.Close() //nolint:errcheck // opened for reading: nothing is lost
+	defer handle.Close() //nolint:errcheck // The directory is open only for reading.
 	if err := handle.Sync(); err != nil {
-		return fmt.Errorf("sync folder %s: %w", dir, err)
+		return fmt.Errorf("sync directory %s: %w", dir, err)
 	}
 	return nil
 }
 
-// Sweep removes the temporary files that a killed WriteFile of one of names left in dir.
+// RemoveTempFiles removes the temporary files that interrupted calls to WriteFile left in dir for the given file names.
 func Sweep(dir string, names ...string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -150,9 +155,9 @@ func Sweep(dir string, names ...string) error {
 	return nil
 }
 
-// IsTemporary reports whether entry is renameio's name for a file that was to become name: ".etcd.yaml" and a random
-// number. An editor's ".etcd.yaml.swp" is not.
+// IsTemporary reports whether entry is a renameio temporary file for name, which consists of a dot, the name and a
+// random number. An editor's swap file such as ".etcd.yaml.swp" does not match.
 func IsTemporary(entry, name string) bool {
-	digits, is := strings.CutPrefix(entry, "."+name)
-	return is && digits != "" && strings.Trim(digits, "0123456789") == ""
+	digits, ok := strings.CutPrefix(entry, "."+name)
+	return ok && digits != "" && strings.Trim(digits, "0123456789") == ""
 }

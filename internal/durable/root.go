@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 )
 
-// CreateIn writes a new file below root and returns once its content is on the disk. Its name is durable only after SyncDirIn. If
-// setPermissions is nil, only the owner can access the file.
+// CreateIn writes a new file below root and returns once its content is on disk. The directory entry is durable only
+// after SyncDirIn. If setPermissions is nil, only the owner can access the file.
 func CreateIn(root *os.Root, name string, data []byte, setPermissions func(*os.File) error) error {
-	if err := fault(filepath.Join(root.Name(), name)); err != nil {
+	if err := injectFault(filepath.Join(root.Name(), name)); err != nil {
 		return err
 	}
 	file, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
@@ -26,7 +26,7 @@ func CreateIn(root *os.Root, name string, data []byte, setPermissions func(*os.F
 	return errors.Join(err, file.Close())
 }
 
-// SyncDirIn is SyncDir for a directory below root.
+// SyncDirIn is like SyncDir for a directory below root.
 func SyncDirIn(root *os.Root, name string) error {
 	path := filepath.Join(root.Name(), name)
 	if Fault != nil {
