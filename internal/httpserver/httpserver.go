@@ -1,4 +1,4 @@
-// Package httpserver runs an HTTP server until it is told to stop, and leaves nothing running.
+// Package httpserver runs an HTTP server until its context is canceled, without leaking goroutines.
 package httpserver
 
 import (
@@ -13,27 +13,32 @@ import (
 	"time"
 )
 
-// The limits for what clients can use.
+// These limits restrict the resources that a client can consume.
 const (
-	HeaderWait  = 5 * time.Second
-	AnswerWait  = 10 * time.Second
-	IdleWait    = 30 * time.Second
-	headerBytes = 16 << 10
+	HeaderWait     = 5 * time.Second
+	AnswerWait     = 10 * time.Second
+	IdleWait       = 30 * time.Second
+	maxHeaderBytes = 16 << 10
 
-	// ShutdownWait is for requests in progress when a server is told to stop. Longer ones are cut off.
+	// ShutdownTimeout is how long in-flight requests may continue during shutdown before their connections are closed.
 	ShutdownWait = 2 * time.Second
 )
 
-// Listener serves HTTP/1 at one socket. It is used once.
+// Listener serves HTTP/1 on one socket. It cannot be reused after Serve returns.
 type Listener struct {
-	Name            string // for errors
-	Socket          net.Listener
-	Server          *http.Server
-	Background      func(context.Context) // runs as long as the server; nil: nothing does
-	CancelsRequests bool                  // the context of requests ends at shutdown; else long ones are cut off
+	// Name identifies the server in errors.
+	Name   string
+	Socket net.Listener
+	Server *http.Server
+	// Background, if set, runs in its own goroutine for the lifetime of the server.
+	Background func(context.Context)
+	// CancelRequestsOnShutdown cancels request contexts as soon as shutdown starts. Otherwise requests may run until
+	// ShutdownTimeout expires.
+	CancelsRequests bool
 }
 
-// New returns a server for requests without a body. Others need longer timeouts.
+// New returns a Listener with timeouts suited to requests without a body. Servers that accept a body need longer
+// timeouts.
 func New(name string, socket net.Listener, handler http.Handler) *Listener {
 	return &Listener{Name: name, Socket: socket, Server: &http.Server{
 		Handler:           handler,
@@ -41,22 +46,25 @@ func New(name string, socket net.Listener, handler http.Handler) *Listener {
 		ReadTimeout:       HeaderWait,
 		WriteTimeout:      AnswerWait,
 		IdleTimeout:       IdleWait,
-		MaxHeaderBytes:    headerBytes,
-		ErrorLog:          log.New(io.Discard, "", 0), // clients could fill the log
+		MaxHeaderBytes:    maxHeaderBytes,
+		// Discard errors so that clients cannot flood the log.
+		ErrorLog: log.New(io.Discard, "", 0),
 	}}
 }
 
-// Addr is where it listens.
+// Addr returns the address of the socket.
 func (l *Listener) Addr() net.Addr { return l.Socket.Addr() }
 
-// Serve answers until the context ends, and returns nil then. It closes the socket, and leaves no goroutine behind.
+// Serve handles requests until ctx is done, and then returns nil. It closes the socket and waits for all of its
+// goroutines to exit.
 func (l *Listener) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var connections, running sync.WaitGroup
 	if l.CancelsRequests {
 		l.Server.BaseContext = func(net.Listener) context.Context { return ctx }
 	}
-	l.Server.ConnState = func(_ net.Conn, state http.ConnState) { // Close does not wait for the goroutines of connections
+	// Track connections because Server.Close does not wait for their goroutines.
+	l.Server.ConnState = func(_ net.Conn, state http.ConnState) {
 		switch state {
 		case http.StateNew:
 			connections.Add(1)
@@ -64,14 +72,16 @@ func (l *Listener) Serve(ctx context.Context) error {
 			connections.Done()
 		}
 	}
-	l.Server.Protocols = new(http.Protocols) // HTTP/2 has many requests in one connection, which bounds on connections do not count
+	// Disable HTTP/2, whose multiplexed requests would bypass connection limits.
+	l.Server.Protocols = new(http.Protocols)
 	l.Server.Protocols.SetHTTP1(true)
 	running.Go(func() {
 		<-ctx.Done()
-		short, end := context.WithTimeout(context.WithoutCancel(ctx), ShutdownWait)
-		defer end()
-		if l.Server.Shutdown(short) != nil { // it waits for short requests
-			l.Server.Close() //nolint:errcheck // what is left are connections, which end either way
+		shutdownCtx, cancelShutdown := context.WithTimeout(context.WithoutCancel(ctx), ShutdownWait)
+		defer cancelShutdown()
+		// Shutdown waits for in-flight requests until the timeout expires.
+		if l.Server.Shutdown(shutdownCtx) != nil {
+			l.Server.Close() //nolint:errcheck // The remaining connections are closed even on error.
 		}
 	})
 	if l.Background != nil {
@@ -80,7 +90,7 @@ func (l *Listener) Serve(ctx context.Context) error {
 	err := l.Server.Serve(l.Socket)
 	cancel()
 	running.Wait()
-	l.Server.Close() //nolint:errcheck // of connections that came while it stopped
+	l.Server.Close() //nolint:errcheck // This only closes connections that were accepted during shutdown.
 	connections.Wait()
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
@@ -88,30 +98,30 @@ func (l *Listener) Serve(ctx context.Context) error {
 	return fmt.Errorf("%s: %w", l.Name, err)
 }
 
-// ReadOnly refuses requests that do not just read.
+// ReadOnly wraps a handler so that it accepts only GET and HEAD requests without a body.
 func ReadOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		switch {
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
 			w.Header().Set("Allow", "GET, HEAD")
-			Refuse(w, http.StatusMethodNotAllowed, "there is nothing to do here, only to read: GET")
+			Refuse(w, http.StatusMethodNotAllowed, "method not allowed: this endpoint is read-only, use GET")
 		case r.ContentLength != 0:
-			Refuse(w, http.StatusBadRequest, "there is nothing to send here, only to read")
+			Refuse(w, http.StatusBadRequest, "request must not have a body")
 		default:
 			next.ServeHTTP(w, r)
 		}
 	})
 }
 
-// Refuse does not wait for the rest of the request.
-func Refuse(w http.ResponseWriter, status int, why string) {
+// Reject responds with an error and closes the connection without reading the rest of the request.
+func Refuse(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Connection", "close")
-	http.Error(w, why, status)
+	http.Error(w, message, status)
 }
 
-// Healthz responds as long as the process runs.
+// Healthz is a liveness handler that always responds with "ok".
 var Healthz = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Write([]byte("ok\n")) //nolint:errcheck // the client has hung up
+	w.Write([]byte("ok\n")) //nolint:errcheck // A write fails only if the client has disconnected.
 })
