@@ -1,5 +1,5 @@
-// Package secretfile reads the files that secrets are in, and those that say whom this node trusts. They are read anew at each use, and
-// only if nobody else can read, or change, them.
+// Package secretfile reads secrets and trust files, such as CA certificates and signing keys. Files are read on every
+// use, and are rejected if other users can modify them or, in the case of secrets, read them.
 package secretfile
 
 import (
@@ -17,147 +17,169 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// Read reads a file that holds a secret, without the line end it may have. It is named by its absolute path, or by a
-// bare name that is looked up in $CREDENTIALS_DIRECTORY (systemd.exec(5), LoadCredential=). A link is followed, and what it
-// leads to is judged. The file must be a regular one of 1 byte to 64 KiB that belongs to root or to this process's user, and
-// nobody else may have any right to it. An error names the file and says what to do.
+// Read returns the content of a secret file without trailing line breaks. The name is an absolute path, or a bare name
+// that is resolved in $CREDENTIALS_DIRECTORY (see LoadCredential= in systemd.exec(5)). Symbolic links are followed, and
+// the checks apply to their target. The file must be a regular file of 1 byte to 64 KiB, must be owned by root or the
+// current user, and must not grant any permissions to other users. Errors include the file name and a suggested fix.
 func Read(name string) ([]byte, error) {
-	data, err := read(name, secret)
+	data, err := readFile(name, secretPolicy)
 	if err != nil {
 		return nil, err
 	}
 	if data = bytes.TrimRight(data, "\r\n"); len(data) == 0 {
-		return nil, fmt.Errorf("secret file %q: is empty; write the secret into it", name)
+		return nil, fmt.Errorf("secret file %q: is empty; write the secret to it", name)
 	}
 	return data, nil
 }
 
-// ReadPublic reads a file that everybody may know, such as certificates of authorities, but that nobody except its owner may be
-// able to change. It is named like a secret.
-func ReadPublic(name string) ([]byte, error) { return read(name, public) }
+// ReadPublic reads a file that may be world-readable but must be writable only by its owner, such as a CA bundle. The
+// name is resolved as in Read.
+func ReadPublic(name string) ([]byte, error) { return readFile(name, publicPolicy) }
 
-// ReadTrusted is ReadPublic with a limit in bytes. The file may be empty.
-func ReadTrusted(name string, most int64) ([]byte, error) {
-	k := public
-	k.limit, k.empty = most, true
-	return read(name, k)
+// ReadTrusted is like ReadPublic, but has a custom size limit and accepts an empty file.
+func ReadTrusted(name string, maxBytes int64) ([]byte, error) {
+	p := publicPolicy
+	p.maxBytes = maxBytes
+	p.allowEmpty = true
+	return readFile(name, p)
 }
 
-// OpenPublic opens a file that ReadPublic would read.
-func OpenPublic(name string) (*os.File, error) { return open(name, public) }
+// OpenPublic opens a file with the same ownership and permission checks as ReadPublic.
+func OpenPublic(name string) (*os.File, error) { return openFile(name, publicPolicy) }
 
-// kind is the rules for a file.
-type kind struct {
-	what      string
-	forbidden fs.FileMode // rights that nobody but its owner may have
-	may, fix  string      // what others could do with them, and how to take them away
-	limit     int64       // bytes
-	empty     bool        // it may be
+// policy defines the requirements for a type of file.
+type policy struct {
+	// label describes the type of file in errors.
+	label string
+	// forbiddenPerm holds the permission bits that must not be set.
+	forbiddenPerm fs.FileMode
+	// risk describes what the forbidden permissions would allow other users to do.
+	risk string
+	// fixCommand is the command that removes the forbidden permissions.
+	fixCommand string
+	maxBytes   int64
+	allowEmpty bool
 }
 
 var (
-	secret = kind{"secret file", 0o077, "read or change it", "chmod 600", 64 << 10, false}
-	// These files decide whom this node trusts: anybody may read them, but not write.
-	public = kind{"file", 0o022, "change it, and with it whom this node trusts", "chmod go-w", 1 << 20, false}
+	secretPolicy = policy{
+		label:         "secret file",
+		forbiddenPerm: 0o077,
+		risk:          "read or modify it",
+		fixCommand:    "chmod 600",
+		maxBytes:      64 << 10,
+	}
+	// publicPolicy applies to trust files, which other users may read but not modify.
+	publicPolicy = policy{
+		label:         "file",
+		forbiddenPerm: 0o022,
+		risk:          "modify it and change what this node trusts",
+		fixCommand:    "chmod go-w",
+		maxBytes:      1 << 20,
+	}
 )
 
-func read(name string, k kind) ([]byte, error) {
-	f, err := open(name, k)
+func readFile(name string, p policy) ([]byte, error) {
+	f, err := openFile(name, p)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, k.limit+1))
+	data, err := io.ReadAll(io.LimitReader(f, p.maxBytes+1))
 	switch {
 	case err != nil:
-		err = withoutPath(err)
-	case int64(len(data)) > k.limit:
-		err = k.tooLarge()
-	case len(data) == 0 && !k.empty:
+		err = unwrapPathError(err)
+	case int64(len(data)) > p.maxBytes:
+		err = p.newTooLargeError()
+	case len(data) == 0 && !p.allowEmpty:
 		err = errors.New("is empty")
 	default:
 		return data, nil
 	}
-	return nil, fmt.Errorf("%s %q: %w", k.what, name, err)
+	return nil, fmt.Errorf("%s %q: %w", p.label, name, err)
 }
 
-// open opens a file once and judges what was opened, so that nothing else can be put in its place in between.
-func open(name string, k kind) (*os.File, error) {
+// openFile opens a file and checks the open descriptor, so that the file cannot be replaced between the check and its
+// use.
+func openFile(name string, p policy) (*os.File, error) {
 	if privateKeyPattern.MatchString(name) {
-		return nil, fmt.Errorf("the name of a %s %w", k.what, errKeyAsName)
+		return nil, fmt.Errorf("%s name %w", p.label, errKeyAsName)
 	}
 	path, err := Locate(name)
 	if err != nil {
-		return nil, fmt.Errorf("%s %q: %w", k.what, name, err)
+		return nil, fmt.Errorf("%s %q: %w", p.label, name, err)
 	}
-	// Without O_NONBLOCK to open a pipe would wait for somebody to write into it.
+	// Without O_NONBLOCK, opening a named pipe would block until it has a writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		return nil, fmt.Errorf("%s %q: %w%s", k.what, name, withoutPath(err), hiddenByUnit(path))
+		return nil, fmt.Errorf("%s %q: %w%s", p.label, name, unwrapPathError(err), sandboxHint(path))
 	}
-	if err := judge(f, k); err != nil {
+	if err := checkFile(f, p); err != nil {
 		_ = f.Close()
-		return nil, fmt.Errorf("%s %q: %w", k.what, name, err)
+		return nil, fmt.Errorf("%s %q: %w", p.label, name, err)
 	}
 	return f, nil
 }
 
-// hiddenByUnit explains why perch does not see a file that is there: its unit says ProtectHome= and PrivateTmp=.
-func hiddenByUnit(path string) string {
+// sandboxHint returns a hint if path is hidden from the service by ProtectHome= or PrivateTmp= in its systemd unit.
+func sandboxHint(path string) string {
 	for _, dir := range []string{"/root", "/home", "/run/user", "/tmp", "/var/tmp"} {
 		if strings.HasPrefix(path, dir+"/") {
-			return "; perch's service sees nothing below " + dir + ": put the file into /etc/perch"
+			return "; the perch service cannot access files under " + dir + ": move the file to /etc/perch"
 		}
 	}
 	return ""
 }
 
-func judge(f *os.File, k kind) error {
+func checkFile(f *os.File, p policy) error {
 	info, err := f.Stat()
 	if err != nil {
-		return withoutPath(err)
+		return unwrapPathError(err)
 	}
 	if !info.Mode().IsRegular() {
-		return errors.New("is no regular file; name one")
+		return errors.New("is not a regular file")
 	}
 	if owner := info.Sys().(*syscall.Stat_t).Uid; owner != 0 && int(owner) != os.Geteuid() {
-		return fmt.Errorf("belongs to user %d, who can change it: chown root %s", owner, f.Name())
+		return fmt.Errorf("is owned by user %d, who can modify it: run chown root %s", owner, f.Name())
 	}
-	if mode := info.Mode().Perm(); mode&k.forbidden != 0 {
-		return fmt.Errorf("has mode %04o, so that others can %s: %s %s", mode, k.may, k.fix, f.Name())
+	if mode := info.Mode().Perm(); mode&p.forbiddenPerm != 0 {
+		return fmt.Errorf("has mode %04o, which allows other users to %s: run %s %s", mode, p.risk, p.fixCommand, f.Name())
 	}
-	if info.Size() > k.limit {
-		return k.tooLarge()
+	if info.Size() > p.maxBytes {
+		return p.newTooLargeError()
 	}
 	return nil
 }
 
-func (k kind) tooLarge() error {
-	return fmt.Errorf("is larger than %d KiB; is it the right file?", k.limit>>10)
+func (p policy) newTooLargeError() error {
+	return fmt.Errorf("exceeds %d KiB; check that it is the right file", p.maxBytes>>10)
 }
 
-// Locate returns the path of a file that is named like a secret.
+// ResolvePath returns the path of a file that is given as an absolute path or as the name of a systemd credential.
 func Locate(name string) (string, error) {
 	if filepath.IsAbs(name) {
 		return name, nil
 	}
 	if !IsBare(name) {
-		return "", errors.New("must be an absolute path, or a bare name that LoadCredential= gives to perch's systemd unit")
+		return "", errors.New("must be an absolute path or the name of a systemd credential (LoadCredential=) of the perch service")
 	}
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
 	if dir == "" {
-		return "", fmt.Errorf("is a bare name, and $CREDENTIALS_DIRECTORY is not set: systemd gives its credentials (LoadCredential=%s:PATH) to perch's service alone. "+
-			"In a shell, while that runs: CREDENTIALS_DIRECTORY=/run/credentials/perch.service perch …; or write the file's absolute path", name)
+		return "", fmt.Errorf("is a credential name, but $CREDENTIALS_DIRECTORY is not set: "+
+			"systemd provides credentials (LoadCredential=%s:PATH) only to the perch service; "+
+			"set CREDENTIALS_DIRECTORY=/run/credentials/perch.service while the service is running, or use an absolute path", name)
 	}
 	return filepath.Join(dir, name), nil
 }
 
-// privateKeyPattern matches a private key that was pasted in place of a file name. No message may quote such a name.
+// privateKeyPattern matches a private key that was pasted in place of a file name. Such a value must never appear in a
+// message.
 var privateKeyPattern = regexp.MustCompile(`(?i)AGE-SECRET-KEY-(PQ-)?1[0-9A-Z]{40}|PRIVATE KEY-----`)
 
-var errKeyAsName = errors.New("is a private key, not a path: write the key into a file with mode 0600, and name that file")
+var errKeyAsName = errors.New("is a private key, not a path: write the key to a file with mode 0600 and specify that file")
 
-// Validate says why a file cannot be named so, or returns nil. It does not look whether it is there.
+// Validate returns an error if name is neither an absolute path nor a credential name. It does not check that the file
+// exists.
 func Validate(name string) error {
 	hasControl := strings.ContainsFunc(name, sanitize.IsControl)
 	switch {
@@ -166,17 +188,18 @@ func Validate(name string) error {
 	case privateKeyPattern.MatchString(name):
 		return errKeyAsName
 	case hasControl:
-		return errors.New("holds control characters")
+		return errors.New("must not contain control characters")
 	}
-	return fmt.Errorf("is %q, must be an absolute path, or a bare name that LoadCredential= gives to perch's systemd unit", name)
+	return fmt.Errorf("is %q, must be an absolute path or the name of a systemd credential (LoadCredential=) of the perch service", name)
 }
 
-// IsBare reports whether a name is looked up among systemd's credentials.
+// IsCredentialName reports whether name is a bare file name, which refers to a systemd credential.
 func IsBare(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.ContainsRune(name, filepath.Separator)
 }
 
-// Refused adds a note to a server's refusal of these secrets: when a new one takes effect, if not at once.
+// WithRotationHint annotates an authentication error with a RotationHint for each of the names that refers to a systemd
+// credential.
 func Refused(err error, names ...string) error {
 	for _, name := range names {
 		if IsBare(name) {
@@ -186,15 +209,16 @@ func Refused(err error, names ...string) error {
 	return err
 }
 
-// Renewal says when a new secret counts that is named by a bare name: systemd reads its credentials when it starts the service.
+// RotationHint explains that a rotated systemd credential takes effect only after a restart, because systemd loads
+// credentials when it starts the service.
 func Renewal(name string) string {
-	return "systemd hands over a new " + name + " only when perch starts: systemctl restart perch"
+	return "systemd loads credential " + name + " only when perch starts: run systemctl restart perch after updating it"
 }
 
-// withoutPath removes the path, which the error has already.
-func withoutPath(err error) error {
-	if p, is := errors.AsType[*fs.PathError](err); is {
-		return p.Err
+// unwrapPathError strips the path from an *fs.PathError, because the caller's message already includes it.
+func unwrapPathError(err error) error {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		return pathErr.Err
 	}
 	return err
 }

@@ -40,11 +40,11 @@ func TestASecretIsReadFromAFileThatOnlyItsOwnerCanRead(t *testing.T) {
 		"mode 0602":               {"j", file("j", "hunter2", 0o602), "", []string{"mode 0602", "chmod 600 " + in("j")}},
 		"a link to an open file":  {"k", func() { file("k1", "hunter2", 0o604)(); check(t, os.Symlink("k1", in("k"))) }, "", []string{"mode 0604"}},
 		"a link to nowhere":       {"l", func() { check(t, os.Symlink("nowhere", in("l"))) }, "", []string{in("l"), "no such file"}},
-		"a pipe nobody writes to": {"m", func() { check(t, syscall.Mkfifo(in("m"), 0o600)) }, "", []string{"is no regular file"}},
-		"a folder":                {"n", func() { check(t, os.Mkdir(in("n"), 0o700)) }, "", []string{"is no regular file"}},
+		"a pipe nobody writes to": {"m", func() { check(t, syscall.Mkfifo(in("m"), 0o600)) }, "", []string{"is not a regular file"}},
+		"a folder":                {"n", func() { check(t, os.Mkdir(in("n"), 0o700)) }, "", []string{"is not a regular file"}},
 		"an empty file":           {"o", file("o", "", 0o600), "", []string{"is empty"}},
 		"nothing but a line end":  {"p", file("p", "\n", 0o600), "", []string{"is empty"}},
-		"larger than it may be":   {"q", file("q", strings.Repeat("a", 64<<10+1), 0o600), "", []string{"larger than 64 KiB"}},
+		"larger than it may be":   {"q", file("q", strings.Repeat("a", 64<<10+1), 0o600), "", []string{"exceeds 64 KiB"}},
 		"a file that is not":      {"r", func() {}, "", []string{in("r"), "no such file"}},
 	}
 	for name, tc := range cases {
@@ -84,7 +84,7 @@ func TestAFileThatIsLargerThanItSaysIsNotReadToItsEnd(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	_, err := secretfile.Read(environment)
-	errorSays(t, err, "larger than 64 KiB")
+	errorSays(t, err, "exceeds 64 KiB")
 }
 
 func TestASecretOfAnotherUserIsRefused(t *testing.T) {
@@ -95,12 +95,12 @@ func TestASecretOfAnotherUserIsRefused(t *testing.T) {
 	write(t, name, "hunter2")
 	check(t, os.Chown(name, 65534, 65534))
 	_, err := secretfile.Read(name)
-	errorSays(t, err, "belongs to user 65534", "chown root "+name)
+	errorSays(t, err, "is owned by user 65534", "chown root "+name)
 }
 
 func TestASecretHiddenByThePackagedUnitIsNamed(t *testing.T) {
 	_, err := secretfile.Read("/root/there-is-no-such-token")
-	errorSays(t, err, "sees nothing below /root", "/etc/perch")
+	errorSays(t, err, "cannot access files under /root", "/etc/perch")
 }
 
 func TestABareNameIsLookedUpAmongSystemdsCredentials(t *testing.T) {
