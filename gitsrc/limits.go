@@ -12,8 +12,8 @@ import (
 // one Commit's FS; a file that is read twice counts once.
 type Limits struct {
 	FileBytes     int64 `json:"fileBytes,omitempty"`   // bytes in one file
-	Files         int64 `json:"files,omitempty"`       // different files read of one commit
-	TotalBytes    int64 `json:"totalBytes,omitempty"`  // bytes in all files read of one commit
+	Files         int64 `json:"files,omitempty"`       // different files read from one commit
+	TotalBytes    int64 `json:"totalBytes,omitempty"`  // bytes in all files read from one commit
 	Depth         int64 `json:"-"`                     // names in a path: "a/b/c" has 3
 	PathBytes     int64 `json:"-"`                     // bytes in a path
 	FolderEntries int64 `json:"-"`                     // entries in one folder

@@ -95,10 +95,10 @@ func (t *tree) content(name string, e entry) ([]byte, error) {
 	}
 	if !t.counted[name] {
 		if int64(len(t.counted)) >= t.limits.Files {
-			return nil, &LimitError{What: "files read of one commit", Limit: t.limits.Files}
+			return nil, &LimitError{What: "files read from one commit", Limit: t.limits.Files}
 		}
 		if t.bytes+size > t.limits.TotalBytes {
-			return nil, &LimitError{What: "bytes read of one commit", Limit: t.limits.TotalBytes}
+			return nil, &LimitError{What: "bytes read from one commit", Limit: t.limits.TotalBytes}
 		}
 		t.counted[name] = true
 		t.bytes += size

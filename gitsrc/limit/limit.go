@@ -1,29 +1,31 @@
-// Package limit has the error for what a repository or a server sent that is larger than this node allows.
+// Package limit defines the error that is returned when a repository or a server response exceeds a limit.
 package limit
 
 import "fmt"
 
-// Error is a limit that was exceeded. Path is the file or folder, if there is one.
+// Error indicates that a limit was exceeded.
 type Error struct {
-	What  string // what was counted, with its unit: "bytes in one file"
+	// What describes the limited quantity, including its unit, for example "bytes in one file".
+	What string
+	// Path is the offending file or directory, if any.
 	Path  string
 	Limit int64
 }
 
-// settings are the fields of source.limits that bound What.
-var settings = map[string]string{
-	"bytes downloaded":         "fetchBytes",
-	"objects in a pack":        "objects",
-	"bytes in one object":      "objectBytes",
-	"bytes in one file":        "fileBytes",
-	"files read of one commit": "files",
-	"bytes read of one commit": "totalBytes",
+// configFields maps Error.What to the field of source.limits that configures the limit.
+var configFields = map[string]string{
+	"bytes downloaded":           "fetchBytes",
+	"objects in a pack":          "objects",
+	"bytes in one object":        "objectBytes",
+	"bytes in one file":          "fileBytes",
+	"files read from one commit": "files",
+	"bytes read from one commit": "totalBytes",
 }
 
 func (e *Error) Error() string {
-	text := fmt.Sprintf("too many %s: the limit is %d; make the repository smaller there", e.What, e.Limit)
-	if setting := settings[e.What]; setting != "" {
-		text += ", or raise source.limits." + setting + " on the nodes"
+	text := fmt.Sprintf("too many %s: the limit is %d; reduce the size of the repository", e.What, e.Limit)
+	if field := configFields[e.What]; field != "" {
+		text += ", or raise source.limits." + field + " on the nodes"
 	}
 	if e.Path != "" {
 		return fmt.Sprintf("%q: %s", e.Path, text)
