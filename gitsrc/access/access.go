@@ -1,11 +1,11 @@
-// Package access gives the means to reach one repository, from secrets that are read anew at each use and never shown.
+// Package access provides authenticated HTTP clients and SSH configurations for a repository.
 //
-// Secrets are in files, since a file can be replaced while the agent runs and nobody else can read it; see secretfile.Read for what
-// is asked of one. What the agent trusts (CAs, host keys) is read anew as well. Credentials go to the repository's own origin
-// alone, wherever it redirects to, and never over a network unencrypted.
+// Secrets are stored in files, which can be rotated while the agent runs and protected from other users; see
+// secretfile.Read for the requirements. Secrets, CA certificates and host keys are read on every use. Credentials are
+// sent only to the origin of the repository, even after a redirect, and never cross a network unencrypted.
 //
-// No error of this package holds a secret. Errors of a server may, because servers repeat what they were sent: everything that
-// is shown to a person or written to a log goes through Redact, before it is cut.
+// Errors from this package never contain secrets. Errors from a server can, because servers echo their input, so all
+// text that is displayed or logged must be passed through Redact before it is truncated.
 package access
 
 import (
@@ -19,56 +19,62 @@ import (
 	"time"
 )
 
-// Access is the way to one repository. Safe for concurrent use.
+// Access holds the credentials and connections for one repository. It is safe for concurrent use.
 type Access struct {
 	config  Config
 	origin  origin
 	timeout time.Duration
-	hosts   []string // known_hosts files to look for, if the configuration names none
-	secrets secrets
-	app     app
+	// defaultKnownHosts lists the known_hosts files to use if the configuration does not specify one.
+	defaultKnownHosts []string
+	secrets           secretSet
+	appTokens         tokenCache
 
 	mu         sync.Mutex
 	transports *transports
-	retired    *transports // the ones before: HTTP/2 keeps a connection that was in use when idle ones were closed
+	// retired holds the previous transports. They must be closed again later, because HTTP/2 keeps a connection that
+	// was in use when the idle ones were closed.
+	retired *transports
 }
 
-// New makes the access to the repository at scheme (http, https, ssh) and host, which may have a port. The configuration
-// has to be valid. Timeout bounds each wait for the network; a call's context bounds the whole.
+// New returns an Access for the repository at the given scheme (http, https or ssh) and host, which may include a port.
+// The configuration must be valid. The timeout applies to each network wait; the context of a call limits its total
+// duration.
 func New(c Config, scheme, host string, timeout time.Duration) *Access {
 	return &Access{
-		config:  c,
-		origin:  originOf(&url.URL{Scheme: scheme, Host: host}),
-		timeout: timeout,
-		hosts:   []string{"/etc/perch/known_hosts", "/etc/ssh/ssh_known_hosts"},
-		app:     app{turn: make(chan struct{}, 1)},
+		config:            c,
+		origin:            originFromURL(&url.URL{Scheme: scheme, Host: host}),
+		timeout:           timeout,
+		defaultKnownHosts: []string{"/etc/perch/known_hosts", "/etc/ssh/ssh_known_hosts"},
+		appTokens:         tokenCache{lock: make(chan struct{}, 1)},
 	}
 }
 
-// HTTPClient returns a client for one exchange with the repository: files are read, and a GitHub App's token got, now. It keeps
-// its connections for the next one, and makes new ones only if what a certificate's, key's or CA's file holds has changed.
+// HTTPClient returns a client for one request to the repository. It reads the credential files and obtains a GitHub App
+// token if necessary. Connections are reused across clients until the content of a certificate, key or CA file changes.
 //
-// The client authorizes requests to the repository's own scheme, host and port, and no others. It follows up to five redirects
-// of a GET and none of anything else; never from https to http. Answers are not decompressed.
+// The client sends credentials only to the scheme, host and port of the repository. It follows up to five redirects,
+// only for GET requests, and never from https to http. It does not decompress responses.
 func (a *Access) HTTPClient(ctx context.Context) (*http.Client, error) {
+	hasCredentials := len(a.config.credentialFields()) > 0
+	isLoopback := IsLoopback(net.JoinHostPort(a.origin.host, a.origin.port))
 	switch {
 	case a.origin.scheme != "http" && a.origin.scheme != "https":
-		return nil, fmt.Errorf("a repository over %s is not reached with HTTP", a.origin.scheme)
-	case a.origin.scheme == "http" && len(a.config.passwords()) > 0 && !IsLoopback(net.JoinHostPort(a.origin.host, a.origin.port)):
-		return nil, errors.New("credentials would cross the network unencrypted; write https in source.url")
+		return nil, fmt.Errorf("cannot create an HTTP client for scheme %s", a.origin.scheme)
+	case a.origin.scheme == "http" && hasCredentials && !isLoopback:
+		return nil, errors.New("refusing to send credentials unencrypted; use https in source.url")
 	}
-	t, err := a.connections()
+	t, err := a.getTransports()
 	if err != nil {
 		return nil, err
 	}
-	header, refused, err := a.credential(ctx, t)
+	header, onUnauthorized, err := a.buildAuthHeader(ctx, t)
 	if err != nil {
 		return nil, err
 	}
-	return &http.Client{Transport: &authorizer{a.origin, t, header, refused}, CheckRedirect: redirect}, nil
+	return &http.Client{Transport: &authTransport{a.origin, t, header, onUnauthorized}, CheckRedirect: checkRedirect}, nil
 }
 
-// Close ends idle connections.
+// Close closes idle connections.
 func (a *Access) Close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -2,65 +2,85 @@ package access
 
 import "slices"
 
-// Config says how one repository is reached. It is source.auth in the agent's configuration. A file is named by its absolute
-// path, or by a bare name that is looked up in $CREDENTIALS_DIRECTORY, where systemd's LoadCredential= puts files.
+// Config configures authentication for a repository. It corresponds to source.auth in the agent configuration. Each
+// file is given as an absolute path or as a bare name, which is resolved in $CREDENTIALS_DIRECTORY (see LoadCredential=
+// in systemd).
 type Config struct {
-	// Username is the user of HTTP basic authentication: needed with PasswordFile, "x-access-token" with TokenFile, where Advice names
-	// hosts that want another. For ssh it is who to log in as if the URL does not say; without both it is "git".
+	// Username is the username for HTTP basic authentication. It is required with PasswordFile and defaults to
+	// "x-access-token" with TokenFile; see AuthFailureHint for hosts that require another value. For SSH, it is the
+	// login name if the URL has none, and defaults to "git".
 	Username string `json:"username,omitempty"`
-	// PasswordFile holds the password of Username.
+	// PasswordFile contains the password for Username.
 	PasswordFile string `json:"passwordFile,omitempty"`
-	// TokenFile holds a token that is sent as the password: GitHub, GitLab, Gitea, Forgejo, Azure DevOps and Bitbucket take it so.
+	// TokenFile contains a token that is sent as the password, as supported by GitHub, GitLab, Gitea, Forgejo, Azure
+	// DevOps and Bitbucket.
 	TokenFile string `json:"tokenFile,omitempty"`
-	// BearerTokenFile holds a token that is sent as "Authorization: Bearer".
+	// BearerTokenFile contains a token that is sent in an "Authorization: Bearer" header.
 	BearerTokenFile string `json:"bearerTokenFile,omitempty"`
-	// GitHubApp gets tokens that live for an hour, instead of one that lives in a file.
+	// GitHubApp authenticates with installation tokens that expire after an hour, instead of a static token.
 	GitHubApp *GitHubApp `json:"githubApp,omitempty"`
 
-	// CAFile holds PEM certificates that are trusted instead of the system's.
+	// CAFile contains PEM-encoded CA certificates that replace the system roots.
 	CAFile string `json:"caFile,omitempty"`
-	// ClientCertificateFile is shown to the repository's own host alone. Its key is in the same file if ClientKeyFile is empty.
+	// ClientCertificateFile contains a client certificate that is presented only to the repository host. If
+	// ClientKeyFile is empty, it must also contain the key.
 	ClientCertificateFile string `json:"clientCertificateFile,omitempty"`
 	ClientKeyFile         string `json:"clientKeyFile,omitempty"`
 
-	// SSHKeyFile holds a private key in OpenSSH's format or PEM. Without it the agent at $SSH_AUTH_SOCK is asked.
+	// SSHKeyFile contains a private key in OpenSSH or PEM format. If it is empty, the SSH agent at $SSH_AUTH_SOCK is
+	// used.
 	SSHKeyFile        string `json:"sshKeyFile,omitempty"`
 	SSHPassphraseFile string `json:"sshPassphraseFile,omitempty"`
-	// KnownHostsFile is the only list of host keys if it is set; else /etc/perch/known_hosts and /etc/ssh/ssh_known_hosts are.
+	// KnownHostsFile contains the trusted host keys. If it is empty, /etc/perch/known_hosts and
+	// /etc/ssh/ssh_known_hosts are used.
 	KnownHostsFile string `json:"knownHostsFile,omitempty"`
 }
 
-// GitHubApp is an installation of a GitHub App that may read the repository's contents.
+// GitHubApp identifies a GitHub App installation that has read access to the repository contents.
 type GitHubApp struct {
-	AppID          int64  `json:"appID,omitempty"`
-	InstallationID int64  `json:"installationID,omitempty"`
-	PrivateKeyFile string `json:"privateKeyFile,omitempty"` // PEM, as GitHub hands it out
-	APIURL         string `json:"apiURL,omitempty"`         // https://api.github.com; on GitHub Enterprise Server https://HOST/api/v3
+	AppID          int64 `json:"appID,omitempty"`
+	InstallationID int64 `json:"installationID,omitempty"`
+	// PrivateKeyFile contains the PEM-encoded private key issued by GitHub.
+	PrivateKeyFile string `json:"privateKeyFile,omitempty"`
+	// APIURL defaults to https://api.github.com. For GitHub Enterprise Server, use https://HOST/api/v3.
+	APIURL string `json:"apiURL,omitempty"`
 }
 
-// defaultAPI is where GitHub hands out tokens.
-const defaultAPI = "https://api.github.com"
+// defaultGitHubAPIURL is the base URL of the public GitHub API.
+const defaultGitHubAPIURL = "https://api.github.com"
 
-// namedFile is a field that names a file, by the field's name in the configuration.
-type namedFile struct{ field, name string }
+// fileField pairs the name of a configuration field with the file that it references.
+type fileField struct{ field, name string }
 
-func (c Config) passwords() []namedFile {
-	files := []namedFile{{"passwordFile", c.PasswordFile}, {"tokenFile", c.TokenFile}, {"bearerTokenFile", c.BearerTokenFile}}
-	if c.GitHubApp != nil {
-		files = append(files, namedFile{"githubApp", "set"})
+func (c Config) credentialFields() []fileField {
+	files := []fileField{
+		{"passwordFile", c.PasswordFile},
+		{"tokenFile", c.TokenFile},
+		{"bearerTokenFile", c.BearerTokenFile},
 	}
-	return set(files)
+	if c.GitHubApp != nil {
+		files = append(files, fileField{"githubApp", "set"})
+	}
+	return omitEmpty(files)
 }
 
-func (c Config) tls() []namedFile {
-	return set([]namedFile{{"caFile", c.CAFile}, {"clientCertificateFile", c.ClientCertificateFile}, {"clientKeyFile", c.ClientKeyFile}})
+func (c Config) tlsFields() []fileField {
+	return omitEmpty([]fileField{
+		{"caFile", c.CAFile},
+		{"clientCertificateFile", c.ClientCertificateFile},
+		{"clientKeyFile", c.ClientKeyFile},
+	})
 }
 
-func (c Config) ssh() []namedFile {
-	return set([]namedFile{{"sshKeyFile", c.SSHKeyFile}, {"sshPassphraseFile", c.SSHPassphraseFile}, {"knownHostsFile", c.KnownHostsFile}})
+func (c Config) sshFields() []fileField {
+	return omitEmpty([]fileField{
+		{"sshKeyFile", c.SSHKeyFile},
+		{"sshPassphraseFile", c.SSHPassphraseFile},
+		{"knownHostsFile", c.KnownHostsFile},
+	})
 }
 
-// set leaves out what is empty.
-func set(files []namedFile) []namedFile {
-	return slices.DeleteFunc(files, func(f namedFile) bool { return f.name == "" })
+// omitEmpty removes the fields that are not set.
+func omitEmpty(files []fileField) []fileField {
+	return slices.DeleteFunc(files, func(f fileField) bool { return f.name == "" })
 }

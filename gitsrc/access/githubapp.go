@@ -12,31 +12,35 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
-const renewBefore = 5 * time.Minute // GitHub's tokens live for an hour
+// tokenRenewalMargin is how long before its expiry a token is renewed. GitHub tokens are valid for one hour.
+const tokenRenewalMargin = 5 * time.Minute
 
-// app keeps the last token, in memory only.
-type app struct {
-	turn chan struct{} // held while a token is requested; unlike for a mutex, waiting for it can be cancelled
-	last atomic.Pointer[installation]
+// tokenCache holds the most recent GitHub App token in memory.
+type tokenCache struct {
+	// lock is held while a token is being requested. It is a channel rather than a mutex so that waiting can be
+	// canceled.
+	lock    chan struct{}
+	current atomic.Pointer[installationToken]
 }
 
-// installation is a token, and the key it was requested with.
-type installation struct {
-	token   string
-	expires time.Time
-	key     [sha256.Size]byte // of the private key's file
+// installationToken is a GitHub App installation access token.
+type installationToken struct {
+	token     string
+	expiresAt time.Time
+	// keyDigest is the digest of the private key file that was used to request the token.
+	keyDigest [sha256.Size]byte
 }
 
-// drop forgets a token that the server refused, so that the next exchange requests another.
-func (p *app) drop(token string) {
-	if last := p.last.Load(); last != nil && last.token == token {
-		p.last.CompareAndSwap(last, nil)
+// invalidate discards a token that the server rejected, so that the next request obtains a new one.
+func (c *tokenCache) invalidate(token string) {
+	if last := c.current.Load(); last != nil && last.token == token {
+		c.current.CompareAndSwap(last, nil)
 	}
 }
 
-// installationToken returns a token that is valid for five more minutes. If GitHub gives no new one, a token that is still
-// valid will do.
-func (a *Access) installationToken(ctx context.Context, t *transports) (string, error) {
+// getInstallationToken returns a token that is valid for at least tokenRenewalMargin. If renewal fails, it falls back
+// to the cached token as long as that has not expired.
+func (a *Access) getInstallationToken(ctx context.Context, t *transports) (string, error) {
 	key, err := secretfile.Read(a.config.GitHubApp.PrivateKeyFile)
 	if err != nil {
 		return "", fmt.Errorf("source.auth.githubApp.privateKeyFile: %w", err)
@@ -44,58 +48,62 @@ func (a *Access) installationToken(ctx context.Context, t *transports) (string, 
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	select {
-	case a.app.turn <- struct{}{}:
-		defer func() { <-a.app.turn }()
+	case a.appTokens.lock <- struct{}{}:
+		defer func() { <-a.appTokens.lock }()
 	case <-ctx.Done():
 		return "", context.Cause(ctx)
 	}
-	last, digest := a.app.last.Load(), sha256.Sum256(key)
-	if last == nil || last.key != digest {
-		last = new(installation)
+	last := a.appTokens.current.Load()
+	digest := sha256.Sum256(key)
+	if last == nil || last.keyDigest != digest {
+		last = new(installationToken)
 	}
-	if time.Until(last.expires) > renewBefore {
+	if time.Until(last.expiresAt) > tokenRenewalMargin {
 		return last.token, nil
 	}
-	next, err := a.askForToken(ctx, t, key)
+	next, err := a.requestInstallationToken(ctx, t, key)
 	if err != nil {
-		if time.Until(last.expires) > 0 {
+		if time.Until(last.expiresAt) > 0 {
 			return last.token, nil
 		}
 		return "", err
 	}
-	next.key = digest
-	a.app.last.Store(&next)
+	next.keyDigest = digest
+	a.appTokens.current.Store(&next)
 	return next.token, nil
 }
 
-// askForToken is https://docs.github.com/en/rest/apps/apps#create-an-installation-access-token-for-an-app.
-func (a *Access) askForToken(ctx context.Context, t *transports, key []byte) (installation, error) {
+// requestInstallationToken requests a new token from GitHub. See
+// https://docs.github.com/en/rest/apps/apps#create-an-installation-access-token-for-an-app.
+func (a *Access) requestInstallationToken(ctx context.Context, t *transports, key []byte) (installationToken, error) {
 	g := a.config.GitHubApp
-	if why := g.wrongAPI(); why != "" {
-		return installation{}, fmt.Errorf("source.auth.githubApp.apiURL: %s", why)
+	if problem := g.describeAPIURLProblem(); problem != "" {
+		return installationToken{}, fmt.Errorf("source.auth.githubApp.apiURL: %s", problem)
 	}
-	proof, err := appJWT(key, g.AppID, time.Now())
+	jwt, err := signAppJWT(key, g.AppID, time.Now())
 	if err != nil {
-		return installation{}, fmt.Errorf("source.auth.githubApp.privateKeyFile: secret file %q: %w", g.PrivateKeyFile, err)
+		return installationToken{}, fmt.Errorf("source.auth.githubApp.privateKeyFile: secret file %q: %w", g.PrivateKeyFile, err)
 	}
-	a.secrets.remember("", proof)
-	// The token may do no more than it has to, whatever the App may.
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("%s/app/installations/%d/access_tokens", g.api(), g.InstallationID),
+	a.secrets.add("", jwt)
+	// Request only the permission that is needed, regardless of the permissions of the App.
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost,
+		fmt.Sprintf("%s/app/installations/%d/access_tokens", g.baseURL(), g.InstallationID),
 		bytes.NewReader([]byte(`{"permissions":{"contents":"read"}}`)))
 	if err != nil {
-		return installation{}, err
+		return installationToken{}, err
 	}
 	req.Header.Set("Accept", "application/vnd.github+json")
 	req.Header.Set("X-GitHub-Api-Version", "2022-11-28")
 	req.Header.Set("User-Agent", "perch")
-	api := &authorizer{origin: originOf(req.URL), transports: t, header: "Bearer " + proof}
+	api := &authTransport{origin: originFromURL(req.URL), transports: t, header: "Bearer " + jwt}
 	if api.origin != a.origin {
-		api.transports = &transports{own: t.other, other: t.other} // the client certificate is for the repository's host
+		// The client certificate must be presented only to the repository host.
+		api.transports = &transports{origin: t.other, other: t.other}
 	}
-	resp, err := (&http.Client{Transport: api, CheckRedirect: redirect}).Do(req)
+	resp, err := (&http.Client{Transport: api, CheckRedirect: checkRedirect}).Do(req)
 	if err != nil {
-		return installation{}, err
+		return installationToken{}, err
 	}
 	defer resp.Body.Close()
-	return a.readToken(resp)
+	return a.parseTokenResponse(resp)
 }

@@ -88,7 +88,7 @@ func TestAKeyThatChangesGetsATokenOfItsOwn(t *testing.T) {
 	check(t, err)
 	write(t, keyFile, pkcs1(next))
 	_, _, err = ask(t, a, h.repository())
-	errorSays(t, err, "answers 401", "this node's clock") // GitHub does not know it yet, and the old token is the old key's
+	errorSays(t, err, "returned status 401", "this node's clock") // GitHub does not know it yet, and the old token is the old key's
 	h.change(func() { h.key = &next.PublicKey })
 	answers(t, a, h.repository())
 	if n := h.given(); n != 2 {
@@ -108,18 +108,18 @@ func TestAnAPIWithoutATokenIsAnError(t *testing.T) {
 		answer http.HandlerFunc
 		says   []string
 	}{
-		"suspended":     {status(403, `{"message": "This installation has been \u001b[31msuspended"}`), []string{"answers 403", "suspended", "it says: This installation has been [31msuspended"}},
-		"not installed": {status(404, `{"message": "Not Found"}`), []string{"answers 404", "installationID", "it says: Not Found"}},
-		"no permission": {status(422, `{"message": "not granted"}`), []string{"answers 422", "read access"}},
-		"an outage":     {status(502, "<html>"), []string{"answers 502", "next poll"}},
+		"suspended":     {status(403, `{"message": "This installation has been \u001b[31msuspended"}`), []string{"returned status 403", "suspended", "server message: This installation has been [31msuspended"}},
+		"not installed": {status(404, `{"message": "Not Found"}`), []string{"returned status 404", "installationID", "server message: Not Found"}},
+		"no permission": {status(422, `{"message": "not granted"}`), []string{"returned status 422", "read access"}},
+		"an outage":     {status(502, "<html>"), []string{"returned status 502", "next poll"}},
 		"another host": {func(w http.ResponseWriter, req *http.Request) {
 			http.Redirect(w, req, "https://git.example.com/", http.StatusTemporaryRedirect)
-		}, []string{"answers 307", "apiURL"}},
-		"garbage":              {status(201, "<html>"), []string{"no token", "apiURL"}},
-		"no token":             {status(201, "{}"), []string{"no token"}},
-		"an answer too large":  {status(201, `{"token": "ghs_1", "expires_at": "2100-01-01T00:00:00Z", "x": "`+strings.Repeat("x", 256<<10)+`"}`), []string{"no token"}},
-		"a long message":       {status(500, `{"message": "`+strings.Repeat("x", 10000)+`"}`), []string{"answers 500", strings.Repeat("x", 197) + "…"}},
-		"a token of two lines": {created("ghs_\n1", time.Hour), []string{"no token"}},
+		}, []string{"returned status 307", "apiURL"}},
+		"garbage":              {status(201, "<html>"), []string{"without a token", "apiURL"}},
+		"no token":             {status(201, "{}"), []string{"without a token"}},
+		"an answer too large":  {status(201, `{"token": "ghs_1", "expires_at": "2100-01-01T00:00:00Z", "x": "`+strings.Repeat("x", 256<<10)+`"}`), []string{"without a token"}},
+		"a long message":       {status(500, `{"message": "`+strings.Repeat("x", 10000)+`"}`), []string{"returned status 500", strings.Repeat("x", 197) + "…"}},
+		"a token of two lines": {created("ghs_\n1", time.Hour), []string{"without a token"}},
 		"a token of the past":  {created("ghs_1", -time.Minute), []string{"clock"}},
 		"a token without end":  {status(201, `{"token": "ghs_1"}`), []string{"clock"}},
 	} {
@@ -169,7 +169,7 @@ func TestAnInvalidKeyIsAnError(t *testing.T) {
 		if err == nil {
 			t.Fatalf("%s was taken", name)
 		}
-		errorSays(t, err, "source.auth.githubApp.privateKeyFile", keyFile, "no RSA private key")
+		errorSays(t, err, "source.auth.githubApp.privateKeyFile", keyFile, "no PEM-encoded RSA private key")
 		shows(t, err.Error(), "hunter2")
 	}
 }

@@ -65,7 +65,7 @@ func TestAPasswordThatChangesIsUsedFromTheNextExchangeOn(t *testing.T) {
 	errorSays(t, err, "source.auth.passwordFile", password, "no such file")
 	write(t, password, "swordfish\nand more")
 	_, _, err = ask(t, a, s.repository())
-	errorSays(t, err, "more than one line")
+	errorSays(t, err, "on a single line")
 	shows(t, err.Error(), "swordfish")
 }
 
@@ -106,13 +106,13 @@ func TestOnlyTheCAThatIsConfiguredIsTrusted(t *testing.T) {
 
 	write(t, trusted, "no certificate")
 	_, _, err = ask(t, a, s.repository())
-	errorSays(t, err, "source.auth.caFile", trusted, "holds no PEM certificate")
+	errorSays(t, err, "source.auth.caFile", trusted, "no PEM certificates found")
 	write(t, trusted, ca.pem)
 	check(t, os.Chmod(trusted, 0o644)) // no secret
 	answers(t, a, s.repository())
 	check(t, os.Chmod(trusted, 0o664))
 	_, _, err = ask(t, a, s.repository())
-	errorSays(t, err, "source.auth.caFile", "whom this node trusts", "chmod go-w "+trusted)
+	errorSays(t, err, "source.auth.caFile", "what this node trusts", "chmod go-w "+trusted)
 }
 
 func TestAClientCertificateIsShown(t *testing.T) {
@@ -123,7 +123,7 @@ func TestAClientCertificateIsShown(t *testing.T) {
 	})
 	trusted := file(t, ca.pem)
 	_, _, err := ask(t, reach(t, access.Config{CAFile: trusted}, s.URL), s.repository())
-	errorSays(t, err, "another client certificate", "source.auth.clientCertificateFile")
+	errorSays(t, err, "different client certificate", "source.auth.clientCertificateFile")
 
 	certificate, key := ca.issue(t)
 	certificateFile, keyFile := file(t, certificate), file(t, key)
@@ -137,7 +137,7 @@ func TestAClientCertificateIsShown(t *testing.T) {
 	errorSays(t, err, "source.auth.clientCertificateFile", "private key does not match")
 	write(t, keyFile, wrongKey)
 	_, _, err = ask(t, a, s.repository())
-	errorSays(t, err, "another client certificate", "source.auth.clientCertificateFile")
+	errorSays(t, err, "different client certificate", "source.auth.clientCertificateFile")
 	check(t, os.Chmod(keyFile, 0o640))
 	_, _, err = ask(t, a, s.repository())
 	errorSays(t, err, "source.auth.clientKeyFile", "chmod 600 "+keyFile)

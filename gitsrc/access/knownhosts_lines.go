@@ -10,11 +10,11 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// dsaKeyType is a type that golang.org/x/crypto/ssh cannot parse, but that old files still hold.
+// dsaKeyType is a key type that golang.org/x/crypto/ssh cannot parse but that still appears in old files.
 const dsaKeyType = "ssh-dss"
 
-// usableKnownHostsFiles returns the files that have at least one usable key, and whether any file has a DSA key. A damaged line is an error. The library
-// would skip it, and that line might have revoked a key.
+// usableKnownHostsFiles returns the files that contain at least one usable key, and reports whether any file contains a
+// DSA key. A malformed line is an error: the library would skip it, although it might revoke a key.
 func usableKnownHostsFiles(files []string) (usable []string, hasDSAKeys bool, err error) {
 	for _, file := range files {
 		data, err := os.ReadFile(file)
@@ -40,7 +40,8 @@ func usableKnownHostsFiles(files []string) (usable []string, hasDSAKeys bool, er
 	return usable, hasDSAKeys, nil
 }
 
-// parseKnownHostsLine returns the type of a line's key, or the empty string for a comment. The format is in sshd(8), SSH_KNOWN_HOSTS FILE FORMAT.
+// parseKnownHostsLine returns the key type of a line, or an empty string for a comment or blank line. See
+// SSH_KNOWN_HOSTS FILE FORMAT in sshd(8).
 func parseKnownHostsLine(line string) (keyType string, err error) {
 	fields := strings.Fields(line)
 	if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
@@ -50,7 +51,7 @@ func parseKnownHostsLine(line string) (keyType string, err error) {
 		fields = fields[1:]
 	}
 	if len(fields) < 3 || strings.HasPrefix(fields[0], "@") {
-		return "", errors.New("the line must have an optional marker, host names, a key type and a key")
+		return "", errors.New("expected an optional marker, host names, a key type and a key")
 	}
 	wire, err := base64.StdEncoding.DecodeString(fields[2])
 	if err != nil {
@@ -64,7 +65,7 @@ func parseKnownHostsLine(line string) (keyType string, err error) {
 		return "", err
 	}
 	if key.Type() != fields[1] {
-		return "", fmt.Errorf("the key has the type %s, which the line does not name", key.Type())
+		return "", fmt.Errorf("key type %s does not match the type declared on the line", key.Type())
 	}
 	return key.Type(), nil
 }

@@ -51,14 +51,14 @@ func TestAServerIsKnownByItsHostKeys(t *testing.T) {
 		"of three two are known":                         {all, every(key("rsa"), key("ecdsa")), nil},
 		"two are known, and it has the second":           {[]string{"rsa"}, every(other("ed25519"), key("rsa")), nil},
 		"an old key of the type and the new":             {all, every(other("ecdsa"), key("ecdsa")), nil},
-		"another key":                                    {all, other("ed25519"), []string{"key mismatch", "ssh-ed25519 SHA256:", "somebody is in between"}},
-		"another rsa key, though its ed25519 is not":     {all, other("rsa"), []string{"key mismatch", "ssh-rsa SHA256:", "somebody is in between"}},
+		"another key":                                    {all, other("ed25519"), []string{"key mismatch", "ssh-ed25519 SHA256:", "being intercepted"}},
+		"another rsa key, though its ed25519 is not":     {all, other("rsa"), []string{"key mismatch", "ssh-rsa SHA256:", "being intercepted"}},
 		"another type than it has":                       {[]string{"ecdsa"}, other("ed25519"), []string{"no common algorithm for host key"}},
-		"nobody is known":                                {all, none, []string{"key is unknown", "shows the key ssh-ed25519 SHA256:", "add the key to "}},
+		"nobody is known":                                {all, none, []string{"key is unknown", "presented host key ssh-ed25519 SHA256:", "add the key to "}},
 		"the name is known without its port":             {all, marked("", "127.0.0.1", "host_ed25519"), []string{"key is unknown"}},
 		"another host is known by this key":              {all, marked("", "git.example.com", "host_ed25519"), []string{"key is unknown"}},
 		"a wildcard is known":                            {all, marked("", "*", "host_ed25519"), nil},
-		"the key is revoked":                             {all, every(key("ed25519"), marked("@revoked", "*", "host_ed25519")), []string{"revoked", "SHA256:", ":2 revokes"}},
+		"the key is revoked":                             {all, every(key("ed25519"), marked("@revoked", "*", "host_ed25519")), []string{"revoked", "SHA256:", ":2 lists as revoked"}},
 		"the key is revoked, and a wildcard":             {all, every(marked("", "*", "host_ed25519"), marked("@revoked", "*", "host_ed25519")), []string{"revoked", "SHA256:"}},
 		"an authority, ed25519":                          {[]string{"ed25519-cert"}, marked("@cert-authority", "*", "ca"), nil},
 		"an authority of another type than the host's":   {[]string{"ecdsa-cert"}, marked("@cert-authority", "*", "ca"), nil},
@@ -68,11 +68,11 @@ func TestAServerIsKnownByItsHostKeys(t *testing.T) {
 		"an authority that is revoked":                   {[]string{"ecdsa-cert"}, every(marked("@cert-authority", "*", "ca"), marked("@revoked", "*", "ca")), []string{"revoked"}},
 		"an authority, and a host's key that is revoked": {[]string{"ecdsa-cert"}, every(marked("@cert-authority", "*", "ca"), marked("@revoked", "*", "host_ecdsa")), []string{"revoked"}},
 		"a key, though it has a certificate":             {[]string{"ecdsa-cert"}, key("ecdsa"), nil},
-		"a damaged revocation beside a good key":         {all, every(key("ed25519"), func(*testing.T, *sshd) string { return "@revoked * ssh-ed25519 AAAA!\n" }), []string{":2:", "read the known host keys"}},
+		"a damaged revocation beside a good key":         {all, every(key("ed25519"), func(*testing.T, *sshd) string { return "@revoked * ssh-ed25519 AAAA!\n" }), []string{":2:", "read known hosts"}},
 		"a DSA key beside a good one": {all, every(func(*testing.T, *sshd) string {
 			return "example.com ssh-dss AAAAB3NzaC1kc3M= an old key of this host\n"
 		}, key("ed25519")), nil},
-		"a line that is damaged": {all, every(none, func(*testing.T, *sshd) string { return "example.com ssh-ed25519 AAAA!\n" }), []string{":2:", "read the known host keys"}},
+		"a line that is damaged": {all, every(none, func(*testing.T, *sshd) string { return "example.com ssh-ed25519 AAAA!\n" }), []string{":2:", "read known hosts"}},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -118,7 +118,7 @@ func TestTheSystemsKnownHostsAreUsedByDefault(t *testing.T) {
 	ours, systems := filepath.Join(dir, "perch"), filepath.Join(dir, "ssh")
 	a := reach(t, access.Config{SSHKeyFile: d.path("client")}, d.URL(""))
 	a.LookForHosts(ours, systems)
-	errorSays(t, d.login(a), "no host keys are known", ours, systems, "source.auth.knownHostsFile")
+	errorSays(t, d.login(a), "no known_hosts file found", ours, systems, "source.auth.knownHostsFile")
 	write(t, systems, d.known(t, "host_ed25519"))
 	check(t, d.login(a))
 	write(t, ours, "# nobody\n")
@@ -157,5 +157,5 @@ func TestAHostThatIsKnownByAnUnsafeKeyAloneIsRefused(t *testing.T) {
 	}{"ssh-dss", new(big.Int).Lsh(big.NewInt(1), 1023), new(big.Int).Lsh(big.NewInt(1), 159), big.NewInt(2), big.NewInt(3)})
 	a := access.New(access.Config{KnownHostsFile: file(t, "git.example.com ssh-dss "+base64.StdEncoding.EncodeToString(old)+"\n")}, "ssh", "git.example.com", 0)
 	_, _, err := a.SSHConfig(context.Background(), "git", "git.example.com:22")
-	errorSays(t, err, "git.example.com:22", "not safe any more")
+	errorSays(t, err, "git.example.com:22", "insecure type")
 }

@@ -12,41 +12,47 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// Proxy returns a function that names the proxy for a URL, by the environment as it is now. No error holds a password.
+// ProxyFromEnvironment returns a function that selects the proxy for a URL based on the current environment. Errors
+// never contain a password.
 func Proxy() (func(*url.URL) (*url.URL, error), error) {
-	c, err := proxies()
+	c, err := loadProxyConfig()
 	if err != nil {
 		return nil, err
 	}
 	return c.ProxyFunc(), nil
 }
 
-// proxies reads the proxies of the environment. net/http's own function reads it once per process, and ignores a proxy
-// whose URL is invalid: then the node would silently bypass the proxy.
-func proxies() (httpproxy.Config, error) {
+// loadProxyConfig reads the proxy settings from the environment. http.ProxyFromEnvironment is not used because it reads
+// them only once per process and ignores an invalid URL, which would make the node silently bypass the proxy.
+func loadProxyConfig() (httpproxy.Config, error) {
 	c := *httpproxy.FromEnvironment()
-	for _, p := range []namedFile{{"HTTP_PROXY", c.HTTPProxy}, {"HTTPS_PROXY", c.HTTPSProxy}} {
+	for _, p := range []fileField{{"HTTP_PROXY", c.HTTPProxy}, {"HTTPS_PROXY", c.HTTPSProxy}} {
 		if p.name != "" && parseProxy(p.name) == nil {
-			// The value may hold a password, so it is not repeated.
-			return c, fmt.Errorf("the environment's %s is no proxy; write it like http://proxy.example.com:3128", p.field)
+			// The value may contain a password, so it is not included in the error.
+			return c, fmt.Errorf("environment variable %s is not a valid proxy URL; "+
+				"use a URL such as http://proxy.example.com:3128", p.field)
 		}
 	}
 	return c, nil
 }
 
-// parseProxy understands what httpproxy does, and returns nil for what net/http cannot use.
+// parseProxy parses a proxy address in the same way as httpproxy. It returns nil if net/http cannot use the address.
 func parseProxy(value string) *url.URL {
 	u, err := url.Parse(value)
-	if (err != nil || u.Scheme == "" || u.Host == "") && !strings.Contains(value, "://") {
+	isAbsoluteURL := err == nil && u.Scheme != "" && u.Host != ""
+	if !isAbsoluteURL && !strings.Contains(value, "://") {
 		u, err = url.Parse("http://" + value)
 	}
-	if err != nil || u.Hostname() == "" || !slices.Contains([]string{"http", "https", "socks5", "socks5h"}, u.Scheme) {
+	if err != nil || u.Hostname() == "" {
+		return nil
+	}
+	if !slices.Contains([]string{"http", "https", "socks5", "socks5h"}, u.Scheme) {
 		return nil
 	}
 	return u
 }
 
-// proxySecrets is how the proxies' passwords can look in a text.
+// proxySecrets returns every encoding in which the proxy passwords might appear in text.
 func proxySecrets() []string {
 	var all []string
 	c := httpproxy.FromEnvironment()
@@ -56,26 +62,28 @@ func proxySecrets() []string {
 			continue
 		}
 		if password, _ := u.User.Password(); password != "" {
-			all = append(all, forms(u.User.Username(), password)...)
-			if written := passwordIn.FindStringSubmatch(value); written != nil {
-				all = append(all, written[1])
+			all = append(all, secretEncodings(u.User.Username(), password)...)
+			if match := proxyPasswordPattern.FindStringSubmatch(value); match != nil {
+				all = append(all, match[1])
 			}
 		}
 	}
 	return all
 }
 
-// passwordIn finds the password in a proxy's URL as it stands there, which may be escaped otherwise than anybody would.
-var passwordIn = regexp.MustCompile(`^(?:.*?://)?[^/:]*:([^/]*)@`)
+// proxyPasswordPattern captures the password exactly as it is written in a proxy URL, where it may be escaped in a
+// nonstandard way.
+var proxyPasswordPattern = regexp.MustCompile(`^(?:.*?://)?[^/:]*:([^/]*)@`)
 
-// ProxyAnswered says what a proxy said when it was asked to connect, instead of the status alone.
-func ProxyAnswered(_ context.Context, proxy *url.URL, _ *http.Request, answer *http.Response) error {
-	switch answer.StatusCode {
+// CheckProxyResponse converts a failed CONNECT response into a descriptive error. It is meant to be used as
+// http.Transport.OnProxyConnectResponse.
+func ProxyAnswered(_ context.Context, proxy *url.URL, _ *http.Request, resp *http.Response) error {
+	switch resp.StatusCode {
 	case http.StatusOK:
 		return nil
 	case http.StatusProxyAuthRequired:
-		return fmt.Errorf("the proxy %s answers 407: check the user and password in the environment's HTTPS_PROXY", proxy.Host)
+		return fmt.Errorf("proxy %s returned status 407: check the username and password in HTTPS_PROXY", proxy.Host)
 	}
-	return fmt.Errorf("the proxy %s answers %d when it is asked to connect: does it allow this host? NO_PROXY names hosts to be reached without it",
-		proxy.Host, answer.StatusCode)
+	return fmt.Errorf("proxy %s returned status %d for CONNECT: check that it allows this host, or add the host to NO_PROXY",
+		proxy.Host, resp.StatusCode)
 }

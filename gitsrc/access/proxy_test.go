@@ -107,14 +107,14 @@ func TestTheProxyOfTheEnvironmentIsUsed(t *testing.T) {
 		p := startProxy(t, s, "node", "sword/fish")
 		t.Setenv("HTTPS_PROXY", strings.Replace(p.URL, "://", "://node:open%2Fsesame@", 1))
 		_, _, err := ask(t, a, repository)
-		errorSays(t, err, "answers 407", "HTTPS_PROXY", p.Listener.Addr().String())
+		errorSays(t, err, "returned status 407", "HTTPS_PROXY", p.Listener.Addr().String())
 		shows(t, err.Error(), "open", "sesame")
 	})
 	t.Run("that refuses the host", func(t *testing.T) {
 		p := startProxy(t, s, "", "")
 		t.Setenv("HTTPS_PROXY", p.URL)
 		_, _, err := ask(t, a, "https://forbidden.example.com/fleet/.git")
-		errorSays(t, err, "answers 403", "NO_PROXY")
+		errorSays(t, err, "returned status 403", "NO_PROXY")
 	})
 	t.Run("that is not there", func(t *testing.T) {
 		p := startProxy(t, s, "", "")
@@ -134,7 +134,7 @@ func TestAnInvalidProxyIsAnError(t *testing.T) {
 	for _, value := range []string{"http://node:sesame@[", "ftp://node:sesame@proxy.example.com", "http://node:ses%zzame@proxy.example.com", "http://:3128"} {
 		t.Setenv("HTTPS_PROXY", value)
 		_, _, err := ask(t, a, s.repository())
-		errorSays(t, err, "HTTPS_PROXY is no proxy")
+		errorSays(t, err, "HTTPS_PROXY is not a valid proxy URL")
 		shows(t, err.Error(), "ses")
 	}
 	t.Setenv("HTTPS_PROXY", "127.0.0.1:3128") // a short form that others understand

@@ -11,48 +11,51 @@ import (
 )
 
 const (
-	hidden = "xxxxx"
-	// maxRemembered is how many secrets are looked for: those in use, and those they took the place of.
-	maxRemembered = 16
-	// tellingBytes is how much of a secret's beginning is hidden too: a text may have been cut in the middle of one.
-	tellingBytes = 8
+	redactedText = "xxxxx"
+	// maxTrackedSecrets is the number of secrets to redact, including both current and recently rotated ones.
+	maxTrackedSecrets = 16
+	// minSecretPrefixBytes is the length of the shortest prefix of a secret that is redacted. Prefixes matter because
+	// text may have been truncated in the middle of a secret.
+	minSecretPrefixBytes = 8
 )
 
-// secrets is what must not be shown.
-type secrets struct {
-	mu    sync.Mutex
-	known []remembered // what was used last is last
+// secretSet tracks the secrets that must be redacted.
+type secretSet struct {
+	mu sync.Mutex
+	// entries is ordered from least to most recently used.
+	entries []trackedSecret
 }
 
-type remembered struct {
-	value string
-	forms []string
+type trackedSecret struct {
+	id        string
+	encodings []string
 }
 
-// remember keeps a password, token or passphrase. User is who it is sent for in HTTP basic authentication, if it is.
-func (s *secrets) remember(user, value string) {
+// add tracks a password, token or passphrase. If it is used for HTTP basic authentication, user is its username.
+func (s *secretSet) add(user, value string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id := user + ":" + value
-	s.known = slices.DeleteFunc(s.known, func(r remembered) bool { return r.value == id })
-	s.known = append(s.known, remembered{id, forms(user, value)})
-	if len(s.known) > maxRemembered {
-		s.known = slices.Delete(s.known, 0, 1)
+	s.entries = slices.DeleteFunc(s.entries, func(r trackedSecret) bool { return r.id == id })
+	s.entries = append(s.entries, trackedSecret{id, secretEncodings(user, value)})
+	if len(s.entries) > maxTrackedSecrets {
+		s.entries = slices.Delete(s.entries, 0, 1)
 	}
 }
 
-func (s *secrets) forms() []string {
+func (s *secretSet) allEncodings() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []string
-	for _, r := range s.known {
-		all = append(all, r.forms...)
+	for _, r := range s.entries {
+		all = append(all, r.encodings...)
 	}
 	return all
 }
 
-// forms is how a secret can look in a text: as it is, as it travels, and as others quote it.
-func forms(user, value string) []string {
+// secretEncodings returns every form in which a secret might appear in text: verbatim, encoded for transport, or
+// quoted.
+func secretEncodings(user, value string) []string {
 	quoted := strconv.Quote(value)
 	all := []string{
 		value, url.PathEscape(value), url.QueryEscape(value), url.UserPassword("", value).String()[1:],
@@ -65,18 +68,18 @@ func forms(user, value string) []string {
 	return slices.Compact(all)
 }
 
-// Redact replaces every password, token and passphrase that was read or got lately by xxxxx, in any form that it can have in
-// a text, and those of the proxies that the environment names. Of a secret that the text holds only the beginning of, eight
-// bytes suffice. Keys are not looked for: nothing ever repeats them.
+// Redact replaces all recently used passwords, tokens and passphrases, as well as the proxy passwords in the
+// environment, with xxxxx. It matches all of their encodings, and any prefix of at least eight bytes. Private keys are
+// not redacted because they are never echoed.
 func (a *Access) Redact(text string) string {
-	all := append(a.secrets.forms(), proxySecrets()...)
+	all := append(a.secrets.allEncodings(), proxySecrets()...)
 	if len(all) == 0 {
 		return text
 	}
 	var b strings.Builder
 	for i := 0; i < len(text); {
-		if n := secretAt(text[i:], all); n > 0 {
-			b.WriteString(hidden)
+		if n := secretPrefixLen(text[i:], all); n > 0 {
+			b.WriteString(redactedText)
 			i += n
 			continue
 		}
@@ -86,15 +89,15 @@ func (a *Access) Redact(text string) string {
 	return b.String()
 }
 
-// secretAt returns how many bytes of secret text begins with.
-func secretAt(text string, forms []string) int {
+// secretPrefixLen returns the length of the longest secret at the start of text, or 0 if there is none.
+func secretPrefixLen(text string, encodings []string) int {
 	longest := 0
-	for _, form := range forms {
+	for _, encoding := range encodings {
 		n := 0
-		for n < len(form) && n < len(text) && form[n] == text[n] {
+		for n < len(encoding) && n < len(text) && encoding[n] == text[n] {
 			n++
 		}
-		if n == len(form) || n >= tellingBytes {
+		if n == len(encoding) || n >= minSecretPrefixBytes {
 			longest = max(longest, n)
 		}
 	}

@@ -156,7 +156,7 @@ func TestNoErrorShowsASecret(t *testing.T) {
 		fmt.Fprintf(w, `{"message": %q}`, req.Header.Get("Authorization"))
 	}
 	_, _, err := ask(t, installed(t, ca, h, file(t, pkcs1(rsaKey()))), h.repository())
-	errorSays(t, err, "answers 401", "it says: Bearer xxxxx")
+	errorSays(t, err, "returned status 401", "server message: Bearer xxxxx")
 	for _, part := range strings.Split(strings.TrimPrefix(h.seen()[0].Header.Get("Authorization"), "Bearer "), ".") {
 		shows(t, err.Error(), part)
 	}

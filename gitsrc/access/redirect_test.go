@@ -96,9 +96,9 @@ func TestRedirectsThatAreNotFollowed(t *testing.T) {
 		server http.Handler
 		says   string
 	}{
-		"from https to http": {moved(open.URL), "from https to what is not encrypted"},
-		"six in a row":       {loop(6), "more than 5 times"},
-		"with a password":    {http.HandlerFunc(withUser), "user or password"},
+		"from https to http": {moved(open.URL), "from https to an unencrypted URL"},
+		"six in a row":       {loop(6), "stopped after 5 redirects"},
+		"with a password":    {http.HandlerFunc(withUser), "username or password"},
 		"five in a row are":  {loop(5), ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -14,27 +14,32 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
-// SSHConfig returns what a connection to addr (host:port) is made with: the user of the URL, or else the configured one, or
-// else git; the key of the file, or else those of the agent at $SSH_AUTH_SOCK; the host keys of the known_hosts files. A host
-// that is in none of them is refused: there is no trust on first use. Done is never nil, and is called when the connection has
-// been made or has failed.
+// SSHConfig returns the client configuration for a connection to addr (host:port). The login name is user, the
+// configured username or "git", in that order. The key is read from SSHKeyFile or, if that is not set, provided by the
+// agent at $SSH_AUTH_SOCK. Hosts that are not in a known_hosts file are rejected; there is no trust on first use. The
+// returned done function is never nil and must be called once the connection attempt has finished.
 func (a *Access) SSHConfig(ctx context.Context, user, addr string) (cfg *ssh.ClientConfig, done func(), err error) {
 	done = func() {}
-	hosts, err := a.knownHosts(addr)
+	hosts, err := a.newHostKeyVerifier(addr)
 	if err != nil {
 		return nil, done, err
 	}
 	var method ssh.AuthMethod
 	if a.config.SSHKeyFile != "" {
-		method, err = a.sshKey()
+		method, err = a.loadSSHKey()
 	} else {
-		method, done, err = agentKeys(ctx)
+		method, done, err = connectSSHAgent(ctx)
 	}
-	return &ssh.ClientConfig{User: cmp.Or(user, a.config.Username, "git"), Auth: []ssh.AuthMethod{method},
-		HostKeyCallback: hosts.check, HostKeyAlgorithms: hosts.algorithms, Timeout: a.timeout}, done, err
+	return &ssh.ClientConfig{
+		User:              cmp.Or(user, a.config.Username, "git"),
+		Auth:              []ssh.AuthMethod{method},
+		HostKeyCallback:   hosts.verify,
+		HostKeyAlgorithms: hosts.algorithms,
+		Timeout:           a.timeout,
+	}, done, err
 }
 
-func (a *Access) sshKey() (ssh.AuthMethod, error) {
+func (a *Access) loadSSHKey() (ssh.AuthMethod, error) {
 	name := a.config.SSHKeyFile
 	data, err := secretfile.Read(name)
 	if err != nil {
@@ -45,30 +50,33 @@ func (a *Access) sshKey() (ssh.AuthMethod, error) {
 	case err == nil:
 		return ssh.PublicKeys(signer), nil
 	case !errors.As(err, new(*ssh.PassphraseMissingError)):
-		return nil, fmt.Errorf("source.auth.sshKeyFile: secret file %q: holds no private key that can be read: %w", name, err)
+		return nil, fmt.Errorf("source.auth.sshKeyFile: secret file %q: failed to parse private key: %w", name, err)
 	case a.config.SSHPassphraseFile == "":
-		return nil, fmt.Errorf("source.auth.sshKeyFile: secret file %q: the key has a passphrase; name its file in source.auth.sshPassphraseFile", name)
+		return nil, fmt.Errorf("source.auth.sshKeyFile: secret file %q: key is protected by a passphrase; "+
+			"set source.auth.sshPassphraseFile", name)
 	}
-	passphrase, err := a.readPassword(namedFile{"sshPassphraseFile", a.config.SSHPassphraseFile})
+	passphrase, err := a.readPassword(fileField{"sshPassphraseFile", a.config.SSHPassphraseFile})
 	if err != nil {
 		return nil, err
 	}
-	a.secrets.remember("", passphrase)
+	a.secrets.add("", passphrase)
 	if signer, err = ssh.ParsePrivateKeyWithPassphrase(data, []byte(passphrase)); err != nil {
-		return nil, fmt.Errorf("source.auth.sshPassphraseFile: secret file %q: is not the passphrase of %q", a.config.SSHPassphraseFile, name)
+		return nil, fmt.Errorf("source.auth.sshPassphraseFile: secret file %q: incorrect passphrase for %q",
+			a.config.SSHPassphraseFile, name)
 	}
 	return ssh.PublicKeys(signer), nil
 }
 
-// agentKeys asks the SSH agent, until done is called or ctx ends: an agent may wait for a person, or for ever.
-func agentKeys(ctx context.Context) (_ ssh.AuthMethod, done func(), _ error) {
+// connectSSHAgent returns an authentication method that uses the SSH agent. The connection is closed when done is
+// called or ctx is done, because an agent may block on user input or hang.
+func connectSSHAgent(ctx context.Context) (_ ssh.AuthMethod, done func(), _ error) {
 	socket := os.Getenv("SSH_AUTH_SOCK")
 	if socket == "" {
-		return nil, func() {}, errors.New("no ssh credentials: source.auth.sshKeyFile is not set, and SSH_AUTH_SOCK names no agent")
+		return nil, func() {}, errors.New("no SSH credentials: neither source.auth.sshKeyFile nor SSH_AUTH_SOCK is set")
 	}
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	if err != nil {
-		return nil, func() {}, fmt.Errorf("ask the ssh agent: %w", err)
+		return nil, func() {}, fmt.Errorf("connect to SSH agent: %w", err)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	return ssh.PublicKeysCallback(agent.NewClient(conn).Signers), func() { stop(); _ = conn.Close() }, nil

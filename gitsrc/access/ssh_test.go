@@ -44,7 +44,7 @@ func TestAnSSHKeyIsReadFromItsFile(t *testing.T) {
 				errorSays(t, d.login(reach(t, c, d.URL(""))), "source.auth.sshKeyFile", key, "source.auth.sshPassphraseFile")
 				c.SSHPassphraseFile = file(t, "swordfish")
 				err := d.login(reach(t, c, d.URL("")))
-				errorSays(t, err, "source.auth.sshPassphraseFile", c.SSHPassphraseFile, "is not the passphrase")
+				errorSays(t, err, "source.auth.sshPassphraseFile", c.SSHPassphraseFile, "incorrect passphrase")
 				shows(t, err.Error(), "swordfish")
 				write(t, c.SSHPassphraseFile, "hunter2\n")
 			}
@@ -57,7 +57,7 @@ func TestAnSSHKeyIsReadFromItsFile(t *testing.T) {
 	configured := file(t, "hunter2")
 	a := reach(t, access.Config{SSHKeyFile: configured, KnownHostsFile: hosts}, d.URL(""))
 	err := d.login(a)
-	errorSays(t, err, "source.auth.sshKeyFile", configured, "no private key")
+	errorSays(t, err, "source.auth.sshKeyFile", configured, "failed to parse private key")
 	shows(t, err.Error(), "hunter2")
 	content, err := os.ReadFile(key)
 	check(t, err)
@@ -71,11 +71,11 @@ func TestWithoutAKeyTheSSHAgentIsAsked(t *testing.T) {
 	d := startSSHD(t, "ed25519")
 	a := reach(t, access.Config{KnownHostsFile: file(t, d.known(t, "host_ed25519"))}, d.URL(""))
 	t.Setenv("SSH_AUTH_SOCK", "")
-	errorSays(t, d.login(a), "no ssh credentials", "source.auth.sshKeyFile")
+	errorSays(t, d.login(a), "no SSH credentials", "source.auth.sshKeyFile")
 	startAgent(t, d.path("client"))
 	check(t, d.login(a))
 	t.Setenv("SSH_AUTH_SOCK", "/nowhere")
-	errorSays(t, d.login(a), "ask the ssh agent")
+	errorSays(t, d.login(a), "connect to SSH agent")
 }
 
 // startAgent has OpenSSH's agent hold a key until the test ends.

@@ -17,18 +17,20 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
-// material is everything that connections are made from. Connections are kept until it changes.
-type material struct {
-	ca, certificate, key string // PEM; empty where there is none
+// transportConfig holds all inputs from which transports are built. Connections are reused until it changes.
+type transportConfig struct {
+	// ca, certificate and key are PEM-encoded, or empty if they are not configured.
+	ca, certificate, key string
 	proxies              httpproxy.Config
 }
 
-// readMaterial reads the files anew. They are small, and in the page cache.
-func (c Config) readMaterial() (m material, err error) {
-	if m.proxies, err = proxies(); err != nil {
-		return m, err
+// loadTransportConfig reads the TLS files and the proxy settings. Doing so on every request is cheap because the files
+// are small and in the page cache.
+func (c Config) loadTransportConfig() (cfg transportConfig, err error) {
+	if cfg.proxies, err = loadProxyConfig(); err != nil {
+		return cfg, err
 	}
-	text := func(f namedFile, read func(string) ([]byte, error)) (content string) {
+	readFile := func(f fileField, read func(string) ([]byte, error)) (content string) {
 		if err != nil || f.name == "" {
 			return ""
 		}
@@ -38,118 +40,134 @@ func (c Config) readMaterial() (m material, err error) {
 		}
 		return string(data)
 	}
-	m.ca = text(namedFile{"caFile", c.CAFile}, secretfile.ReadPublic)
-	certificate := secretfile.ReadPublic
+	cfg.ca = readFile(fileField{"caFile", c.CAFile}, secretfile.ReadPublic)
+	readCertificate := secretfile.ReadPublic
 	if c.ClientKeyFile == "" {
-		certificate = secretfile.Read // the key is in it
+		// The certificate file also contains the private key.
+		readCertificate = secretfile.Read
 	}
-	m.certificate = text(namedFile{"clientCertificateFile", c.ClientCertificateFile}, certificate)
-	if m.key = m.certificate; c.ClientKeyFile != "" {
-		m.key = text(namedFile{"clientKeyFile", c.ClientKeyFile}, secretfile.Read)
+	cfg.certificate = readFile(fileField{"clientCertificateFile", c.ClientCertificateFile}, readCertificate)
+	cfg.key = cfg.certificate
+	if c.ClientKeyFile != "" {
+		cfg.key = readFile(fileField{"clientKeyFile", c.ClientKeyFile}, secretfile.Read)
 	}
-	return m, err
+	return cfg, err
 }
 
-// transports keep the connections that were made from one material.
+// transports holds the HTTP transports that were built from one transportConfig.
 type transports struct {
-	from  material
-	own   *http.Transport // to the repository's origin, with the client certificate
-	other *http.Transport // to where it redirects, and to GitHub's API
+	config transportConfig
+	// origin connects to the origin of the repository and presents the client certificate.
+	origin *http.Transport
+	// other connects to redirect targets and to the GitHub API.
+	other *http.Transport
 }
 
-// close ends the connections that are not in use.
+// close closes idle connections.
 func (t *transports) close() {
 	if t == nil {
 		return
 	}
-	t.own.CloseIdleConnections()
+	t.origin.CloseIdleConnections()
 	t.other.CloseIdleConnections()
 }
 
-// connections returns the transports of before, or new ones if a file or the environment has changed.
-func (a *Access) connections() (*transports, error) {
-	m, err := a.config.readMaterial()
+// getTransports returns the cached transports, or new ones if a file or the environment has changed.
+func (a *Access) getTransports() (*transports, error) {
+	cfg, err := a.config.loadTransportConfig()
 	if err != nil {
 		return nil, err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.retired.close()
-	if a.transports != nil && a.transports.from == m {
+	if a.transports != nil && a.transports.config == cfg {
 		return a.transports, nil
 	}
-	next, err := a.newTransports(m)
+	next, err := a.newTransports(cfg)
 	if err != nil {
 		return nil, err
 	}
 	a.transports.close()
-	a.retired, a.transports = a.transports, next
+	a.retired = a.transports
+	a.transports = next
 	return next, nil
 }
 
-func (a *Access) newTransports(m material) (*transports, error) {
-	trust := &tls.Config{MinVersion: tls.VersionTLS12}
-	if m.ca != "" {
-		trust.RootCAs = x509.NewCertPool()
-		if !trust.RootCAs.AppendCertsFromPEM([]byte(m.ca)) {
-			return nil, fmt.Errorf("source.auth.caFile: file %q: holds no PEM certificate", a.config.CAFile)
+func (a *Access) newTransports(cfg transportConfig) (*transports, error) {
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12}
+	if cfg.ca != "" {
+		tlsConfig.RootCAs = x509.NewCertPool()
+		if !tlsConfig.RootCAs.AppendCertsFromPEM([]byte(cfg.ca)) {
+			return nil, fmt.Errorf("source.auth.caFile: file %q: no PEM certificates found", a.config.CAFile)
 		}
 	}
-	t := &transports{from: m}
-	t.other = newTransport(trust, m.proxies, a.timeout)
-	t.own = t.other
-	if m.certificate != "" {
-		pair, err := tls.X509KeyPair([]byte(m.certificate), []byte(m.key))
+	t := &transports{config: cfg}
+	t.other = newTransport(tlsConfig, cfg.proxies, a.timeout)
+	t.origin = t.other
+	if cfg.certificate != "" {
+		pair, err := tls.X509KeyPair([]byte(cfg.certificate), []byte(cfg.key))
 		if err != nil {
 			return nil, fmt.Errorf("source.auth.clientCertificateFile: file %q: %w", a.config.ClientCertificateFile, err)
 		}
-		withCertificate := trust.Clone()
+		withCertificate := tlsConfig.Clone()
 		withCertificate.Certificates = []tls.Certificate{pair}
-		t.own = newTransport(withCertificate, m.proxies, a.timeout)
+		t.origin = newTransport(withCertificate, cfg.proxies, a.timeout)
 	}
 	return t, nil
 }
 
-// Over HTTP/2 net/http would give up only the request on a connection that a firewall has forgotten, and use that again. A
-// connection in use on which nothing comes is asked whether it is there.
-var pingAfter, pingFor = 15 * time.Second, 5 * time.Second
+// These settings make HTTP/2 ping a connection that is in use but silent. If a firewall has dropped the connection,
+// net/http would otherwise cancel only the request and keep reusing the connection.
+var (
+	sendPingTimeout = 15 * time.Second
+	pingTimeout     = 5 * time.Second
+)
 
-// newTransport is not http.DefaultTransport, which has no limit on the wait for an answer and shares its connections with the
-// rest of the process. A request's context is the outer bound; these bounds say which part was slow.
+// newTransport returns a dedicated transport. http.DefaultTransport has no response timeout and shares its connections
+// with the rest of the process. The request context is the overall limit; the timeouts set here identify which phase
+// was slow.
 func newTransport(config *tls.Config, proxies httpproxy.Config, timeout time.Duration) *http.Transport {
-	connect := min(timeout, 30*time.Second)
+	connectTimeout := min(timeout, 30*time.Second)
 	config = config.Clone()
-	// A node that polls less often than connections are kept still saves the server's certificates.
+	// Session resumption avoids transferring the server's certificates again on nodes that poll less often than idle
+	// connections expire.
 	config.ClientSessionCache = tls.NewLRUClientSessionCache(4)
 	proxy := proxies.ProxyFunc()
 	return &http.Transport{
 		Proxy:                  func(r *http.Request) (*url.URL, error) { return proxy(r.URL) },
 		OnProxyConnectResponse: ProxyAnswered,
-		DialContext:            (&net.Dialer{Timeout: connect}).DialContext,
+		DialContext:            (&net.Dialer{Timeout: connectTimeout}).DialContext,
 		TLSClientConfig:        config,
-		TLSHandshakeTimeout:    connect,
+		TLSHandshakeTimeout:    connectTimeout,
 		ResponseHeaderTimeout:  timeout,
-		IdleConnTimeout:        5 * time.Minute, // polls come every 30 s or so
+		// Polls typically run about every 30 seconds.
+		IdleConnTimeout:        5 * time.Minute,
 		MaxResponseHeaderBytes: 64 << 10,
 		ForceAttemptHTTP2:      true,
-		HTTP2:                  &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingFor},
-		DisableCompression:     true, // what is counted is what is received, and nothing unfolds
+		HTTP2:                  &http.HTTP2Config{SendPingTimeout: sendPingTimeout, PingTimeout: pingTimeout},
+		// Without compression, limits apply to the bytes on the wire and responses cannot expand.
+		DisableCompression: true,
 	}
 }
 
-// hint says what to change when TLS fails.
-func hint(err error) error {
+// addTLSHint adds a remediation hint to TLS errors.
+func addTLSHint(err error) error {
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		return fmt.Errorf("%w; if it is signed by a CA of your own, name its file in source.auth.caFile", err)
+		return fmt.Errorf("%w; if the server uses a private CA, set source.auth.caFile", err)
 	}
-	// The server's alerts are of a type that crypto/tls keeps to itself (RFC 8446, 6).
-	if alert, is := errors.AsType[*net.OpError](err); is && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate") {
-		return fmt.Errorf("%w; the server wants another client certificate: see source.auth.clientCertificateFile", err)
+	// crypto/tls does not export the type of the alerts that it receives (RFC 8446, section 6), so match on the text.
+	alert, ok := errors.AsType[*net.OpError](err)
+	isAlert := ok && alert.Op == "remote error"
+	if isAlert && strings.Contains(alert.Err.Error(), "certificate") {
+		return fmt.Errorf("%w; the server requires a different client certificate: check source.auth.clientCertificateFile", err)
 	}
-	// In TLS 1.3 the alert comes after the handshake, and gets lost where the request is on its way already. What net/http says then
-	// over HTTP/2 is a value that it keeps to itself.
-	if errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) || strings.Contains(err.Error(), "client conn could not be established") {
-		return fmt.Errorf("%w; if this lasts, the server may want another client certificate: see source.auth.clientCertificateFile", err)
+	// In TLS 1.3 the alert arrives after the handshake and is lost if the request is already in flight. Over HTTP/2,
+	// net/http then returns an unexported error.
+	isReset := errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
+	if isReset || strings.Contains(err.Error(), "client conn could not be established") {
+		return fmt.Errorf("%w; if this persists, the server may require a different client certificate: "+
+			"check source.auth.clientCertificateFile", err)
 	}
 	return err
 }

@@ -12,114 +12,120 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Validate reports every mistake that can be seen without opening a file: fields that contradict each other, or a URL of this
-// scheme (http, https, ssh or local) and host (with or without a port). With another scheme only the fields are compared. They are
-// named by their paths below source.auth: "githubApp.appID".
-func (c Config) Validate(scheme, host string) (found strictyaml.Problems) {
-	wrong := found.Add
-	c.validateScheme(scheme, host, wrong)
-	c.validatePasswords(scheme, wrong)
+// Validate returns all problems that can be detected without opening a file: fields that conflict with each other, or
+// with the scheme (http, https, ssh or local) and host of the URL. The host may include a port. For any other scheme,
+// only the fields are checked. Field paths are relative to source.auth, for example "githubApp.appID".
+func (c Config) Validate(scheme, host string) (problems strictyaml.Problems) {
+	report := problems.Add
+	c.validateScheme(scheme, host, report)
+	c.validateCredentials(scheme, report)
 	if c.ClientKeyFile != "" && c.ClientCertificateFile == "" {
-		wrong("clientKeyFile", "is of no use without clientCertificateFile")
+		report("clientKeyFile", "requires clientCertificateFile")
 	}
 	if c.SSHPassphraseFile != "" && c.SSHKeyFile == "" {
-		wrong("sshPassphraseFile", "is of no use without sshKeyFile")
+		report("sshPassphraseFile", "requires sshKeyFile")
 	}
 	if c.GitHubApp != nil {
-		c.GitHubApp.validate(wrong)
+		c.GitHubApp.validate(report)
 	}
-	for _, f := range slices.Concat(c.passwords(), c.tls(), c.ssh()) {
+	for _, f := range slices.Concat(c.credentialFields(), c.tlsFields(), c.sshFields()) {
 		if f.field != "githubApp" {
-			validateName(f, wrong)
+			validateFileName(f, report)
 		}
 	}
-	return found
+	return problems
 }
 
-type report func(field, format string, args ...any)
+type reportFunc func(field, format string, args ...any)
 
-func (c Config) validateScheme(scheme, host string, wrong report) {
-	refuse := func(files []namedFile, why string) {
+func (c Config) validateScheme(scheme, host string, report reportFunc) {
+	forbid := func(files []fileField, message string) {
 		for _, f := range files {
-			wrong(f.field, "%s", why)
+			report(f.field, "%s", message)
 		}
 	}
 	switch scheme {
 	case "local":
-		refuse(slices.Concat(c.passwords(), c.tls(), c.ssh()), "is of no use: the repository is on this machine")
+		forbid(slices.Concat(c.credentialFields(), c.tlsFields(), c.sshFields()), "must not be set for a local repository")
 		if c.Username != "" {
-			wrong("username", "is of no use: the repository is on this machine")
+			report("username", "must not be set for a local repository")
 		}
 	case "ssh":
-		refuse(append(c.passwords(), c.tls()...), "is for https, and the URL is ssh; ssh takes sshKeyFile")
+		forbid(append(c.credentialFields(), c.tlsFields()...), "must not be set for an ssh URL; use sshKeyFile instead")
 	case "https":
-		refuse(c.ssh(), "is for ssh, and the URL is https")
+		forbid(c.sshFields(), "must not be set for an https URL; it applies only to ssh")
 	case "http":
-		refuse(c.ssh(), "is for ssh, and the URL is http")
-		refuse(c.tls(), "is for https, and the URL is http")
+		forbid(c.sshFields(), "must not be set for an http URL; it applies only to ssh")
+		forbid(c.tlsFields(), "must not be set for an http URL; it applies only to https")
 		if !IsLoopback(host) {
-			refuse(c.passwords(), "would cross the network unencrypted; write https in the URL")
+			forbid(c.credentialFields(), "would be sent unencrypted; use an https URL")
 		}
 	}
 }
 
-func (c Config) validatePasswords(scheme string, wrong report) {
-	credentials := c.passwords()
+func (c Config) validateCredentials(scheme string, report reportFunc) {
+	credentials := c.credentialFields()
 	for _, f := range credentials[min(1, len(credentials)):] {
-		wrong(f.field, "cannot be used together with %s; keep one of them", credentials[0].field)
+		report(f.field, "cannot be used together with %s; set only one of them", credentials[0].field)
 	}
+	hasSecret := c.PasswordFile != "" || c.TokenFile != ""
 	switch {
 	case c.PasswordFile != "" && c.Username == "":
-		wrong("username", "is missing: whose password is in passwordFile? A token, which needs no user, belongs into tokenFile")
-	case strings.HasPrefix(scheme, "http") && c.Username != "" && c.PasswordFile == "" && c.TokenFile == "":
-		wrong("username", "is of no use without passwordFile or tokenFile")
+		report("username", "is required with passwordFile; to use a token without a username, set tokenFile instead")
+	case strings.HasPrefix(scheme, "http") && c.Username != "" && !hasSecret:
+		report("username", "requires passwordFile or tokenFile")
 	case strings.ContainsFunc(c.Username, sanitize.IsControl):
-		wrong("username", "holds control characters")
+		report("username", "must not contain control characters")
 	case scheme != "ssh" && strings.Contains(c.Username, ":"):
-		wrong("username", "holds a colon, which HTTP basic authentication cannot carry") // RFC 7617, 2
+		// See RFC 7617, section 2.
+		report("username", "must not contain a colon, which HTTP basic authentication does not allow")
 	}
 }
 
-func (g GitHubApp) validate(wrong report) {
+func (g GitHubApp) validate(report reportFunc) {
 	if g.AppID <= 0 {
-		wrong("githubApp.appID", "is missing: the number on the App's settings page")
+		report("githubApp.appID", "is required; it is shown on the App's settings page")
 	}
 	if g.InstallationID <= 0 {
-		wrong("githubApp.installationID", "is missing: the number at the end of the installation's URL")
+		report("githubApp.installationID", "is required; it is the number at the end of the installation URL")
 	}
 	if g.PrivateKeyFile == "" {
-		wrong("githubApp.privateKeyFile", "is missing: the PEM file that GitHub handed out for the App")
+		report("githubApp.privateKeyFile", "is required; it is the PEM file that GitHub generated for the App")
 	} else {
-		validateName(namedFile{"githubApp.privateKeyFile", g.PrivateKeyFile}, wrong)
+		validateFileName(fileField{"githubApp.privateKeyFile", g.PrivateKeyFile}, report)
 	}
-	if why := g.wrongAPI(); why != "" {
-		wrong("githubApp.apiURL", "%s", why)
+	if message := g.describeAPIURLProblem(); message != "" {
+		report("githubApp.apiURL", "%s", message)
 	}
 }
 
-// wrongAPI says why tokens must not be asked for at this URL. It does not repeat it: somebody may have put a password there.
-func (g GitHubApp) wrongAPI() string {
-	u, err := url.Parse(g.api())
+// describeAPIURLProblem returns the reason why the API URL is invalid, or an empty string if it is valid. The result
+// omits the URL, which may contain a password.
+func (g GitHubApp) describeAPIURLProblem() string {
+	u, err := url.Parse(g.baseURL())
+	isHTTPURL := err == nil && (u.Scheme == "https" || u.Scheme == "http")
 	switch {
-	case err != nil || u.Hostname() == "" || (u.Scheme != "https" && u.Scheme != "http"):
-		return "must be a URL like " + defaultAPI
+	case !isHTTPURL || u.Hostname() == "":
+		return "must be a URL such as " + defaultGitHubAPIURL
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return "must have no user, password, ? or # part"
+		return "must not contain a username, password, query or fragment"
 	case u.Scheme == "http" && !IsLoopback(u.Host):
-		return "would send a token over the network unencrypted; write https"
+		return "would send the token unencrypted; use an https URL"
 	}
 	return ""
 }
 
-func (g GitHubApp) api() string { return strings.TrimRight(cmp.Or(g.APIURL, defaultAPI), "/") }
+func (g GitHubApp) baseURL() string {
+	return strings.TrimRight(cmp.Or(g.APIURL, defaultGitHubAPIURL), "/")
+}
 
-func validateName(f namedFile, wrong report) {
+func validateFileName(f fileField, report reportFunc) {
 	if err := secretfile.Validate(f.name); err != nil {
-		wrong(f.field, "%s", err)
+		report(f.field, "%s", err)
 	}
 }
 
-// IsLoopback reports that what is sent to a host, named with or without its port, does not leave this machine.
+// IsLoopback reports whether host, which may include a port, is localhost or a loopback address.
 func IsLoopback(host string) bool {
 	name := (&url.URL{Host: host}).Hostname()
 	return strings.EqualFold(name, "localhost") || net.ParseIP(name).IsLoopback()
