@@ -132,7 +132,7 @@ func (s *Source) download(ctx context.Context, from *endpoint, into *cache, tip 
 func (s *Source) downloadPart(ctx context.Context, from *endpoint, into *cache, tip plumbing.Hash, haves []plumbing.Hash, p part) error {
 	p.shallow = slices.Collect(maps.Keys(into.shallow))
 	bounds := s.cfg.Limits.bounds()
-	bounds.Told = s.cfg.Progress
+	bounds.Progress = s.cfg.Progress
 	received, err := into.addPack(ctx, bounds, func(w io.Writer) error {
 		return s.fetchFrom(ctx, from, tip, haves, p, w)
 	})

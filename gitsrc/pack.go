@@ -13,13 +13,13 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-func (l Limits) bounds() pack.Bounds {
-	return pack.Bounds{Bytes: l.FetchBytes, Objects: l.Objects, ObjectBytes: l.ObjectBytes, Unfolded: l.UnfoldedBytes, Depth: int(l.DeltaDepth)}
+func (l Limits) bounds() pack.Limits {
+	return pack.Limits{MaxBytes: l.FetchBytes, MaxObjects: l.Objects, MaxObjectBytes: l.ObjectBytes, MaxInflatedBytes: l.UnfoldedBytes, MaxDeltaDepth: int(l.DeltaDepth)}
 }
 
 // addPack stores the pack that fill writes. It is checked in its temporary file as it arrives, and appears under its name whole,
 // indexed and synced, or not at all.
-func (c *cache) addPack(ctx context.Context, bounds pack.Bounds, fill func(io.Writer) error) (*pack.Pack, error) {
+func (c *cache) addPack(ctx context.Context, bounds pack.Limits, fill func(io.Writer) error) (*pack.Pack, error) {
 	dir := filepath.Join(c.dir, packDir)
 	f, err := os.CreateTemp(dir, "tmp_pack_")
 	if err != nil {
@@ -48,7 +48,7 @@ func (c *cache) addPack(ctx context.Context, bounds pack.Bounds, fill func(io.Wr
 }
 
 // receive checks what fill writes while it does.
-func receive(ctx context.Context, f *os.File, bounds pack.Bounds, fill func(io.Writer) error) (*pack.Pack, error) {
+func receive(ctx context.Context, f *os.File, bounds pack.Limits, fill func(io.Writer) error) (*pack.Pack, error) {
 	r, w := io.Pipe()
 	filled := make(chan struct{})
 	go func() {

@@ -100,7 +100,7 @@ func (s *Source) inherit(ctx context.Context, into *cache) error {
 		return err
 	}
 	bounds := s.cfg.Limits.bounds()
-	bounds.Bytes /= 2 // else this cache might at once be one that has to be cloned afresh
+	bounds.MaxBytes /= 2 // else this cache might at once be one that has to be cloned afresh
 	_, err = into.addPack(ctx, bounds, func(w io.Writer) error { return writePack(ctx, s.cache.store, commits, w) })
 	return err
 }

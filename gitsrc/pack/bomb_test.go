@@ -25,7 +25,7 @@ const childEnv = "PERCH_PACK_TEST_CHILD"
 // job is a pack to receive, and result how that went and what it took.
 type job struct {
 	Pack   string
-	Bounds Bounds
+	Bounds Limits
 }
 
 type result struct {
@@ -87,7 +87,7 @@ func (j job) run() error {
 }
 
 // inChild receives a pack in a process of its own, since the peak of one's memory is forever.
-func inChild(t *testing.T, content []byte, b Bounds) result {
+func inChild(t *testing.T, content []byte, b Limits) result {
 	t.Helper()
 	if _, err := os.Stat("/proc/self/status"); err != nil {
 		t.Skip("the peak of memory is read from /proc")
@@ -121,22 +121,22 @@ func inChild(t *testing.T, content []byte, b Bounds) result {
 
 func TestABombTakesLittleMemory(t *testing.T) {
 	three, fourteen := someBounds, someBounds // files of 30 MB
-	three.Unfolded, fourteen.Unfolded = 100*mib, 430*mib
+	three.MaxInflatedBytes, fourteen.MaxInflatedBytes = 100*mib, 430*mib
 	for _, c := range []struct {
 		name  string
 		made  []byte
-		b     Bounds
+		b     Limits
 		limit string // "" for a pack that is within the bounds
 		most  int    // MiB
 	}{
 		{"four files of 30 MB", zeros(4), someBounds, "", 32},
-		{"more files of 30 MB than may be unfolded", zeros(200), three, "bytes unfolded", 32},
+		{"more files of 30 MB than may be unfolded", zeros(200), three, "inflated bytes", 32},
 		{"100,000 files", manyFiles(100_000), someBounds, "", 22},
 		{"a file that doubles up to 32 MB", doubling(15), someBounds, "", 96},
 		{"a file that doubles up to 64 MB", doubling(16), someBounds, "bytes in one object", 32},
 		{"four deltas that make 30 MB each", wide(4), someBounds, "", 32},
-		{"thousands of deltas that make 30 MB each", wide(5000), someBounds, "bytes unfolded", 32},
-		{"bases of 30 MB that are needed again and again", bushy(4), fourteen, "bytes unfolded", 160},
+		{"thousands of deltas that make 30 MB each", wide(5000), someBounds, "inflated bytes", 32},
+		{"bases of 30 MB that are needed again and again", bushy(4), fourteen, "inflated bytes", 160},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -154,13 +154,13 @@ func TestABombTakesLittleMemory(t *testing.T) {
 func TestALieAboutASizeTakesLittleMemory(t *testing.T) {
 	m := newPack()
 	m.raw(blob, 100, deflate(make([]byte, 30*mib)))
-	if res := inChild(t, m.end(), someBounds); !strings.Contains(res.Error, "unfolds to more") || res.Peak > 32<<10 {
+	if res := inChild(t, m.end(), someBounds); !strings.Contains(res.Error, "inflated data exceeds") || res.Peak > 32<<10 {
 		t.Errorf("%s, and %d KiB", res.Error, res.Peak)
 	}
 	m = newPack()
 	m.raw(blob, 30*mib, deflate(nil))
 	m.ofs(12, delta(30*mib, 30*mib, bytes.Repeat(copyOp(0, 1), 10)))
-	if res := inChild(t, m.end(), someBounds); !strings.Contains(res.Error, "unfolds to less") || res.Peak > 32<<10 {
+	if res := inChild(t, m.end(), someBounds); !strings.Contains(res.Error, "inflated data is shorter") || res.Peak > 32<<10 {
 		t.Errorf("%s, and %d KiB", res.Error, res.Peak)
 	}
 	// The size of a result is believed only once the delta was seen to make that much.
@@ -168,7 +168,7 @@ func TestALieAboutASizeTakesLittleMemory(t *testing.T) {
 	for range 8 {
 		m.ofs(m.add(blob, []byte("a base")), delta(6, 30*mib, copyOp(0, 6)))
 	}
-	if res := inChild(t, m.end(), someBounds); !strings.Contains(res.Error, "makes less") || res.Peak > 32<<10 {
+	if res := inChild(t, m.end(), someBounds); !strings.Contains(res.Error, "delta result is shorter") || res.Peak > 32<<10 {
 		t.Errorf("%s, and %d KiB", res.Error, res.Peak)
 	}
 }

@@ -47,11 +47,11 @@ func TestLimitsEndTheDownloadAtOnce(t *testing.T) {
 	binary.BigEndian.PutUint32(sum.bytes[8:], 4)
 
 	small := someBounds
-	small.Unfolded = 1000
+	small.MaxInflatedBytes = 1000
 	for _, c := range []struct {
 		name   string
 		start  []byte
-		b      Bounds
+		b      Limits
 		what   string
 		limit  int64
 		before int // bytes
@@ -59,7 +59,7 @@ func TestLimitsEndTheDownloadAtOnce(t *testing.T) {
 		{"5,000,000 objects", announced, someBounds, "objects in a pack", 1_000_000, 12},
 		{"a file of 2 GB", huge.bytes, someBounds, "bytes in one object", 32 << 20, 12 + 5},
 		{"a delta that makes 2 GB", hugeDelta.bytes, someBounds, "bytes in one object", 32 << 20, len(hugeDelta.bytes)},
-		{"many files that together are too much", sum.bytes, small, "bytes unfolded", 1000, len(sum.bytes)},
+		{"many files that together are too much", sum.bytes, small, "inflated bytes", 1000, len(sum.bytes)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := &endless{start: c.start}
@@ -88,32 +88,32 @@ func TestEachBoundIsExact(t *testing.T) {
 	second := appended(151, "2")
 	m.ofs(m.ofs(base, first), second)
 	content := m.end()
-	exact := Bounds{
-		Bytes:       int64(len(content)),
-		Objects:     3,
-		ObjectBytes: 152,
-		Unfolded:    150 + 151 + 152 + int64(len(first)+len(second)),
-		Depth:       2,
+	exact := Limits{
+		MaxBytes:         int64(len(content)),
+		MaxObjects:       3,
+		MaxObjectBytes:   152,
+		MaxInflatedBytes: 150 + 151 + 152 + int64(len(first)+len(second)),
+		MaxDeltaDepth:    2,
 	}
 	if _, _, err := index(t, bytes.NewReader(content), exact); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
 		what string
-		less func(*Bounds) int64
+		less func(*Limits) int64
 	}{
-		{"bytes downloaded", func(b *Bounds) int64 { b.Bytes--; return b.Bytes }},
-		{"objects in a pack", func(b *Bounds) int64 { b.Objects--; return b.Objects }},
-		{"bytes in one object", func(b *Bounds) int64 { b.ObjectBytes--; return b.ObjectBytes }},
-		{"bytes unfolded", func(b *Bounds) int64 { b.Unfolded--; return b.Unfolded }},
-		{"deltas on each other", func(b *Bounds) int64 { b.Depth--; return int64(b.Depth) }},
+		{"bytes downloaded", func(b *Limits) int64 { b.MaxBytes--; return b.MaxBytes }},
+		{"objects in a pack", func(b *Limits) int64 { b.MaxObjects--; return b.MaxObjects }},
+		{"bytes in one object", func(b *Limits) int64 { b.MaxObjectBytes--; return b.MaxObjectBytes }},
+		{"inflated bytes", func(b *Limits) int64 { b.MaxInflatedBytes--; return b.MaxInflatedBytes }},
+		{"deltas in a chain", func(b *Limits) int64 { b.MaxDeltaDepth--; return int64(b.MaxDeltaDepth) }},
 	} {
 		b := exact
 		most := c.less(&b)
 		_, _, err := index(t, bytes.NewReader(content), b)
 		wantLimit(t, err, c.what, most)
 	}
-	if _, _, err := index(t, bytes.NewReader(content), Bounds{}); err == nil {
+	if _, _, err := index(t, bytes.NewReader(content), Limits{}); err == nil {
 		t.Error("bounds that allow nothing let it pass")
 	}
 	if _, _, err := index(t, bytes.NewReader(content), noBounds); err != nil {
@@ -131,7 +131,7 @@ func hollow() *bytes.Reader {
 
 func TestNoMoreIsReadThanMayBeDownloaded(t *testing.T) {
 	b := someBounds
-	b.Bytes = 100_000
+	b.MaxBytes = 100_000
 	r := hollow()
 	_, _, err := index(t, r, b)
 	wantLimit(t, err, "bytes downloaded", 100_000)
@@ -161,13 +161,13 @@ func TestTheDepthIsTheOneThatGitCounts(t *testing.T) {
 			t.Fatalf("no more than %d deltas on each other", deepest)
 		}
 		b := someBounds
-		b.Depth = deepest
+		b.MaxDeltaDepth = deepest
 		if _, _, err := index(t, bytes.NewReader(content), b); err != nil {
 			t.Errorf("%d deltas on each other: %v", deepest, err)
 		}
-		b.Depth--
+		b.MaxDeltaDepth--
 		_, _, err := index(t, bytes.NewReader(content), b)
-		wantLimit(t, err, "deltas on each other", int64(deepest-1))
+		wantLimit(t, err, "deltas in a chain", int64(deepest-1))
 	}
 }
 
@@ -179,7 +179,7 @@ func TestFiveThousandDeltasOnEachOther(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, _, err = index(t, bytes.NewReader(content), someBounds)
-		wantLimit(t, err, "deltas on each other", 4095)
+		wantLimit(t, err, "deltas in a chain", 4095)
 		if _, got, err := index(t, bytes.NewReader(content), noBounds); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("without a bound: %v, or not git's index", err)
 		}
@@ -215,11 +215,11 @@ func TestTheDeltasOnEachOtherAreBoundedTogether(t *testing.T) {
 		at, together = m.ofs(at, d), together+len(d)
 	}
 	b := someBounds
-	b.ObjectBytes = int64(together)
+	b.MaxObjectBytes = int64(together)
 	if _, _, err := index(t, bytes.NewReader(m.end()), b); err != nil {
 		t.Error(err)
 	}
-	b.ObjectBytes--
+	b.MaxObjectBytes--
 	_, _, err := index(t, bytes.NewReader(m.end()), b)
-	wantLimit(t, err, "bytes in deltas on each other", int64(together-1))
+	wantLimit(t, err, "bytes in a delta chain", int64(together-1))
 }

@@ -6,18 +6,18 @@ import (
 	"os"
 )
 
-// bases counts the bytes of the bases in memory, and reuses the memory of large ones. The garbage collector would free
-// them only after as many again were allocated.
-type bases struct {
-	held  int
-	spare [2][]byte
+// basePool tracks the memory used by delta bases and reuses large buffers. The garbage collector would free them only
+// after the same amount had been allocated again.
+type basePool struct {
+	usedBytes int
+	spare     [2][]byte
 }
 
-const large = 256 << 10
+const minPooledBytes = 256 << 10
 
-// get gives an empty buffer for that many bytes; it is never nil.
-func (b *bases) get(size int64) []byte {
-	if size < large {
+// get returns an empty, non-nil buffer with a capacity of at least size bytes.
+func (b *basePool) get(size int64) []byte {
+	if size < minPooledBytes {
 		return make([]byte, 0, size)
 	}
 	for i, s := range b.spare {
@@ -26,47 +26,52 @@ func (b *bases) get(size int64) []byte {
 			return s[:0]
 		}
 	}
-	return make([]byte, 0, size+size/8) // so that the next version of a file, a little larger, fits in it too
+	// Leave headroom so that the buffer also fits a slightly larger version of the same file.
+	return make([]byte, 0, size+size/8)
 }
 
-func (b *bases) put(s []byte) {
+func (b *basePool) put(s []byte) {
 	smallest := &b.spare[0]
 	if cap(b.spare[1]) < cap(*smallest) {
 		smallest = &b.spare[1]
 	}
-	if cap(s) >= large && cap(s) > cap(*smallest) {
+	if cap(s) >= minPooledBytes && cap(s) > cap(*smallest) {
 		*smallest = s
 	}
 }
 
-// disk reads a pack's file again, from any place on.
-type disk struct {
-	f   *os.File
-	at  int64
-	err error // no object's fault
+// fileReader reads a pack file from an arbitrary offset.
+type fileReader struct {
+	f      *os.File
+	offset int64
+	// err is the last I/O error. It is tracked separately because it does not indicate a corrupt object.
+	err error
 }
 
-func (d *disk) Read(p []byte) (int, error) {
-	n, err := d.f.ReadAt(p, d.at)
-	d.at += int64(n)
+func (r *fileReader) Read(p []byte) (int, error) {
+	n, err := r.f.ReadAt(p, r.offset)
+	r.offset += int64(n)
 	if n > 0 {
 		return n, nil
 	}
 	if err == io.EOF {
-		err = io.ErrUnexpectedEOF // it was longer before
+		// The file was truncated after it was written.
+		err = io.ErrUnexpectedEOF
 	}
-	d.err = fmt.Errorf("read the pack again: %w", err)
-	return 0, d.err
+	r.err = fmt.Errorf("reread pack: %w", err)
+	return 0, r.err
 }
 
-// seek goes to an object and reads its header.
-func (r *resolver) seek(i int32) (header, error) {
-	offset, buffered := r.objects.at(i).offset, int64(r.from.Buffered())
-	if ahead := offset - (r.disk.at - buffered); ahead >= 0 && ahead < buffered {
-		_, _ = r.from.Discard(int(ahead)) // they are there
+// seekObject positions the reader at object i and reads its header.
+func (r *resolver) seekObject(i int32) (entryHeader, error) {
+	offset := r.objects.at(i).offset
+	buffered := int64(r.reader.Buffered())
+	if ahead := offset - (r.file.offset - buffered); ahead >= 0 && ahead < buffered {
+		// Discard cannot fail because the bytes are buffered.
+		_, _ = r.reader.Discard(int(ahead))
 	} else {
-		r.disk.at = offset
-		r.from.Reset(r.disk)
+		r.file.offset = offset
+		r.reader.Reset(r.file)
 	}
-	return readHeader(r.from)
+	return readEntryHeader(r.reader)
 }

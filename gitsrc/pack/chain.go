@@ -5,111 +5,117 @@ import (
 	"slices"
 )
 
-// link is an object in the chain that is being walked: the delta after it is to this one.
-type link struct {
-	object   int32
-	data     []byte // nil if it was evicted
-	deltas   int64  // bytes of the deltas that it is made by, together
-	children children
+// chainLink is an object in the current delta chain. It is the base of the next link.
+type chainLink struct {
+	object int32
+	// data is the content of the object, or nil if it was evicted.
+	data []byte
+	// deltaBytes is the total size of the deltas that produce the object.
+	deltaBytes int64
+	children   childDeltas
 }
 
-// maxHeld is how many bytes of bases are kept for the deltas to come. The base at hand is kept whatever its size.
-const maxHeld = 16 << 20
+// maxCachedBaseBytes limits the memory used to keep bases for later deltas. The current base is kept regardless of its
+// size.
+const maxCachedBaseBytes = 16 << 20
 
-func (r *resolver) push(l link) {
+func (r *resolver) push(l chainLink) {
 	r.chain = append(r.chain, l)
-	r.bases.held += len(l.data)
+	r.bases.usedBytes += len(l.data)
 	r.evict()
 }
 
 func (r *resolver) pop() {
 	last := len(r.chain) - 1
-	r.drop(last)
+	r.releaseBase(last)
 	r.chain = r.chain[:last]
 }
 
-// releaseDone frees the last base when no other delta needs it. It stays in the chain: an object before it may have to
-// be unfolded again for one after it.
-func (r *resolver) releaseDone() {
-	if last := len(r.chain) - 1; r.chain[last].children.none() {
-		r.drop(last)
+// releaseUnusedBase frees the data of the last base if no other delta needs it. The link stays in the chain because it
+// may be needed to rebuild a later link from an earlier one.
+func (r *resolver) releaseUnusedBase() {
+	if last := len(r.chain) - 1; r.chain[last].children.isEmpty() {
+		r.releaseBase(last)
 	}
 }
 
-func (r *resolver) drop(i int) {
+func (r *resolver) releaseBase(i int) {
 	r.bases.put(r.chain[i].data)
-	r.bases.held -= len(r.chain[i].data)
+	r.bases.usedBytes -= len(r.chain[i].data)
 	r.chain[i].data = nil
 }
 
-// evict frees the bases that are needed last, until the rest fits.
+// evict frees the bases that will be needed last until the rest fit within maxCachedBaseBytes.
 func (r *resolver) evict() {
-	for i := 0; i < len(r.chain)-1 && r.bases.held > maxHeld; i++ {
-		r.drop(i)
+	for i := 0; i < len(r.chain)-1 && r.bases.usedBytes > maxCachedBaseBytes; i++ {
+		r.releaseBase(i)
 	}
 }
 
-// lastBase returns the object at the end of the chain. If it was evicted, so were all before it, and it is rebuilt from
-// the first. That counts as unfolded once more: a pack could be made so that this is most of the work.
-func (r *resolver) lastBase() ([]byte, error) {
+// loadLastBase returns the content of the object at the end of the chain. If it was evicted, so were all earlier links,
+// and it is rebuilt from the start. Rebuilding counts toward the inflation limit again, because a crafted pack could
+// make it dominate the work.
+func (r *resolver) loadLastBase() ([]byte, error) {
 	last := &r.chain[len(r.chain)-1]
 	if last.data != nil {
 		return last.data, nil
 	}
-	data, err := r.read(r.chain[0].object, r.bases.get)
+	data, err := r.readEntry(r.chain[0].object, r.bases.get)
 	if err == nil {
-		err = r.unfold(int64(len(data)))
+		err = r.reserveInflatedBytes(int64(len(data)))
 	}
 	if err != nil {
 		return nil, err
 	}
 	for _, l := range r.chain[1:] {
 		base := data
-		if data, err = r.rebuild(l.object, base); err != nil {
+		if data, err = r.rebuildObject(l.object, base); err != nil {
 			return nil, err
 		}
 		r.bases.put(base)
 	}
 	last.data = data
-	r.bases.held += len(data)
+	r.bases.usedBytes += len(data)
 	r.evict()
 	return data, nil
 }
 
-func (r *resolver) rebuild(delta int32, base []byte) ([]byte, error) {
-	size, ops, err := r.open(delta, base)
+func (r *resolver) rebuildObject(delta int32, base []byte) ([]byte, error) {
+	size, ops, err := r.readDelta(delta, base)
 	if err != nil {
 		return nil, err
 	}
-	if err := r.unfold(size + int64(len(r.delta))); err != nil {
+	if err := r.reserveInflatedBytes(size + int64(len(r.delta))); err != nil {
 		return nil, err
 	}
-	return r.build(base, ops, size)
+	return r.buildObject(base, ops, size)
 }
 
-// open reads a delta from the file. What it gives is good until the next one is.
-func (r *resolver) open(delta int32, base []byte) (size int64, ops []byte, err error) {
-	r.delta, err = r.read(delta, func(size int64) []byte { return slices.Grow(r.delta[:0], int(size)) })
+// readDelta reads a delta from the file and returns its result size and instructions, which are valid until the next
+// call.
+func (r *resolver) readDelta(delta int32, base []byte) (size int64, ops []byte, err error) {
+	r.delta, err = r.readEntry(delta, func(size int64) []byte { return slices.Grow(r.delta[:0], int(size)) })
 	if err != nil {
 		return 0, nil, err
 	}
-	return openDelta(r.delta, base)
+	return parseDelta(r.delta, base)
 }
 
-// build makes an object that was hashed, so that its size is known to be true.
-func (r *resolver) build(base, ops []byte, size int64) ([]byte, error) {
-	into := bytes.NewBuffer(r.bases.get(size))
-	err := applyDelta(into, base, ops, size)
-	return into.Bytes(), err
+// buildObject applies a delta to its base. The object must already have been hashed, so that size is known to be
+// correct.
+func (r *resolver) buildObject(base, ops []byte, size int64) ([]byte, error) {
+	buf := bytes.NewBuffer(r.bases.get(size))
+	err := applyDelta(buf, base, ops, size)
+	return buf.Bytes(), err
 }
 
-// read unfolds what is in the file, an object or a delta, into a buffer for its size.
-func (r *resolver) read(i int32, buffer func(size int64) []byte) ([]byte, error) {
-	head, err := r.seek(i)
+// readEntry inflates the object or delta at index i into a buffer obtained from allocate.
+func (r *resolver) readEntry(i int32, allocate func(size int64) []byte) ([]byte, error) {
+	head, err := r.seekObject(i)
 	if err != nil {
 		return nil, err
 	}
-	into := bytes.NewBuffer(buffer(head.size))
-	err = r.in.copy(into, r.from, head.size)
-	return into.Bytes(), err
+	buf := bytes.NewBuffer(allocate(head.size))
+	err = r.inflater.inflate(buf, r.reader, head.size)
+	return buf.Bytes(), err
 }

@@ -113,43 +113,43 @@ func TestInvalidPacksAreRefused(t *testing.T) {
 		want    string
 	}{
 		"nothing at all":                {nil, "sent no pack"},
-		"a page":                        {[]byte("<html>404 Not Found"), `begins with "<htm"`},
-		"a version that there is not":   {signed(version), "of version 4"},
-		"a wrong checksum":              {append(bytes.Clone(sound[:len(sound)-1]), sound[len(sound)-1]^1), "checksum does not match"},
-		"something behind it":           {append(bytes.Clone(sound), '!'), "something follows"},
-		"more objects than announced":   {signed(fewer), "checksum does not match"},
+		"a page":                        {[]byte("<html>404 Not Found"), `invalid signature "<htm"`},
+		"a version that there is not":   {signed(version), "unsupported version 4"},
+		"a wrong checksum":              {append(bytes.Clone(sound[:len(sound)-1]), sound[len(sound)-1]^1), "checksum mismatch"},
+		"something behind it":           {append(bytes.Clone(sound), '!'), "trailing data"},
+		"more objects than announced":   {signed(fewer), "checksum mismatch"},
 		"fewer objects than announced":  {one(func(m *made) { m.add(blob, text); m.objects++ }), "corrupt"},
-		"type 0":                        {one(func(m *made) { m.add(0, text) }), "no type 0"},
-		"type 5":                        {one(func(m *made) { m.add(5, text) }), "no type 5"},
-		"a size too large for a number": {one(func(m *made) { m.raw(blob, math.MaxUint64, deflate(text)) }), "no number of bytes"},
-		"more content than announced":   {one(func(m *made) { m.raw(blob, 19, deflate(text)) }), "unfolds to more"},
-		"less content than announced":   {one(func(m *made) { m.raw(blob, 21, deflate(text)) }), "unfolds to less"},
+		"type 0":                        {one(func(m *made) { m.add(0, text) }), "unknown object type 0"},
+		"type 5":                        {one(func(m *made) { m.add(5, text) }), "unknown object type 5"},
+		"a size too large for a number": {one(func(m *made) { m.raw(blob, math.MaxUint64, deflate(text)) }), "overflows"},
+		"more content than announced":   {one(func(m *made) { m.raw(blob, 19, deflate(text)) }), "inflated data exceeds"},
+		"less content than announced":   {one(func(m *made) { m.raw(blob, 21, deflate(text)) }), "inflated data is shorter"},
 		"content that is not deflated":  {one(func(m *made) { m.raw(blob, 20, text) }), "zlib"},
 		"the same object twice":         {one(func(m *made) { m.add(blob, text); m.add(blob, text) }), "appears twice"},
 		"an object that a delta is too": {one(func(m *made) { m.ofs(m.add(blob, text), delta(20, 20, copyOp(0, 20))) }), "appears twice"},
-		"the base of a name twice":      {one(func(m *made) { m.add(blob, text); m.add(blob, text); m.ref(blobHash(text), appended(20, "!")) }), "its base "},
-		"a base that is not sent":       {one(func(m *made) { m.add(blob, text); m.ref([20]byte{1}, appended(20, "!")) }), "1 of its deltas"},
-		"deltas to each other":          {cyclic, "2 of its deltas"},
-		"a base inside another object":  {one(func(m *made) { m.ofs(m.add(blob, text)+1, appended(20, "!")) }), "no object begins"},
-		"a base before the pack":        {one(func(m *made) { m.add(blob, text); m.ofs(-1000, appended(20, "!")) }), "no object begins"},
-		"itself as its base":            {one(func(m *made) { m.add(blob, text); m.ofs(len(m.bytes), appended(20, "!")) }), "no object begins"},
-		"a distance too large":          {one(func(m *made) { m.raw(ofsDelta, 4, bytes.Repeat([]byte{0xff}, 20)) }), "no number of bytes"},
-		"a delta that is empty":         {onText(nil), "does not say the size of its base"},
-		"a delta of its sizes only":     {onText(delta(20, 0)), "a delta of 2 bytes"},
-		"a delta of one size":           {onText([]byte{20}), "does not say the size of its result"},
-		"a delta with endless sizes":    {onText(bytes.Repeat([]byte{0xff}, 30)), "does not say the size of its base"},
-		"a delta to another base":       {onText(appended(19, "!")), "to a base of 19 bytes"},
+		"the base of a name twice":      {one(func(m *made) { m.add(blob, text); m.add(blob, text); m.ref(blobHash(text), appended(20, "!")) }), ": base "},
+		"a base that is not sent":       {one(func(m *made) { m.add(blob, text); m.ref([20]byte{1}, appended(20, "!")) }), "1 deltas have a base that is not in the pack"},
+		"deltas to each other":          {cyclic, "2 deltas have a base that is not in the pack"},
+		"a base inside another object":  {one(func(m *made) { m.ofs(m.add(blob, text)+1, appended(20, "!")) }), "not the start of an object"},
+		"a base before the pack":        {one(func(m *made) { m.add(blob, text); m.ofs(-1000, appended(20, "!")) }), "not the start of an object"},
+		"itself as its base":            {one(func(m *made) { m.add(blob, text); m.ofs(len(m.bytes), appended(20, "!")) }), "not the start of an object"},
+		"a distance too large":          {one(func(m *made) { m.raw(ofsDelta, 4, bytes.Repeat([]byte{0xff}, 20)) }), "overflows"},
+		"a delta that is empty":         {onText(nil), "invalid base size"},
+		"a delta of its sizes only":     {onText(delta(20, 0)), "delta of 2 bytes"},
+		"a delta of one size":           {onText([]byte{20}), "invalid result size"},
+		"a delta with endless sizes":    {onText(bytes.Repeat([]byte{0xff}, 30)), "invalid base size"},
+		"a delta to another base":       {onText(appended(19, "!")), "expects a base of 19 bytes"},
 		"a copy behind the base's end":  {onText(delta(20, 4, copyOp(17, 4))), "copies bytes 17 to 21"},
 		"a copy into memory that is spare": {one(func(m *made) {
-			m.ofs(m.add(blob, make([]byte, large)), delta(large, 4, copyOp(large-2, 4)))
+			m.ofs(m.add(blob, make([]byte, minPooledBytes)), delta(minPooledBytes, 4, copyOp(minPooledBytes-2, 4)))
 		}), "copies bytes"},
 		"a copy far behind it":            {onText(delta(20, 4, copyOp(math.MaxUint32, 4))), "copies bytes"},
 		"a copy of nothing, which is 64K": {onText(delta(20, 0x10000, copyOp(0, 0))), "copies bytes 0 to 65536"},
-		"more than the delta says":        {onText(delta(20, 3, copyOp(0, 4))), "makes more"},
-		"less than the delta says":        {onText(delta(20, 5, copyOp(0, 4))), "makes less"},
-		"an operation that is reserved":   {onText(delta(20, 4, copyOp(0, 4), []byte{0})), "operation that is not known"},
-		"half a copy":                     {onText(delta(20, 4, copyOp(0, 4)[:3])), "in the middle of an operation"},
-		"half an insertion":               {onText(delta(20, 4, insertOp("text")[:3])), "in the middle of an operation"},
+		"more than the delta says":        {onText(delta(20, 3, copyOp(0, 4))), "delta result exceeds"},
+		"less than the delta says":        {onText(delta(20, 5, copyOp(0, 4))), "delta result is shorter"},
+		"an operation that is reserved":   {onText(delta(20, 4, copyOp(0, 4), []byte{0})), "unknown instruction"},
+		"half a copy":                     {onText(delta(20, 4, copyOp(0, 4)[:3])), "truncated instruction"},
+		"half an insertion":               {onText(delta(20, 4, insertOp("text")[:3])), "truncated instruction"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, _, err := index(t, bytes.NewReader(c.content), someBounds)
@@ -199,7 +199,7 @@ func TestAnInterruptionIsNoCorruptPack(t *testing.T) {
 		t.Skip(err) // Linux has it
 	}
 	defer full.Close()
-	if _, err := Receive(t.Context(), full, bytes.NewReader(content), someBounds); err == nil || !strings.Contains(err.Error(), "write the pack") {
+	if _, err := Receive(t.Context(), full, bytes.NewReader(content), someBounds); err == nil || !strings.Contains(err.Error(), "write pack") {
 		t.Errorf("a full disk: %v", err)
 	}
 	if _, _, err := index(t, iotest.ErrReader(nil), someBounds); !errors.Is(err, io.ErrNoProgress) {
@@ -249,7 +249,7 @@ func TestAnObjectThatWasMadeToCollideIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		hash := newObjectHash()
+		hash := newObjectHasher()
 		hash.Reset() // as an object they would not collide
 		hash.Write(content)
 		if sum, err := hash.sum(); err == nil {

@@ -12,44 +12,47 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// header is what an object in a pack begins with.
-type header struct {
+// entryHeader is the header of an object in a pack.
+type entryHeader struct {
 	kind plumbing.ObjectType
-	size int64         // bytes, of the object or of the delta
-	back int64         // of an offset delta: how many bytes before it its base begins
-	base plumbing.Hash // of a reference delta
+	// size is the inflated size of the object or delta in bytes.
+	size int64
+	// baseDistance is the distance in bytes from an offset delta back to its base.
+	baseDistance int64
+	// base is the hash of the base of a ref delta.
+	base plumbing.Hash
 }
 
-func readHeader(r flate.Reader) (header, error) {
+func readEntryHeader(r flate.Reader) (entryHeader, error) {
 	c, err := r.ReadByte()
 	if err != nil {
-		return header{}, err
+		return entryHeader{}, err
 	}
-	h := header{kind: plumbing.ObjectType(c >> 4 & 7), size: int64(c & 15)}
+	h := entryHeader{kind: plumbing.ObjectType(c >> 4 & 7), size: int64(c & 15)}
 	for shift := 4; c&0x80 != 0; shift += 7 {
 		if c, err = r.ReadByte(); err != nil {
 			return h, err
 		}
 		if shift > 56 || shift == 56 && c&0x7f != 0 {
-			return h, errors.New("its size is no number of bytes that there are")
+			return h, errors.New("object size overflows")
 		}
 		h.size |= int64(c&0x7f) << shift
 	}
 	switch h.kind {
 	case plumbing.CommitObject, plumbing.TreeObject, plumbing.BlobObject, plumbing.TagObject:
 	case plumbing.OFSDeltaObject:
-		h.back, err = readDistance(r)
+		h.baseDistance, err = readBaseDistance(r)
 	case plumbing.REFDeltaObject:
 		_, err = io.ReadFull(r, h.base[:])
 	default:
-		err = fmt.Errorf("there is no type %d", h.kind)
+		err = fmt.Errorf("unknown object type %d", h.kind)
 	}
 	return h, err
 }
 
-// readDistance reads the number that an offset delta has: big end first, and each byte that is not the last stands for
-// one more than it says, so that no number can be written in two ways.
-func readDistance(r io.ByteReader) (int64, error) {
+// readBaseDistance reads the base distance of an offset delta. The encoding is big-endian, and one is added for every
+// continuation byte so that each number has a unique representation.
+func readBaseDistance(r io.ByteReader) (int64, error) {
 	var distance int64
 	for {
 		c, err := r.ReadByte()
@@ -61,21 +64,22 @@ func readDistance(r io.ByteReader) (int64, error) {
 			return distance, nil
 		}
 		if distance >= math.MaxInt64>>7 {
-			return 0, errors.New("the distance to its base is no number of bytes that there are")
+			return 0, errors.New("base offset overflows")
 		}
 		distance = (distance + 1) << 7
 	}
 }
 
-// inflater unfolds one object after the other with the same memory.
+// inflater decompresses objects sequentially, reusing its buffers.
 type inflater struct {
 	ctx context.Context
 	z   io.ReadCloser
 	buf []byte
 }
 
-// copy writes what r unfolds to, which has to be of that size. It takes from r exactly what belongs to it.
-func (in *inflater) copy(w io.Writer, r flate.Reader, size int64) error {
+// inflate decompresses one zlib stream from r to w and verifies that it yields exactly size bytes. It does not read
+// past the end of the stream.
+func (in *inflater) inflate(w io.Writer, r flate.Reader, size int64) error {
 	if err := in.reset(r); err != nil {
 		return err
 	}
@@ -85,13 +89,13 @@ func (in *inflater) copy(w io.Writer, r flate.Reader, size int64) error {
 		}
 		n, err := in.z.Read(in.buf)
 		if size -= int64(n); size < 0 {
-			return errors.New("it unfolds to more than it says")
+			return errors.New("inflated data exceeds its declared size")
 		}
 		if _, err := w.Write(in.buf[:n]); err != nil {
 			return err
 		}
 		if err == io.EOF && size > 0 {
-			return errors.New("it unfolds to less than it says")
+			return errors.New("inflated data is shorter than its declared size")
 		}
 		if err == io.EOF {
 			return nil

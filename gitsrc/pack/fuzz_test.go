@@ -18,7 +18,7 @@ func FuzzReceive(f *testing.F) {
 	for _, p := range [][]byte{chain(3, false), chain(3, true)} {
 		f.Add(p[:len(p)-hashSize])
 	}
-	b := Bounds{Bytes: 1 << 20, Objects: 1000, ObjectBytes: 1 << 16, Unfolded: 1 << 20, Depth: 20}
+	b := Limits{MaxBytes: 1 << 20, MaxObjects: 1000, MaxObjectBytes: 1 << 16, MaxInflatedBytes: 1 << 20, MaxDeltaDepth: 20}
 	f.Fuzz(func(t *testing.T, content []byte) {
 		content = signed(content) // else hardly anything would get further than that
 		p, idx, err := index(t, bytes.NewReader(content), b)
@@ -26,8 +26,8 @@ func FuzzReceive(f *testing.F) {
 			return
 		}
 		read := goGit(t, content, idx)
-		if p.unfolded > b.Unfolded || len(read) != p.Objects {
-			t.Fatalf("%d bytes unfolded; %d objects, and go-git reads %d", p.unfolded, p.Objects, len(read))
+		if p.inflatedBytes > b.MaxInflatedBytes || len(read) != p.Objects {
+			t.Fatalf("%d bytes unfolded; %d objects, and go-git reads %d", p.inflatedBytes, p.Objects, len(read))
 		}
 		for want, o := range read {
 			r, err := o.Reader()
@@ -38,7 +38,7 @@ func FuzzReceive(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := plumbing.ComputeHash(o.Type(), body); got != want || int64(len(body)) > b.ObjectBytes {
+			if got := plumbing.ComputeHash(o.Type(), body); got != want || int64(len(body)) > b.MaxObjectBytes {
 				t.Errorf("what go-git reads as %s, of %d bytes, is %s", want, len(body), got)
 			}
 		}
@@ -87,13 +87,13 @@ func FuzzDelta(f *testing.F) {
 	f.Add(base, delta(20, 10, copyOp(3, 4), insertOp("insert")))
 	f.Add(base, delta(20, 0x10000, copyOp(0, 0)))
 	f.Fuzz(func(t *testing.T, base, delta []byte) {
-		if len(delta) < minDelta {
+		if len(delta) < minDeltaBytes {
 			return // there go-git differs from git, and perch follows git
 		}
-		if _, _, _, err := deltaSizes(delta); err != nil {
+		if _, _, _, err := parseDeltaHeader(delta); err != nil {
 			return // go-git, as git, reads a size that is cut off as if it went on with zeros
 		}
-		size, ops, err := openDelta(delta, base)
+		size, ops, err := parseDelta(delta, base)
 		if size > 1<<20 {
 			return
 		}

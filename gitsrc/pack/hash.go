@@ -10,31 +10,34 @@ import (
 	githash "github.com/go-git/go-git/v5/plumbing/hash"
 )
 
-// objectHash gives objects their names, and sees the traces that every known attack on SHA-1 leaves.
-type objectHash struct {
-	detector
-	text []byte
+// objectHasher computes object IDs and detects all known SHA-1 collision attacks.
+type objectHasher struct {
+	collisionDetector
+	header []byte
 }
 
-type detector interface {
+type collisionDetector interface {
 	hash.Hash
-	// CollisionResistantSum is Sum, and whether what was hashed was made to collide.
+	// CollisionResistantSum is like Sum, but also reports whether the input is part of a collision attack.
 	CollisionResistantSum(b []byte) ([]byte, bool)
 }
 
-// newObjectHash panics if somebody has given go-git another SHA-1, which does not detect collisions.
-func newObjectHash() *objectHash { return &objectHash{detector: githash.New(crypto.SHA1).(detector)} }
-
-func (o *objectHash) start(kind plumbing.ObjectType, size int64) {
-	o.Reset()
-	o.text = fmt.Appendf(o.text[:0], "%s %d\x00", kind, size)
-	o.Write(o.text)
+// newObjectHasher returns an objectHasher. It panics if go-git's SHA-1 has been replaced with an implementation that
+// does not detect collisions.
+func newObjectHasher() *objectHasher {
+	return &objectHasher{collisionDetector: githash.New(crypto.SHA1).(collisionDetector)}
 }
 
-func (o *objectHash) sum() (sum plumbing.Hash, err error) {
+func (o *objectHasher) start(kind plumbing.ObjectType, size int64) {
+	o.Reset()
+	o.header = fmt.Appendf(o.header[:0], "%s %d\x00", kind, size)
+	o.Write(o.header)
+}
+
+func (o *objectHasher) sum() (sum plumbing.Hash, err error) {
 	_, collides := o.CollisionResistantSum(sum[:0])
 	if collides {
-		return plumbing.ZeroHash, errors.New("it was made to have the SHA-1 of another one")
+		return plumbing.ZeroHash, errors.New("SHA-1 collision attack detected")
 	}
 	return sum, nil
 }

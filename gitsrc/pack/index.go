@@ -7,51 +7,55 @@ import (
 	"io"
 )
 
-// WriteIndex writes the index of the pack, of version 2, to the byte as "git index-pack" does.
+// WriteIndex writes a version 2 index of the pack that is byte-for-byte identical to the output of git index-pack.
 func (p *Pack) WriteIndex(w io.Writer) error {
 	return p.writeIndex(w, 1<<31)
 }
 
-// writeIndex has the offsets from large on in a table of their own, since the other one has only 31 bits for each.
-func (p *Pack) writeIndex(w io.Writer, large int64) error {
-	out, sum := bufio.NewWriterSize(w, 32<<10), sha1.New()
+// writeIndex writes the index. Offsets of at least minLargeOffset go into a separate table, because the main table has
+// only 31 bits per entry.
+func (p *Pack) writeIndex(w io.Writer, minLargeOffset int64) error {
+	out := bufio.NewWriterSize(w, 32<<10)
+	sum := sha1.New()
 	write := func(b []byte) {
 		sum.Write(b)
-		_, _ = out.Write(b) // Flush returns the first error
+		// Flush returns the first error.
+		_, _ = out.Write(b)
 	}
 	var word [4]byte
-	number := func(n uint32) {
+	writeUint32 := func(n uint32) {
 		binary.BigEndian.PutUint32(word[:], n)
 		write(word[:])
 	}
 	write([]byte("\xfftOc"))
-	number(2)
+	writeUint32(2)
 	n := 0
-	for first := range 256 { // how many objects have a hash that begins with at most this byte
-		for n < len(p.order) && int(p.objects.at(p.order[n]).hash[0]) <= first {
+	// Write the fan-out table: for each byte value, the number of hashes whose first byte is at most that value.
+	for first := range 256 {
+		for n < len(p.hashOrder) && int(p.objects.at(p.hashOrder[n]).hash[0]) <= first {
 			n++
 		}
-		number(uint32(n))
+		writeUint32(uint32(n))
 	}
-	for _, i := range p.order {
+	for _, i := range p.hashOrder {
 		write(p.objects.at(i).hash[:])
 	}
-	for _, i := range p.order {
-		number(p.objects.at(i).crc)
+	for _, i := range p.hashOrder {
+		writeUint32(p.objects.at(i).crc)
 	}
-	var far []int64
-	for _, i := range p.order {
+	var largeOffsets []int64
+	for _, i := range p.hashOrder {
 		offset := p.objects.at(i).offset
-		if offset < large {
-			number(uint32(offset))
+		if offset < minLargeOffset {
+			writeUint32(uint32(offset))
 			continue
 		}
-		number(1<<31 | uint32(len(far)))
-		far = append(far, offset)
+		writeUint32(1<<31 | uint32(len(largeOffsets)))
+		largeOffsets = append(largeOffsets, offset)
 	}
-	for _, offset := range far {
-		number(uint32(offset >> 32))
-		number(uint32(offset))
+	for _, offset := range largeOffsets {
+		writeUint32(uint32(offset >> 32))
+		writeUint32(uint32(offset))
 	}
 	write(p.Hash[:])
 	write(sum.Sum(nil))

@@ -75,7 +75,7 @@ func TestTheIndexIsTheOneThatGitMakes(t *testing.T) {
 			if sum := content[len(content)-hashSize:]; !bytes.Equal(p.Hash[:], sum) {
 				t.Errorf("a pack %s, want %x", p.Hash, sum)
 			}
-			t.Logf("%d objects, %d deltas, %d bytes, %d bytes unfolded", p.Objects, p.deltas, len(content), p.unfolded)
+			t.Logf("%d objects, %d deltas, %d bytes, %d bytes unfolded", p.Objects, p.numDeltas, len(content), p.inflatedBytes)
 			git.fsck(content, got)
 		})
 	}
@@ -175,8 +175,8 @@ func TestEvictedBasesAreRebuilt(t *testing.T) {
 		t.Error("not git's index")
 	}
 	once := int64(p.Objects) * (6 << 20)
-	if p.unfolded < once+10<<20 {
-		t.Errorf("%d bytes unfolded: no base was built again", p.unfolded)
+	if p.inflatedBytes < once+10<<20 {
+		t.Errorf("%d bytes unfolded: no base was built again", p.inflatedBytes)
 	}
 }
 

@@ -125,13 +125,13 @@ func blobHash(content []byte) [20]byte {
 }
 
 // noBounds lets everything pass.
-var noBounds = Bounds{Bytes: math.MaxInt64, Objects: math.MaxInt64, ObjectBytes: math.MaxInt64, Unfolded: math.MaxInt64, Depth: math.MaxInt}
+var noBounds = Limits{MaxBytes: math.MaxInt64, MaxObjects: math.MaxInt64, MaxObjectBytes: math.MaxInt64, MaxInflatedBytes: math.MaxInt64, MaxDeltaDepth: math.MaxInt}
 
 // someBounds are those of a small node.
-var someBounds = Bounds{Bytes: 256 << 20, Objects: 1_000_000, ObjectBytes: 32 << 20, Unfolded: 4 << 30, Depth: 4095}
+var someBounds = Limits{MaxBytes: 256 << 20, MaxObjects: 1_000_000, MaxObjectBytes: 32 << 20, MaxInflatedBytes: 4 << 30, MaxDeltaDepth: 4095}
 
 // index receives a pack and gives its index.
-func index(t testing.TB, content io.Reader, b Bounds) (*Pack, []byte, error) {
+func index(t testing.TB, content io.Reader, b Limits) (*Pack, []byte, error) {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "it.pack"))
 	if err != nil {

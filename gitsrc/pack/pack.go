@@ -1,8 +1,8 @@
-// Package pack checks and indexes a pack that a stranger sent, within bounds of memory, time and disk.
+// Package pack validates and indexes untrusted Git packs within limits on memory, time and disk space.
 //
-// Each object is unfolded as it arrives, so that what is too much or is not what it says ends the transfer at the
-// byte that tells. Of an object no more than 48 bytes stay in memory; a file is never held as a whole, unless others
-// are deltas to it. The format is that of gitformat-pack(5).
+// Each object is inflated as it arrives, so an oversized or malformed object aborts the transfer as early as possible.
+// At most 48 bytes per object stay in memory, and an object is held in full only if it is the base of a delta. The
+// format is specified in gitformat-pack(5).
 package pack
 
 import (
@@ -20,50 +20,60 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/limit"
 )
 
-// Bounds limits a pack. A limit of zero allows nothing.
-type Bounds struct {
-	Bytes       int64 // of the pack
-	Objects     int64 // in the pack
-	ObjectBytes int64 // of any one object, unfolded; and of all deltas that one is made by, together
-	Unfolded    int64 // bytes of all objects and deltas together, unfolded: a bound on time. What is unfolded again counts again
-	Depth       int   // deltas on each other until an object that is none
+// Limits restricts the size of a pack. A zero limit allows nothing.
+type Limits struct {
+	// MaxBytes is the maximum size of the pack.
+	MaxBytes int64
+	// MaxObjects is the maximum number of objects in the pack.
+	MaxObjects int64
+	// MaxObjectBytes is the maximum inflated size of an object, and also of all the deltas in its chain combined.
+	MaxObjectBytes int64
+	// MaxInflatedBytes is the maximum total inflated size of all objects and deltas, which limits processing time. Data
+	// that is inflated repeatedly counts each time.
+	MaxInflatedBytes int64
+	// MaxDeltaDepth is the maximum length of a delta chain.
+	MaxDeltaDepth int
 
-	Told func(received, all int) `json:"-"` // called before each object and at the end with the number received; may be nil
+	// Progress, if set, is called with the number of objects received, before each object and once at the end.
+	Progress func(received, total int) `json:"-"`
 }
 
-// Pack is a valid pack: all its objects could be unfolded, and each is there once.
+// Pack is a validated pack: all of its objects can be reconstructed, and there are no duplicates.
 type Pack struct {
-	Hash    plumbing.Hash // its checksum, which gives it its name
+	// Hash is the checksum of the pack, which also determines its file name.
+	Hash    plumbing.Hash
 	Objects int
 
-	bounds   Bounds
-	objects  table
-	refs     []ref
-	deltas   int   // objects that are deltas
-	unfolded int64 // bytes so far
-	order    []int32
+	limits    Limits
+	objects   objectTable
+	refDeltas []refDeltaEntry
+	// numDeltas is the number of objects that are stored as deltas.
+	numDeltas int
+	// inflatedBytes is the number of bytes inflated so far.
+	inflatedBytes int64
+	hashOrder     []int32
 }
 
-// Receive copies a pack from r to f, which is empty, and checks it: its checksum, every object, and every delta, whose
-// base has to be in the pack too. r has to end where the pack does, and with ctx.
+// Receive copies a pack from r to the empty file f and validates its checksum, its objects and its deltas, whose bases
+// must be in the same pack. The reader must return EOF at the end of the pack and must unblock when ctx is done.
 //
-// A pack beyond the bounds is a *limit.Error. For an invalid pack it is ErrCorrupt; errors of r, f and ctx are passed
-// on.
-func Receive(ctx context.Context, f *os.File, r io.Reader, b Bounds) (*Pack, error) {
-	p := &Pack{bounds: b}
-	if err := p.receive(newStream(ctx, f, r, b.Bytes)); err != nil {
+// Receive returns a *limit.Error if the pack exceeds a limit, and ErrCorrupt if it is invalid. Errors from r, f and ctx
+// are passed through.
+func Receive(ctx context.Context, f *os.File, r io.Reader, limits Limits) (*Pack, error) {
+	p := &Pack{limits: limits}
+	if err := p.receive(newStream(ctx, f, r, limits.MaxBytes)); err != nil {
 		return nil, err
 	}
-	if err := p.resolve(ctx, f); err != nil {
+	if err := p.resolveDeltas(ctx, f); err != nil {
 		return nil, err
 	}
-	if err := p.sort(); err != nil {
+	if err := p.sortByHash(); err != nil {
 		return nil, err
 	}
 	return p, nil
 }
 
-// Commits are those that are in it.
+// Commits returns the hashes of the commits in the pack.
 func (p *Pack) Commits() (hashes []plumbing.Hash) {
 	for i := range int32(p.objects.n) {
 		if o := p.objects.at(i); o.kind == plumbing.CommitObject {
@@ -73,59 +83,60 @@ func (p *Pack) Commits() (hashes []plumbing.Hash) {
 	return hashes
 }
 
-// receive takes in the pack as it comes.
+// receive reads and validates the pack as it arrives.
 func (p *Pack) receive(s *stream) error {
-	count, err := s.start()
+	count, err := s.readPackHeader()
 	if err != nil {
 		return err
 	}
-	if most := min(p.bounds.Objects, math.MaxInt32); int64(count) > most {
-		return &limit.Error{What: "objects in a pack", Limit: most}
+	if maxObjects := min(p.limits.MaxObjects, math.MaxInt32); int64(count) > maxObjects {
+		return &limit.Error{What: "objects in a pack", Limit: maxObjects}
 	}
-	hash, in := newObjectHash(), inflater{ctx: s.ctx}
+	hash := newObjectHasher()
+	in := inflater{ctx: s.ctx}
 	for received := range count {
-		if p.bounds.Told != nil {
-			p.bounds.Told(int(received), int(count))
+		if p.limits.Progress != nil {
+			p.limits.Progress(int(received), int(count))
 		}
 		offset := s.offset()
 		if err := p.receiveObject(s, &in, hash); err != nil {
-			return s.explain(offset, err)
+			return s.wrapError(offset, err)
 		}
 	}
-	if p.bounds.Told != nil && count > 0 {
-		p.bounds.Told(int(count), int(count))
+	if p.limits.Progress != nil && count > 0 {
+		p.limits.Progress(int(count), int(count))
 	}
-	p.Hash, err = s.finish()
+	p.Hash, err = s.readTrailer()
 	p.Objects = p.objects.n
 	return err
 }
 
-// receiveObject checks what can be known of an object before its base is, and remembers where it is.
-func (p *Pack) receiveObject(s *stream, in *inflater, hash *objectHash) error {
-	o := object{offset: s.offset(), base: none, weight: 1}
-	s.mark()
-	head, err := readHeader(s)
+// receiveObject validates an object as far as possible without its base, and records its offset.
+func (p *Pack) receiveObject(s *stream, in *inflater, hash *objectHasher) error {
+	o := object{offset: s.offset(), base: noBase, weight: 1}
+	s.takeCRC()
+	head, err := readEntryHeader(s)
 	if err != nil {
 		return err
 	}
 	o.kind = head.kind
-	if err := p.admit(head.size); err != nil {
+	if err := p.reserveObject(head.size); err != nil {
 		return err
 	}
 	switch head.kind {
 	case plumbing.OFSDeltaObject:
-		base, found := p.objects.find(o.offset - head.back)
+		base, found := p.objects.findByOffset(o.offset - head.baseDistance)
 		if !found {
-			return fmt.Errorf("its base is said to be %d bytes before it, where no object begins", head.back)
+			return fmt.Errorf("base offset %d bytes back is not the start of an object", head.baseDistance)
 		}
 		o.base = base
 		err = p.receiveDelta(s, in, head.size)
 	case plumbing.REFDeltaObject:
-		p.refs = append(p.refs, ref{head.base, int32(p.objects.n)})
+		p.refDeltas = append(p.refDeltas, refDeltaEntry{head.base, int32(p.objects.n)})
 		err = p.receiveDelta(s, in, head.size)
 	default:
 		hash.start(head.kind, head.size)
-		if err := in.copy(hash, s, head.size); err != nil {
+		if err := in.inflate(hash, s, head.size); err != nil {
 			return err
 		}
 		o.hash, err = hash.sum()
@@ -133,61 +144,63 @@ func (p *Pack) receiveObject(s *stream, in *inflater, hash *objectHash) error {
 	if err != nil {
 		return err
 	}
-	o.crc = s.mark()
+	o.crc = s.takeCRC()
 	p.objects.add(o)
 	return nil
 }
 
 func (p *Pack) receiveDelta(s *stream, in *inflater, size int64) error {
-	var start deltaStart
-	if err := in.copy(&start, s, size); err != nil {
+	var start deltaHeaderBuffer
+	if err := in.inflate(&start, s, size); err != nil {
 		return err
 	}
-	_, result, _, err := deltaSizes(start.bytes)
+	_, result, _, err := parseDeltaHeader(start.bytes)
 	if err != nil {
 		return err
 	}
-	p.deltas++
-	return p.admit(result)
+	p.numDeltas++
+	return p.reserveObject(result)
 }
 
-// admit counts an object of a size before it is unfolded.
-func (p *Pack) admit(size int64) error {
-	if size > p.bounds.ObjectBytes {
-		return &limit.Error{What: "bytes in one object", Limit: p.bounds.ObjectBytes}
+// reserveObject checks the size of an object against the limits before it is inflated.
+func (p *Pack) reserveObject(size int64) error {
+	if size > p.limits.MaxObjectBytes {
+		return &limit.Error{What: "bytes in one object", Limit: p.limits.MaxObjectBytes}
 	}
-	return p.unfold(size)
+	return p.reserveInflatedBytes(size)
 }
 
-func (p *Pack) unfold(size int64) error {
-	if size > p.bounds.Unfolded-p.unfolded {
-		return &limit.Error{What: "bytes unfolded", Limit: p.bounds.Unfolded}
+// reserveInflatedBytes counts size bytes toward MaxInflatedBytes.
+func (p *Pack) reserveInflatedBytes(size int64) error {
+	if size > p.limits.MaxInflatedBytes-p.inflatedBytes {
+		return &limit.Error{What: "inflated bytes", Limit: p.limits.MaxInflatedBytes}
 	}
-	p.unfolded += size
+	p.inflatedBytes += size
 	return nil
 }
 
-func (p *Pack) sort() error {
-	p.order = make([]int32, p.objects.n)
-	for i := range p.order {
-		p.order[i] = int32(i)
+// sortByHash orders the objects by hash and rejects duplicates.
+func (p *Pack) sortByHash() error {
+	p.hashOrder = make([]int32, p.objects.n)
+	for i := range p.hashOrder {
+		p.hashOrder[i] = int32(i)
 	}
-	slices.SortFunc(p.order, func(a, b int32) int {
+	slices.SortFunc(p.hashOrder, func(a, b int32) int {
 		return bytes.Compare(p.objects.at(a).hash[:], p.objects.at(b).hash[:])
 	})
-	for i := 1; i < len(p.order); i++ {
-		// As "git index-pack --strict" has it. No server means it, and two objects of one name are how a reader is
-		// shown another one than the reader who checks.
-		if hash := p.objects.at(p.order[i]).hash; hash == p.objects.at(p.order[i-1]).hash {
-			return corrupt("object %s appears twice", hash)
+	for i := 1; i < len(p.hashOrder); i++ {
+		// Reject duplicates, as git index-pack --strict does. No legitimate server sends them, and they could be used
+		// to show one object to the verifier and another to a later reader.
+		if hash := p.objects.at(p.hashOrder[i]).hash; hash == p.objects.at(p.hashOrder[i-1]).hash {
+			return newCorruptError("object %s appears twice", hash)
 		}
 	}
 	return nil
 }
 
-// ErrCorrupt means that a pack is invalid.
-var ErrCorrupt = errors.New("the server's pack is corrupt")
+// ErrCorrupt indicates that a pack is invalid.
+var ErrCorrupt = errors.New("server sent a corrupt pack")
 
-func corrupt(format string, args ...any) error {
+func newCorruptError(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrCorrupt, fmt.Errorf(format, args...))
 }

@@ -14,166 +14,182 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/limit"
 )
 
-// resolver finds the names of the deltas. It walks from each object that is none to all that are built on it, depth
-// first, so that only the objects between that one and the delta at hand have to be kept.
+// resolver computes the hashes of delta objects. It walks depth-first from each non-delta object to all deltas based on
+// it, so that only the current chain has to be kept in memory.
 type resolver struct {
 	*Pack
-	ctx   context.Context
-	disk  *disk
-	from  *bufio.Reader // of disk
-	in    inflater
-	hash  *objectHash
-	ofs   []int32 // the deltas whose base is known by its place, by base, then by weight
-	chain []link
-	bases bases
-	delta []byte
-	done  int
+	ctx  context.Context
+	file *fileReader
+	// reader buffers reads from file.
+	reader   *bufio.Reader
+	inflater inflater
+	hasher   *objectHasher
+	// offsetDeltas lists the offset deltas, sorted by base and then by weight.
+	offsetDeltas []int32
+	chain        []chainLink
+	bases        basePool
+	delta        []byte
+	numResolved  int
 }
 
-// resolve gives every delta its name, or says why that cannot be.
-func (p *Pack) resolve(ctx context.Context, f *os.File) error {
-	file := &disk{f: f}
-	r := &resolver{Pack: p, ctx: ctx, disk: file, from: bufio.NewReaderSize(file, 8<<10), in: inflater{ctx: ctx}, hash: newObjectHash()}
-	r.plan()
+// resolveDeltas computes the hash of every delta object in the pack.
+func (p *Pack) resolveDeltas(ctx context.Context, f *os.File) error {
+	file := &fileReader{f: f}
+	r := &resolver{
+		Pack:     p,
+		ctx:      ctx,
+		file:     file,
+		reader:   bufio.NewReaderSize(file, 8<<10),
+		inflater: inflater{ctx: ctx},
+		hasher:   newObjectHasher(),
+	}
+	r.sortDeltas()
 	for i := range int32(p.objects.n) {
 		if o := p.objects.at(i); !o.kind.IsDelta() && !o.resolved {
-			if err := r.resolveFrom(i); err != nil {
+			if err := r.resolveDescendants(i); err != nil {
 				return err
 			}
 		}
 	}
-	if missing := p.deltas - r.done; missing > 0 {
-		return corrupt("%d of its deltas are to objects that it does not have", missing)
+	if missing := p.numDeltas - r.numResolved; missing > 0 {
+		return newCorruptError("%d deltas have a base that is not in the pack", missing)
 	}
-	p.refs = nil
+	p.refDeltas = nil
 	return nil
 }
 
-// plan orders the deltas so that those of one base are beside each other, the one that most others need last. When
-// that one is begun its base is done with, so hardly any two bases are needed at one time.
-func (r *resolver) plan() {
-	r.ofs = make([]int32, 0, r.deltas-len(r.refs))
+// sortDeltas groups the deltas by base and puts the one with the most dependents last in each group. The base can be
+// freed as soon as that delta is applied, so that few bases are needed at the same time.
+func (r *resolver) sortDeltas() {
+	r.offsetDeltas = make([]int32, 0, r.numDeltas-len(r.refDeltas))
 	for i := int32(r.objects.n) - 1; i >= 0; i-- {
-		if o := r.objects.at(i); o.base != none {
+		if o := r.objects.at(i); o.base != noBase {
 			r.objects.at(o.base).weight += o.weight
-			r.ofs = append(r.ofs, i)
+			r.offsetDeltas = append(r.offsetDeltas, i)
 		}
 	}
-	slices.SortFunc(r.ofs, func(a, b int32) int {
+	slices.SortFunc(r.offsetDeltas, func(a, b int32) int {
 		x, y := r.objects.at(a), r.objects.at(b)
 		return cmp.Or(cmp.Compare(x.base, y.base), cmp.Compare(x.weight, y.weight), cmp.Compare(a, b))
 	})
-	slices.SortFunc(r.refs, func(a, b ref) int { return bytes.Compare(a.base[:], b.base[:]) })
+	slices.SortFunc(r.refDeltas, func(a, b refDeltaEntry) int { return bytes.Compare(a.base[:], b.base[:]) })
 }
 
-// children are the deltas to one base that were not begun yet.
-type children struct {
-	refs []ref
-	ofs  []int32
+// childDeltas holds the unprocessed deltas of one base.
+type childDeltas struct {
+	refDeltas    []refDeltaEntry
+	offsetDeltas []int32
 }
 
-func (c *children) none() bool { return len(c.refs)+len(c.ofs) == 0 }
+func (c *childDeltas) isEmpty() bool { return len(c.refDeltas)+len(c.offsetDeltas) == 0 }
 
-// next takes the next one out. References come first: how much hangs on them is not known.
-func (c *children) next() (delta int32) {
-	if len(c.refs) > 0 {
-		delta, c.refs = c.refs[0].delta, c.refs[1:]
+// pop removes and returns the next delta. Ref deltas come first because their number of dependents is unknown.
+func (c *childDeltas) pop() (delta int32) {
+	if len(c.refDeltas) > 0 {
+		delta, c.refDeltas = c.refDeltas[0].delta, c.refDeltas[1:]
 		return delta
 	}
-	delta, c.ofs = c.ofs[0], c.ofs[1:]
+	delta, c.offsetDeltas = c.offsetDeltas[0], c.offsetDeltas[1:]
 	return delta
 }
 
-func (r *resolver) children(of int32) children {
-	o := r.objects.at(of)
-	from, _ := slices.BinarySearchFunc(r.ofs, of, func(delta, base int32) int { return int(r.objects.at(delta).base) - int(base) })
+func (r *resolver) findChildren(parent int32) childDeltas {
+	o := r.objects.at(parent)
+	from, _ := slices.BinarySearchFunc(r.offsetDeltas, parent, func(delta, base int32) int {
+		return int(r.objects.at(delta).base) - int(base)
+	})
 	to := from
-	for to < len(r.ofs) && r.objects.at(r.ofs[to]).base == of {
+	for to < len(r.offsetDeltas) && r.objects.at(r.offsetDeltas[to]).base == parent {
 		to++
 	}
-	first, _ := slices.BinarySearchFunc(r.refs, o.hash, func(f ref, base plumbing.Hash) int { return bytes.Compare(f.base[:], base[:]) })
+	first, _ := slices.BinarySearchFunc(r.refDeltas, o.hash, func(f refDeltaEntry, base plumbing.Hash) int {
+		return bytes.Compare(f.base[:], base[:])
+	})
 	last := first
-	for last < len(r.refs) && r.refs[last].base == o.hash {
+	for last < len(r.refDeltas) && r.refDeltas[last].base == o.hash {
 		last++
 	}
-	return children{refs: r.refs[first:last], ofs: r.ofs[from:to]}
+	return childDeltas{refDeltas: r.refDeltas[first:last], offsetDeltas: r.offsetDeltas[from:to]}
 }
 
-// resolveFrom names all that is built on an object which is no delta.
-func (r *resolver) resolveFrom(root int32) error {
-	c := r.children(root)
-	if c.none() {
+// resolveDescendants resolves all deltas that are directly or indirectly based on the non-delta object root.
+func (r *resolver) resolveDescendants(root int32) error {
+	c := r.findChildren(root)
+	if c.isEmpty() {
 		return nil
 	}
-	data, err := r.read(root, r.bases.get)
+	data, err := r.readEntry(root, r.bases.get)
 	if err != nil {
-		return r.explain(root, err)
+		return r.wrapError(root, err)
 	}
-	r.push(link{object: root, data: data, children: c})
+	r.push(chainLink{object: root, data: data, children: c})
 	for len(r.chain) > 0 {
-		if r.chain[len(r.chain)-1].children.none() {
+		if r.chain[len(r.chain)-1].children.isEmpty() {
 			r.pop()
 			continue
 		}
-		delta := r.chain[len(r.chain)-1].children.next()
+		delta := r.chain[len(r.chain)-1].children.pop()
 		if err := r.resolveDelta(delta); err != nil {
-			return r.explain(delta, err)
+			return r.wrapError(delta, err)
 		}
 	}
 	return nil
 }
 
-// resolveDelta names a delta to the end of the chain, and puts it there if others are built on it.
+// resolveDelta resolves a delta whose base is the last link of the chain, and appends it to the chain if other deltas
+// are based on it.
 func (r *resolver) resolveDelta(delta int32) error {
-	if len(r.chain) > r.bounds.Depth {
-		return &limit.Error{What: "deltas on each other", Limit: int64(r.bounds.Depth)}
+	if len(r.chain) > r.limits.MaxDeltaDepth {
+		return &limit.Error{What: "deltas in a chain", Limit: int64(r.limits.MaxDeltaDepth)}
 	}
 	o := r.objects.at(delta)
-	if o.resolved { // else it would be four times with the next such base, and so on
-		return fmt.Errorf("its base %s appears twice", r.objects.at(r.chain[len(r.chain)-1].object).hash)
+	if o.resolved {
+		// The delta has two identical bases. Continuing would double the work with every such base in the chain.
+		return fmt.Errorf("base %s appears twice", r.objects.at(r.chain[len(r.chain)-1].object).hash)
 	}
-	base, err := r.lastBase()
+	base, err := r.loadLastBase()
 	if err != nil {
 		return err
 	}
-	size, ops, err := r.open(delta, base)
+	size, ops, err := r.readDelta(delta, base)
 	if err != nil {
 		return err
 	}
-	// go-git has all of them in memory as it reads the last.
-	together := r.chain[len(r.chain)-1].deltas + int64(len(r.delta))
-	if together > r.bounds.ObjectBytes {
-		return &limit.Error{What: "bytes in deltas on each other", Limit: r.bounds.ObjectBytes}
+	// go-git holds all deltas of a chain in memory while it reads the last one.
+	chainBytes := r.chain[len(r.chain)-1].deltaBytes + int64(len(r.delta))
+	if chainBytes > r.limits.MaxObjectBytes {
+		return &limit.Error{What: "bytes in a delta chain", Limit: r.limits.MaxObjectBytes}
 	}
-	// Most deltas are nobody's base. So it is hashed piece by piece, and only built if it turns out to be one.
+	// Most deltas are not the base of another delta, so stream the result into the hash and build it only if necessary.
 	kind := r.objects.at(r.chain[0].object).kind
-	r.hash.start(kind, size)
-	if err := applyDelta(r.hash, base, ops, size); err != nil {
+	r.hasher.start(kind, size)
+	if err := applyDelta(r.hasher, base, ops, size); err != nil {
 		return err
 	}
-	if o.hash, err = r.hash.sum(); err != nil {
+	if o.hash, err = r.hasher.sum(); err != nil {
 		return err
 	}
-	o.kind, o.resolved = kind, true
-	r.done++
-	c := r.children(delta)
-	if c.none() {
-		r.releaseDone()
+	o.kind = kind
+	o.resolved = true
+	r.numResolved++
+	c := r.findChildren(delta)
+	if c.isEmpty() {
+		r.releaseUnusedBase()
 		return nil
 	}
-	data, err := r.build(base, ops, size)
+	data, err := r.buildObject(base, ops, size)
 	if err != nil {
 		return err
 	}
-	r.releaseDone()
-	r.push(link{object: delta, data: data, deltas: together, children: c})
+	r.releaseUnusedBase()
+	r.push(chainLink{object: delta, data: data, deltaBytes: chainBytes, children: c})
 	return nil
 }
 
-// explain says why an object could not be unfolded: for what the disk did, or for what it is.
-func (r *resolver) explain(i int32, err error) error {
-	if r.disk.err != nil {
-		return r.disk.err
+// wrapError returns the I/O error if there was one, and otherwise attributes err to object i.
+func (r *resolver) wrapError(i int32, err error) error {
+	if r.file.err != nil {
+		return r.file.err
 	}
-	return explain(r.ctx, r.objects.at(i).offset, err)
+	return wrapObjectError(r.ctx, r.objects.at(i).offset, err)
 }

@@ -16,82 +16,85 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/limit"
 )
 
-// stream reads a pack as it arrives, copies it to a file, and knows its place to the byte. It gives single bytes, so
-// that what inflates from it takes none too many: the next object begins right behind.
+// stream reads a pack as it arrives, copies it to a file and tracks the exact offset. It implements io.ByteReader so
+// that the decompressor does not read ahead into the next object.
 type stream struct {
-	ctx  context.Context
-	from io.Reader
-	to   *os.File
-	max  int64 // bytes
-	got  int64 // bytes
+	ctx           context.Context
+	src           io.Reader
+	dst           *os.File
+	maxBytes      int64
+	receivedBytes int64
 
-	buf       []byte
-	next, end int   // the bytes of buf that were not given yet
-	err       error // why nothing comes after them
+	buf []byte
+	// next and end delimit the unread part of buf.
+	next, end int
+	// err is the error to return once buf is exhausted.
+	err error
 
-	counted int // the bytes of buf that are in sum and crc
-	sum     hash.Hash
-	crc     uint32
+	// hashed is the number of bytes in buf that have been added to sum and crc.
+	hashed int
+	sum    hash.Hash
+	crc    uint32
 }
 
-func newStream(ctx context.Context, to *os.File, from io.Reader, max int64) *stream {
-	return &stream{ctx: ctx, from: from, to: to, max: max, buf: make([]byte, 64<<10), sum: sha1.New()}
+func newStream(ctx context.Context, dst *os.File, src io.Reader, maxBytes int64) *stream {
+	return &stream{ctx: ctx, src: src, dst: dst, maxBytes: maxBytes, buf: make([]byte, 64<<10), sum: sha1.New()}
 }
 
-// start reads the pack's header and gives the number of objects that it announces.
-func (s *stream) start() (uint32, error) {
+// readPackHeader reads the header of the pack and returns the declared number of objects.
+func (s *stream) readPackHeader() (uint32, error) {
 	var header [12]byte
 	if _, err := io.ReadFull(s, header[:]); err != nil {
-		if s.got == 0 && s.err == io.EOF {
-			return 0, errors.New("the server sent no pack")
+		if s.receivedBytes == 0 && s.err == io.EOF {
+			return 0, errors.New("server sent no pack")
 		}
-		return 0, s.explain(0, err)
+		return 0, s.wrapError(0, err)
 	}
 	if string(header[:4]) != "PACK" {
-		return 0, corrupt("it begins with %q", header[:4])
+		return 0, newCorruptError("invalid signature %q", header[:4])
 	}
-	// Version 3 was never sent by anyone, and go-git does not read it.
+	// Version 3 has never been used in practice, and go-git cannot read it.
 	if version := binary.BigEndian.Uint32(header[4:]); version != 2 {
-		return 0, corrupt("it is of version %d, and 2 is the only one", version)
+		return 0, newCorruptError("unsupported version %d, expected 2", version)
 	}
 	return binary.BigEndian.Uint32(header[8:]), nil
 }
 
-// finish reads what comes after the objects: the checksum of all before, and nothing else.
-func (s *stream) finish() (plumbing.Hash, error) {
-	s.count()
+// readTrailer reads and verifies the checksum at the end of the pack, and checks that no data follows it.
+func (s *stream) readTrailer() (plumbing.Hash, error) {
+	s.updateChecksums()
 	var want, got plumbing.Hash
 	s.sum.Sum(want[:0])
 	offset := s.offset()
 	if _, err := io.ReadFull(s, got[:]); err != nil {
-		return got, s.explain(offset, err)
+		return got, s.wrapError(offset, err)
 	}
 	if want != got {
-		return got, corrupt("its checksum does not match")
+		return got, newCorruptError("checksum mismatch")
 	}
 	if _, err := s.ReadByte(); err == nil {
-		return got, corrupt("something follows its %d bytes", s.offset()-1)
+		return got, newCorruptError("trailing data after %d bytes", s.offset()-1)
 	} else if err != io.EOF {
 		return got, err
 	}
 	return got, nil
 }
 
-func (s *stream) offset() int64 { return s.got - int64(s.end-s.next) }
+func (s *stream) offset() int64 { return s.receivedBytes - int64(s.end-s.next) }
 
-// mark gives the CRC of all bytes since the mark before.
-func (s *stream) mark() uint32 {
-	s.count()
+// takeCRC returns the CRC of the bytes read since the previous call.
+func (s *stream) takeCRC() uint32 {
+	s.updateChecksums()
 	crc := s.crc
 	s.crc = 0
 	return crc
 }
 
-func (s *stream) count() {
-	part := s.buf[s.counted:s.next]
+func (s *stream) updateChecksums() {
+	part := s.buf[s.hashed:s.next]
 	s.sum.Write(part)
 	s.crc = crc32.Update(s.crc, crc32.IEEETable, part)
-	s.counted = s.next
+	s.hashed = s.next
 }
 
 func (s *stream) ReadByte() (byte, error) {
@@ -111,10 +114,12 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// fill gets more bytes, and says whether it did.
+// fill refills the buffer and reports whether any bytes are available.
 func (s *stream) fill() bool {
-	s.count()
-	s.next, s.end, s.counted = 0, 0, 0
+	s.updateChecksums()
+	s.next = 0
+	s.end = 0
+	s.hashed = 0
 	if s.err == nil {
 		s.err = s.ctx.Err()
 	}
@@ -122,51 +127,54 @@ func (s *stream) fill() bool {
 		if s.err != nil {
 			return false
 		}
-		// One byte more than may come, to tell the end from too much.
-		room := min(int64(len(s.buf)-1), max(s.max-s.got, 0)) + 1
+		// Read one byte more than allowed in order to detect an oversized pack.
+		room := min(int64(len(s.buf)-1), max(s.maxBytes-s.receivedBytes, 0)) + 1
 		var n int
-		n, s.err = s.from.Read(s.buf[:room])
+		n, s.err = s.src.Read(s.buf[:room])
 		if n > 0 {
-			return s.keep(n)
+			return s.storeBuffer(n)
 		}
 	}
 	s.err = io.ErrNoProgress
 	return false
 }
 
-// keep copies what came to the file.
-func (s *stream) keep(n int) bool {
-	if int64(n) > s.max-s.got {
-		s.err = &limit.Error{What: "bytes downloaded", Limit: s.max}
+// storeBuffer writes the first n bytes of the buffer to the file and reports whether it succeeded. On failure, it sets
+// s.err.
+func (s *stream) storeBuffer(n int) bool {
+	if int64(n) > s.maxBytes-s.receivedBytes {
+		s.err = &limit.Error{What: "bytes downloaded", Limit: s.maxBytes}
 		return false
 	}
-	if _, err := s.to.WriteAt(s.buf[:n], s.got); err != nil {
-		s.err = fmt.Errorf("write the pack: %w", err)
+	if _, err := s.dst.WriteAt(s.buf[:n], s.receivedBytes); err != nil {
+		s.err = fmt.Errorf("write pack: %w", err)
 		return false
 	}
-	s.got += int64(n)
+	s.receivedBytes += int64(n)
 	s.end = n
 	return true
 }
 
-// explain says why the object at an offset could not be received: for want of more, or for what came.
-func (s *stream) explain(offset int64, err error) error {
-	if s.err != nil && s.err != io.EOF && errors.Is(err, s.err) {
+// wrapError classifies a failure to receive the object at offset as a read error, a truncated pack or an invalid
+// object.
+func (s *stream) wrapError(offset int64, err error) error {
+	hasReadError := s.err != nil && s.err != io.EOF
+	if hasReadError && errors.Is(err, s.err) {
 		return s.err
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return corrupt("it ends early, after %d bytes", s.got)
+		return newCorruptError("truncated after %d bytes", s.receivedBytes)
 	}
-	return explain(s.ctx, offset, err)
+	return wrapObjectError(s.ctx, offset, err)
 }
 
-// explain says what is wrong with the object at an offset.
-func explain(ctx context.Context, offset int64, err error) error {
+// wrapObjectError reports the object at offset as corrupt, unless the context is done or a limit was exceeded.
+func wrapObjectError(ctx context.Context, offset int64, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if errors.As(err, new(*limit.Error)) {
 		return err
 	}
-	return corrupt("the object at byte %d: %w", offset, err)
+	return newCorruptError("object at offset %d: %w", offset, err)
 }

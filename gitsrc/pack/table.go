@@ -6,49 +6,55 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// object is what is remembered of an object. There may be hundreds of thousands, so it is small, and has no pointers
-// for the garbage collector to follow.
+// object is the in-memory record of a pack entry. A pack can have hundreds of thousands of entries, so the record is
+// small and contains no pointers for the garbage collector to scan.
 type object struct {
-	offset   int64 // of its first byte in the pack
-	hash     plumbing.Hash
-	crc      uint32              // of its bytes in the pack
-	base     int32               // what it is a delta to; none as long as that is not known
-	weight   int32               // how many objects are unfolded from it, with itself
-	kind     plumbing.ObjectType // of a delta: that of what it makes, once that is known
-	resolved bool                // it is a delta whose hash is known
+	// offset is the position of the entry in the pack.
+	offset int64
+	hash   plumbing.Hash
+	// crc is the CRC-32 of the raw entry.
+	crc uint32
+	// base is the index of the base of an offset delta, or noBase.
+	base int32
+	// weight is the number of objects derived from this one, including itself.
+	weight int32
+	// kind is the object type. Once a delta is resolved, it is the type of the result.
+	kind plumbing.ObjectType
+	// resolved is true for a delta whose hash has been computed.
+	resolved bool
 }
 
-// none is the index of no object.
-const none = -1
+// noBase is the value of object.base for objects that are not offset deltas.
+const noBase = -1
 
-// ref is a delta that names its base by hash.
-type ref struct {
+// refDeltaEntry is a delta that identifies its base by hash.
+type refDeltaEntry struct {
 	base  plumbing.Hash
 	delta int32
 }
 
-// table holds objects by their place in the pack. It grows by a piece, since to grow by copying would hold all of them
-// twice, and to believe the number that the pack starts with would hold what never comes.
-type table struct {
-	pieces []*[pieceLen]object
+// objectTable holds objects in pack order. It grows in chunks, because growing by copying would temporarily double its
+// memory, and preallocating the declared count would reserve memory for objects that may never arrive.
+type objectTable struct {
+	chunks []*[objectsPerChunk]object
 	n      int
 }
 
-const pieceLen = 1 << 10
+const objectsPerChunk = 1 << 10
 
-func (t *table) add(o object) {
-	if t.n == len(t.pieces)*pieceLen {
-		t.pieces = append(t.pieces, new([pieceLen]object))
+func (t *objectTable) add(o object) {
+	if t.n == len(t.chunks)*objectsPerChunk {
+		t.chunks = append(t.chunks, new([objectsPerChunk]object))
 	}
 	t.n++
 	*t.at(int32(t.n - 1)) = o
 }
 
-func (t *table) at(i int32) *object {
-	return &t.pieces[uint32(i)/pieceLen][uint32(i)%pieceLen]
+func (t *objectTable) at(i int32) *object {
+	return &t.chunks[uint32(i)/objectsPerChunk][uint32(i)%objectsPerChunk]
 }
 
-func (t *table) find(offset int64) (int32, bool) {
+func (t *objectTable) findByOffset(offset int64) (int32, bool) {
 	i := int32(sort.Search(t.n, func(i int) bool { return t.at(int32(i)).offset >= offset }))
 	return i, int(i) < t.n && t.at(i).offset == offset
 }
