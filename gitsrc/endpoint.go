@@ -55,11 +55,11 @@ func newEndpoint(m Mirror, c Config) (*endpoint, error) {
 	p := &endpoint{upstream: &local{dir: address.Path}, displayURL: address.String(), access: reach}
 	if address.Scheme != "local" {
 		p.upstream = server{remote.New(address, remote.Options{
-			HTTP:      reach.HTTPClient,
-			SSH:       reach.SSHConfig,
-			ListBytes: c.Limits.RefListBytes,
-			PackBytes: c.Limits.FetchBytes,
-			Meter:     c.Meter,
+			HTTP:            reach.HTTPClient,
+			SSH:             reach.SSHConfig,
+			MaxRefListBytes: c.Limits.RefListBytes,
+			MaxPackBytes:    c.Limits.FetchBytes,
+			Meter:           c.Meter,
 		})}
 	}
 	return p, nil

@@ -150,7 +150,7 @@ func (s *Source) fetchFrom(ctx context.Context, from *endpoint, tip plumbing.Has
 	switch {
 	case err == nil || !isServer || !s.target.pinned() || ctx.Err() != nil:
 		return err
-	case !server.CanFetchAny():
+	case !server.CanFetchAnyCommit():
 		return fmt.Errorf("%w; this server speaks only version 0 of Git's protocol and gives no commit that no ref names: "+
 			"let its sshd AcceptEnv GIT_PROTOCOL, or set uploadpack.allowReachableSHA1InWant in the repository; or name the commit by a tag there, and that in source.tag", err)
 	case strings.Contains(err.Error(), tip.String()): // "want … not valid", or "not our ref …" of git's own

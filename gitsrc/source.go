@@ -218,7 +218,7 @@ func (s *Source) explain(from *endpoint, err error) error {
 		prefix += fmt.Sprintf("the cache in %s must be cloned again (%v): ", s.dir, why)
 	}
 	status, is := errors.AsType[*remote.StatusError](err)
-	if refused := is && status.Code == http.StatusUnauthorized || errors.Is(err, remote.ErrCredentials); refused && from.access.AuthFailureHint() != "" {
+	if refused := is && status.Code == http.StatusUnauthorized || errors.Is(err, remote.ErrAuthFailed); refused && from.access.AuthFailureHint() != "" {
 		err = fmt.Errorf("%w; %s", err, from.access.AuthFailureHint())
 	}
 	return &shownError{prefix: prefix, err: err, hide: from.access.Redact}

@@ -13,122 +13,131 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// Address is a repository URL, taken apart once. Its zero value names nothing.
+// Address is a parsed repository URL. The zero value is not a valid address.
 type Address struct {
-	Scheme string // https, http, ssh or local
-	User   string // in the URL, or empty
-	Host   string // as in the URL with its port, lower case; empty for a local repository
-	Path   string // the folder of a local repository; for HTTP escaped as in the URL, and without a slash at its end
-	shown  string
+	// Scheme is https, http, ssh or local.
+	Scheme string
+	// User is the username in the URL, if any.
+	User string
+	// Host is the lowercase host and optional port. It is empty for a local repository.
+	Host string
+	// Path is the path of the repository. For HTTP, it is escaped as in the URL and has no trailing slash.
+	Path    string
+	display string
 }
 
-// Parse reads an https, http, ssh or file URL, git's short form for SSH ([user@]host:path), or an absolute path. A URL that
-// holds a password is refused: it would stand in every copy of the configuration. No error shows one.
+// Parse parses an https, http, ssh or file URL, an scp-like SSH address ([user@]host:path), or an absolute path. It
+// rejects URLs that contain a password, which would end up in every copy of the configuration. Errors never contain a
+// password.
 func Parse(raw string) (Address, error) {
 	switch {
 	case raw == "":
-		return Address{}, errors.New("url: is empty; name a repository, such as https://git.example.com/fleet.git")
+		return Address{}, errors.New("url must not be empty; specify a repository such as https://git.example.com/fleet.git")
 	case strings.ContainsFunc(raw, sanitize.IsControl), strings.HasPrefix(raw, "-"):
-		return refuse(raw, "starts with a dash or holds control characters")
+		return rejectURL(raw, "must not start with a dash or contain control characters")
 	case filepath.IsAbs(raw):
-		return local(raw, filepath.Clean(raw))
+		return newLocalAddress(raw, filepath.Clean(raw))
 	case strings.Contains(raw, "://"):
 		return parseURL(raw)
 	}
-	return parseShort(raw)
+	return parseSCPLike(raw)
 }
 
-const noPassword = "holds a password; put it in a file: source.auth.passwordFile"
+const passwordInURLMessage = "must not contain a password; use source.auth.passwordFile instead"
 
 func parseURL(raw string) (Address, error) {
 	u, err := url.Parse(raw)
 	switch {
 	case err != nil:
-		return refuse(raw, "cannot be parsed") // url.Error repeats the URL with its password
+		// The parse error is dropped because url.Error includes the URL and its password.
+		return rejectURL(raw, "cannot be parsed")
 	case u.RawQuery != "" || u.Fragment != "" || u.ForceQuery:
-		return refuse(raw, "has a ? or # part, which repositories do not have")
+		return rejectURL(raw, "must not contain a query or fragment")
 	case strings.ContainsFunc(u.Path, sanitize.IsControl) || strings.ContainsFunc(u.User.Username(), sanitize.IsControl):
-		return refuse(raw, "holds control characters")
+		return rejectURL(raw, "must not contain control characters")
 	}
-	if _, has := u.User.Password(); has {
-		return refuse(raw, noPassword)
+	if _, hasPassword := u.User.Password(); hasPassword {
+		return rejectURL(raw, passwordInURLMessage)
 	}
 	switch u.Scheme {
 	case "file":
 		if (u.Host != "" && u.Host != "localhost") || !filepath.IsAbs(u.Path) {
-			return refuse(raw, "file:// needs an absolute path on this machine")
+			return rejectURL(raw, "a file:// URL must have an absolute local path")
 		}
-		return local(raw, filepath.Clean(u.Path))
+		return newLocalAddress(raw, filepath.Clean(u.Path))
 	case "http", "https", "ssh":
 	default:
-		return refuse(raw, fmt.Sprintf("scheme %q is not one of https, http, ssh, file", u.Scheme))
+		return rejectURL(raw, fmt.Sprintf("unsupported scheme %q; must be https, http, ssh or file", u.Scheme))
 	}
 	if u.Hostname() == "" || strings.HasPrefix(u.Hostname(), "-") {
-		return refuse(raw, "has no usable host")
+		return rejectURL(raw, "host is missing or invalid")
 	}
 	a := Address{Scheme: u.Scheme, User: u.User.Username(), Host: strings.ToLower(u.Host)}
 	if u.Scheme == "ssh" {
 		a.Path = u.Path
-		if strings.HasPrefix(a.Path, "/~") { // git's way to name a home
+		// In Git URLs, "/~" introduces a path relative to a home directory.
+		if strings.HasPrefix(a.Path, "/~") {
 			a.Path = a.Path[1:]
 		}
 		if a.Path == "" || a.Path == "/" {
-			return refuse(raw, "names no repository on its host")
+			return rejectURL(raw, "repository path is missing")
 		}
-		a.shown = u.String()
+		a.display = u.String()
 		return a, nil
 	}
 	a.Path = strings.TrimRight(u.EscapedPath(), "/")
-	// Many hosts take a token in place of the user, so what people see has neither.
-	a.shown = u.Scheme + "://" + u.Host + u.EscapedPath()
+	// Many hosts accept a token as the username, so the username is never displayed.
+	a.display = u.Scheme + "://" + u.Host + u.EscapedPath()
 	return a, nil
 }
 
-func local(raw, path string) (Address, error) {
-	shown := path
+func newLocalAddress(raw, path string) (Address, error) {
+	display := path
 	if strings.HasPrefix(raw, "file://") {
-		shown = "file://" + path
+		display = "file://" + path
 	}
-	return Address{Scheme: "local", Path: path, shown: shown}, nil
+	return Address{Scheme: "local", Path: path, display: display}, nil
 }
 
 var (
-	short         = regexp.MustCompile(`^(?:([^@/:\s]+)@)?([^@/:\s]+):(?:([0-9]{1,5}):)?([^\s\\-][^\s]*)$`)
-	shortPassword = regexp.MustCompile(`^[^@/\s]+:[^@/\s]*@`)
+	scpLikePattern         = regexp.MustCompile(`^(?:([^@/:\s]+)@)?([^@/:\s]+):(?:([0-9]{1,5}):)?([^\s\\-][^\s]*)$`)
+	scpLikePasswordPattern = regexp.MustCompile(`^[^@/\s]+:[^@/\s]*@`)
 )
 
-// parseShort reads [user@]host:path, and like go-git [user@]host:port:path.
-func parseShort(raw string) (Address, error) {
-	if shortPassword.MatchString(raw) {
-		return refuse(raw, noPassword)
+// parseSCPLike parses [user@]host:path and, like go-git, [user@]host:port:path.
+func parseSCPLike(raw string) (Address, error) {
+	if scpLikePasswordPattern.MatchString(raw) {
+		return rejectURL(raw, passwordInURLMessage)
 	}
-	m := short.FindStringSubmatch(raw)
+	m := scpLikePattern.FindStringSubmatch(raw)
 	if m == nil || strings.HasPrefix(m[2], "-") {
-		return refuse(raw, "is neither a URL nor git@host:path; a local repository needs its absolute path")
+		return rejectURL(raw, "must be a URL, an address of the form git@host:path, or an absolute local path")
 	}
-	a := Address{Scheme: "ssh", User: m[1], Host: strings.ToLower(m[2]), Path: m[4], shown: raw}
+	a := Address{Scheme: "ssh", User: m[1], Host: strings.ToLower(m[2]), Path: m[4], display: raw}
 	if m[3] != "" {
 		a.Host += ":" + m[3]
 	}
 	return a, nil
 }
 
-func refuse(raw, why string) (Address, error) {
-	return Address{}, fmt.Errorf("url %q: %s", redact(raw), why)
+func rejectURL(raw, reason string) (Address, error) {
+	return Address{}, fmt.Errorf("url %q: %s", redactURL(raw), reason)
 }
 
 var (
-	query    = regexp.MustCompile(`(?s)[?#].*`)
-	userinfo = regexp.MustCompile(`(?s)^(.*?://)?.*@`)
+	queryPattern    = regexp.MustCompile(`(?s)[?#].*`)
+	userinfoPattern = regexp.MustCompile(`(?s)^(.*?://)?.*@`)
 )
 
-// redact hides what may be a secret in a URL that may not even parse: all that stands before the last @, and any query.
-func redact(raw string) string {
-	return userinfo.ReplaceAllString(query.ReplaceAllString(raw, "?xxxxx"), "${1}xxxxx@")
+// redactURL masks the parts of a possibly malformed URL that may be secret: everything before the last @, and the
+// query.
+func redactURL(raw string) string {
+	return userinfoPattern.ReplaceAllString(queryPattern.ReplaceAllString(raw, "?xxxxx"), "${1}xxxxx@")
 }
 
-// String is the address for people. It holds no secret, and no user of an HTTP URL, which may be a token.
-func (a Address) String() string { return a.shown }
+// String returns the address for display. It contains no secrets and omits the username of an HTTP URL, which may be a
+// token.
+func (a Address) String() string { return a.display }
 
 func (a Address) sshAddr() string {
 	u := url.URL{Host: a.Host}

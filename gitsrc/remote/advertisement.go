@@ -8,38 +8,43 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// advertisement is what a server says first: its protocol version and capabilities, and before version 2 also all its refs.
+// advertisement is the initial response of a server, with its protocol version and capabilities. Before version 2, that
+// response also lists all refs.
 type advertisement struct {
-	version      int // 2, or 0 for all that came before
+	// version is 2, or 0 for all earlier protocol versions.
+	version      int
 	capabilities map[string]string
-	shallow      bool // a version 0 server lacks the beginning of its history
+	// isShallow is true if a version 0 server has a shallow repository.
+	isShallow bool
 }
 
-func (g *advertisement) offers(capability string) bool {
-	_, ok := g.capabilities[capability]
+func (adv *advertisement) hasCapability(capability string) bool {
+	_, ok := adv.capabilities[capability]
 	return ok
 }
 
-// readAdvertisement reads a server's first response. A version 0 server's has all refs, of which those with the prefix are returned.
+// readAdvertisement reads the initial response of a server. For a version 0 server, it also returns the advertised refs
+// that start with prefix.
 func readAdvertisement(r *pktReader, prefix string) (*advertisement, []Ref, error) {
-	kind, line, err := r.text()
+	kind, line, err := r.readLine()
 	if err != nil {
 		return nil, nil, err
 	}
-	if bytes.HasPrefix(line, []byte("# service=")) { // HTTP alone; its flush is left out by some
-		if kind, line, err = r.text(); err == nil && kind == pktFlush {
-			kind, line, err = r.text()
+	if bytes.HasPrefix(line, []byte("# service=")) {
+		// This line is sent only over HTTP. Some servers omit the flush packet that should follow it.
+		if kind, line, err = r.readLine(); err == nil && kind == pktFlush {
+			kind, line, err = r.readLine()
 		}
 		if err != nil {
 			return nil, nil, err
 		}
 	}
 	if string(line) == "version 2" {
-		g, err := readCapabilities(r)
-		return g, nil, err
+		adv, err := readCapabilities(r)
+		return adv, nil, err
 	}
 	if string(line) == "version 1" {
-		if kind, line, err = r.text(); err != nil {
+		if kind, line, err = r.readLine(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -48,56 +53,59 @@ func readAdvertisement(r *pktReader, prefix string) (*advertisement, []Ref, erro
 
 // readCapabilities reads the rest of a version 2 advertisement.
 func readCapabilities(r *pktReader) (*advertisement, error) {
-	g := &advertisement{version: 2, capabilities: map[string]string{}}
+	adv := &advertisement{version: 2, capabilities: map[string]string{}}
 	for {
-		kind, line, err := r.text()
+		kind, line, err := r.readLine()
 		switch {
 		case err != nil:
 			return nil, err
 		case kind == pktFlush:
-			return g, g.usable()
-		case kind != pktLine || len(line) == 0 || len(g.capabilities) == 1000:
-			return nil, garbage("its list of capabilities does not end")
+			return adv, adv.validate()
+		case kind != pktLine || len(line) == 0 || len(adv.capabilities) == 1000:
+			return nil, newProtocolError("capability list is not terminated")
 		}
 		name, value, _ := strings.Cut(string(line), "=")
-		g.capabilities[name] = value
+		adv.capabilities[name] = value
 	}
 }
 
-// readRefAdvertisement reads the advertisement of a server before version 2. Its first line was read already.
-func readRefAdvertisement(r *pktReader, kind pktKind, line []byte, prefix string) (g *advertisement, refs []Ref, err error) {
-	g = &advertisement{capabilities: map[string]string{}}
-	if kind == pktFlush { // an old server's empty repository
-		return g, nil, nil
+// readRefAdvertisement reads a version 0 or 1 advertisement whose first line has already been read.
+func readRefAdvertisement(r *pktReader, kind pktKind, line []byte, prefix string) (adv *advertisement, refs []Ref, err error) {
+	adv = &advertisement{capabilities: map[string]string{}}
+	if kind == pktFlush {
+		// Old servers advertise an empty repository with only a flush packet.
+		return adv, nil, nil
 	}
 	line, capabilities, found := bytes.Cut(line, []byte{0})
 	if !found {
-		return nil, nil, garbage("where capabilities should be there is %q", sanitize.Text(string(line), 60))
+		return nil, nil, newProtocolError("expected capabilities, got %q", sanitize.Text(string(line), 60))
 	}
 	for _, c := range strings.Fields(string(capabilities)) {
 		name, value, _ := strings.Cut(c, "=")
-		g.capabilities[name] = value
+		adv.capabilities[name] = value
 	}
-	if err := g.usable(); err != nil {
+	if err := adv.validate(); err != nil {
 		return nil, nil, err
 	}
 	list := refList{prefix: prefix}
-	if !bytes.HasSuffix(line, []byte(" capabilities^{}")) { // there are no refs
+	// An empty repository advertises the placeholder "capabilities^{}" instead of a ref.
+	if !bytes.HasSuffix(line, []byte(" capabilities^{}")) {
 		if err := list.add(line); err != nil {
 			return nil, nil, err
 		}
 	}
-	g.shallow, err = list.read(r)
-	return g, list.refs, err
+	adv.isShallow, err = list.read(r)
+	return adv, list.refs, err
 }
 
-// usable returns an error for a server that perch cannot fetch from.
-func (g *advertisement) usable() error {
-	if format := g.capabilities["object-format"]; format != "" && format != "sha1" {
-		return sha256(format)
+// validate returns an error if perch cannot fetch from the server.
+func (adv *advertisement) validate() error {
+	if format := adv.capabilities["object-format"]; format != "" && format != "sha1" {
+		return newObjectFormatError(format)
 	}
-	if g.version == 2 && (!g.offers("ls-refs") || !g.offers("fetch")) {
-		return errors.New("the server speaks Git's protocol 2 but offers no ls-refs and fetch; is this a Git server that is up to date?")
+	if adv.version == 2 && (!adv.hasCapability("ls-refs") || !adv.hasCapability("fetch")) {
+		return errors.New("server uses Git protocol version 2 but does not support ls-refs and fetch; " +
+			"check that it is an up-to-date Git server")
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func TestAnAnswerWithoutEndMeetsItsBound(t *testing.T) {
 		"empty lines in the pack":   {[3]string{greeting2, listOfOne, packBegins}, pkt("\x01"), "bytes downloaded"},
 		"acknowledgements for ever": {[3]string{greeting0, "", pkt("NAK\n")}, pkt("ACK " + someHash + " common\n"), "bytes downloaded"},
 	} {
-		tight := func(o *remote.Options) { o.ListBytes, o.PackBytes = 100_000, 300_000 }
+		tight := func(o *remote.Options) { o.MaxRefListBytes, o.MaxPackBytes = 100_000, 300_000 }
 		check := func(t *testing.T, err error) {
 			t.Helper()
 			if over := (*limit.Error)(nil); !errors.As(err, &over) || over.What != tc.what {
@@ -59,7 +59,7 @@ func TestMoreRefsThanThereMayBeAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			url, _ := serve(t, says(said[0], said[1], said[2], hangsUp))
-			_, err := client(t, url, func(o *remote.Options) { o.ListBytes = 1 << 30 }).Refs(context.Background(), "refs/heads/")
+			_, err := client(t, url, func(o *remote.Options) { o.MaxRefListBytes = 1 << 30 }).Refs(context.Background(), "refs/heads/")
 			if over := (*limit.Error)(nil); !errors.As(err, &over) || over.What != "refs" {
 				t.Errorf("the error is %v", err)
 			}

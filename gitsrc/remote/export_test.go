@@ -10,11 +10,11 @@ import (
 
 // Age makes what s keeps, its connection or its knowledge of a redirect, older.
 func Age(s *Server, by time.Duration) {
-	switch w := s.wire.(type) {
-	case *httpWire:
-		w.known.at = w.known.at.Add(-by)
-	case *sshWire:
-		w.kept.since = w.kept.since.Add(-by)
+	switch w := s.transport.(type) {
+	case *httpTransport:
+		w.discovery.discoveredAt = w.discovery.discoveredAt.Add(-by)
+	case *sshTransport:
+		w.conn.connectedAt = w.conn.connectedAt.Add(-by)
 	}
 }
 

@@ -13,123 +13,140 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-var errShallow = errors.New("the repository on the server lacks the beginning of its history; complete it there: git fetch --unshallow")
+var errShallowRemote = errors.New("repository on the server is shallow; run git fetch --unshallow on the server")
 
-// fetchRequest asks for one pack. It says "done" at once and so leaves out the talk about what both sides have: a node follows one
-// branch, and what it has is what it was given before.
-func fetchRequest(g *advertisement, want plumbing.Hash, haves []plumbing.Hash, part []string) ([]byte, error) {
+// buildFetchRequest encodes a request for one pack. It sends "done" immediately and skips negotiation, because a node
+// tracks a single branch and has only the commits that it fetched earlier.
+func buildFetchRequest(adv *advertisement, want plumbing.Hash, haves []plumbing.Hash, shallowLines []string) ([]byte, error) {
 	b := &bytes.Buffer{}
 	e := pktline.NewEncoder(b)
-	if g.version == 2 {
-		command(b, "fetch", g)
-		_ = e.EncodeString(append([]string{"ofs-delta", "no-progress", "want " + want.String()}, part...)...) // a buffer takes everything
+	if adv.version == 2 {
+		writeCommand(b, "fetch", adv)
+		// Writes to a bytes.Buffer cannot fail.
+		_ = e.EncodeString(append([]string{"ofs-delta", "no-progress", "want " + want.String()}, shallowLines...)...)
 	} else {
-		capabilities, err := g.wanted()
+		capabilities, err := adv.selectCapabilities()
 		if err != nil {
 			return nil, err
 		}
-		_ = e.EncodeString(append([]string{"want " + want.String() + " " + capabilities + "\n"}, part...)...)
+		_ = e.EncodeString(append([]string{"want " + want.String() + " " + capabilities + "\n"}, shallowLines...)...)
 		_ = e.Flush()
 	}
 	for _, have := range haves {
 		_ = e.EncodeString("have " + have.String() + "\n")
 	}
 	_ = e.EncodeString("done\n")
-	if g.version == 2 {
+	if adv.version == 2 {
 		_ = e.Flush()
 	}
 	return b.Bytes(), nil
 }
 
-// wanted are the capabilities to use of a version 0 server. Not thin-pack: a pack has to stand alone. multi_ack changes nothing for a client that says
-// "done" at once, but some hosts refuse clients without it.
-func (g *advertisement) wanted() (string, error) {
-	if g.shallow {
-		return "", errShallow
+// selectCapabilities returns the capabilities to request from a version 0 server. It omits thin-pack because packs must
+// be self-contained. multi_ack has no effect on a client that sends "done" immediately, but some hosts reject clients
+// that do not request it.
+func (adv *advertisement) selectCapabilities() (string, error) {
+	if adv.isShallow {
+		return "", errShallowRemote
 	}
-	var use []string
-	for _, alternatives := range [][]string{{"multi_ack_detailed", "multi_ack"}, {"side-band-64k", "side-band"}, {"ofs-delta"}, {"no-progress"}} {
+	var selected []string
+	preferences := [][]string{
+		{"multi_ack_detailed", "multi_ack"},
+		{"side-band-64k", "side-band"},
+		{"ofs-delta"},
+		{"no-progress"},
+	}
+	for _, alternatives := range preferences {
 		for _, c := range alternatives {
-			if g.offers(c) {
-				use = append(use, c)
+			if adv.hasCapability(c) {
+				selected = append(selected, c)
 				break
 			}
 		}
 	}
-	if !g.offers("side-band-64k") && !g.offers("side-band") {
-		return "", errors.New("the server offers no side-band, without which its errors cannot be told from a pack; is it up to date?")
+	if !adv.hasCapability("side-band-64k") && !adv.hasCapability("side-band") {
+		return "", errors.New("server does not support side-band, which is required to separate errors from pack data; " +
+			"check that it is up to date")
 	}
-	if g.offers("object-format") {
-		use = append(use, "object-format=sha1")
+	if adv.hasCapability("object-format") {
+		selected = append(selected, "object-format=sha1")
 	}
-	if g.offers("agent") {
-		use = append(use, "agent="+agent)
+	if adv.hasCapability("agent") {
+		selected = append(selected, "agent="+agentName)
 	}
-	return strings.Join(use, " "), nil
+	return strings.Join(selected, " "), nil
 }
 
-// readPack reads the answer to a fetchRequest and writes the pack in it.
-func readPack(g *advertisement, r *pktReader, to io.Writer, part bool) error {
-	first, err := readPreamble(g, r, part)
+// readPack reads the response to a fetch request and writes the pack that it contains to w.
+func readPack(adv *advertisement, r *pktReader, w io.Writer, isShallowFetch bool) error {
+	first, err := readPreamble(adv, r, isShallowFetch)
 	if err != nil {
 		return err
 	}
-	return demultiplex(r, first, to)
+	return demultiplex(r, first, w)
 }
 
-// readPreamble reads up to the pack. Before version 2 that is known only by its first line, which is returned.
-func readPreamble(g *advertisement, r *pktReader, part bool) (first []byte, err error) {
+// readPreamble reads the response up to the start of the pack. Before version 2, the start can be recognized only by
+// the first packet of the pack, which is returned.
+func readPreamble(adv *advertisement, r *pktReader, isShallowFetch bool) (first []byte, err error) {
 	for {
-		kind, line, err := r.next()
+		kind, line, err := r.readPacket()
 		text := strings.TrimSuffix(string(line[:min(len(line), 60)]), "\n")
+		isV2Line := kind == pktLine && adv.version == 2
+		isV0Line := kind == pktLine && adv.version != 2
+		isShallowInfo := text == "shallow-info" || strings.HasPrefix(text, "shallow ") || strings.HasPrefix(text, "unshallow ")
+		isSideBand := len(line) > 0 && line[0] <= 3
 		switch {
 		case err != nil:
 			return nil, err
-		case kind == pktLine && g.version == 2 && text == "packfile":
+		case isV2Line && text == "packfile":
 			return nil, nil
-		case part && (kind != pktLine || text == "shallow-info" || strings.HasPrefix(text, "shallow ") || strings.HasPrefix(text, "unshallow ")):
-			// where the history ends that was asked for, which the pack shows as well
-		case kind == pktLine && g.version == 2 && text == "shallow-info":
-			return nil, errShallow
-		case kind == pktLine && g.version != 2 && (text == "NAK" || strings.HasPrefix(text, "ACK ")):
-		case kind == pktLine && g.version != 2 && len(line) > 0 && line[0] <= 3:
+		case isShallowFetch && (kind != pktLine || isShallowInfo):
+		// Skip the shallow boundary, which can be derived from the pack.
+		case isV2Line && text == "shallow-info":
+			return nil, errShallowRemote
+		case isV0Line && (text == "NAK" || strings.HasPrefix(text, "ACK ")):
+		case isV0Line && isSideBand:
 			return line, nil
 		default:
-			return nil, garbage("where a pack should begin there is %q", sanitize.Text(text, 60))
+			return nil, newProtocolError("expected a pack, got %q", sanitize.Text(text, 60))
 		}
 	}
 }
 
-// demultiplex takes the pack out of the side bands: 1 is the pack, 2 is progress, 3 is an error.
-func demultiplex(r *pktReader, line []byte, to io.Writer) error {
-	kind, begun := pktLine, false
+// demultiplex extracts the pack from the side-band stream. Band 1 carries the pack, band 2 progress messages and band 3
+// errors.
+func demultiplex(r *pktReader, line []byte, w io.Writer) error {
+	kind := pktLine
+	started := false
 	for {
 		if line == nil {
 			var err error
-			if kind, line, err = r.next(); err != nil {
+			if kind, line, err = r.readPacket(); err != nil {
 				return err
 			}
 		}
 		switch {
-		case kind == pktFlush && begun:
+		case kind == pktFlush && started:
 			return nil
 		case kind != pktLine || len(line) == 0:
-			return garbage("it ends the pack before it begins, or in its middle")
+			return newProtocolError("pack is missing or incomplete")
 		}
 		switch line[0] {
 		case 1:
-			if len(line) == 1 { // git's keep-alive; the pipe's reader must not get an empty read
+			if len(line) == 1 {
+				// This is a keep-alive packet. Skip it so that the reader of the pipe does not get an empty read.
 				break
 			}
-			begun = true
-			if _, err := to.Write(line[1:]); err != nil {
-				return fmt.Errorf("write the pack: %w", err)
+			started = true
+			if _, err := w.Write(line[1:]); err != nil {
+				return fmt.Errorf("write pack: %w", err)
 			}
 		case 2:
 		case 3:
-			return said(string(line[1:]))
+			return newRemoteError(string(line[1:]))
 		default:
-			return garbage("it uses side band %d", line[0])
+			return newProtocolError("unknown side band %d", line[0])
 		}
 		line = nil
 	}

@@ -129,7 +129,7 @@ func TestAPackLargerThanItMayBeEndsWithItsBound(t *testing.T) {
 	want := commit(r, "big.yaml", incompressible(5000))
 	for version, name := range map[int]string{2: "version 2", 0: "version 0"} {
 		url, _ := serve(t, r.Backend(version))
-		tight := func(o *remote.Options) { o.PackBytes = 100_000 }
+		tight := func(o *remote.Options) { o.MaxPackBytes = 100_000 }
 		for transport, s := range map[string]*remote.Server{
 			"HTTP": client(t, url+"/fleet/.git", tight), "SSH": startSSHD(t, version).server(t, r.Dir, tight),
 		} {

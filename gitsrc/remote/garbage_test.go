@@ -43,11 +43,11 @@ func TestInvalidResponsesAreNamed(t *testing.T) {
 	} {
 		t.Run("HTTP, "+name, func(t *testing.T) {
 			url, _ := serve(t, says(said[0], said[1], said[2], hangsUp))
-			errorSays(t, poll(context.Background(), client(t, url)), "the server sent what is not Git's protocol")
+			errorSays(t, poll(context.Background(), client(t, url)), "invalid Git protocol response")
 		})
 		t.Run("SSH, "+name, func(t *testing.T) {
 			d := startScript(t, speaks(said[0], said[1], said[2], func(io.Writer) {}))
-			errorSays(t, poll(context.Background(), d.server(t, "/fleet")), "the server sent what is not Git's protocol")
+			errorSays(t, poll(context.Background(), d.server(t, "/fleet")), "invalid Git protocol response")
 		})
 	}
 }
@@ -67,7 +67,7 @@ func TestWhatTheServerSaysIsRepeatedAndCleaned(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			url, _ := serve(t, says(said[0], said[1], said[2], hangsUp))
 			err := poll(context.Background(), client(t, url))
-			errorSays(t, err, "the server says: [31mgone for goodéé")
+			errorSays(t, err, "remote error: [31mgone for goodéé")
 			if strings.ContainsAny(err.Error(), "\x1b\n\u202e") || len(err.Error()) > 600 {
 				t.Errorf("%d bytes: %q", len(err.Error()), err)
 			}
@@ -131,16 +131,16 @@ func TestRefsThatNobodyAskedForAreLeftOut(t *testing.T) {
 func TestAVersion2ServerThatCannotFetchIsRefused(t *testing.T) {
 	url, _ := serve(t, says(pkt("version 2\n")+pkt("ls-refs\n")+"0000", "", "", hangsUp))
 	_, err := client(t, url).Refs(context.Background(), "")
-	errorSays(t, err, "offers no ls-refs and fetch")
+	errorSays(t, err, "does not support ls-refs and fetch")
 	url, _ = serve(t, says(pkt(someHash+" refs/heads/main\x00ofs-delta\n")+"0000", "", "", hangsUp))
-	errorSays(t, poll(context.Background(), client(t, url)), "offers no side-band")
+	errorSays(t, poll(context.Background(), client(t, url)), "does not support side-band")
 }
 
 func TestALineThatIsTooShortOrTooLongIsNotRead(t *testing.T) {
 	for _, length := range []string{"0003", "fff1", "ffff"} {
 		_, err := remote.ReadRefs([]byte(length + strings.Repeat("x", 70_000)))
-		errorSays(t, err, "it announces a line of")
+		errorSays(t, err, "invalid packet length")
 	}
 	_, err := remote.ReadRefs([]byte("fff0" + strings.Repeat("x", 70_000))) // the longest there may be
-	errorSays(t, err, "no object's name")
+	errorSays(t, err, "invalid object ID")
 }

@@ -126,11 +126,11 @@ func TestAServerThatDisconnectsAnywhereIsNamed(t *testing.T) {
 	for name, said := range stages {
 		t.Run("HTTP "+name, func(t *testing.T) {
 			url, _ := serve(t, says(said[0], said[1], said[2], hangsUp))
-			errorSays(t, poll(context.Background(), client(t, url)), "the server closed the connection")
+			errorSays(t, poll(context.Background(), client(t, url)), "server closed the connection")
 		})
 		t.Run("SSH "+name, func(t *testing.T) {
 			d := startScript(t, speaks(said[0], said[1], said[2], func(io.Writer) {}))
-			errorSays(t, poll(context.Background(), d.server(t, "/fleet")), "the server closed the connection")
+			errorSays(t, poll(context.Background(), d.server(t, "/fleet")), "server closed the connection")
 		})
 	}
 }

@@ -15,150 +15,164 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/limit"
 )
 
-// httpWire talks to a server over smart HTTP (gitprotocol-http), in which each request stands alone.
-type httpWire struct {
-	address           Address
-	options           Options
-	known             *discovery
-	lastAdvertisement *advertisement // the last one, even if it is outdated
-	last              *http.Client   // to close what it keeps
+// httpTransport implements Git's stateless smart HTTP protocol (gitprotocol-http).
+type httpTransport struct {
+	address   Address
+	options   Options
+	discovery *discovery
+	// lastAdv is the most recent advertisement, which may be out of date.
+	lastAdv *advertisement
+	// lastClient is kept so that its idle connections can be closed.
+	lastClient *http.Client
 }
 
-// discovery is what a first request found out, for later ones.
+// discovery caches the result of the initial info/refs request.
 type discovery struct {
 	advertisement *advertisement
-	base          string // the repository's URL, after redirects
-	redirected    bool
-	at            time.Time
+	// baseURL is the URL of the repository after redirects.
+	baseURL      string
+	redirected   bool
+	discoveredAt time.Time
 }
 
-// A redirect is followed anew after this time: it may be meant for a while only.
-const redirectAge = 10 * time.Minute
+// redirectCacheTimeout is how long a redirect is cached. It is limited because the redirect may be temporary.
+const redirectCacheTimeout = 10 * time.Minute
 
-// stale reports whether the server has to be asked again.
-func (c *discovery) stale() bool { return c.redirected && time.Since(c.at) > redirectAge }
+// isStale reports whether the discovery must be repeated.
+func (d *discovery) isStale() bool {
+	return d.redirected && time.Since(d.discoveredAt) > redirectCacheTimeout
+}
 
-func (w *httpWire) advertisement() *advertisement { return w.lastAdvertisement }
+func (t *httpTransport) lastAdvertisement() *advertisement { return t.lastAdv }
 
-// refs is one request where the server is known to speak version 2. If that fails, it may be that the server has changed: what was
-// known is forgotten and the server asked once more from the start.
-func (w *httpWire) refs(ctx context.Context, prefix string) ([]Ref, error) {
-	if w.known != nil && w.known.advertisement.version == 2 && !w.known.stale() {
-		refs, err := w.list(ctx, prefix)
-		if err == nil || !w.mayHaveChanged(ctx, err) {
+// listRefs needs only one request if the server is known to support version 2. If that request fails, the server may
+// have changed, so the cached discovery is discarded and the request is retried once from the start.
+func (t *httpTransport) listRefs(ctx context.Context, prefix string) ([]Ref, error) {
+	isKnownV2 := t.discovery != nil && t.discovery.advertisement.version == 2
+	if isKnownV2 && !t.discovery.isStale() {
+		refs, err := t.listRefsV2(ctx, prefix)
+		if err == nil || !t.invalidateDiscovery(ctx, err) {
 			return refs, err
 		}
 	}
-	refs, err := w.discover(ctx, prefix)
-	if err != nil || w.known.advertisement.version != 2 {
+	refs, err := t.discover(ctx, prefix)
+	if err != nil || t.discovery.advertisement.version != 2 {
 		return refs, err
 	}
-	return w.list(ctx, prefix)
+	return t.listRefsV2(ctx, prefix)
 }
 
-// mayHaveChanged forgets what is known if err leaves that in doubt, and reports whether to ask again now.
-func (w *httpWire) mayHaveChanged(ctx context.Context, err error) bool {
-	status, is := errors.AsType[*StatusError](err)
+// invalidateDiscovery discards the cached discovery if err suggests that it is out of date, and reports whether to
+// retry immediately.
+func (t *httpTransport) invalidateDiscovery(ctx context.Context, err error) bool {
+	status, ok := errors.AsType[*StatusError](err)
 	switch {
 	case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.As(err, new(*limit.Error)):
 		return false
-	case is && (status.Code == http.StatusTooManyRequests || status.Code == http.StatusServiceUnavailable):
+	case ok && (status.Code == http.StatusTooManyRequests || status.Code == http.StatusServiceUnavailable):
 		return false
 	}
-	w.known = nil
-	return !is || status.Code != http.StatusUnauthorized && status.Code != http.StatusForbidden // after these the next poll asks
+	t.discovery = nil
+	// Authentication failures are not retried until the next poll.
+	isAuthFailure := ok && (status.Code == http.StatusUnauthorized || status.Code == http.StatusForbidden)
+	return !isAuthFailure
 }
 
-const uploadPack = "git-upload-pack"
+const uploadPackService = "git-upload-pack"
 
-// discover asks the server for its version and capabilities. One before version 2 sends all its refs, of which those
-// with the prefix are returned.
-func (w *httpWire) discover(ctx context.Context, prefix string) (refs []Ref, err error) {
-	w.known = nil
-	base := w.address.Scheme + "://" + w.address.Host + w.address.Path
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/info/refs?service="+uploadPack, nil)
+// discover requests the protocol version and capabilities of the server. For a version 0 server, it also returns the
+// advertised refs that start with prefix.
+func (t *httpTransport) discover(ctx context.Context, prefix string) (refs []Ref, err error) {
+	t.discovery = nil
+	base := t.address.Scheme + "://" + t.address.Host + t.address.Path
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/info/refs?service="+uploadPackService, nil)
 	if err != nil {
-		return nil, fmt.Errorf("url %s: %w", w.address, err)
+		return nil, fmt.Errorf("url %s: %w", t.address, err)
 	}
 	req.Header.Set("Git-Protocol", "version=2")
-	err = w.exchange(req, "advertisement", w.options.listBound(), func(final *url.URL, r *pktReader) error {
-		at, err := w.redirected(final)
+	err = t.do(req, "advertisement", t.options.refListLimit(), func(final *url.URL, r *pktReader) error {
+		finalBase, err := t.resolveBaseURL(final)
 		if err != nil {
 			return err
 		}
-		g, listed, err := readAdvertisement(r, prefix)
+		adv, listed, err := readAdvertisement(r, prefix)
 		if err != nil {
 			return err
 		}
-		refs, w.lastAdvertisement = listed, g
-		w.known = &discovery{advertisement: g, base: at, redirected: at != base, at: time.Now()}
+		refs = listed
+		t.lastAdv = adv
+		t.discovery = &discovery{advertisement: adv, baseURL: finalBase, redirected: finalBase != base, discoveredAt: time.Now()}
 		return nil
 	})
 	return refs, err
 }
 
-// redirected returns the repository's URL when the request for its refs ended at final.
-func (w *httpWire) redirected(final *url.URL) (string, error) {
-	path, is := strings.CutSuffix(final.EscapedPath(), "/info/refs")
-	if !is {
-		return "", fmt.Errorf("the server redirects to a page on %s that is no repository: check source.url", final.Host)
+// resolveBaseURL derives the URL of the repository from the final URL of the info/refs request.
+func (t *httpTransport) resolveBaseURL(final *url.URL) (string, error) {
+	path, ok := strings.CutSuffix(final.EscapedPath(), "/info/refs")
+	if !ok {
+		return "", fmt.Errorf("server redirected to a page on %s that is not a repository: check source.url", final.Host)
 	}
-	if w.address.Scheme == "https" && final.Scheme != "https" {
-		return "", fmt.Errorf("the server redirects to %s without encryption: check source.url", final.Host)
+	if t.address.Scheme == "https" && final.Scheme != "https" {
+		return "", fmt.Errorf("server redirected to an unencrypted URL on %s: check source.url", final.Host)
 	}
-	return final.Scheme + "://" + final.Host + path, nil // no user, password or query of the redirect's
+	// Drop any username, password or query from the redirect.
+	return final.Scheme + "://" + final.Host + path, nil
 }
 
-func (w *httpWire) list(ctx context.Context, prefix string) (refs []Ref, err error) {
-	question, err := listRequest(w.known.advertisement, prefix)
+func (t *httpTransport) listRefsV2(ctx context.Context, prefix string) (refs []Ref, err error) {
+	request, err := buildListRequest(t.discovery.advertisement, prefix)
 	if err != nil {
 		return nil, err
 	}
-	err = w.post(ctx, question, w.options.listBound(), func(r *pktReader) (err error) {
+	err = t.post(ctx, request, t.options.refListLimit(), func(r *pktReader) (err error) {
 		refs, err = readRefs(r, prefix)
 		return err
 	})
 	return refs, err
 }
 
-func (w *httpWire) fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, to io.Writer, part []string) error {
-	if w.known == nil || w.known.stale() {
-		if _, err := w.discover(ctx, noRefs); err != nil {
+func (t *httpTransport) fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, to io.Writer, shallowLines []string) error {
+	if t.discovery == nil || t.discovery.isStale() {
+		if _, err := t.discover(ctx, noRefsPrefix); err != nil {
 			return err
 		}
 	}
-	g := w.known.advertisement
-	question, err := fetchRequest(g, want, haves, part)
+	adv := t.discovery.advertisement
+	request, err := buildFetchRequest(adv, want, haves, shallowLines)
 	if err != nil {
 		return err
 	}
-	err = w.post(ctx, question, w.options.packBound(), func(r *pktReader) error {
-		return readPack(g, r, to, len(part) > 0)
+	err = t.post(ctx, request, t.options.packLimit(), func(r *pktReader) error {
+		return readPack(adv, r, to, len(shallowLines) > 0)
 	})
 	if err != nil {
-		w.mayHaveChanged(ctx, err) // part of a pack may be written, so the next poll finds out
+		// Part of the pack may already have been written, so leave the retry to the next poll.
+		t.invalidateDiscovery(ctx, err)
 	}
 	return err
 }
 
-func (w *httpWire) post(ctx context.Context, question []byte, bound limit.Error, read func(*pktReader) error) error {
-	at := w.known.base + "/" + uploadPack
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, at, bytes.NewReader(question))
+func (t *httpTransport) post(ctx context.Context, request []byte, maxSize limit.Error, read func(*pktReader) error) error {
+	endpoint := t.discovery.baseURL + "/" + uploadPackService
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, bytes.NewReader(request))
 	if err != nil {
-		return fmt.Errorf("url %s: %w", w.address, err)
+		return fmt.Errorf("url %s: %w", t.address, err)
 	}
 	req.Header.Set("Content-Type", "application/x-git-upload-pack-request")
-	if w.known.advertisement.version == 2 {
+	if t.discovery.advertisement.version == 2 {
 		req.Header.Set("Git-Protocol", "version=2")
 	}
-	// Asking twice changes nothing. This says so to net/http, which then replaces a kept connection that has died; it is not sent.
+	// The request is idempotent. An empty Idempotency-Key is not sent, but it allows net/http to retry if a reused
+	// connection is dead.
 	req.Header["Idempotency-Key"] = []string{}
-	return w.exchange(req, "result", bound, func(_ *url.URL, r *pktReader) error { return read(r) })
+	return t.do(req, "result", maxSize, func(_ *url.URL, r *pktReader) error { return read(r) })
 }
 
-func (w *httpWire) close() {
-	if w.last != nil {
-		w.last.CloseIdleConnections()
+func (t *httpTransport) close() {
+	if t.lastClient != nil {
+		t.lastClient.CloseIdleConnections()
 	}
-	w.last, w.known = nil, nil
+	t.lastClient = nil
+	t.discovery = nil
 }

@@ -72,7 +72,7 @@ func TestARedirectOfAPostIsNotFollowed(t *testing.T) {
 			good.ServeHTTP(w, req)
 		}))
 		_, err := client(t, url+"/fleet/.git").Refs(context.Background(), "refs/heads/")
-		errorSays(t, err, "sends us elsewhere", "check source.url")
+		errorSays(t, err, "redirect that was not followed", "check source.url")
 	}
 	if n := seen.requests.Load(); n != 0 {
 		t.Errorf("the other place got %d requests", n)
@@ -92,7 +92,7 @@ func TestARedirectOutOfEncryptionIsRefused(t *testing.T) {
 		o.HTTP = func(context.Context) (*http.Client, error) { return c, nil }
 	})
 	_, err := s.Refs(context.Background(), "refs/heads/")
-	errorSays(t, err, "without encryption")
+	errorSays(t, err, "unencrypted URL")
 	if n := seen.requests.Load(); n > 1 {
 		t.Errorf("the unencrypted server got %d requests", n)
 	}
@@ -121,15 +121,15 @@ func TestOtherWebServersAreNamed(t *testing.T) {
 		handler http.Handler
 		says    []string
 	}{
-		"a web page":                 {answers(200, header("Content-Type", "text/html; charset=utf-8"), "<html>Hello"), []string{"no Git server: it answered with text/html"}},
-		"plain files":                {http.FileServer(http.Dir(filepath.Join(r.Dir, ".git"))), []string{"no Git server: it answered with \"text/plain", "git http-backend"}},
-		"no type":                    {answers(200, header("Content-Type", ""), "001e"), []string{"no Git server"}},
-		"the type of another answer": {answers(200, header("Content-Type", "application/x-git-upload-pack-result"), "0000"), []string{"no Git server"}},
-		"a compressed answer":        {answers(200, header("Content-Type", advertisement, "Content-Encoding", "gzip"), "x"), []string{"compresses"}},
-		"a redirect to a login page": {login, []string{"redirects to a page", "check source.url"}},
-		"the type and nothing":       {answers(200, header("Content-Type", advertisement), ""), []string{"closed the connection before its answer was complete"}},
-		"the type and a page":        {answers(200, header("Content-Type", advertisement), "<html>"), []string{"not Git's protocol", `"<htm"`}},
-		"an ERR line":                {answers(200, header("Content-Type", advertisement), pkt("ERR \x1b[31mgo away\nplease")), []string{"the server says: [31mgo away please"}},
+		"a web page":                 {answers(200, header("Content-Type", "text/html; charset=utf-8"), "<html>Hello"), []string{"not a Git server: response has content type text/html"}},
+		"plain files":                {http.FileServer(http.Dir(filepath.Join(r.Dir, ".git"))), []string{"not a Git server: response has content type \"text/plain", "git http-backend"}},
+		"no type":                    {answers(200, header("Content-Type", ""), "001e"), []string{"not a Git server"}},
+		"the type of another answer": {answers(200, header("Content-Type", "application/x-git-upload-pack-result"), "0000"), []string{"not a Git server"}},
+		"a compressed answer":        {answers(200, header("Content-Type", advertisement, "Content-Encoding", "gzip"), "x"), []string{"compressed response"}},
+		"a redirect to a login page": {login, []string{"redirected to a page", "check source.url"}},
+		"the type and nothing":       {answers(200, header("Content-Type", advertisement), ""), []string{"closed the connection before the response was complete"}},
+		"the type and a page":        {answers(200, header("Content-Type", advertisement), "<html>"), []string{"invalid Git protocol response", `"<htm"`}},
+		"an ERR line":                {answers(200, header("Content-Type", advertisement), pkt("ERR \x1b[31mgo away\nplease")), []string{"remote error: [31mgo away please"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			url, _ := serve(t, tc.handler)

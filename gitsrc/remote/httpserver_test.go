@@ -31,7 +31,7 @@ func serve(t testing.TB, h http.Handler) (url string, c *counts) {
 func client(t testing.TB, url string, change ...func(*remote.Options)) *remote.Server {
 	t.Helper()
 	c := &http.Client{Transport: &http.Transport{}}
-	o := remote.Options{HTTP: func(context.Context) (*http.Client, error) { return c, nil }, ListBytes: 16 << 20, PackBytes: 256 << 20}
+	o := remote.Options{HTTP: func(context.Context) (*http.Client, error) { return c, nil }, MaxRefListBytes: 16 << 20, MaxPackBytes: 256 << 20}
 	for _, f := range change {
 		f(&o)
 	}

@@ -6,33 +6,38 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/limit"
 )
 
-// meter counts the bytes of a connection, and ends a response that is too large.
+// meter counts the bytes transferred and fails reads once a response exceeds its limit.
 type meter struct {
-	from           io.Reader
+	reader         io.Reader
 	sent, received int64
-	left           int64 // bytes that may still come
-	bound          limit.Error
+	// remaining is the number of bytes that may still be read.
+	remaining int64
+	limitErr  limit.Error
 }
 
-func (o Options) listBound() limit.Error {
-	return limit.Error{What: "bytes in the list of refs", Limit: o.ListBytes}
+func (o Options) refListLimit() limit.Error {
+	return limit.Error{What: "bytes in the list of refs", Limit: o.MaxRefListBytes}
 }
 
-func (o Options) packBound() limit.Error {
-	return limit.Error{What: "bytes downloaded", Limit: o.PackBytes}
+func (o Options) packLimit() limit.Error {
+	return limit.Error{What: "bytes downloaded", Limit: o.MaxPackBytes}
 }
 
-// allow sets the limit of the next response.
-func (m *meter) allow(bound limit.Error) { m.left, m.bound = bound.Limit, bound }
+// setLimit sets the size limit for the next response.
+func (m *meter) setLimit(maxSize limit.Error) {
+	m.remaining = maxSize.Limit
+	m.limitErr = maxSize
+}
 
 func (m *meter) Read(p []byte) (n int, err error) {
-	if m.left >= 0 {
-		n, err = m.from.Read(p[:min(int64(len(p))-1, m.left)+1]) // one byte more than allowed, to notice that there are more
+	if m.remaining >= 0 {
+		// Read one byte more than allowed in order to detect an oversized response.
+		n, err = m.reader.Read(p[:min(int64(len(p))-1, m.remaining)+1])
 		m.received += int64(n)
-		m.left -= int64(n)
+		m.remaining -= int64(n)
 	}
-	if m.left < 0 {
-		return 0, new(m.bound)
+	if m.remaining < 0 {
+		return 0, new(m.limitErr)
 	}
 	return n, err
 }

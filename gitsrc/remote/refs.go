@@ -12,35 +12,41 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// Ref is a name on the server and what it stands for.
+// Ref is a ref on the server.
 type Ref struct {
-	Name string        // in full: refs/heads/main; whoever may push chooses it, so clean it before people see it
-	Hash plumbing.Hash // a commit, or an annotated tag
+	// Name is the full name, such as refs/heads/main. Anyone with push access controls it, so it must be sanitized
+	// before it is displayed.
+	Name string
+	// Hash identifies a commit or an annotated tag.
+	Hash plumbing.Hash
 }
 
-// maxRefs is how many refs a server may list. Those of no interest count as well: each costs time.
+// maxRefs is the maximum number of refs that a server may list. Refs that do not match the prefix count too, because
+// they take time to process.
 const maxRefs = 500_000
 
-// noRefs is a prefix that no ref's name has.
-const noRefs = " "
+// noRefsPrefix is a prefix that matches no ref.
+const noRefsPrefix = " "
 
 type refList struct {
-	prefix string // of the names that are kept
+	// prefix selects the refs to keep.
+	prefix string
 	refs   []Ref
-	seen   int
+	count  int
 }
 
-// read takes in the rest of a list. Before version 2 a server says in it, too, that it lacks the beginning of the history.
+// read reads the rest of a ref list and reports whether the repository is shallow, which servers before version 2
+// indicate in the list.
 func (l *refList) read(r *pktReader) (shallow bool, err error) {
 	for {
-		kind, line, err := r.text()
+		kind, line, err := r.readLine()
 		switch {
 		case err != nil:
 			return false, err
 		case kind == pktFlush:
 			return shallow, nil
 		case kind != pktLine:
-			return false, garbage("its list of refs has sections")
+			return false, newProtocolError("unexpected section delimiter in ref list")
 		case bytes.HasPrefix(line, []byte("shallow ")):
 			shallow = true
 			continue
@@ -51,19 +57,21 @@ func (l *refList) read(r *pktReader) (shallow bool, err error) {
 	}
 }
 
-// add reads a line: hash, space, name, and in version 2 perhaps attributes. Before that a tag is followed by its target as name^{}.
+// add parses a line of the form "<hash> <name>", which may be followed by attributes in version 2. It skips the
+// "<name>^{}" lines with which earlier versions list the target of a tag.
 func (l *refList) add(line []byte) error {
 	text, rest, _ := bytes.Cut(line, []byte(" "))
 	hash, err := parseHash(text)
 	if err != nil || bytes.HasSuffix(rest, []byte("^{}")) {
 		return err
 	}
-	if l.seen++; l.seen > maxRefs {
+	if l.count++; l.count > maxRefs {
 		return &limit.Error{What: "refs", Limit: maxRefs}
 	}
 	name, _, _ := strings.Cut(string(rest), " ")
-	if strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c == 0x7f || c == '^' }) || name == "" {
-		return garbage("%q is no name of a ref", sanitize.Text(name, 100))
+	isForbidden := func(c rune) bool { return c <= ' ' || c == 0x7f || c == '^' }
+	if name == "" || strings.ContainsFunc(name, isForbidden) {
+		return newProtocolError("invalid ref name %q", sanitize.Text(name, 100))
 	}
 	if strings.HasPrefix(name, l.prefix) {
 		l.refs = append(l.refs, Ref{name, hash})
@@ -71,47 +79,50 @@ func (l *refList) add(line []byte) error {
 	return nil
 }
 
-// parseHash is strict where plumbing.NewHash makes zeros of what it cannot read.
+// parseHash parses a SHA-1 hash. Unlike plumbing.NewHash, it returns an error for invalid input.
 func parseHash(text []byte) (plumbing.Hash, error) {
 	if len(text) == 64 {
-		return plumbing.ZeroHash, sha256("sha256")
+		return plumbing.ZeroHash, newObjectFormatError("sha256")
 	}
 	if h := plumbing.NewHash(string(text)); plumbing.IsHash(string(text)) && !h.IsZero() {
 		return h, nil
 	}
-	return plumbing.ZeroHash, garbage("%q is no object's name", sanitize.Text(string(text), 100))
+	return plumbing.ZeroHash, newProtocolError("invalid object ID %q", sanitize.Text(string(text), 100))
 }
 
-func sha256(format string) error {
-	return fmt.Errorf("the repository names its objects by %q; perch reads sha1 alone: make the repository with git init --object-format=sha1", sanitize.Text(format, 40))
+func newObjectFormatError(format string) error {
+	return fmt.Errorf("unsupported object format %q: only sha1 is supported; "+
+		"create the repository with git init --object-format=sha1", sanitize.Text(format, 40))
 }
 
-// command begins a version 2 request; its arguments follow.
-func command(b *bytes.Buffer, name string, g *advertisement) {
+// writeCommand writes the start of a version 2 request. The caller appends the arguments.
+func writeCommand(b *bytes.Buffer, name string, adv *advertisement) {
 	e := pktline.NewEncoder(b)
-	_ = e.EncodeString("command=" + name) // a buffer takes everything
-	if g.offers("agent") {
-		_ = e.EncodeString("agent=" + agent)
+	// Writes to a bytes.Buffer cannot fail.
+	_ = e.EncodeString("command=" + name)
+	if adv.hasCapability("agent") {
+		_ = e.EncodeString("agent=" + agentName)
 	}
-	if g.offers("object-format") {
+	if adv.hasCapability("object-format") {
 		_ = e.EncodeString("object-format=sha1")
 	}
 	b.WriteString("0001")
 }
 
-// listRequest asks a version 2 server for the refs that begin with the prefix.
-func listRequest(g *advertisement, prefix string) ([]byte, error) {
+// buildListRequest encodes a version 2 request for the refs that start with prefix.
+func buildListRequest(adv *advertisement, prefix string) ([]byte, error) {
 	b := &bytes.Buffer{}
-	command(b, "ls-refs", g)
+	writeCommand(b, "ls-refs", adv)
 	e := pktline.NewEncoder(b)
 	if err := e.EncodeString("ref-prefix " + prefix); err != nil || strings.ContainsFunc(prefix, sanitize.IsControl) {
-		return nil, fmt.Errorf("prefix %q of refs: is too long or holds control characters", sanitize.Text(prefix, 100))
+		return nil, fmt.Errorf("ref prefix %q is too long or contains control characters", sanitize.Text(prefix, 100))
 	}
 	_ = e.Flush()
 	return b.Bytes(), nil
 }
 
-// readRefs reads a version 2 server's answer. It may hold more than was asked for, which gitprotocol-v2 allows.
+// readRefs reads a version 2 ls-refs response. It filters by prefix because gitprotocol-v2 allows the server to return
+// additional refs.
 func readRefs(r *pktReader, prefix string) ([]Ref, error) {
 	list := refList{prefix: prefix}
 	_, err := list.read(r)

@@ -61,7 +61,7 @@ func TestAListOfRefsLargerThanItMayBeEndsWithItsBound(t *testing.T) {
 	r := gittest.New(t)
 	r.Commit("a.yaml", "one\n")
 	manyRefs(r, 2000)
-	tight := func(o *remote.Options) { o.ListBytes = 50_000 }
+	tight := func(o *remote.Options) { o.MaxRefListBytes = 50_000 }
 	for version, name := range map[int]string{2: "version 2", 0: "version 0"} {
 		url, _ := serve(t, r.Backend(version))
 		for transport, s := range map[string]*remote.Server{
@@ -98,19 +98,19 @@ func TestTheServerSaysWhetherItGivesAnyCommit(t *testing.T) {
 			r.Commit("a.yaml", "two\n")
 			r.Git("config", tc.set, "true")
 			over(t, r, func(t *testing.T, s *remote.Server, version int) {
-				if s.CanFetchAny() {
+				if s.CanFetchAnyCommit() {
 					t.Error("it is said before the server was asked")
 				}
 				list(t, s, "refs/heads/")
-				if s.CanFetchAny() != tc.want[version] {
-					t.Errorf("it says %t", s.CanFetchAny())
+				if s.CanFetchAnyCommit() != tc.want[version] {
+					t.Errorf("it says %t", s.CanFetchAnyCommit())
 				}
 				_, err := fetchPack(s, old)
 				if tc.want[version] && err != nil {
 					t.Errorf("a commit that no ref names: %v", err)
 				}
-				if s.CanFetchAny() != tc.want[version] {
-					t.Errorf("after the fetch it says %t", s.CanFetchAny())
+				if s.CanFetchAnyCommit() != tc.want[version] {
+					t.Errorf("after the fetch it says %t", s.CanFetchAnyCommit())
 				}
 			})
 		})
@@ -128,6 +128,6 @@ func TestARepositoryOfSHA256IsRefused(t *testing.T) {
 	for version := range map[int]bool{2: true, 0: true} {
 		url, _ := serve(t, r.Backend(version))
 		_, err := client(t, url+"/bare.git").Refs(context.Background(), "")
-		errorSays(t, err, `"sha256"`, "sha1 alone")
+		errorSays(t, err, `"sha256"`, "only sha1 is supported")
 	}
 }

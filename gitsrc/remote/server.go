@@ -1,12 +1,12 @@
-// Package remote asks a Git server for few refs and one commit's objects, at the least cost and within bounds.
+// Package remote is a minimal Git client that lists refs and fetches the objects of one commit, within resource limits.
 //
-// It speaks Git's protocol version 2, over HTTP and SSH, and version 0 with servers that know nothing else. A version 2 server lists only
-// the refs that are asked for, so that a poll costs the same in a repository of one ref and of a million. What the server has said about
-// itself is remembered, and the connection kept: over HTTP a later poll is one request.
+// It supports protocol version 2 over HTTP and SSH, and falls back to version 0. A version 2 server lists only the
+// requested refs, so the cost of a poll does not depend on the number of refs in the repository. Server capabilities
+// are cached and connections are reused, so subsequent polls over HTTP take a single request.
 //
-// The server is not trusted with this node's time, memory or disk: all bytes are counted, whatever they are, and every wait ends with
-// the context. Conversations are led here and not by go-git, which knows no version 2, and whose transports, deadlines and limits are
-// global to the process.
+// The server is not trusted with the node's time, memory or disk space: every byte is counted, and every wait ends when
+// the context is done. The protocol is implemented here because go-git does not support version 2, and its transports,
+// deadlines and limits are global to the process.
 package remote
 
 import (
@@ -20,78 +20,84 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-const agent = "perch"
+const agentName = "perch"
 
-// Options says how a server is reached and what its answers may cost.
+// Options configures how to connect to a server and limits the size of its responses.
 type Options struct {
-	// HTTP returns the client for one exchange, which may be the same each time. The client authorizes requests, follows the
-	// redirects of GET requests, and sends no credentials to another host. Its owner closes it.
+	// HTTP returns the client for a request, and may return the same client every time. The client must authenticate
+	// requests, follow redirects of GET requests, and never send credentials to another host. The caller is responsible
+	// for closing it.
 	HTTP func(context.Context) (*http.Client, error)
-	// SSH gives the configuration for a new connection to addr (host:port); user is the URL's, or empty. The func that it
-	// returns is called when the handshake is over.
+	// SSH returns the configuration for a new connection to addr (host:port). The user is taken from the URL and may be
+	// empty. The returned function is called when the handshake has finished.
 	SSH func(ctx context.Context, user, addr string) (*ssh.ClientConfig, func(), error)
-	// ListBytes bounds the answers to one Refs, and PackBytes those to one Fetch: bytes on the wire, without the headers of HTTP and
-	// the encryption. An answer that is larger is a *limit.Error.
-	ListBytes, PackBytes int64
-	// Meter gets the bytes of each HTTP request or SSH session when it is over, counted the same way. It may be nil.
+	// MaxRefListBytes and MaxPackBytes limit the responses to one call of Refs and Fetch, respectively. They count
+	// bytes on the wire, excluding HTTP headers and encryption overhead. A larger response causes a *limit.Error.
+	MaxRefListBytes, MaxPackBytes int64
+	// Meter, if set, is called after each HTTP request or SSH session with the bytes transferred, counted in the same
+	// way as for the limits.
 	Meter func(sent, received int64)
 }
 
-// Server is one repository on a Git server. Not safe for concurrent use.
-type Server struct{ wire wire }
+// Server is a client for one repository on a Git server. It is not safe for concurrent use.
+type Server struct{ transport transport }
 
-// wire is a transport that a conversation runs over: HTTP or SSH.
-type wire interface {
-	refs(ctx context.Context, prefix string) ([]Ref, error)
-	fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, to io.Writer, part []string) error
-	advertisement() *advertisement // the last one, or nil
+// transport carries the Git protocol over HTTP or SSH.
+type transport interface {
+	listRefs(ctx context.Context, prefix string) ([]Ref, error)
+	fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, to io.Writer, shallowLines []string) error
+	// lastAdvertisement returns the most recent advertisement, or nil if there is none.
+	lastAdvertisement() *advertisement
 	close()
 }
 
-// New prepares requests to the server of a, which must not be a local repository. It does not use the network.
+// New returns a client for the repository at a, which must not be local. It does not access the network.
 func New(a Address, o Options) *Server {
 	if o.Meter == nil {
 		o.Meter = func(int64, int64) {}
 	}
 	if a.Scheme == "ssh" {
-		return &Server{&sshWire{address: a, options: o}}
+		return &Server{&sshTransport{address: a, options: o}}
 	}
-	return &Server{&httpWire{address: a, options: o}}
+	return &Server{&httpTransport{address: a, options: o}}
 }
 
-// Refs returns the refs whose names begin with the prefix, in the server's order. An empty repository has none.
+// Refs returns the refs whose names start with prefix, in the order in which the server lists them. An empty repository
+// has no refs.
 //
-// Errors are a *limit.Error where the list is too long, a *StatusError where HTTP answered with one, the context's when it ended;
-// otherwise there is nothing to decide by but to try again later.
+// It returns a *limit.Error if the list is too long, a *StatusError for an HTTP error status, and the context's error
+// if the context is done. For any other error, the caller should retry later.
 func (s *Server) Refs(ctx context.Context, prefix string) ([]Ref, error) {
-	refs, err := s.wire.refs(ctx, prefix)
-	return refs, blame(ctx, err)
+	refs, err := s.transport.listRefs(ctx, prefix)
+	return refs, preferContextError(ctx, err)
 }
 
-// Fetch writes a pack of all that want needs and haves lack. The pack stands alone: no object in it is a delta of one that is not.
-// It is checked for nothing but its size. After an error, part of it may be written.
+// Fetch writes a pack of the objects that are reachable from want but not from haves. The pack is self-contained: it
+// includes the base of every delta. Only its size is validated. If Fetch fails, part of the pack may have been written.
 //
-// Want is a ref's Hash; where CanFetchAny it may be any commit. Haves are commits that the caller has with all that they need; the
-// server ignores those it does not know. Part asks for less than the whole history, in lines of gitprotocol-pack's shallow-request.
-// Errors are those of Refs, and the writer's.
-func (s *Server) Fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, to io.Writer, part ...string) error {
-	return blame(ctx, s.wire.fetch(ctx, want, haves, to, part))
+// The want argument must be the hash of a ref unless CanFetchAnyCommit returns true. The haves are commits for which
+// the caller has all reachable objects; the server ignores unknown ones. The optional shallowLines restrict the
+// history, in the shallow-request format of gitprotocol-pack. Fetch returns the same errors as Refs, as well as errors
+// from the writer.
+func (s *Server) Fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, to io.Writer, shallowLines ...string) error {
+	return preferContextError(ctx, s.transport.fetch(ctx, want, haves, to, shallowLines))
 }
 
-// CanFetchAny reports whether the server gives a commit that no ref names: one of version 2 always does. It is known after the first Refs or
-// Fetch, and false before.
-func (s *Server) CanFetchAny() bool {
-	g := s.wire.advertisement()
-	return g != nil && (g.version == 2 || g.offers("allow-reachable-sha1-in-want"))
+// CanFetchAnyCommit reports whether the server serves commits that no ref points to, as version 2 servers always do. It
+// returns false until Refs or Fetch has been called.
+func (s *Server) CanFetchAnyCommit() bool {
+	adv := s.transport.lastAdvertisement()
+	return adv != nil && (adv.version == 2 || adv.hasCapability("allow-reachable-sha1-in-want"))
 }
 
-// Close ends the connections that are kept between calls. The Server may be used again.
-func (s *Server) Close() { s.wire.close() }
+// Close closes the connections that are kept between calls. The Server remains usable.
+func (s *Server) Close() { s.transport.close() }
 
-// blame returns the context's error if that broke the connection: it is not the server's fault then.
-func blame(ctx context.Context, err error) error {
+// preferContextError returns the context's error instead of err if the context is done, because the server is then not
+// at fault for the broken connection.
+func preferContextError(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil || errors.Is(err, ctx.Err()) {
 		return err
 	}
-	return fmt.Errorf("wait for the server: %w", ctx.Err())
+	return fmt.Errorf("wait for server: %w", ctx.Err())
 }

@@ -15,103 +15,107 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// sshWire exchanges messages with a server over SSH. It keeps the connection between polls; each poll is a session.
-type sshWire struct {
+// sshTransport implements the Git protocol over SSH. It keeps the connection open between polls and uses one session
+// per request.
+type sshTransport struct {
 	address Address
 	options Options
-	kept    *sshConn
-	last    *advertisement
+	conn    *sshConn
+	lastAdv *advertisement
 }
 
-// sshConn is one connection. x/crypto/ssh knows no contexts: closing conn is what unblocks everything that waits in it.
+// sshConn is an SSH connection. x/crypto/ssh does not support contexts, so pending calls are canceled by closing conn.
 type sshConn struct {
-	conn   net.Conn
-	client *ssh.Client
-	since  time.Time
+	conn        net.Conn
+	client      *ssh.Client
+	connectedAt time.Time
 }
 
-// A connection is replaced after this time, so that a key that was taken away, here or there, is not used for ever.
-const connectionAge = 10 * time.Minute
+// maxConnectionAge is how long a connection is reused. It is limited so that a key that was revoked on either side is
+// not used indefinitely.
+const maxConnectionAge = 10 * time.Minute
 
-// sessionTimeout is how long a kept connection may take to begin a session, and a server to end one. A firewall that forgot a connection
-// drops its packets, and that must not cost the whole poll.
+// sessionTimeout limits how long it may take to open a session on a reused connection, and to close a session. A
+// firewall may silently drop the packets of a stale connection, and that must not use up the whole poll.
 var sessionTimeout = 5 * time.Second
 
-func (w *sshWire) advertisement() *advertisement { return w.last }
+func (t *sshTransport) lastAdvertisement() *advertisement { return t.lastAdv }
 
-func (w *sshWire) refs(ctx context.Context, prefix string) (refs []Ref, err error) {
-	err = w.converse(ctx, prefix, func(c *sshSession) error {
-		if c.server.version != 2 {
-			refs = c.refs
+func (t *sshTransport) listRefs(ctx context.Context, prefix string) (refs []Ref, err error) {
+	err = t.withSession(ctx, prefix, func(s *sshSession) error {
+		if s.advertisement.version != 2 {
+			refs = s.refs
 			return nil
 		}
-		question, err := listRequest(c.server, prefix)
+		request, err := buildListRequest(s.advertisement, prefix)
 		if err != nil {
 			return err
 		}
-		if err := c.ask(question); err != nil {
+		if err := s.send(request); err != nil {
 			return err
 		}
-		refs, err = readRefs(c.answer, prefix)
+		refs, err = readRefs(s.stdout, prefix)
 		return err
 	})
 	return refs, err
 }
 
-func (w *sshWire) fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, to io.Writer, part []string) error {
-	return w.converse(ctx, noRefs, func(c *sshSession) error {
-		question, err := fetchRequest(c.server, want, haves, part)
+func (t *sshTransport) fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, to io.Writer, shallowLines []string) error {
+	return t.withSession(ctx, noRefsPrefix, func(s *sshSession) error {
+		request, err := buildFetchRequest(s.advertisement, want, haves, shallowLines)
 		if err != nil {
 			return err
 		}
-		c.meter.allow(w.options.packBound())
-		if err := c.ask(question); err != nil {
+		s.meter.setLimit(t.options.packLimit())
+		if err := s.send(request); err != nil {
 			return err
 		}
-		return readPack(c.server, c.answer, to, len(part) > 0)
+		return readPack(s.advertisement, s.stdout, to, len(shallowLines) > 0)
 	})
 }
 
-// converse runs talk in a new session. After an error it closes the connection, since outdated responses might still arrive.
-func (w *sshWire) converse(ctx context.Context, prefix string, talk func(*sshSession) error) error {
-	c, err := w.begin(ctx, prefix)
+// withSession calls fn in a new session. After an error, it closes the connection because stale responses might still
+// arrive.
+func (t *sshTransport) withSession(ctx context.Context, prefix string, fn func(*sshSession) error) error {
+	s, err := t.openSession(ctx, prefix)
 	if err != nil {
-		w.close()
+		t.close()
 		return err
 	}
-	w.last = c.server
-	if err := talk(c); err != nil {
-		err = c.explain(err)
-		w.close()
+	t.lastAdv = s.advertisement
+	if err := fn(s); err != nil {
+		err = s.closeWithError(err)
+		t.close()
 		return err
 	}
-	if !c.end() {
-		w.close()
+	if !s.finish() {
+		t.close()
 	}
 	return nil
 }
 
-// begin starts a session and reads the advertisement. If the kept connection is dead, it opens a new one.
-func (w *sshWire) begin(ctx context.Context, prefix string) (*sshSession, error) {
-	if w.kept != nil && time.Since(w.kept.since) <= connectionAge {
-		c, err := w.start(ctx, sessionTimeout, prefix)
+// openSession starts a session and reads the advertisement. It reconnects if the existing connection is dead or too
+// old.
+func (t *sshTransport) openSession(ctx context.Context, prefix string) (*sshSession, error) {
+	if t.conn != nil && time.Since(t.conn.connectedAt) <= maxConnectionAge {
+		s, err := t.startUploadPack(ctx, sessionTimeout, prefix)
 		if err == nil || ctx.Err() != nil || errors.As(err, new(*limit.Error)) {
-			return c, err
+			return s, err
 		}
 	}
-	w.close()
-	if err := w.dial(ctx); err != nil {
+	t.close()
+	if err := t.dial(ctx); err != nil {
 		return nil, err
 	}
-	return w.start(ctx, 0, prefix)
+	return t.startUploadPack(ctx, 0, prefix)
 }
 
-// ErrCredentials means that an SSH server refuses the key.
-var ErrCredentials = errors.New("refuses these credentials")
+// ErrAuthFailed indicates that an SSH server rejected the key.
+var ErrAuthFailed = errors.New("authentication failed")
 
-func (w *sshWire) dial(ctx context.Context) error {
-	addr := w.address.sshAddr()
-	config, done, err := w.options.SSH(ctx, w.address.User, addr)
+func (t *sshTransport) dial(ctx context.Context) error {
+	addr := t.address.sshAddr()
+	config, done, err := t.options.SSH(ctx, t.address.User, addr)
 	if err != nil {
 		return err
 	}
@@ -124,63 +128,67 @@ func (w *sshWire) dial(ctx context.Context) error {
 	c, channels, requests, err := ssh.NewClientConn(conn, addr, config)
 	if err != nil {
 		_ = conn.Close()
-		if strings.Contains(err.Error(), "unable to authenticate") { // x/crypto/ssh has no type for it
-			return fmt.Errorf("the server %s %w: check source.auth: %w", addr, ErrCredentials, err)
+		// x/crypto/ssh has no error type for authentication failures.
+		if strings.Contains(err.Error(), "unable to authenticate") {
+			return fmt.Errorf("%w for server %s: check source.auth: %w", ErrAuthFailed, addr, err)
 		}
-		if advice := inCommon(err); advice != "" {
-			return fmt.Errorf("greet %s: %w; %s", addr, err, advice)
+		if hint := algorithmMismatchHint(err); hint != "" {
+			return fmt.Errorf("SSH handshake with %s: %w; %s", addr, err, hint)
 		}
-		return fmt.Errorf("greet %s: %w", addr, err)
+		return fmt.Errorf("SSH handshake with %s: %w", addr, err)
 	}
-	w.kept = &sshConn{conn: conn, client: ssh.NewClient(c, channels, requests), since: time.Now()}
+	t.conn = &sshConn{conn: conn, client: ssh.NewClient(c, channels, requests), connectedAt: time.Now()}
 	return nil
 }
 
-// inCommon says what to do if the server and perch share no safe algorithm; it is empty for other errors.
-func inCommon(err error) string {
-	var none *ssh.AlgorithmNegotiationError
+// algorithmMismatchHint returns a remediation hint if the client and the server have no secure algorithm in common, and
+// an empty string for any other error.
+func algorithmMismatchHint(err error) string {
+	var mismatch *ssh.AlgorithmNegotiationError
 	switch {
-	case !errors.As(err, &none):
+	case !errors.As(err, &mismatch):
 		return ""
-	case none.What == "host key" && slices.ContainsFunc(none.RequestedAlgorithms, isSafe):
-		return "the known_hosts file has no key of the types that the server has: add one, after a comparison with what the server's owner says"
+	case mismatch.What == "host key" && slices.ContainsFunc(mismatch.RequestedAlgorithms, isSecureHostKeyAlgorithm):
+		return "known_hosts has no key of a type that the server offers: verify one of the server's keys with its administrator and add it"
 	}
-	return "the server is so old that others could pass for it or read along (its signatures or ciphers rest on SHA-1 or older): update it and give it an ed25519 host key, or name the repository by https"
+	return "the server supports only insecure signatures or ciphers (SHA-1 or older), " +
+		"which allow impersonation or eavesdropping: upgrade it and give it an ed25519 host key, or use an https URL"
 }
 
-// isSafe reports whether a host can prove itself by this. ssh-rsa is RSA with SHA-1 (RFC 8332, 1).
-func isSafe(hostKey string) bool {
-	return !strings.HasPrefix(hostKey, "ssh-rsa") && !strings.HasPrefix(hostKey, "ssh-dss")
+// isSecureHostKeyAlgorithm reports whether an algorithm is secure enough to authenticate a host. ssh-rsa is RSA with
+// SHA-1 (RFC 8332, section 1).
+func isSecureHostKeyAlgorithm(algorithm string) bool {
+	return !strings.HasPrefix(algorithm, "ssh-rsa") && !strings.HasPrefix(algorithm, "ssh-dss")
 }
 
-// start runs git-upload-pack in a new session and reads the advertisement.
-func (w *sshWire) start(ctx context.Context, patience time.Duration, prefix string) (*sshSession, error) {
-	c, err := w.kept.session(ctx, patience, w.options.Meter)
+// startUploadPack runs git-upload-pack in a new session and reads the advertisement.
+func (t *sshTransport) startUploadPack(ctx context.Context, timeout time.Duration, prefix string) (*sshSession, error) {
+	s, err := t.conn.newSession(ctx, timeout, t.options.Meter)
 	if err != nil {
 		return nil, err
 	}
-	// Servers that do not accept this variable speak version 0.
-	_ = c.session.Setenv("GIT_PROTOCOL", "version=2")
-	c.meter.allow(w.options.listBound())
-	err = c.session.Start(uploadPack + " " + shellQuote(w.address.Path))
+	// Servers that do not accept this variable use version 0.
+	_ = s.session.Setenv("GIT_PROTOCOL", "version=2")
+	s.meter.setLimit(t.options.refListLimit())
+	err = s.session.Start(uploadPackService + " " + shellQuote(t.address.Path))
 	if err == nil {
-		c.server, c.refs, err = readAdvertisement(c.answer, prefix)
+		s.advertisement, s.refs, err = readAdvertisement(s.stdout, prefix)
 	}
 	if err != nil {
-		return nil, c.explain(err)
+		return nil, s.closeWithError(err)
 	}
-	return c, nil
+	return s, nil
 }
 
-func (w *sshWire) close() {
-	if w.kept != nil {
-		_ = w.kept.client.Close()
-		_ = w.kept.client.Wait()
+func (t *sshTransport) close() {
+	if t.conn != nil {
+		_ = t.conn.client.Close()
+		_ = t.conn.client.Wait()
 	}
-	w.kept = nil
+	t.conn = nil
 }
 
-// shellQuote quotes a path the way git does for the shell of an SSH server.
+// shellQuote quotes a path for the remote shell in the same way as Git.
 func shellQuote(s string) string {
 	return "'" + strings.NewReplacer("'", `'\''`, "!", `'\!'`).Replace(s) + "'"
 }

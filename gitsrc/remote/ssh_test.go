@@ -29,7 +29,7 @@ func TestSSHTellsWhatIsWrong(t *testing.T) {
 	ctx := context.Background()
 
 	_, err := d.server(t, "/nowhere/it's.git").Refs(ctx, "")
-	errorSays(t, err, "the server says: ", "/nowhere/it's.git", "does not appear to be a git repository")
+	errorSays(t, err, "remote error: ", "/nowhere/it's.git", "does not appear to be a git repository")
 
 	other, private := gittest.NewKey(t)
 	stranger := *d
@@ -40,7 +40,7 @@ func TestSSHTellsWhatIsWrong(t *testing.T) {
 	nobody := *d
 	nobody.Client = private
 	_, err = nobody.server(t, r.Dir).Refs(ctx, "")
-	errorSays(t, err, "refuses these credentials: check source.auth")
+	errorSays(t, err, "authentication failed for server ", ": check source.auth")
 
 	locked := errors.New("the key file is locked")
 	s := d.server(t, r.Dir, func(o *remote.Options) {
@@ -73,8 +73,8 @@ func TestAServerThatIsTooOldToBeSafe(t *testing.T) {
 	}{
 		{"HostKeyAlgorithms ssh-rsa", rsaKnown, "give it an ed25519 host key"},
 		{"HostKeyAlgorithms ssh-rsa", ed25519, "give it an ed25519 host key"},
-		{"KexAlgorithms diffie-hellman-group1-sha1", rsaKnown, "update it"},
-		{"HostKeyAlgorithms rsa-sha2-256", ed25519, "the known_hosts file has no key of the types that the server has"},
+		{"KexAlgorithms diffie-hellman-group1-sha1", rsaKnown, "upgrade it"},
+		{"HostKeyAlgorithms rsa-sha2-256", ed25519, "known_hosts has no key of a type that the server offers"},
 	} {
 		old := gittest.ServeSSH(t, "HostKey "+host+"\nAuthorizedKeysFile none\n"+c.server+"\n")
 		s := remote.New(parse(t, old.URL("/fleet")), remote.Options{SSH: func(context.Context, string, string) (*ssh.ClientConfig, func(), error) {
@@ -95,7 +95,7 @@ func TestAPathIsQuotedForTheServersShell(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := d.URL(filepath.Dir(odd)) + "/it's%20$HOME!;%20exit%20%601%60"
-	s := remote.New(parse(t, a), remote.Options{SSH: d.config, ListBytes: 1 << 20})
+	s := remote.New(parse(t, a), remote.Options{SSH: d.config, MaxRefListBytes: 1 << 20})
 	defer s.Close()
 	wantRefs(t, list(t, s, "refs/heads/"), "refs/heads/main")
 }

@@ -26,7 +26,7 @@ func (d *sshd) config(_ context.Context, user, _ string) (*ssh.ClientConfig, fun
 // server makes a Server of the repository in dir, which is closed with the test.
 func (d *sshd) server(t testing.TB, dir string, change ...func(*remote.Options)) *remote.Server {
 	t.Helper()
-	o := remote.Options{SSH: d.config, ListBytes: 16 << 20, PackBytes: 256 << 20}
+	o := remote.Options{SSH: d.config, MaxRefListBytes: 16 << 20, MaxPackBytes: 256 << 20}
 	for _, f := range change {
 		f(&o)
 	}

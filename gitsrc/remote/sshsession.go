@@ -12,99 +12,104 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// sshSession is one run of git-upload-pack on the server.
+// sshSession is one invocation of git-upload-pack on the server.
 type sshSession struct {
-	conn    *sshConn
-	session *ssh.Session
-	in      io.WriteCloser
-	answer  *pktReader
-	meter   *meter
-	stderr  *firstBytes
-	report  func(sent, received int64)
-	stop    func() bool // ends the wait for the context
-	server  *advertisement
-	refs    []Ref // that the server had in it
+	conn        *sshConn
+	session     *ssh.Session
+	stdin       io.WriteCloser
+	stdout      *pktReader
+	meter       *meter
+	stderr      *prefixBuffer
+	reportBytes func(sent, received int64)
+	// stopWatching stops closing the connection when the context is done.
+	stopWatching  func() bool
+	advertisement *advertisement
+	// refs holds the refs that a version 0 server advertised.
+	refs []Ref
 }
 
-// session opens a session in the connection. A patience of zero means no limit.
-func (c *sshConn) session(ctx context.Context, patience time.Duration, report func(sent, received int64)) (_ *sshSession, err error) {
+// newSession opens a session on the connection. A zero timeout means no limit.
+func (c *sshConn) newSession(ctx context.Context, timeout time.Duration, report func(sent, received int64)) (_ *sshSession, err error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.conn.Close() })
 	defer func() {
 		if err != nil {
 			stop()
 		}
 	}()
-	if patience != 0 {
-		defer time.AfterFunc(patience, func() { _ = c.conn.Close() }).Stop()
+	if timeout != 0 {
+		defer time.AfterFunc(timeout, func() { _ = c.conn.Close() }).Stop()
 	}
-	t := &sshSession{conn: c, meter: &meter{}, stderr: &firstBytes{}, report: report, stop: stop}
-	if t.session, err = c.client.NewSession(); err != nil {
-		return nil, fmt.Errorf("open a session: %w", err)
+	s := &sshSession{conn: c, meter: &meter{}, stderr: &prefixBuffer{}, reportBytes: report, stopWatching: stop}
+	if s.session, err = c.client.NewSession(); err != nil {
+		return nil, fmt.Errorf("open SSH session: %w", err)
 	}
-	if t.in, err = t.session.StdinPipe(); err != nil {
+	if s.stdin, err = s.session.StdinPipe(); err != nil {
 		return nil, err
 	}
-	if t.meter.from, err = t.session.StdoutPipe(); err != nil {
+	if s.meter.reader, err = s.session.StdoutPipe(); err != nil {
 		return nil, err
 	}
-	t.session.Stderr = t.stderr
-	t.answer = newPktReader(t.meter)
-	return t, nil
+	s.session.Stderr = s.stderr
+	s.stdout = newPktReader(s.meter)
+	return s, nil
 }
 
-func (t *sshSession) ask(question []byte) error {
-	n, err := t.in.Write(question)
-	t.meter.sent += int64(n)
+func (s *sshSession) send(request []byte) error {
+	n, err := s.stdin.Write(request)
+	s.meter.sent += int64(n)
 	if err != nil {
-		return fmt.Errorf("send the question: %w", err)
+		return fmt.Errorf("send request: %w", err)
 	}
 	return nil
 }
 
-// end closes the session, and reports whether the connection can be used again. A flush tells the server that there are no more
-// requests.
-func (t *sshSession) end() bool {
-	defer t.closed()
-	_ = t.ask([]byte("0000")) // fails if the server has ended already
-	_ = t.in.Close()
-	return t.wait() != errSessionTimeout
+// finish ends the session and reports whether the connection can be reused. A flush packet signals that there are no
+// more requests.
+func (s *sshSession) finish() bool {
+	defer s.cleanup()
+	// The write fails if the server has already exited.
+	_ = s.send([]byte("0000"))
+	_ = s.stdin.Close()
+	return s.wait() != errSessionTimeout
 }
 
-// explain ends the session and adds what the server wrote to its stderr, where git says why it stopped.
-func (t *sshSession) explain(err error) error {
-	defer t.closed()
-	_ = t.session.Close()
-	ended := t.wait()
-	if text := sanitize.Message(string(t.stderr.text), 500); text != "" {
-		return fmt.Errorf("%w: the server says: %s", err, text)
+// closeWithError closes the session and annotates err with the server's stderr, where Git reports why it exited.
+func (s *sshSession) closeWithError(err error) error {
+	defer s.cleanup()
+	_ = s.session.Close()
+	waitErr := s.wait()
+	if text := sanitize.Message(string(s.stderr.data), 500); text != "" {
+		return fmt.Errorf("%w: remote error: %s", err, text)
 	}
-	if exit, is := errors.AsType[*ssh.ExitError](ended); is && errors.Is(err, errClosed) {
-		return fmt.Errorf("%w: %s ended there with status %d", err, uploadPack, exit.ExitStatus())
+	if exit, ok := errors.AsType[*ssh.ExitError](waitErr); ok && errors.Is(err, errIncompleteResponse) {
+		return fmt.Errorf("%w: %s exited with status %d", err, uploadPackService, exit.ExitStatus())
 	}
 	return err
 }
 
-var errSessionTimeout = errors.New("the server does not end the session")
+var errSessionTimeout = errors.New("timed out waiting for the server to close the session")
 
-// wait waits until the server has ended the session and all of its stderr has arrived. After a timeout it closes the connection.
-func (t *sshSession) wait() error {
-	timer := time.AfterFunc(sessionTimeout, func() { _ = t.conn.conn.Close() })
-	err := t.session.Wait()
+// wait blocks until the server has closed the session and its stderr has been read. It closes the connection on
+// timeout.
+func (s *sshSession) wait() error {
+	timer := time.AfterFunc(sessionTimeout, func() { _ = s.conn.conn.Close() })
+	err := s.session.Wait()
 	if !timer.Stop() {
 		return errSessionTimeout
 	}
 	return err
 }
 
-func (t *sshSession) closed() {
-	t.stop()
-	t.report(t.meter.sent, t.meter.received)
+// cleanup stops watching the context and reports the bytes transferred.
+func (s *sshSession) cleanup() {
+	s.stopWatching()
+	s.reportBytes(s.meter.sent, s.meter.received)
 }
 
-// firstBytes keeps the first KiB that is written to it.
-type firstBytes struct{ text []byte }
+// prefixBuffer is a writer that keeps only the first KiB of its input.
+type prefixBuffer struct{ data []byte }
 
-func (b *firstBytes) Write(p []byte) (int, error) {
-	b.text = append(b.text, p[:min(1024-len(b.text), len(p))]...)
+func (b *prefixBuffer) Write(p []byte) (int, error) {
+	b.data = append(b.data, p[:min(1024-len(b.data), len(p))]...)
 	return len(p), nil
 }

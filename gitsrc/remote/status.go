@@ -12,60 +12,65 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// MaxRetryAfter bounds a server's Retry-After.
+// MaxRetryAfter is the longest Retry-After delay that is honored.
 const MaxRetryAfter = time.Hour
 
 // StatusError is an HTTP response other than 200 OK.
 type StatusError struct {
-	Code       int
-	RetryAfter time.Duration // for how long the server wants no requests, at most MaxRetryAfter; zero if it does not say
-	Text       string        // the beginning of what it says, at most 200 bytes, where that is plain text
+	Code int
+	// RetryAfter is the delay that the server requested, capped at MaxRetryAfter. It is zero if there was none.
+	RetryAfter time.Duration
+	// Text holds up to 200 bytes of the response body if the body is plain text.
+	Text string
 }
 
 func (e *StatusError) Error() string {
-	text := e.meaning()
+	text := e.describeStatus()
 	if e.RetryAfter > 0 {
-		text += fmt.Sprintf("; it asks to be left alone for %s", e.RetryAfter)
+		text += fmt.Sprintf("; retry after %s", e.RetryAfter)
 	}
 	if e.Text != "" {
-		text += "; it says: " + e.Text
+		text += "; server message: " + e.Text
 	}
 	return text
 }
 
-func (e *StatusError) meaning() string {
+func (e *StatusError) describeStatus() string {
 	status := strings.TrimSpace(fmt.Sprintf("%d %s", e.Code, http.StatusText(e.Code)))
 	switch {
 	case e.Code == http.StatusUnauthorized:
-		return fmt.Sprintf("the server asks for credentials, or refuses these (%s): check source.auth", status)
+		return fmt.Sprintf("credentials are missing or invalid (%s): check source.auth", status)
 	case e.Code == http.StatusForbidden:
-		return fmt.Sprintf("the server does not let these credentials read the repository (%s): check source.auth", status)
+		return fmt.Sprintf("access to the repository is denied (%s): check source.auth", status)
 	case e.Code == http.StatusNotFound, e.Code == http.StatusGone:
-		return fmt.Sprintf("the server has no such repository (%s): check source.url, and source.auth, since many hosts answer so where one may not look", status)
+		return fmt.Sprintf("repository not found (%s): "+
+			"check source.url, and also source.auth because many hosts return this status if access is denied", status)
 	case e.Code == http.StatusTooManyRequests:
-		return fmt.Sprintf("the server is asked too often (%s)", status)
+		return fmt.Sprintf("rate limited by the server (%s)", status)
 	case e.Code == http.StatusProxyAuthRequired:
-		return fmt.Sprintf("the proxy asks for credentials, or refuses these (%s): check HTTPS_PROXY of this service", status)
+		return fmt.Sprintf("proxy credentials are missing or invalid (%s): check HTTPS_PROXY in the service environment", status)
 	case e.Code >= 300 && e.Code < 400:
-		return fmt.Sprintf("the server sends us elsewhere and not on (%s): check source.url", status)
+		return fmt.Sprintf("server returned a redirect that was not followed (%s): check source.url", status)
 	case e.Code >= 500:
-		return fmt.Sprintf("the server fails (%s): it is tried again; look into its own log if this lasts", status)
+		return fmt.Sprintf("server error (%s): will retry; check the server's logs if this persists", status)
 	}
-	return fmt.Sprintf("the server answers with %s: check source.url", status)
+	return fmt.Sprintf("unexpected response status %s: check source.url", status)
 }
 
-// statusError reads what an answer says about itself. Reading all of a short one lets its connection be used again.
-func statusError(resp *http.Response, body io.Reader) *StatusError {
-	e := &StatusError{Code: resp.StatusCode, RetryAfter: retryAfter(resp.Header, time.Now())}
+// newStatusError builds a StatusError from a response. It reads a short body to the end so that the connection can be
+// reused.
+func newStatusError(resp *http.Response, body io.Reader) *StatusError {
+	e := &StatusError{Code: resp.StatusCode, RetryAfter: parseRetryAfter(resp.Header, time.Now())}
 	text, _ := io.ReadAll(io.LimitReader(body, 8<<10))
-	if mediaType(resp.Header) == "text/plain" {
+	if parseMediaType(resp.Header) == "text/plain" {
 		e.Text = sanitize.Text(string(text), 200)
 	}
 	return e
 }
 
-// retryAfter reads seconds or a date (RFC 9110, 10.2.3). A date is compared with the server's own clock where it tells it.
-func retryAfter(h http.Header, now time.Time) time.Duration {
+// parseRetryAfter parses a Retry-After header, which is a number of seconds or a date (RFC 9110, section 10.2.3). A
+// date is interpreted relative to the Date header, if present.
+func parseRetryAfter(h http.Header, now time.Time) time.Duration {
 	value := strings.TrimSpace(h.Get("Retry-After"))
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
 		return min(time.Duration(seconds)*time.Second, MaxRetryAfter)
@@ -80,7 +85,7 @@ func retryAfter(h http.Header, now time.Time) time.Duration {
 	return max(0, min(when.Sub(now), MaxRetryAfter))
 }
 
-func mediaType(h http.Header) string {
+func parseMediaType(h http.Header) string {
 	t, _, err := mime.ParseMediaType(h.Get("Content-Type"))
 	if err != nil {
 		return ""

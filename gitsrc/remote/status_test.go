@@ -26,16 +26,16 @@ func answers(code int, header map[string]string, body string) http.Handler {
 func TestStatusCodes(t *testing.T) {
 	plain := map[string]string{"Content-Type": "text/plain; charset=utf-8"}
 	for code, says := range map[int][]string{
-		401: {"asks for credentials, or refuses these (401 Unauthorized): check source.auth"},
+		401: {"credentials are missing or invalid (401 Unauthorized): check source.auth"},
 		403: {"403 Forbidden", "check source.auth"},
-		404: {"no such repository (404 Not Found): check source.url", "source.auth"},
-		407: {"the proxy asks for credentials"},
+		404: {"repository not found (404 Not Found): check source.url", "source.auth"},
+		407: {"proxy credentials are missing or invalid"},
 		418: {"418 I'm a teapot"},
-		429: {"asked too often (429 Too Many Requests)"},
-		500: {"the server fails (500 Internal Server Error)"},
-		503: {"the server fails (503 Service Unavailable)"},
-		304: {"sends us elsewhere"},
-		599: {"the server fails (599)"},
+		429: {"rate limited by the server (429 Too Many Requests)"},
+		500: {"server error (500 Internal Server Error)"},
+		503: {"server error (503 Service Unavailable)"},
+		304: {"redirect that was not followed"},
+		599: {"server error (599)"},
 	} {
 		body := "because\nof \x1b[31mred\u202e" + strings.Repeat("é", 5000)
 		if code == 304 {
@@ -52,7 +52,7 @@ func TestStatusCodes(t *testing.T) {
 		if code == 304 {
 			continue
 		}
-		errorSays(t, err, "it says: because of [31mredé")
+		errorSays(t, err, "server message: because of [31mredé")
 		if len(status.Text) > 200 || strings.ContainsAny(err.Error(), "\x1b\n\u202e") {
 			t.Errorf("the text has %d bytes: %q", len(status.Text), err)
 		}
@@ -90,7 +90,7 @@ func TestRetryAfter(t *testing.T) {
 					t.Fatalf("it is %#v, want %s", status, tc.want)
 				}
 				if tc.want == 30*time.Second {
-					errorSays(t, err, "left alone for 30s")
+					errorSays(t, err, "retry after 30s")
 				}
 			}
 		})
