@@ -57,18 +57,18 @@ func (s *Source) verify(named named, found remote.Ref) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	what, check := "commit", s.cfg.Verify.Commit
+	what, check := "commit", s.cfg.Verify.VerifyCommit
 	switch {
 	case named.tag == nil && s.target.tags():
-		return "", &Refusal{signature.Unsigned, named.commit.String(), found.Name + " is a tag without a signature of its own; make it with git tag -s"}
+		return "", &Refusal{signature.ReasonUnsigned, named.commit.String(), found.Name + " is a tag without a signature of its own; make it with git tag -s"}
 	case named.tag != nil:
-		what, check, raw = "tag", s.cfg.Verify.Tag, named.tag
+		what, check, raw = "tag", s.cfg.Verify.VerifyTag, named.tag
 		if name := "refs/tags/" + named.name; name != found.Name {
 			return "", &Refusal{ReasonTagName, named.commit.String(), fmt.Sprintf("%s names a tag object that calls itself %q", found.Name, sanitize.Text(named.name, maxSubject))}
 		}
 	}
 	signer, err := check(raw)
-	refusal, refused := errors.AsType[*signature.Refusal](err)
+	refusal, refused := errors.AsType[*signature.VerificationError](err)
 	switch {
 	case refused:
 		return "", &Refusal{refusal.Reason, named.commit.String(), fmt.Sprintf("the %s's signature: %v", what, err)}

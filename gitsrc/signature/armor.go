@@ -9,74 +9,78 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// armor is one block between a BEGIN and an END line.
-type armor struct {
-	kind string // "PGP SIGNATURE"
+// armorBlock is a decoded ASCII-armored block.
+type armorBlock struct {
+	// kind is the label in the BEGIN line, such as "PGP SIGNATURE".
+	kind string
 	body []byte
-	rest string // what follows the END line
+	// rest is the text after the END line.
+	rest string
 }
 
-// decodeArmor reads the block that text begins with. It knows only what gpg and ssh-keygen write: they, and the libraries, skip garbage each in
-// their own way, and what one skips another may read.
-func decodeArmor(text string) (armor, error) {
+// decodeArmor decodes the armored block at the start of text. It accepts only the format that gpg and ssh-keygen
+// produce, because these tools and the Go libraries each skip invalid input differently, and data that one skips might
+// be interpreted by another.
+func decodeArmor(text string) (armorBlock, error) {
 	next := func() (line string, ok bool) {
 		line, text, ok = strings.Cut(text, "\n")
 		return line, ok
 	}
 	first, _ := next()
-	kind, ok := strings.CutPrefix(first, "-----BEGIN ")
-	kind, ok2 := strings.CutSuffix(kind, "-----")
-	if !ok || !ok2 {
-		return armor{}, fmt.Errorf("the line %q is not the beginning of an armored block", sanitize.Text(first, 80))
+	kind, hasPrefix := strings.CutPrefix(first, "-----BEGIN ")
+	kind, hasSuffix := strings.CutSuffix(kind, "-----")
+	if !hasPrefix || !hasSuffix {
+		return armorBlock{}, fmt.Errorf("line %q is not the start of an armored block", sanitize.Text(first, 80))
 	}
-	pgp := strings.HasPrefix(kind, "PGP ")
-	if pgp {
+	isPGP := strings.HasPrefix(kind, "PGP ")
+	if isPGP {
 		for line, ok := next(); line != ""; line, ok = next() {
-			if !ok || !strings.Contains(line, ": ") && !strings.HasSuffix(line, ":") {
-				return armor{}, fmt.Errorf("the line %q is not an armor header, and no empty line ends them", sanitize.Text(line, 80))
+			isHeader := strings.Contains(line, ": ") || strings.HasSuffix(line, ":")
+			if !ok || !isHeader {
+				return armorBlock{}, fmt.Errorf("expected an armor header or an empty line, got %q", sanitize.Text(line, 80))
 			}
 		}
 	}
 	var encoded strings.Builder
-	sum := ""
+	checksum := ""
 	line, more := next()
 	for ; more && !strings.HasPrefix(line, "-"); line, more = next() {
 		switch {
-		case sum != "" || len(line) > 96:
-			return armor{}, fmt.Errorf("the line %q stands behind the armor's checksum or is too long", sanitize.Text(line, 80))
-		case pgp && strings.HasPrefix(line, "="):
-			sum = line[1:]
+		case checksum != "" || len(line) > 96:
+			return armorBlock{}, fmt.Errorf("line %q follows the armor checksum or is too long", sanitize.Text(line, 80))
+		case isPGP && strings.HasPrefix(line, "="):
+			checksum = line[1:]
 		default:
 			encoded.WriteString(line)
 		}
 	}
 	if line != "-----END "+kind+"-----" {
-		return armor{}, fmt.Errorf("the line %q is where the armor should end", sanitize.Text(line, 80))
+		return armorBlock{}, fmt.Errorf("expected the end of the armored block, got %q", sanitize.Text(line, 80))
 	}
 	body, err := base64.StdEncoding.Strict().DecodeString(encoded.String())
 	if err != nil || len(body) == 0 {
-		return armor{}, errors.New("what is armored is not base64")
+		return armorBlock{}, errors.New("armored data is not valid base64")
 	}
-	if sum != "" && sum != base64.StdEncoding.EncodeToString(crc24(body)) {
-		return armor{}, errors.New("the armor's checksum is wrong")
+	if checksum != "" && checksum != base64.StdEncoding.EncodeToString(crc24(body)) {
+		return armorBlock{}, errors.New("armor checksum mismatch")
 	}
-	return armor{kind, body, text}, nil
+	return armorBlock{kind, body, text}, nil
 }
 
-// only decodes the one block that text consists of.
-func only(text []byte, kind string) ([]byte, error) {
+// decodeSingleBlock decodes text, which must consist of exactly one armored block of the given kind.
+func decodeSingleBlock(text []byte, kind string) ([]byte, error) {
 	a, err := decodeArmor(string(text))
 	if err == nil && a.kind != kind {
-		err = fmt.Errorf("it is a %q", sanitize.Text(a.kind, 80))
+		err = fmt.Errorf("unexpected block type %q", sanitize.Text(a.kind, 80))
 	}
-	// A forge leaves an empty line behind its signatures.
+	// Some hosting services append an empty line to their signatures.
 	if err == nil && strings.Trim(a.rest, " \n") != "" {
-		err = errors.New("there is something behind it")
+		err = errors.New("trailing data after the armored block")
 	}
 	return a.body, err
 }
 
-// crc24 is the checksum of RFC 4880, section 6.1.
+// crc24 computes the checksum defined in RFC 4880, section 6.1.
 func crc24(b []byte) []byte {
 	crc := uint32(0xb704ce)
 	for _, c := range b {

@@ -8,24 +8,27 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// checkCertificate says whether the authority, which is known, made this certificate for that principal and time.
+// checkCertificate verifies that a certificate from a trusted authority is valid for the given principal and time.
 func checkCertificate(cert *ssh.Certificate, name string, at time.Time) error {
 	if cert.CertType != ssh.UserCert {
-		return refuse(NotAllowed, "it is signed with the certificate of a host; sign with that of a person")
+		return newVerificationError(ReasonNotAllowed, "signed with a host certificate; sign with a user certificate")
 	}
-	if err := strong(cert.SignatureKey, cert.Signature); err != nil {
+	if err := checkSSHAlgorithms(cert.SignatureKey, cert.Signature); err != nil {
 		return err
 	}
 	unix := uint64(at.Unix())
 	switch {
 	case unix < cert.ValidAfter:
-		return refuse(NotYetValid, "the certificate of %q begins later than %s; sign anew then", sanitize.Text(name, 80), date(at))
+		return newVerificationError(ReasonNotYetValid, "certificate of %q is not yet valid at %s; "+
+			"sign again once it is valid", sanitize.Text(name, 80), formatTime(at))
 	case unix >= cert.ValidBefore:
-		return refuse(Expired, "the certificate of %q ended before %s; have it renewed, and sign anew", sanitize.Text(name, 80), date(at))
+		return newVerificationError(ReasonExpired, "certificate of %q expired before %s; renew it and sign again",
+			sanitize.Text(name, 80), formatTime(at))
 	}
 	checker := ssh.CertChecker{Clock: func() time.Time { return at }}
 	if err := checker.CheckCert(name, cert); err != nil {
-		return refuse(Broken, "the certificate of %q does not hold: %v; have it made anew, and sign anew", sanitize.Text(name, 80), err)
+		return newVerificationError(ReasonInvalid, "certificate of %q is invalid: %v; reissue it and sign again",
+			sanitize.Text(name, 80), err)
 	}
 	return nil
 }

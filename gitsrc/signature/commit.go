@@ -7,53 +7,59 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-var commitBegins = regexp.MustCompile(`^tree (parent )*author committer `)
+var commitHeaderOrderPattern = regexp.MustCompile(`^tree (parent )*author committer `)
 
-// splitCommit takes a commit apart as parse_signed_commit of git's commit.c does: the signature is the header gpgsig, and signed is everything but the
-// headers gpgsig and gpgsig-sha256. Only a commit as git writes it is taken apart at all: tree, parents, author and committer once and in this
-// order, so that every reader finds the same in it.
-func splitCommit(raw []byte) (signed, error) {
-	list, body, err := headers(raw)
+// splitCommit splits a commit into its signature and payload like parse_signed_commit in Git's commit.c. The signature
+// is the gpgsig header, and the payload is everything except the gpgsig and gpgsig-sha256 headers. To ensure that all
+// parsers agree on the content, it accepts only the layout that Git writes: tree, parents, author and committer, in
+// that order and without repetition.
+func splitCommit(raw []byte) (signedObject, error) {
+	list, body, err := parseHeaders(raw)
 	if err != nil {
-		return signed{}, err
+		return signedObject{}, err
 	}
-	var s signed
+	var s signedObject
 	var names strings.Builder
 	for _, h := range list {
 		switch h.name {
 		case "tree", "parent":
-			_, err = h.hash()
+			_, err = h.parseHash()
 		case "author":
-			_, err = h.ident()
+			_, err = h.parseIdentityTime()
 		case "committer":
-			s.at, err = h.ident()
+			s.signedAt, err = h.parseIdentityTime()
 		case "encoding":
-			_, err = h.single()
+			_, err = h.singleLineValue()
 		case "gpgsig":
 			s.signature = append(h.value, '\n')
 		}
 		if err != nil {
-			return signed{}, err
+			return signedObject{}, err
 		}
-		if !strings.HasPrefix(h.name, "gpgsig") { // git leaves every header out of what is signed that begins like this
+		// Git excludes every header with this prefix from the payload.
+		if !strings.HasPrefix(h.name, "gpgsig") {
 			s.payload = append(s.payload, h.raw...)
 		}
 		names.WriteString(h.name + " ")
 	}
-	first := strings.Count(commitBegins.FindString(names.String()), " ")
-	if first == 0 {
-		return signed{}, refuse(Broken, "it does not begin with tree, parents, author and committer; it was not made by git")
+	numLeading := strings.Count(commitHeaderOrderPattern.FindString(names.String()), " ")
+	if numLeading == 0 {
+		return signedObject{}, newVerificationError(ReasonInvalid, "commit does not start with tree, parent, "+
+			"author and committer headers; it was not created by Git")
 	}
-	done := map[string]bool{"tree": true, "parent": true, "author": true, "committer": true}
-	for _, h := range list[first:] {
+	isForbidden := map[string]bool{"tree": true, "parent": true, "author": true, "committer": true}
+	for _, h := range list[numLeading:] {
 		isSignature := strings.HasPrefix(h.name, "gpgsig")
-		if done[h.name] || isSignature && h.name != "gpgsig" && h.name != "gpgsig-sha256" {
-			return signed{}, refuse(Broken, "the header %q stands where it may not, or twice; it was not made by git", sanitize.Text(h.name, 80))
+		isUnknownSignature := isSignature && h.name != "gpgsig" && h.name != "gpgsig-sha256"
+		if isForbidden[h.name] || isUnknownSignature {
+			return signedObject{}, newVerificationError(ReasonInvalid, "header %q is misplaced or repeated; "+
+				"the object was not created by Git", sanitize.Text(h.name, 80))
 		}
-		done[h.name] = isSignature || h.name == "encoding"
+		isForbidden[h.name] = isSignature || h.name == "encoding"
 	}
 	if s.signature == nil {
-		return signed{}, refuse(Unsigned, "the commit is not signed; sign it (git commit --amend -S, or git rebase --exec for several) and push again")
+		return signedObject{}, newVerificationError(ReasonUnsigned, "commit is not signed; sign it (git commit --amend -S, "+
+			"or git rebase --exec for several commits) and push again")
 	}
 	s.payload = append(s.payload, body...)
 	return s, nil

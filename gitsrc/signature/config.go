@@ -9,46 +9,43 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// The values of Config.Mode.
+// These are the valid values of Config.Mode.
 const (
 	Required = "required"
-	None     = "none"
+	ModeNone = "none"
 )
 
-// Config is source.verify of the agent's configuration: whose signatures count.
+// Config specifies the trusted signers. It corresponds to source.verify in the agent configuration.
 type Config struct {
-	// Mode is "required" or "none", and "none" if empty. It is the caller's to
-	// obey: a Verifier that is asked always verifies.
+	// Mode is "required" or "none" (the default). The caller must honor it; a Verifier always verifies, regardless of
+	// Mode.
 	Mode string `json:"mode,omitempty"`
-	// OpenPGPKeyrings are absolute paths of files of public keys, as gpg --export
-	// writes them, armored or not.
+	// OpenPGPKeyrings lists the absolute paths of public keyrings in the binary or armored format of gpg --export.
 	OpenPGPKeyrings []string `json:"openPGPKeyrings,omitempty"`
-	// AllowedSigners is the absolute path of a file as in ssh-keygen(1), ALLOWED
-	// SIGNERS.
+	// AllowedSigners is the absolute path of an allowed signers file. See ALLOWED SIGNERS in ssh-keygen(1).
 	AllowedSigners string `json:"allowedSigners,omitempty"`
-	// Principals may sign, and nobody else of the files: principals of
-	// AllowedSigners, fingerprints (40 hexadecimal digits) or e-mail addresses of
-	// OpenPGPKeyrings. Empty means all who are in the files.
+	// Principals restricts the signers to the listed principals from AllowedSigners, and to the listed fingerprints (40
+	// hexadecimal digits) or email addresses from OpenPGPKeyrings. If it is empty, every key in the files may sign.
 	Principals []string `json:"principals,omitempty"`
 }
 
-// Validate reports every mistake that can be seen without reading the files.
+// Validate returns all problems that can be detected without reading the files.
 func (c Config) Validate() (errs strictyaml.Problems) {
 	add := errs.Add
-	files := c.files()
+	files := c.trustFileFields()
 	switch c.Mode {
 	case Required:
 		if len(files) == 0 {
-			add("mode", "is required, but no key is named; set openPGPKeyrings or allowedSigners")
+			add("mode", "is \"required\", but no keys are configured; set openPGPKeyrings or allowedSigners")
 		}
 	case "":
-		// Keys that nobody asked for would look like protection.
+		// Keys that are configured but unused would give a false sense of security.
 		if len(files)+len(c.Principals) > 0 {
-			add("mode", "is not set, so the keys below would not be asked for; write required, or none to switch verification off")
+			add("mode", "must be set when keys or principals are configured; use required, or none to disable verification")
 		}
-	case None:
+	case ModeNone:
 	default:
-		add("mode", "%q is not known; write required or none", c.Mode)
+		add("mode", "must be required or none, got %q", c.Mode)
 	}
 	seen := map[string]bool{}
 	for _, f := range files {
@@ -56,27 +53,29 @@ func (c Config) Validate() (errs strictyaml.Problems) {
 		case !filepath.IsAbs(f.path):
 			add(f.field, "%q is not an absolute path", f.path)
 		case seen[filepath.Clean(f.path)]:
-			add(f.field, "%q is named twice", f.path)
+			add(f.field, "%q is listed more than once", f.path)
 		}
 		seen[filepath.Clean(f.path)] = true
 	}
 	for i, p := range c.Principals {
-		if p == "" || strings.TrimSpace(p) != p || strings.ContainsFunc(p, unicode.IsControl) || strings.HasPrefix(p, "!") || strings.ContainsAny(p, ",*?") {
-			add(fmt.Sprintf("principals[%d]", i), "%q must be one principal, fingerprint or e-mail address as it is, without a pattern", p)
+		isMalformed := p == "" || strings.TrimSpace(p) != p || strings.ContainsFunc(p, unicode.IsControl)
+		isPattern := strings.HasPrefix(p, "!") || strings.ContainsAny(p, ",*?")
+		if isMalformed || isPattern {
+			add(fmt.Sprintf("principals[%d]", i), "%q must be a single principal, fingerprint or email address, not a pattern", p)
 		}
 	}
 	return errs
 }
 
-type namedFile struct{ field, path string }
+type fileField struct{ field, path string }
 
-func (c Config) files() []namedFile {
-	var files []namedFile
+func (c Config) trustFileFields() []fileField {
+	var files []fileField
 	for i, path := range c.OpenPGPKeyrings {
-		files = append(files, namedFile{fmt.Sprintf("openPGPKeyrings[%d]", i), path})
+		files = append(files, fileField{fmt.Sprintf("openPGPKeyrings[%d]", i), path})
 	}
 	if c.AllowedSigners != "" {
-		files = append(files, namedFile{"allowedSigners", c.AllowedSigners})
+		files = append(files, fileField{"allowedSigners", c.AllowedSigners})
 	}
 	return files
 }

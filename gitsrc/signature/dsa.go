@@ -6,8 +6,9 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// golang.org/x/crypto/ssh cannot parse DSA keys. They are recognized here by their type, so that an old key among the allowed signers does not invalidate
-// the whole file, and so that a signature by one is refused for the right reason.
+// dsaKeyType identifies DSA keys, which golang.org/x/crypto/ssh cannot parse. They are recognized by type so that an
+// old key does not invalidate the whole allowed signers file, and so that a DSA signature is rejected for the right
+// reason.
 const dsaKeyType = "ssh-dss"
 
 // isDSAKey reports whether a public key in wire format is a DSA key.
@@ -15,7 +16,7 @@ func isDSAKey(wire []byte) bool {
 	return bytes.HasPrefix(wire, ssh.Marshal(struct{ Type string }{dsaKeyType}))
 }
 
-// isSignedWithDSA reports whether a signature in the format of OpenSSH's PROTOCOL.sshsig names a DSA key.
+// isSignedWithDSA reports whether a signature in OpenSSH's PROTOCOL.sshsig format was made with a DSA key.
 func isSignedWithDSA(signature []byte) bool {
 	var header struct {
 		Version   uint32

@@ -87,7 +87,7 @@ func FuzzCommitAndTag(f *testing.F) {
 	f.Add([]byte{})
 	verifier := signature.New(c)
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		for kind, verify := range map[string]func([]byte) (signature.Signer, error){"commit": verifier.Commit, "tag": verifier.Tag} {
+		for kind, verify := range map[string]func([]byte) (signature.Signer, error){"commit": verifier.VerifyCommit, "tag": verifier.VerifyTag} {
 			signer, err := verify(raw)
 			if err != nil {
 				if signer != (signature.Signer{}) {

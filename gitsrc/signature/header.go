@@ -10,29 +10,32 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// header is one header of an object with its continuation lines, as stored.
+// header is a header of a Git object, including its continuation lines.
 type header struct {
-	name  string
-	value []byte // continuation lines without their leading space, joined by \n; without the last \n
-	raw   []byte // all its bytes
+	name string
+	// value is the header value without the final newline and without the leading space of continuation lines.
+	value []byte
+	// raw is the header exactly as stored.
+	raw []byte
 }
 
-// headers splits an object at its first empty line. The body begins with that line.
-func headers(raw []byte) (list []header, body []byte, err error) {
+// parseHeaders splits an object at its first empty line into headers and body. The body includes that line.
+func parseHeaders(raw []byte) (list []header, body []byte, err error) {
 	if bytes.IndexByte(raw, 0) >= 0 {
-		return nil, nil, refuse(Broken, "it holds a NUL byte, behind which programs disagree about what it says; git makes no such object")
+		return nil, nil, newVerificationError(ReasonInvalid, "object contains a NUL byte, "+
+			"which tools interpret inconsistently; it was not created by Git")
 	}
 	for rest := raw; ; {
 		line, after, found := bytes.Cut(rest, []byte("\n"))
 		if !found {
-			return nil, nil, refuse(Broken, "its headers do not end; it was not made by git")
+			return nil, nil, newVerificationError(ReasonInvalid, "object headers are not terminated; it was not created by Git")
 		}
 		if len(line) == 0 {
 			return list, rest, nil
 		}
 		if line[0] == ' ' {
 			if len(list) == 0 {
-				return nil, nil, refuse(Broken, "it begins with a continuation line; it was not made by git")
+				return nil, nil, newVerificationError(ReasonInvalid, "object starts with a continuation line; it was not created by Git")
 			}
 			last := &list[len(list)-1]
 			last.value = append(append(last.value, '\n'), line[1:]...)
@@ -40,7 +43,8 @@ func headers(raw []byte) (list []header, body []byte, err error) {
 		} else {
 			name, value, ok := bytes.Cut(line, []byte(" "))
 			if !ok || len(name) == 0 {
-				return nil, nil, refuse(Broken, "the header %q has no value; it was not made by git", firstLine(line))
+				return nil, nil, newVerificationError(ReasonInvalid,
+					"header %q has no value; the object was not created by Git", firstLine(line))
 			}
 			list = append(list, header{string(name), bytes.Clone(value), bytes.Clone(rest[:len(line)+1])})
 		}
@@ -48,43 +52,47 @@ func headers(raw []byte) (list []header, body []byte, err error) {
 	}
 }
 
-// single returns the value of a header that has one line.
-func (h header) single() (string, error) {
+// singleLineValue returns the value of a header, or an error if it has continuation lines.
+func (h header) singleLineValue() (string, error) {
 	if lines := bytes.Count(h.raw, []byte("\n")); lines != 1 {
-		return "", refuse(Broken, "the header %q has %d lines; it was not made by git", sanitize.Text(h.name, 80), lines)
+		return "", newVerificationError(ReasonInvalid, "header %q has %d lines; the object was not created by Git",
+			sanitize.Text(h.name, 80), lines)
 	}
 	return string(h.value), nil
 }
 
-// hash checks that h names an object.
-func (h header) hash() (string, error) {
-	value, err := h.single()
+// parseHash returns the value of a header, or an error if it is not a SHA-1 object ID.
+func (h header) parseHash() (string, error) {
+	value, err := h.singleLineValue()
 	if err != nil {
 		return "", err
 	}
 	if len(value) == 64 && isHex(value) {
-		return "", refuse(Unsupported, "the header %q is of a repository in the SHA-256 format, which is not supported", h.name)
+		return "", newVerificationError(ReasonUnsupported, "header %q uses the SHA-256 object format, which is not supported", h.name)
 	}
 	if len(value) != 40 || !isHex(value) {
-		return "", refuse(Broken, "the header %q is not an object's name; it was not made by git", h.name)
+		return "", newVerificationError(ReasonInvalid, "header %q is not a valid object ID; the object was not created by Git", h.name)
 	}
 	return value, nil
 }
 
 func isHex(s string) bool { return strings.Trim(s, "0123456789abcdef") == "" }
 
-var identity = regexp.MustCompile(`^([^<>\r]* )?<[^<>\r]*> (0|[1-9][0-9]*) [+-][0-9]{4}$`)
+var identityPattern = regexp.MustCompile(`^([^<>\r]* )?<[^<>\r]*> (0|[1-9][0-9]*) [+-][0-9]{4}$`)
 
-// ident checks "Name <email> seconds zone" by the rules of git fsck, and returns the time.
-func (h header) ident() (time.Time, error) {
-	value, err := h.single()
+// parseIdentityTime validates a "Name <email> seconds zone" value according to the rules of git fsck, and returns its
+// time.
+func (h header) parseIdentityTime() (time.Time, error) {
+	value, err := h.singleLineValue()
 	if err != nil {
 		return time.Time{}, err
 	}
-	if parts := identity.FindStringSubmatch(value); parts != nil {
-		if unix, err := strconv.ParseUint(parts[2], 10, 40); err == nil { // to the year 36812
+	if parts := identityPattern.FindStringSubmatch(value); parts != nil {
+		// Forty bits cover timestamps up to the year 36812.
+		if unix, err := strconv.ParseUint(parts[2], 10, 40); err == nil {
 			return time.Unix(int64(unix), 0), nil
 		}
 	}
-	return time.Time{}, refuse(Broken, "the header %q is not a name, an e-mail address and a time; it was not made by git", h.name)
+	return time.Time{}, newVerificationError(ReasonInvalid, "header %q does not consist of a name, "+
+		"an email address and a time; the object was not created by Git", h.name)
 }

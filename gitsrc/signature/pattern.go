@@ -5,13 +5,14 @@ import (
 	"strings"
 )
 
-// matchList says whether s is of a list of patterns, as match_pattern_list of OpenSSH: one has to match, and none that begins with "!" may.
-func matchList(s, list string) bool {
+// matchesPatternList reports whether s matches a comma-separated pattern list, like match_pattern_list in OpenSSH. At
+// least one pattern must match, and no negated ("!") pattern may match.
+func matchesPatternList(s, list string) bool {
 	found := false
 	for pattern := range strings.SplitSeq(list, ",") {
-		pattern, not := strings.CutPrefix(pattern, "!")
-		if match(s, pattern) {
-			if not {
+		pattern, isNegated := strings.CutPrefix(pattern, "!")
+		if matchesPattern(s, pattern) {
+			if isNegated {
 				return false
 			}
 			found = true
@@ -20,20 +21,25 @@ func matchList(s, list string) bool {
 	return found
 }
 
-// match says whether pattern, with * and ?, is all of s. Its time is at most the product of their lengths.
-func match(s, pattern string) bool {
+// matchesPattern reports whether all of s matches a pattern with * and ? wildcards. It runs in O(len(s) * len(pattern))
+// time.
+func matchesPattern(s, pattern string) bool {
 	i, j := 0, 0
-	star, resume := -1, 0 // the last * seen, and where in s to go on if what follows it does not match
+	// star is the index of the last * in pattern, and resume is the index in s to backtrack to after a mismatch.
+	star, resume := -1, 0
 	for i < len(s) {
 		switch {
 		case j < len(pattern) && pattern[j] == '*':
-			star, resume = j, i
+			star = j
+			resume = i
 			j++
 		case j < len(pattern) && (pattern[j] == '?' || pattern[j] == s[i]):
-			i, j = i+1, j+1
+			i++
+			j++
 		case star >= 0:
 			resume++
-			i, j = resume, star+1
+			i = resume
+			j = star + 1
 		default:
 			return false
 		}
@@ -41,10 +47,13 @@ func match(s, pattern string) bool {
 	return strings.Trim(pattern[j:], "*") == ""
 }
 
-// named returns the first of the names that a list of patterns covers and that is wanted, if any are.
-func named(names []string, list string, wanted []string) (string, bool) {
+// findPrincipal returns the first name that matches the pattern list and is in allowed. If allowed is empty, all names
+// are allowed.
+func findPrincipal(names []string, list string, allowed []string) (string, bool) {
 	for _, name := range names {
-		if name != "" && !strings.HasPrefix(name, "!") && matchList(name, list) && (len(wanted) == 0 || slices.Contains(wanted, name)) {
+		isValid := name != "" && !strings.HasPrefix(name, "!")
+		isAllowed := len(allowed) == 0 || slices.Contains(allowed, name)
+		if isValid && isAllowed && matchesPatternList(name, list) {
 			return name, true
 		}
 	}

@@ -1,15 +1,19 @@
-// Package signature says who signed a commit or tag, if it is somebody this node trusts.
+// Package signature verifies that a Git commit or tag was signed by a trusted key.
 //
-// A Verifier reads Git objects as they are stored, byte for byte, and finds in them what git finds; where git is lenient about an object's form, it
-// refuses. It trusts the keys of files on the node and nothing else: no keyserver, no agent, no web of trust. It accepts a subset of what git
-// verify-commit and verify-tag accept with the same keys. Stricter than git on purpose:
+// A Verifier parses raw Git objects in the same way as Git, but rejects malformed objects that Git tolerates. It trusts
+// only the keys in files on the node and uses no keyserver, agent or web of trust. It accepts a subset of the
+// signatures that git verify-commit and git verify-tag accept with the same keys, and is deliberately stricter in these
+// ways:
 //
-//   - A key has to be valid now, not only at the time that the object gives, which is the signer's own to choose: who has an expired key could choose
-//     one in its lifetime. git asks gpg about now, and ssh-keygen about the committer's time only; here an SSH key has to be valid at both.
-//   - A revocation in any trust file counts, whoever signed it and whatever it gives as the reason.
-//   - One signature, of one packet, over the bytes as they are (OpenPGP type 0x00); not two, and nothing behind it.
-//   - SHA-256, -384 or -512; RSA from 2048 bits, ECDSA, EdDSA, and FIDO keys that were touched. No SHA-1, no DSA.
-//   - The whole of every trust file has to be understood, and none may be writable by others: else nobody is trusted.
+//   - A key must be valid now, not only at the time recorded in the object, because the holder of an expired key could
+//     backdate the object. Git checks OpenPGP keys against the current time and SSH keys only against the committer
+//     time; here an SSH key must be valid at both.
+//   - A revocation in any trust file is honored, regardless of its signer and reason.
+//   - There must be exactly one signature, in a single packet, over the binary content (OpenPGP type 0x00), with no
+//     trailing data.
+//   - The hash must be SHA-256, SHA-384 or SHA-512. The key must be RSA with at least 2048 bits, ECDSA, EdDSA, or a
+//     FIDO key with user presence. SHA-1 and DSA are rejected.
+//   - Every trust file must parse completely and must not be writable by other users. Otherwise no signer is trusted.
 package signature
 
 import (
@@ -21,74 +25,87 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// Signer is who signed, with a key that this node trusts.
+// Signer identifies the owner of the trusted key that made a signature.
 type Signer struct {
-	Kind string // "openpgp" or "ssh"
-	Name string // principal or user id, cleaned for logs
-	Key  string // fingerprint: "SHA256:…" of an SSH key (a certificate's own key), 40 hexadecimal digits of an OpenPGP primary key
+	// Kind is "openpgp" or "ssh".
+	Kind string
+	// Name is the sanitized principal or user ID.
+	Name string
+	// Key is the key fingerprint: "SHA256:…" for an SSH key or the key in a certificate, and 40 hexadecimal digits for
+	// an OpenPGP primary key.
+	Key string
 }
 
 func (s Signer) String() string { return fmt.Sprintf("%s (%s %s)", s.Name, s.Kind, s.Key) }
 
-// Verifier knows whose signatures count. Safe for concurrent use.
+// Verifier verifies signatures against the configured trust files. It is safe for concurrent use.
 type Verifier struct {
 	config Config
 	mu     sync.Mutex
-	files  map[string]*trustFile // by path: as they were read last
+	// files caches the parsed trust files by path.
+	files map[string]*trustFile
 }
 
-// New returns a Verifier of c, which should be valid. It reads the files at each use, so that a removed key no longer counts.
+// New returns a Verifier for c, which should be valid. The Verifier reads the trust files on every use, so removing a
+// key takes effect immediately.
 func New(c Config) *Verifier { return &Verifier{config: c, files: map[string]*trustFile{}} }
 
-// Ready returns an error if nobody can be trusted yet, such as a missing file.
+// CheckTrustFiles returns an error if no signer can be trusted, for example because a trust file is missing.
 func (v *Verifier) Ready() error {
-	_, err := v.trust()
+	_, err := v.loadTrustStore()
 	return err
 }
 
-// Commit says who signed a commit object, given its content without the object's header. The error is a *Refusal.
-func (v *Verifier) Commit(raw []byte) (Signer, error) { return v.verify(splitCommit, raw) }
+// VerifyCommit verifies a commit and returns its signer. The raw content must not include the object header. Errors are
+// of type *VerificationError.
+func (v *Verifier) VerifyCommit(raw []byte) (Signer, error) { return v.verify(splitCommit, raw) }
 
-// Tag says who signed an annotated tag of a commit, given its content without the object's header. The error is a *Refusal. That the tag is valid
-// says nothing about the ref it was found at: compare ParseTag's Name with that.
-func (v *Verifier) Tag(raw []byte) (Signer, error) { return v.verify(splitTag, raw) }
+// VerifyTag verifies an annotated tag of a commit and returns its signer. The raw content must not include the object
+// header. Errors are of type *VerificationError. A valid signature does not authenticate the ref that points to the
+// tag, so callers must compare the ref with the Name returned by ParseTag.
+func (v *Verifier) VerifyTag(raw []byte) (Signer, error) { return v.verify(splitTag, raw) }
 
-// signed is an object taken apart.
-type signed struct {
-	payload   []byte    // what the signature is over
-	signature []byte    // armored
-	at        time.Time // committer's or tagger's: the signer's own claim
+// signedObject is a Git object that has been split into its payload and signature.
+type signedObject struct {
+	// payload is the data that the signature covers.
+	payload []byte
+	// signature is the ASCII-armored signature.
+	signature []byte
+	// signedAt is the committer or tagger time, which the signer controls.
+	signedAt time.Time
 }
 
-// maxSignature is in bytes, armored. The largest RSA key makes 3 KiB.
-const maxSignature = 64 << 10
+// maxSignatureBytes limits the size of an armored signature. The largest RSA key produces 3 KiB.
+const maxSignatureBytes = 64 << 10
 
-func (v *Verifier) verify(split func([]byte) (signed, error), raw []byte) (signer Signer, err error) {
-	// Hostile data must not stop the agent, whatever it finds in a library.
+func (v *Verifier) verify(split func([]byte) (signedObject, error), raw []byte) (signer Signer, err error) {
+	// Malicious data must not crash the agent, even if it triggers a panic in a library.
 	defer func() {
 		if r := recover(); r != nil {
-			signer, err = Signer{}, refuse(Broken, "the signature cannot be read: the library panicked on it: %v; sign anew", r)
+			signer, err = Signer{}, newVerificationError(ReasonInvalid, "failed to parse signature: library panicked: %v; sign again", r)
 		}
 	}()
 	object, err := split(raw)
 	if err != nil {
 		return Signer{}, err
 	}
-	if len(object.signature) > maxSignature {
-		return Signer{}, refuse(Unsupported, "the signature has %d bytes, more than the %d that are read; sign anew", len(object.signature), maxSignature)
+	if len(object.signature) > maxSignatureBytes {
+		return Signer{}, newVerificationError(ReasonUnsupported,
+			"signature of %d bytes exceeds the limit of %d bytes; sign again", len(object.signature), maxSignatureBytes)
 	}
-	trust, err := v.trust()
+	trust, err := v.loadTrustStore()
 	if err != nil {
 		return Signer{}, err
 	}
 	now := time.Now()
 	switch {
 	case bytes.HasPrefix(object.signature, []byte(markerPGP)):
-		return trust.openPGP(object, v.config.Principals, now)
+		return trust.verifyOpenPGP(object, v.config.Principals, now)
 	case bytes.HasPrefix(object.signature, []byte(markerSSH)):
-		return trust.ssh(object, v.config.Principals, now)
+		return trust.verifySSH(object, v.config.Principals, now)
 	}
-	return Signer{}, refuse(Unsupported, "the signature begins with %q, which is neither OpenPGP nor SSH; sign with gpg.format=openpgp or ssh", firstLine(object.signature))
+	return Signer{}, newVerificationError(ReasonUnsupported, "signature starts with %q, which is neither OpenPGP nor SSH; "+
+		"sign with gpg.format=openpgp or ssh", firstLine(object.signature))
 }
 
 func firstLine(b []byte) string {

@@ -8,52 +8,59 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
-// maxTrustFile is in bytes. The keyring of Debian's thousand developers has 27 MB with all certifications, 3 MB without.
-const maxTrustFile = 32 << 20
+// maxTrustFileBytes limits the size of a trust file. For comparison, the keyring of Debian's thousand developers is 27
+// MB with all certifications and 3 MB without.
+const maxTrustFileBytes = 32 << 20
 
-// trustFile is a file as it was read last.
+// trustFile is the cached content of a trust file and the result of parsing it.
 type trustFile struct {
 	content []byte
-	keys    []key           // of an OpenPGP keyring
-	signers []allowedSigner // of an allowed signers file
-}
-
-// trusted is what all files say together.
-type trusted struct {
-	keys    []key
+	// keys is set for an OpenPGP keyring.
+	keys []pgpKey
+	// signers is set for an allowed signers file.
 	signers []allowedSigner
-	names   string // the files, for people
 }
 
-// trust reads the files. One that cannot be read refuses everything: the revocation may be in it.
-func (v *Verifier) trust() (trusted, error) {
+// trustStore is the combined content of all trust files.
+type trustStore struct {
+	keys    []pgpKey
+	signers []allowedSigner
+	// fileNames lists the files for use in messages.
+	fileNames string
+}
+
+// loadTrustStore reads all trust files. It fails if any of them is unreadable, because that file might contain a
+// revocation.
+func (v *Verifier) loadTrustStore() (trustStore, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	var t trusted
+	var t trustStore
 	var names []string
-	for _, f := range v.config.files() {
-		file, err := v.read(f)
+	for _, f := range v.config.trustFileFields() {
+		file, err := v.loadTrustFile(f)
 		if err != nil {
-			return trusted{}, refuse(Keys, "%s: %v; nobody is trusted until it can be read", f.field, err)
+			return trustStore{}, newVerificationError(ReasonTrustUnavailable,
+				"%s: %v; all signatures are rejected until the file can be read", f.field, err)
 		}
 		t.keys = append(t.keys, file.keys...)
 		t.signers = append(t.signers, file.signers...)
 		names = append(names, f.path)
 	}
-	t.names = strings.Join(names, ", ")
+	t.fileNames = strings.Join(names, ", ")
 	if len(t.keys)+len(t.signers) == 0 {
-		return trusted{}, refuse(Keys, "there is no key in %q; put the signers' public keys there", t.names)
+		return trustStore{}, newVerificationError(ReasonTrustUnavailable,
+			"no keys found in %q; add the public keys of the signers", t.fileNames)
 	}
 	return t, nil
 }
 
-func (v *Verifier) read(f namedFile) (*trustFile, error) {
-	content, err := secretfile.ReadTrusted(f.path, maxTrustFile)
+func (v *Verifier) loadTrustFile(f fileField) (*trustFile, error) {
+	content, err := secretfile.ReadTrusted(f.path, maxTrustFileBytes)
 	if err != nil {
 		return nil, err
 	}
-	if known := v.files[f.path]; known != nil && bytes.Equal(known.content, content) {
-		return known, nil
+	if cached := v.files[f.path]; cached != nil && bytes.Equal(cached.content, content) {
+		return cached, nil
 	}
 	file := &trustFile{content: content}
 	if f.field == "allowedSigners" {

@@ -18,7 +18,7 @@ func TestAChangeOfATrustFileCountsAtOnce(t *testing.T) {
 	verifier := signature.New(c)
 	check := func(want string) {
 		t.Helper()
-		if _, err := verifier.Commit(raw); (err == nil) != (want == "") || err != nil && err.(*signature.Refusal).Reason != want {
+		if _, err := verifier.VerifyCommit(raw); (err == nil) != (want == "") || err != nil && err.(*signature.VerificationError).Reason != want {
 			t.Errorf("the verdict is %v, want %q", err, want)
 		}
 	}
@@ -73,9 +73,9 @@ func TestATrustFileThatOthersMayWriteIsRefused(t *testing.T) {
 			if err := put(path); err != nil {
 				t.Fatal(err)
 			}
-			text := map[string]string{"too large": "larger than", "nothing": "no such file"}[name]
+			text := map[string]string{"too large": "exceeds", "nothing": "no such file"}[name]
 			if text == "" {
-				text = "is no regular file"
+				text = "is not a regular file"
 			}
 			if reason, err := verdict(); reason != "keys" || !strings.Contains(err.Error(), text) {
 				t.Errorf("the verdict is %q: %v", reason, err)
@@ -107,7 +107,7 @@ func TestATrustFileOfSomebodyElseIsRefused(t *testing.T) {
 	if err := os.Chown(c.AllowedSigners, 65534, 65534); err != nil {
 		t.Fatal(err)
 	}
-	if reason, _, err := ours(t, c, "commit", raw); reason != "keys" || !strings.Contains(err.Error(), "belongs to user 65534") {
+	if reason, _, err := ours(t, c, "commit", raw); reason != "keys" || !strings.Contains(err.Error(), "is owned by user 65534") {
 		t.Errorf("the verdict is %q: %v", reason, err)
 	}
 }
@@ -142,11 +142,11 @@ func TestVerificationsAreIndependent(t *testing.T) {
 	for range 20 {
 		all.Go(func() {
 			for _, raw := range [][]byte{ahead, before} {
-				if signer, err := verifier.Commit(raw); err == nil {
+				if signer, err := verifier.VerifyCommit(raw); err == nil {
 					t.Errorf("%v signed with a wrong clock", signer)
 				}
 			}
-			if _, err := verifier.Commit(good); err != nil {
+			if _, err := verifier.VerifyCommit(good); err != nil {
 				t.Error(err)
 			}
 		})

@@ -40,15 +40,15 @@ func (v verdict) config(t testing.TB) signature.Config {
 func ours(t testing.TB, c signature.Config, kind string, raw []byte) (string, signature.Signer, error) {
 	t.Helper()
 	verifier := signature.New(c)
-	verify := verifier.Commit
+	verify := verifier.VerifyCommit
 	if kind == "tag" {
-		verify = verifier.Tag
+		verify = verifier.VerifyTag
 	}
 	signer, err := verify(raw)
 	if err == nil {
 		return "", signer, nil
 	}
-	var refusal *signature.Refusal
+	var refusal *signature.VerificationError
 	if !errors.As(err, &refusal) || refusal.Reason == "" || signer != (signature.Signer{}) {
 		t.Fatalf("the error is no refusal: %v, %v", signer, err)
 	}
