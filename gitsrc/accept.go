@@ -13,110 +13,118 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// accept reads a commit from the cache, checks who signed it and what it descends from, and describes it. What a mirror names may be an
-// old copy.
-func (s *Source) accept(ctx context.Context, from *endpoint, found remote.Ref, after Accepted) (*Commit, error) {
-	named, err := s.cache.peel(found.Hash)
+// accept reads a commit from the cache, verifies its signature and ancestry, and returns it as a Commit. If the
+// endpoint is a mirror, accept first checks that the mirror is up to date.
+func (s *Source) accept(ctx context.Context, from *endpoint, ref remote.Ref, last Accepted) (*Commit, error) {
+	peeled, err := s.cache.peel(ref.Hash)
 	if err != nil {
 		return nil, err
 	}
 	if from != s.endpoints[0] {
-		if err := s.lags(ctx, named.commit, found.Name, after); err != nil {
+		if err := s.checkMirrorLag(ctx, peeled.commit, ref.Name, last); err != nil {
 			return nil, err
 		}
 	}
-	signer, err := s.verify(named, found)
+	signer, err := s.verifySignature(peeled, ref)
 	if err != nil {
 		return nil, err
 	}
-	warning, err := s.judge(ctx, named.commit, found.Name, after)
+	warning, err := s.checkHistory(ctx, peeled.commit, ref.Name, last)
 	if err != nil {
 		return nil, err
 	}
-	o, err := object.GetCommit(s.cache.store, named.commit)
+	o, err := object.GetCommit(s.cache.store, peeled.commit)
 	if err != nil {
-		return nil, s.cache.damaged(err)
+		return nil, s.cache.markDamaged(err)
 	}
-	c := newCommit(s.target.text, o, s.cache, s.cfg.Limits)
-	c.Signer, c.Warning = signer, sanitize.Message(warning, maxErrorText)
-	c.Accepted = Accepted{Commit: c.Hash, Follows: s.target.text, Versions: after.Versions}
-	if s.target.versions != nil {
-		c.Accepted.Tag, c.Accepted.Versions = found.Name, after.withVersion(found.Name, c.Hash)
+	c := newCommit(s.target.name, o, s.cache, s.cfg.Limits)
+	c.Signer, c.Warning = signer, sanitize.Message(warning, maxErrorBytes)
+	c.Accepted = Accepted{Commit: c.Hash, Follows: s.target.name, Versions: last.Versions}
+	if s.target.semverRange != nil {
+		c.Accepted.Tag, c.Accepted.Versions = ref.Name, last.withVersion(ref.Name, c.Hash)
 	}
 	return c, nil
 }
 
-// verify checks the signature of the commit, or where tags are followed, of the annotated tag that names it: whoever signs a
-// tag answers for what it names, and who signs a commit does not say that it is released. A signed tag counts under its own
-// name alone, else a server could pass off an old one as a new one.
-func (s *Source) verify(named named, found remote.Ref) (string, error) {
+// verifySignature verifies the signature of the commit or, if the ref is an annotated tag, of the tag, and returns the
+// signer. A tag signature vouches for the tagged commit, whereas a commit signature does not mark the commit as
+// released. A signed tag is valid only under its own name; otherwise a server could present an old tag as a new one.
+func (s *Source) verifySignature(peeled peeledRef, ref remote.Ref) (string, error) {
 	if s.cfg.Verify == nil {
 		return "", nil
 	}
-	raw, err := s.cache.read(plumbing.CommitObject, named.commit)
+	raw, err := s.cache.readObject(plumbing.CommitObject, peeled.commit)
 	if err != nil {
 		return "", err
 	}
-	what, check := "commit", s.cfg.Verify.VerifyCommit
+	objectType := "commit"
+	verify := s.cfg.Verify.VerifyCommit
 	switch {
-	case named.tag == nil && s.target.tags():
-		return "", &Refusal{signature.ReasonUnsigned, named.commit.String(), found.Name + " is a tag without a signature of its own; make it with git tag -s"}
-	case named.tag != nil:
-		what, check, raw = "tag", s.cfg.Verify.VerifyTag, named.tag
-		if name := "refs/tags/" + named.name; name != found.Name {
-			return "", &Refusal{ReasonTagName, named.commit.String(), fmt.Sprintf("%s names a tag object that calls itself %q", found.Name, sanitize.Text(named.name, maxSubject))}
+	case peeled.tag == nil && s.target.isTagBased():
+		return "", &Refusal{signature.ReasonUnsigned, peeled.commit.String(),
+			ref.Name + " is a lightweight tag and cannot be signed; create it with git tag -s"}
+	case peeled.tag != nil:
+		objectType = "tag"
+		verify = s.cfg.Verify.VerifyTag
+		raw = peeled.tag
+		if name := "refs/tags/" + peeled.tagName; name != ref.Name {
+			return "", &Refusal{ReasonTagName, peeled.commit.String(),
+				fmt.Sprintf("%s points to a tag object named %q", ref.Name, sanitize.Text(peeled.tagName, maxSubjectBytes))}
 		}
 	}
-	signer, err := check(raw)
+	signer, err := verify(raw)
 	refusal, refused := errors.AsType[*signature.VerificationError](err)
 	switch {
 	case refused:
-		return "", &Refusal{refusal.Reason, named.commit.String(), fmt.Sprintf("the %s's signature: %v", what, err)}
+		return "", &Refusal{refusal.Reason, peeled.commit.String(), fmt.Sprintf("%s signature verification failed: %v", objectType, err)}
 	case err != nil:
-		return "", fmt.Errorf("verify %s %s: %w", what, named.commit, err)
+		return "", fmt.Errorf("verify %s %s: %w", objectType, peeled.commit, err)
 	}
-	return sanitize.Text(signer.Name+" ("+signer.Key+")", maxAuthor), nil
+	return sanitize.Text(signer.Name+" ("+signer.Key+")", maxAuthorBytes), nil
 }
 
-// named is the commit that a tip stands for, and the tag in between if there is one.
-type named struct {
+// peeledRef is the commit that a ref resolves to, along with the annotated tag that points to it, if any.
+type peeledRef struct {
 	commit plumbing.Hash
-	tag    []byte // the tag object; nil if the tip is a commit
-	name   string // what the tag calls itself
+	// tag is the raw tag object. It is nil if the ref points directly to a commit.
+	tag []byte
+	// tagName is the name recorded in the tag object.
+	tagName string
 }
 
-func (c *cache) peel(tip plumbing.Hash) (named, error) {
-	kind, err := c.kind(tip)
+// peel resolves a commit or an annotated tag to a commit.
+func (c *cache) peel(tip plumbing.Hash) (peeledRef, error) {
+	kind, err := c.objectType(tip)
 	if err != nil {
-		return named{}, err
+		return peeledRef{}, err
 	}
 	switch kind {
 	case plumbing.CommitObject:
-		_, err := c.read(plumbing.CommitObject, tip)
-		return named{commit: tip}, err
+		_, err := c.readObject(plumbing.CommitObject, tip)
+		return peeledRef{commit: tip}, err
 	case plumbing.TagObject:
 	default:
-		return named{}, &Refusal{ReasonNotACommit, tip.String(), fmt.Sprintf("it is a %s, not a commit", kind)}
+		return peeledRef{}, &Refusal{ReasonNotACommit, tip.String(), fmt.Sprintf("object is a %s, not a commit", kind)}
 	}
-	raw, err := c.read(plumbing.TagObject, tip)
+	raw, err := c.readObject(plumbing.TagObject, tip)
 	if err != nil {
-		return named{}, err
+		return peeledRef{}, err
 	}
 	tag, err := signature.ParseTag(raw)
 	switch {
 	case err != nil:
-		return named{}, &Refusal{ReasonNotACommit, tip.String(), fmt.Sprintf("the tag cannot be read: %v", err)}
+		return peeledRef{}, &Refusal{ReasonNotACommit, tip.String(), fmt.Sprintf("failed to parse tag: %v", err)}
 	case tag.Type != "commit":
-		return named{}, &Refusal{ReasonNotACommit, tip.String(), fmt.Sprintf("the tag names a %s, not a commit", tag.Type)}
+		return peeledRef{}, &Refusal{ReasonNotACommit, tip.String(), fmt.Sprintf("tag points to a %s, not a commit", tag.Type)}
 	}
-	return named{commit: plumbing.NewHash(tag.Object), tag: raw, name: tag.Name}, nil
+	return peeledRef{commit: plumbing.NewHash(tag.Object), tag: raw, tagName: tag.Name}, nil
 }
 
-func (c *cache) kind(h plumbing.Hash) (t plumbing.ObjectType, err error) {
-	defer c.recovered(h, &err)
+func (c *cache) objectType(h plumbing.Hash) (t plumbing.ObjectType, err error) {
+	defer c.recoverAsDamage(h, &err)
 	o, err := c.store.EncodedObject(plumbing.AnyObject, h)
 	if err != nil {
-		return t, c.damaged(fmt.Errorf("read object %s: %w", h, err))
+		return t, c.markDamaged(fmt.Errorf("read object %s: %w", h, err))
 	}
 	return o.Type(), nil
 }

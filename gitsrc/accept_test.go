@@ -54,7 +54,7 @@ func TestOnlyWhatIsSignedIsFetched(t *testing.T) {
 
 	r.Git("config", "user.signingkey", eve)
 	r.Commit("a.yaml", "eve's\n")
-	wantRefusal(t, refusedAfter(t, s, c.Accepted, "the commit's signature", "nothing was changed"), "unknown-key")
+	wantRefusal(t, refusedAfter(t, s, c.Accepted, "commit signature verification failed", "nothing was changed"), "unknown-key")
 	r.Git("config", "commit.gpgsign", "false")
 	r.Commit("a.yaml", "nobody's\n")
 	wantRefusal(t, refusedAfter(t, s, c.Accepted), "unsigned")
@@ -93,12 +93,12 @@ func TestASignedTagAnswersForItsCommit(t *testing.T) {
 		return s
 	}
 	wantRefusal(t, fetchError(t, follows("v1.0.0"), "git tag -s"), "unsigned")
-	wantRefusal(t, fetchError(t, follows("v1.0.1"), "the tag's signature"), "unsigned")
+	wantRefusal(t, fetchError(t, follows("v1.0.1"), "tag signature verification failed"), "unsigned")
 	wantCommit(t, fetch(t, follows("v1.0.2")), unsigned)
 
 	// An old tag under a new name: the signature is good, the name is not what was signed.
 	r.Git("update-ref", "refs/tags/v9.0.0", r.Git("rev-parse", "refs/tags/v1.0.2"))
-	wantRefusal(t, fetchError(t, follows("v9.0.0"), `calls itself "v1.0.2"`), gitsrc.ReasonTagName)
+	wantRefusal(t, fetchError(t, follows("v9.0.0"), `tag object named "v1.0.2"`), gitsrc.ReasonTagName)
 	s, _ := source(t, r.Dir, signedBy(allowed), follow(func(c *gitsrc.Config) { c.Semver = "*" }))
 	wantRefusal(t, fetchError(t, s), gitsrc.ReasonTagName)
 	r.Git("tag", "-d", "v9.0.0")

@@ -17,96 +17,103 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-// The cache is a bare repository that git itself can read:
+// The cache is a bare repository that Git can read:
 //
-//	perch-cache      what it was made for; proves that the folder is ours
-//	HEAD, config     constant
-//	refs/perch/tip   the commit, or annotated tag, that was meant at the last fetch
-//	shallow          commits whose parents were not fetched, if there are any
-//	objects/pack/    one pack and index for each download
+//	perch-cache      format marker that identifies the directory as a perch cache
+//	HEAD, config     constant content
+//	refs/perch/tip   commit or annotated tag selected by the last fetch
+//	shallow          commits whose parents were not fetched, if any
+//	objects/pack/    one pack and index per download
 //
-// Everything is written beside its place, synced and renamed: a pack before
-// the tip that needs it. go-git writes none of it, because it never syncs and
-// indexes packs in a goroutine whose panics nobody can catch.
+// Every file is written under a temporary name, synced and renamed, and a pack is written before the tip that depends
+// on it. go-git is not used for writing because it never syncs, and because it indexes packs in a goroutine whose
+// panics cannot be recovered.
 const (
 	markerFile = "perch-cache"
-	markerText = "perch cache 2\n" // nothing of where it came from: objects are proved by their hashes, wherever they are from
+	// markerText omits the repository URL because objects are verified by their hashes, regardless of their origin.
+	markerText = "perch cache 2\n"
 	tipRef     = "refs/perch/tip"
 	packDir    = "objects/pack"
 
 	headText   = "ref: refs/heads/main\n"
 	configText = "[core]\n\trepositoryformatversion = 0\n\tbare = true\n"
 
-	// objectCacheBytes is for the bases of deltas; our files are small.
+	// objectCacheBytes is the size of the in-memory cache of delta bases. It can be small because manifests are small.
 	objectCacheBytes = 8 * objcache.MiByte
 )
 
 var cacheDirs = []string{".", "refs/perch", packDir}
 
-// cache is the repository on disk, as it was when it was last looked at.
+// cache is the on-disk repository as of the last time it was loaded.
 type cache struct {
-	dir       string
-	store     *filesystem.Storage
-	seen      string                 // the state of its files after we last wrote
-	shallow   map[plumbing.Hash]bool // commits whose parents were not fetched; nil: there are none
-	damage    error                  // once set, the cache can only be thrown away
+	dir   string
+	store *filesystem.Storage
+	// lastFingerprint is the fingerprint of the files after this process last wrote to them.
+	lastFingerprint string
+	// shallow is the set of commits whose parents were not fetched. It is nil if the history is complete.
+	shallow map[plumbing.Hash]bool
+	// damageErr is the first corruption that was detected. Once it is set, the cache must be discarded.
+	damageErr error
 	blobsRead int
-	proven    map[plumbing.Hash]bool // objects that check has found whole; void once another process has written
-	foreign   bool                   // somebody's repository: perch does not fetch what is missing there
+	// verified is the set of objects that checkTree has found to be complete. It becomes invalid when another process
+	// writes to the cache.
+	verified map[plumbing.Hash]bool
+	// isUnmanaged is true for a user's own repository, into which perch does not fetch missing objects.
+	isUnmanaged bool
 }
 
-// loadCache uses a cache that is known to be good.
+// loadCache loads a cache that is known to be valid.
 func loadCache(dir string) *cache {
 	c := &cache{dir: dir}
 	c.reload()
 	return c
 }
 
-// reload forgets what was in memory about the files on disk.
+// reload discards the in-memory state and reads it from disk again.
 func (c *cache) reload() {
 	c.store = filesystem.NewStorageWithOptions(
 		osfs.New(c.dir, osfs.WithBoundOS()),
 		objcache.NewObjectLRU(objectCacheBytes),
 		filesystem.Options{},
 	)
-	c.shallow, c.seen = readShallow(c.dir), fingerprint(c.dir)
+	c.shallow = readShallow(c.dir)
+	c.lastFingerprint = computeFingerprint(c.dir)
 }
 
-// openCache uses the cache that an earlier process left, after proving that
-// it is ours and whole. The error is os.ErrNotExist when
-// there is none, ErrDamagedCache when it must be cloned again, and any other
-// when the folder is not ours to touch.
+// openCache opens an existing cache after verifying that it belongs to perch and is intact. It returns os.ErrNotExist
+// if there is no cache, ErrDamagedCache if the cache must be cloned again, and any other error if the directory must
+// not be modified.
 func openCache(ctx context.Context, dir string) (*cache, error) {
-	if err := ours(dir); err != nil {
+	if err := checkCacheOwnership(dir); err != nil {
 		return nil, err
 	}
 	for name, want := range map[string]string{markerFile: markerText, "HEAD": headText, "config": configText} {
 		got, err := os.ReadFile(filepath.Join(dir, name))
 		switch {
 		case err != nil:
-			return nil, damaged(err)
+			return nil, wrapDamaged(err)
 		case string(got) != want && name == markerFile:
-			return nil, damaged(errors.New("it was made by another version"))
+			return nil, wrapDamaged(errors.New("cache was created by a different version of perch"))
 		case string(got) != want:
-			return nil, damaged(fmt.Errorf("%s is not what perch wrote", name))
+			return nil, wrapDamaged(fmt.Errorf("%s has unexpected content", name))
 		}
 	}
-	if err := sweep(dir); err != nil {
+	if err := removeStaleFiles(dir); err != nil {
 		return nil, err
 	}
-	if err := checkPackEnds(dir); err != nil {
-		return nil, damaged(err)
+	if err := checkPackTrailers(dir); err != nil {
+		return nil, wrapDamaged(err)
 	}
 	c := loadCache(dir)
-	tip, err := c.tip()
+	tip, err := c.readTip()
 	if err != nil {
 		return nil, err
 	}
-	return c, c.check(ctx, tip)
+	return c, c.checkTree(ctx, tip)
 }
 
-// createCache makes an empty cache. The marker comes first, so that even half
-// of one can be recognized and removed.
+// createCache creates an empty cache. The marker is written first so that a partially created cache can be recognized
+// and removed.
 func createCache(dir string) (*cache, error) {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return nil, err
@@ -127,35 +134,35 @@ func createCache(dir string) (*cache, error) {
 	return loadCache(dir), nil
 }
 
-// tip returns the commit, or annotated tag, of the last fetch.
-func (c *cache) tip() (plumbing.Hash, error) {
+// readTip returns the commit or annotated tag selected by the last fetch.
+func (c *cache) readTip() (plumbing.Hash, error) {
 	text, err := os.ReadFile(filepath.Join(c.dir, tipRef))
 	if err != nil {
-		return plumbing.ZeroHash, c.damaged(err)
+		return plumbing.ZeroHash, c.markDamaged(err)
 	}
-	hex, ended := strings.CutSuffix(string(text), "\n")
-	if !ended || !plumbing.IsHash(hex) {
-		return plumbing.ZeroHash, c.damaged(fmt.Errorf("%s does not hold a hash", tipRef))
+	hex, hasNewline := strings.CutSuffix(string(text), "\n")
+	if !hasNewline || !plumbing.IsHash(hex) {
+		return plumbing.ZeroHash, c.markDamaged(fmt.Errorf("%s does not contain a valid hash", tipRef))
 	}
 	return plumbing.NewHash(hex), nil
 }
 
-func (c *cache) setTip(h plumbing.Hash) error {
+func (c *cache) writeTip(h plumbing.Hash) error {
 	if err := durable.WriteFile(filepath.Join(c.dir, tipRef), []byte(h.String()+"\n")); err != nil {
-		return fmt.Errorf("record the tip in %s: %w", c.dir, err)
+		return fmt.Errorf("write tip ref in %s: %w", c.dir, err)
 	}
-	c.seen = fingerprint(c.dir)
+	c.lastFingerprint = computeFingerprint(c.dir)
 	return nil
 }
 
-// packs counts the downloads that the cache is made of.
-func (c *cache) packs() int {
+// countPacks returns the number of packs in the cache.
+func (c *cache) countPacks() int {
 	names, _ := fs.Glob(os.DirFS(c.dir), packDir+"/*.pack")
 	return len(names)
 }
 
-// bytes is the size of these downloads.
-func (c *cache) bytes() (n int64) {
+// sizeBytes returns the total size of the packs and their indexes.
+func (c *cache) sizeBytes() (n int64) {
 	entries, _ := os.ReadDir(filepath.Join(c.dir, packDir))
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil {
@@ -165,13 +172,14 @@ func (c *cache) bytes() (n int64) {
 	return n
 }
 
-// changed reports whether anything but us touched the files, or damage was
-// seen. It costs one stat a file, whatever the size of the repository.
-func (c *cache) changed() bool {
-	return c.damage != nil || fingerprint(c.dir) != c.seen
+// hasChanged reports whether another process has modified the files or corruption has been detected. It costs one stat
+// call per file, regardless of the size of the repository.
+func (c *cache) hasChanged() bool {
+	return c.damageErr != nil || computeFingerprint(c.dir) != c.lastFingerprint
 }
 
-func fingerprint(dir string) string {
+// computeFingerprint summarizes the name, mode, size and modification time of every file in the cache.
+func computeFingerprint(dir string) string {
 	var b strings.Builder
 	for _, sub := range cacheDirs {
 		entries, err := os.ReadDir(filepath.Join(dir, sub))

@@ -44,7 +44,7 @@ func TestAFolderThatIsNotOursIsNotRemoved(t *testing.T) {
 				s, cfg := source(t, r.Dir)
 				make(cfg.Dir + suffix)
 				before, _ := readAll(os.DirFS(cfg.Dir + suffix))
-				fetchError(t, s, cfg.Dir+suffix, "is not a cache of perch", "nothing was removed")
+				fetchError(t, s, cfg.Dir+suffix, "is not a perch cache", "nothing was removed")
 				if after, _ := readAll(os.DirFS(cfg.Dir + suffix)); after != before || after == 0 {
 					t.Errorf("of %d files %d are left", before, after)
 				}
@@ -64,7 +64,7 @@ func TestAFileInPlaceOfTheCacheIsKeptAside(t *testing.T) {
 	}
 	remove(t, cfg.Dir)
 	rewrite(t, cfg.Dir, []byte("more years"))
-	fetchError(t, s, "is in the way")
+	fetchError(t, s, "already exists: remove one of them")
 }
 
 func TestACacheBehindASymbolicLinkStaysThere(t *testing.T) {

@@ -11,57 +11,63 @@ import (
 )
 
 const (
-	maxSubject = 200 // bytes
-	maxAuthor  = 200 // bytes
+	maxSubjectBytes = 200
+	maxAuthorBytes  = 200
 )
 
-// Commit is one accepted commit and the files in it.
+// Commit is an accepted commit and its files.
 type Commit struct {
-	Hash    string    // 40 hexadecimal digits
-	Author  string    // "Name <email>", safe to print, at most 200 bytes
-	Subject string    // the message's first line, safe to print, at most 200 bytes
-	Time    time.Time // when it was committed, by the committer's clock
+	// Hash is the full commit hash (40 hexadecimal digits).
+	Hash string
+	// Author is the sanitized "Name <email>" of the author, truncated to 200 bytes.
+	Author string
+	// Subject is the sanitized first line of the commit message, truncated to 200 bytes.
+	Subject string
+	// Time is the commit time according to the committer's clock.
+	Time time.Time
 
-	Urgent  bool   // whether the commit's own message, not that of a tag, has the trailer "Priority: now"
-	Signer  string // who signed it, safe to print; empty if that was not asked
-	Warning string // what is unusual about it, and was allowed by the configuration
+	// Urgent is true if the commit message has the trailer "Priority: now". Tag messages are ignored.
+	Urgent bool
+	// Signer is the sanitized identity of the signer. It is empty if signature verification is disabled.
+	Signer string
+	// Warning describes a problem with the commit that the configuration tolerates.
+	Warning string
 
-	Accepted Accepted // make it durable before you act on the commit
+	// Accepted is the record that the caller must persist before acting on the commit.
+	Accepted Accepted
 
-	// Fallback says why this is the commit of a mirror: the errors of the URLs before it, which may be a *Refusal of what they
-	// name. It is nil if source.url gave the commit.
+	// Fallback explains why the commit was fetched from a mirror. It holds the errors of the preceding URLs, which may
+	// include a *Refusal. It is nil if the commit was fetched from source.url.
 	Fallback error
 
-	follows string
-	files   *tree
+	targetName string
+	files      *treeFS
 }
 
 func newCommit(follows string, o *object.Commit, c *cache, limits Limits) *Commit {
 	subject, _, _ := strings.Cut(strings.TrimLeft(o.Message, "\r\n\t "), "\n")
 	return &Commit{
-		Hash:    o.Hash.String(),
-		Author:  sanitize.Text(o.Author.Name+" <"+o.Author.Email+">", maxAuthor),
-		Subject: sanitize.Text(subject, maxSubject),
-		Time:    o.Committer.When,
-		Urgent:  urgent(o.Message),
-		follows: follows,
-		files:   newTree(c, o, limits),
+		Hash:       o.Hash.String(),
+		Author:     sanitize.Text(o.Author.Name+" <"+o.Author.Email+">", maxAuthorBytes),
+		Subject:    sanitize.Text(subject, maxSubjectBytes),
+		Time:       o.Committer.When,
+		Urgent:     isUrgent(o.Message),
+		targetName: follows,
+		files:      newTreeFS(c, o, limits),
 	}
 }
 
-// String names the commit as logs do: "main@sha1:0123456789ab".
-func (c *Commit) String() string { return c.follows + "@sha1:" + c.Hash[:12] }
+// String returns the commit in the format used in logs, for example "main@sha1:0123456789ab".
+func (c *Commit) String() string { return c.targetName + "@sha1:" + c.Hash[:12] }
 
-// FS returns the commit's files. It implements fs.ReadFileFS, fs.ReadDirFS and
-// fs.StatFS, and reads from the object store only what is asked for: opening a
-// file reads that file and the folders on its path, listing a folder reads no
-// file.
+// FS returns the files of the commit. The result implements fs.ReadFileFS, fs.ReadDirFS and fs.StatFS. It reads from
+// the object store lazily: opening a file reads only that file and its parent directories, and listing a directory
+// reads no files.
 //
-// Symbolic links, submodules and names that are not plain are refused when
-// they are opened; ReadDir shows links as fs.ModeSymlink and submodules as
-// fs.ModeIrregular, and fails on a folder with a name that is not plain.
+// Opening a symbolic link, a submodule or an unsafe name fails. ReadDir reports links as fs.ModeSymlink and submodules
+// as fs.ModeIrregular, and fails if the directory contains an unsafe name.
 //
-// Errors are *fs.PathError. They wrap a *LimitError when a limit is exceeded,
-// and ErrDamagedCache when the cache has to be fetched again. The limits count
-// over all calls of FS. It is valid until the Source's next Fetch.
+// All errors are of type *fs.PathError. They wrap a *LimitError if a limit is exceeded, and ErrDamagedCache if the
+// cache must be fetched again. Limits are cumulative across all calls to FS. The file system is valid until the next
+// call to Source.Fetch.
 func (c *Commit) FS() fs.FS { return c.files }

@@ -14,76 +14,73 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/signature"
 )
 
-// DefaultTimeout bounds each network step when Config.Timeout is zero.
+// DefaultTimeout is the timeout for each network operation if Config.Timeout is zero.
 const DefaultTimeout = 2 * time.Minute
 
-// Config says what to follow of which repository, and where to keep it.
+// Config specifies the repository, the ref to track and the location of the cache.
 type Config struct {
-	// URL is https, http, ssh://, scp-like (git@host:path), file:// or an
-	// absolute local path.
+	// URL is an https, http, ssh or file URL, an scp-like address (git@host:path), or an absolute local path.
 	URL string
-	// Auth says how URL is reached. Its files are read anew at each use.
+	// Auth configures authentication for URL. The files that it references are read on every use.
 	Auth access.Config
-	// Mirrors are tried in their order, after URL, when a server has no commit that this node accepts. URL is asked
-	// first each time. A server that was slow and did not help is asked last for a while.
+	// Mirrors are tried in order if URL does not provide an acceptable commit. Every fetch starts with URL, except that
+	// a server that recently failed slowly is tried last.
 	Mirrors []Mirror
-	// Exactly one of these says what to follow. Ref is a branch, "main" or
-	// "refs/heads/main". Semver is a range, of which the highest tag counts.
-	// Commit is a full hash.
+	// Ref, Tag, Semver and Commit select what to track; exactly one must be set. Ref is a branch, such as "main" or
+	// "refs/heads/main". Semver is a version range that selects the highest matching tag. Commit is a full hash.
 	Ref, Tag, Semver, Commit string
-	// Dir is the cache, a bare repository that may be deleted at any time. Its
-	// neighbour Dir+".new" is used while cloning. A folder that is not ours is
-	// never removed: it is an error.
+	// Dir is the cache directory, a bare repository that may be deleted at any time. Its sibling Dir+".new" is used
+	// while cloning. A directory that is not a perch cache is never removed and causes an error.
 	Dir string
-	// Timeout bounds each network step: connecting and listing the refs is one,
-	// downloading is another. Zero means DefaultTimeout.
+	// Timeout applies separately to each network operation: connecting and listing refs is one operation, and
+	// downloading is another. It defaults to DefaultTimeout.
 	Timeout time.Duration
-	// Limits that are zero mean their defaults.
+	// Limits restricts the size of the repository. Zero fields use their defaults.
 	Limits Limits
-	// History says what becomes of a commit that does not descend from the one
-	// that was accepted last.
+	// History is the policy for commits that do not descend from the last accepted commit.
 	History History
-	// MinimumCommit has to be in the history of every commit that is accepted,
-	// whatever History says. It needs no memory, so it holds after all state is
-	// lost. Empty: none.
+	// MinimumCommit, if set, must be in the history of every accepted commit, regardless of History. It does not depend
+	// on stored state, so it still applies after all state is lost.
 	MinimumCommit string
-	// Verify says whose signatures count. It is asked on every Fetch, also about
-	// a commit that it accepted before, because what it trusts may have changed.
-	// Nil accepts all commits, signed or not.
+	// Verify verifies signatures. It runs on every Fetch, even for a previously accepted commit, because the trusted
+	// keys may have changed. If it is nil, signatures are not verified.
 	Verify *signature.Verifier
-	// Meter, if not nil, gets the bytes of each exchange with a server.
+	// Meter, if set, is called with the number of bytes transferred by each request to a server.
 	Meter func(sent, received int64)
-	// Progress, if not nil, gets how many objects of a download have arrived, of how many: from none to all of them.
+	// Progress, if set, is called during a download with the number of objects received so far and the total, starting
+	// at zero and ending at the total.
 	Progress func(received, all int)
 }
 
-// Mirror is another URL of the same repository, with its own access.
+// Mirror is an alternative URL for the same repository, with its own credentials.
 type Mirror struct {
 	URL  string        `json:"url"`
 	Auth access.Config `json:"auth,omitempty"`
 }
 
-func (c Config) mirrors() []Mirror { return append([]Mirror{{c.URL, c.Auth}}, c.Mirrors...) }
+// allRemotes returns the primary URL followed by the mirrors.
+func (c Config) allRemotes() []Mirror { return append([]Mirror{{c.URL, c.Auth}}, c.Mirrors...) }
 
-// LongestFetch is how long a Fetch may take, whatever the servers do: seven steps for each URL, as where a fresh clone fails and the old cache goes on; twice
-// if the cache turns out to be damaged.
+// LongestFetch returns an upper bound on the duration of a Fetch, regardless of how the servers behave. Each URL takes
+// at most seven steps (when a fresh clone fails and the old cache is updated instead), and the whole fetch is repeated
+// once if the cache is damaged.
 func (c Config) LongestFetch() time.Duration {
-	return 2 * 7 * time.Duration(len(c.mirrors())) * cmp.Or(c.Timeout, DefaultTimeout)
+	return 2 * 7 * time.Duration(len(c.allRemotes())) * cmp.Or(c.Timeout, DefaultTimeout)
 }
 
-// Validate reports every mistake that can be seen without the network.
+// Validate returns all errors that can be detected without network access.
 func (c Config) Validate() error {
 	var errs []error
-	for _, place := range c.mirrors() {
-		_, err := remote.Parse(place.URL)
+	for _, mirror := range c.allRemotes() {
+		_, err := remote.Parse(mirror.URL)
 		errs = append(errs, err)
 	}
 	errs = append(errs, c.ValidateTarget())
 	if !filepath.IsAbs(c.Dir) || filepath.Clean(c.Dir) == "/" {
-		errs = append(errs, fmt.Errorf("cache folder %q: must be an absolute path, and not /", c.Dir))
+		errs = append(errs, fmt.Errorf("cache directory %q must be an absolute path other than /", c.Dir))
 	}
 	if c.Timeout < 0 {
-		errs = append(errs, fmt.Errorf("timeout %s: must not be negative", c.Timeout))
+		errs = append(errs, fmt.Errorf("timeout %s must not be negative", c.Timeout))
 	}
 	if err := ValidateCommit(c.MinimumCommit); c.MinimumCommit != "" && err != nil {
 		errs = append(errs, fmt.Errorf("minimum commit: %w", err))
@@ -94,16 +91,16 @@ func (c Config) Validate() error {
 	return errors.Join(append(errs, c.Limits.validate())...)
 }
 
-// ValidateTarget reports what is wrong with Ref, Tag, Semver or Commit.
+// ValidateTarget validates the Ref, Tag, Semver and Commit fields.
 func (c Config) ValidateTarget() error {
-	_, err := c.target()
+	_, err := c.parseTarget()
 	return err
 }
 
-// ValidateCommit reports whether a commit is named by its full hash.
+// ValidateCommit returns an error unless commit is a full commit hash.
 func ValidateCommit(commit string) error {
 	if !plumbing.IsHash(commit) || plumbing.NewHash(commit).IsZero() {
-		return fmt.Errorf("is %q, must be the full hash, of 40 hexadecimal digits", commit)
+		return fmt.Errorf("must be a full commit hash of 40 hexadecimal digits, got %q", commit)
 	}
 	return nil
 }

@@ -20,17 +20,17 @@ func TestURLs(t *testing.T) {
 		"git.example.com:fleet":                "",
 		"/srv/git/fleet.git":                   "",
 		"file:///srv/git/fleet.git":            "",
-		"":                                     "url: is empty",
-		"fleet.git":                            "absolute path",
-		"./fleet.git":                          "absolute path",
-		"git://git.example.com/fleet.git":      `scheme "git" is not one of https, http, ssh, file`,
-		"ext::sh -c touch% /tmp/x":             "neither a URL",
+		"":                                     "url must not be empty",
+		"fleet.git":                            "absolute local path",
+		"./fleet.git":                          "absolute local path",
+		"git://git.example.com/fleet.git":      `unsupported scheme "git"; must be https, http, ssh or file`,
+		"ext::sh -c touch% /tmp/x":             "must be a URL",
 		"ext://sh":                             `scheme "ext"`,
-		"file://host/fleet":                    "absolute path on this machine",
-		"https:///fleet.git":                   "no usable host",
-		"ssh://-oProxyCommand=x/fleet":         "no usable host",
-		"-oProxyCommand=x:fleet":               "starts with a dash",
-		"https://h/fleet?x=1":                  "? or #",
+		"file://host/fleet":                    "must have an absolute local path",
+		"https:///fleet.git":                   "host is missing or invalid",
+		"ssh://-oProxyCommand=x/fleet":         "host is missing or invalid",
+		"-oProxyCommand=x:fleet":               "start with a dash",
+		"https://h/fleet?x=1":                  "query or fragment",
 		"https://h/\nfleet":                    "control characters",
 		"https://ada:hunter2@h:port/fleet":     "xxxxx@h:port/fleet",
 		"gopher://ada:hunter2@h/fleet":         "gopher://xxxxx@h/fleet",
@@ -75,6 +75,6 @@ func TestRefsAreJudgedLikeGitDoes(t *testing.T) {
 
 func TestEveryMistakeIsReportedAtOnce(t *testing.T) {
 	_, err := gitsrc.New(gitsrc.Config{Dir: "relative", Timeout: -1, Limits: gitsrc.Limits{Files: -5}})
-	errorSays(t, err, "url", "ref", `cache folder "relative"`, "timeout", "limit Files")
-	errorSays(t, gitsrc.Config{URL: "/x", Ref: "main", Dir: "/"}.Validate(), `cache folder "/"`)
+	errorSays(t, err, "url", "ref", `cache directory "relative"`, "timeout", "limit Files")
+	errorSays(t, gitsrc.Config{URL: "/x", Ref: "main", Dir: "/"}.Validate(), `cache directory "/"`)
 }

@@ -111,7 +111,7 @@ func TestATokenThatHasAUserOfItsOwn(t *testing.T) {
 	auth := func(c access.Config) func(*gitsrc.Config) { return func(to *gitsrc.Config) { to.Auth = c } }
 
 	s, _ := source(t, host.URL+"/fleet/.git", auth(access.Config{TokenFile: token}))
-	fetchError(t, s, "401 Unauthorized", "Access denied", "sent for the user x-access-token", "deploy token of GitLab", "source.auth.username", "x-token-auth")
+	fetchError(t, s, "401 Unauthorized", "Access denied", "sent with username x-access-token", "GitLab deploy token", "source.auth.username", "x-token-auth")
 	s, _ = source(t, host.URL+"/fleet/.git", auth(access.Config{TokenFile: token, Username: "gitlab+deploy-token-1"}))
 	wantCommit(t, fetch(t, s), want)
 
@@ -119,7 +119,7 @@ func TestATokenThatHasAUserOfItsOwn(t *testing.T) {
 	write(t, token, "gldt-revoked")
 	t.Setenv("CREDENTIALS_DIRECTORY", filepath.Dir(token))
 	s, _ = source(t, host.URL+"/fleet/.git", auth(access.Config{TokenFile: "token", Username: "gitlab+deploy-token-1"}))
-	err := fetchError(t, s, "a new token only when perch starts: systemctl restart perch")
+	err := fetchError(t, s, "credential token only when perch starts: run systemctl restart perch")
 	if strings.Contains(err.Error(), "x-access-token") {
 		t.Errorf("the user is not at fault: %v", err)
 	}

@@ -175,7 +175,7 @@ func TestACacheThatCannotBeClonedAgainYet(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		fetchError(t, s, "the cache in "+cfg.Dir+" must be cloned again", "is not a git repository")
+		fetchError(t, s, "cache in "+cfg.Dir+" must be cloned again", "is not a git repository")
 	}
 	if err := os.Rename(r.Dir+".away", r.Dir); err != nil {
 		t.Fatal(err)

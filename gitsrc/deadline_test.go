@@ -22,8 +22,8 @@ import (
 // short is the timeout of a fetch here: much longer than what comes before a server falls silent takes, on a busy machine too.
 const short = 3 * time.Second
 
-// within fails a test whose step has no end, where the step ends after something short.
-func within(t *testing.T, do func()) {
+// resolvePath fails a test whose step has no end, where the step ends after something short.
+func resolvePath(t *testing.T, do func()) {
 	t.Helper()
 	done := make(chan struct{})
 	go func() { defer close(done); do() }()
@@ -60,12 +60,12 @@ func TestSlowServersEndWithinTheTimeout(t *testing.T) {
 			s, _ := source(t, url, func(c *gitsrc.Config) { c.Timeout = short; c.Auth = tc.auth })
 			all.Go(func() {
 				_, err := s.Fetch(context.Background(), gitsrc.Accepted{})
-				if err == nil || !strings.Contains(err.Error(), "fetch "+url+" main: list the refs:") {
+				if err == nil || !strings.Contains(err.Error(), "fetch "+url+" main: list refs:") {
 					t.Errorf("%s: %v", name, err)
 				}
 			})
 		}
-		within(t, all.Wait)
+		resolvePath(t, all.Wait)
 	})
 	testutil.NoGoroutinesLeak(t, before)
 }
@@ -97,11 +97,11 @@ func TestAPackThatTricklesEndsWithinTheTimeout(t *testing.T) {
 	}))
 	s, _ := source(t, slow.URL+"/fleet/.git", func(c *gitsrc.Config) { c.Timeout = short })
 	var err error
-	within(t, func() { _, err = s.Fetch(context.Background(), gitsrc.Accepted{}) })
+	resolvePath(t, func() { _, err = s.Fetch(context.Background(), gitsrc.Accepted{}) })
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
-	errorSays(t, err, "download: not done within "+short.String())
+	errorSays(t, err, "download: timed out after "+short.String())
 	slow.Close()
 	testutil.NoGoroutinesLeak(t, before)
 }
@@ -115,7 +115,7 @@ func TestAStoppedFetchReturnsAtOnce(t *testing.T) {
 			ctx, cancel := context.WithCancel(context.Background())
 			time.AfterFunc(100*time.Millisecond, cancel)
 			var err error
-			within(t, func() { _, err = s.Fetch(ctx, gitsrc.Accepted{}) })
+			resolvePath(t, func() { _, err = s.Fetch(ctx, gitsrc.Accepted{}) })
 			if !errors.Is(err, context.Canceled) {
 				t.Error(err)
 			}

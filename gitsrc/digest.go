@@ -6,11 +6,11 @@ import (
 	"fmt"
 )
 
-// DigestWithout returns a SHA-256 digest of all files of the commit except one entry of its root directory. Commits that differ only in that entry
-// have the same digest. It reads the root directory and no file.
+// DigestWithout returns a SHA-256 digest of all files in the commit, excluding the named entry of the root directory.
+// Commits that differ only in that entry have the same digest. Only the root directory is read.
 func (c *Commit) DigestWithout(name string) (string, error) {
-	return found(c.files, "readdir", ".", func(root entry) (string, error) {
-		entries, err := c.files.folder(".", root.hash)
+	return readEntry(c.files, "readdir", ".", func(root treeEntry) (string, error) {
+		entries, err := c.files.readTree(".", root.hash)
 		if err != nil {
 			return "", err
 		}

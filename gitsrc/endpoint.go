@@ -13,33 +13,40 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/remote"
 )
 
-// upstream is a source of commits: a Git server, or a repository on this machine.
+// upstream is a source of commits, either a Git server or a local repository.
 type upstream interface {
-	// Refs returns those refs whose names begin with the prefix.
+	// Refs returns the refs whose names start with prefix.
 	Refs(ctx context.Context, prefix string) ([]remote.Ref, error)
-	// Fetch writes a pack with everything that want needs and haves lack, or only a part of want's history.
-	Fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, p part, to io.Writer) error
+	// Fetch writes a pack of the objects that are reachable from want but not from haves. The options can restrict it
+	// to part of the history.
+	Fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, opts fetchOptions, w io.Writer) error
 	Close()
 }
 
-// server is a Git server as upstream.
-type server struct{ *remote.Server }
+// remoteUpstream adapts a Git server to the upstream interface.
+type remoteUpstream struct{ *remote.Server }
 
-func (s server) Fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, p part, to io.Writer) error {
-	return s.Server.Fetch(ctx, want, haves, to, p.lines()...)
+func (s remoteUpstream) Fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, opts fetchOptions, w io.Writer) error {
+	return s.Server.Fetch(ctx, want, haves, w, opts.requestLines()...)
 }
 
-// endpoint is one of the repository's URLs, with what is known of its server.
+// endpoint is one URL of the repository, along with the state of its server.
 type endpoint struct {
-	upstream   upstream
-	displayURL string // the URL without secrets
+	upstream upstream
+	// displayURL is the URL with secrets removed.
+	displayURL string
 	access     *access.Access
-	notBefore  time.Time // the server asks for no request before then
-	retryError error     // the error with which it asked for that
-	slowUntil  time.Time // it was slow and did not help, so it is asked last until then
-	lastError  error     // of the last request; nil if that succeeded
-	missing    error     // why the followed ref is missing, if it costs much to ask again
-	failed     failedTip
+	// notBefore is the earliest time at which the server accepts another request, according to Retry-After.
+	notBefore time.Time
+	// retryAfterErr is the error that set notBefore.
+	retryAfterErr error
+	// slowUntil is the time until which the server is tried last, after it has failed slowly.
+	slowUntil time.Time
+	// lastErr is the error of the last request, or nil if it succeeded.
+	lastErr error
+	// missingRefErr caches the error for a missing ref if listing the alternatives is expensive.
+	missingRefErr error
+	backoff       tipBackoff
 }
 
 func newEndpoint(m Mirror, c Config) (*endpoint, error) {
@@ -50,57 +57,59 @@ func newEndpoint(m Mirror, c Config) (*endpoint, error) {
 	if m.Auth.Username == "" && address.Scheme != "ssh" {
 		m.Auth.Username = address.User
 	}
-	// Single waits get a little longer than their step: the error of the step says more.
-	reach := access.New(m.Auth, address.Scheme, address.Host, c.Timeout+time.Second)
-	p := &endpoint{upstream: &local{dir: address.Path}, displayURL: address.String(), access: reach}
+	// Individual network timeouts are slightly longer than the step timeout, whose error is more informative.
+	auth := access.New(m.Auth, address.Scheme, address.Host, c.Timeout+time.Second)
+	e := &endpoint{upstream: &localUpstream{dir: address.Path}, displayURL: address.String(), access: auth}
 	if address.Scheme != "local" {
-		p.upstream = server{remote.New(address, remote.Options{
-			HTTP:            reach.HTTPClient,
-			SSH:             reach.SSHConfig,
+		e.upstream = remoteUpstream{remote.New(address, remote.Options{
+			HTTP:            auth.HTTPClient,
+			SSH:             auth.SSHConfig,
 			MaxRefListBytes: c.Limits.RefListBytes,
 			MaxPackBytes:    c.Limits.FetchBytes,
 			Meter:           c.Meter,
 		})}
 	}
-	return p, nil
+	return e, nil
 }
 
-// Close ends idle connections.
-func (p *endpoint) Close() {
-	p.upstream.Close()
-	p.access.Close()
+// Close closes idle connections.
+func (e *endpoint) Close() {
+	e.upstream.Close()
+	e.access.Close()
 }
 
-// A server that does not help is asked last for ten times as long as that took, and for ten minutes at most.
+// A server that fails slowly is tried last for slowPenaltyFactor times the duration of the failed request, up to
+// maxSlowPenalty.
 const (
-	slowFactor = 10
-	maxSlow    = 10 * time.Minute
+	slowPenaltyFactor = 10
+	maxSlowPenalty    = 10 * time.Minute
 )
 
-// mayAsk returns an error while the server wants no requests.
-func (p *endpoint) mayAsk() error {
-	if time.Now().Before(p.notBefore) {
-		return fmt.Errorf("%w; it is not asked again before %s", p.retryError, p.notBefore.UTC().Format(time.RFC3339))
+// checkRetryAfter returns an error until the server's Retry-After period has expired.
+func (e *endpoint) checkRetryAfter() error {
+	if time.Now().Before(e.notBefore) {
+		return fmt.Errorf("%w; will not retry before %s", e.retryAfterErr, e.notBefore.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
 
-// slow reports whether the server was slow just now and did not help.
-func (p *endpoint) slow() bool { return time.Now().Before(p.slowUntil) }
+// isSlow reports whether the server has recently failed slowly.
+func (e *endpoint) isSlow() bool { return time.Now().Before(e.slowUntil) }
 
-// noteFailure records how long a server wants no requests, and whether it was slow. A dead host costs a timeout each time; one that
-// refuses costs nothing.
-func (p *endpoint) noteFailure(err error, took, quick time.Duration) {
-	if status, is := errors.AsType[*remote.StatusError](err); is && status.RetryAfter > 0 {
-		p.notBefore, p.retryError = time.Now().Add(status.RetryAfter), err
+// recordFailure records the server's Retry-After period and whether the failure was slow. An unreachable host costs a
+// full timeout on every attempt, whereas a refused connection costs nothing.
+func (e *endpoint) recordFailure(err error, elapsed, slowThreshold time.Duration) {
+	if status, ok := errors.AsType[*remote.StatusError](err); ok && status.RetryAfter > 0 {
+		e.notBefore = time.Now().Add(status.RetryAfter)
+		e.retryAfterErr = err
 	}
-	if took > quick && !isAnswer(err) {
-		p.slowUntil = time.Now().Add(min(slowFactor*took, maxSlow))
+	if elapsed > slowThreshold && !isContentError(err) {
+		e.slowUntil = time.Now().Add(min(slowPenaltyFactor*elapsed, maxSlowPenalty))
 	}
 }
 
-// isAnswer reports whether a server has answered, but with something unusable. Its time was well spent, and it may have a fix
-// next time.
-func isAnswer(err error) bool {
-	return isUnusable(err) || errors.Is(err, ErrNoRef) || errors.Is(err, errLags)
+// isContentError reports whether the server responded, but with content that cannot be used. Such a server is not
+// treated as slow because its next response may contain a fix.
+func isContentError(err error) bool {
+	return isUnusableDownload(err) || errors.Is(err, ErrNoRef) || errors.Is(err, errMirrorBehind)
 }

@@ -143,11 +143,11 @@ func TestAMirrorThatLagsIsNoRewind(t *testing.T) {
 			s, cfg := source(t, first.url(), func(c *gitsrc.Config) { c.Mirrors, c.History = []gitsrc.Mirror{{URL: lagging.Dir}}, history })
 			accepted := fetch(t, s).Accepted
 			first.status.Store(http.StatusBadGateway)
-			wantNoRefusal(t, refusedAfter(t, s, accepted, "502", "lags behind", old))
+			wantNoRefusal(t, refusedAfter(t, s, accepted, "502", "mirror is out of date", old))
 			if err := os.RemoveAll(cfg.Dir); err != nil { // without the cache nobody knows which of the two commits is older
 				t.Fatal(err)
 			}
-			wantNoRefusal(t, refusedAfter(t, s, accepted, "502", "lags behind"))
+			wantNoRefusal(t, refusedAfter(t, s, accepted, "502", "mirror is out of date"))
 			first.status.Store(0)
 			fetchAfter(t, s, accepted)
 			r.Git("reset", "-q", "--hard", old)
@@ -189,7 +189,7 @@ func TestRetryAfterIsRespected(t *testing.T) {
 	s, _ := source(t, g.url())
 	fetchError(t, s, "429")
 	asked := g.asked.Load()
-	err := fetchError(t, s, "429", "not asked again before")
+	err := fetchError(t, s, "429", "will not retry before")
 	if g.asked.Load() != asked {
 		t.Error("it was asked again within the time that it had named")
 	}
@@ -214,7 +214,7 @@ func TestWhatIsTooLargeIsNotDownloadedAgain(t *testing.T) {
 	r.Commit("large.yaml", noise(1000))
 	refusedAfter(t, s, first, "too many bytes downloaded")
 	packs := srv.packs.Load()
-	refusedAfter(t, s, first, "too many bytes downloaded", "not downloaded again before")
+	refusedAfter(t, s, first, "too many bytes downloaded", "will not retry the download before")
 	if srv.packs.Load() != packs {
 		t.Error("the pack was asked for again")
 	}

@@ -11,74 +11,77 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// ErrDamagedCache says that the cache cannot be read: a power cut tore it, or
-// somebody removed it. The next Fetch clones it again, so a caller that meets
-// it while reading a Commit's FS calls Fetch and starts over. For a commit of a
-// Repository it says that the clone cannot be read, or lacks objects.
-var ErrDamagedCache = errors.New("git cache is damaged; the next fetch clones it again")
+// ErrDamagedCache indicates that the cache cannot be read, for example because it was corrupted by a power failure or
+// removed. The next Fetch clones it again, so a caller that gets this error from Commit.FS should call Fetch and start
+// over. For a commit of a Repository, it indicates that the clone is unreadable or is missing objects.
+var ErrDamagedCache = errors.New("git cache is damaged and will be cloned again on the next fetch")
 
-// ErrCorrupt says that a server sent an invalid repository, or an incomplete one.
+// ErrCorrupt indicates that a server sent an invalid or incomplete repository.
 var ErrCorrupt = pack.ErrCorrupt
 
-// ErrNoRef says that the repository has no such branch or tag.
-var ErrNoRef = errors.New("the repository has no such ref")
+// ErrNoRef indicates that the branch or tag does not exist in the repository.
+var ErrNoRef = errors.New("ref not found in repository")
 
-// noRefError is ErrNoRef with the refs that exist.
-type noRefError struct{ text string }
+// refNotFoundError matches ErrNoRef. Its message lists the refs that do exist.
+type refNotFoundError struct{ text string }
 
-func (e *noRefError) Error() string        { return e.text }
-func (e *noRefError) Is(target error) bool { return target == ErrNoRef }
+func (e *refNotFoundError) Error() string        { return e.text }
+func (e *refNotFoundError) Is(target error) bool { return target == ErrNoRef }
 
-// damageError is ErrDamagedCache with its cause.
-type damageError struct{ err error }
+// damagedCacheError matches ErrDamagedCache and wraps the cause.
+type damagedCacheError struct{ err error }
 
-func (e *damageError) Error() string        { return ErrDamagedCache.Error() + ": " + e.err.Error() }
-func (e *damageError) Is(target error) bool { return target == ErrDamagedCache }
-func (e *damageError) Unwrap() error        { return e.err }
+func (e *damagedCacheError) Error() string        { return ErrDamagedCache.Error() + ": " + e.err.Error() }
+func (e *damagedCacheError) Is(target error) bool { return target == ErrDamagedCache }
+func (e *damagedCacheError) Unwrap() error        { return e.err }
 
-// unreadableError is ErrDamagedCache for somebody's repository, which no fetch of ours mends.
-type unreadableError struct{ err error }
+// unreadableRepositoryError matches ErrDamagedCache for a user's own repository, which perch cannot repair by fetching.
+type unreadableRepositoryError struct{ err error }
 
-func (e *unreadableError) Error() string {
+func (e *unreadableRepositoryError) Error() string {
 	if errors.Is(e.err, plumbing.ErrObjectNotFound) {
-		return e.err.Error() + "; a clone made with --filter lacks such objects: run git fetch --refetch --no-filter, or have the pipeline clone without a filter"
+		return e.err.Error() + "; partial clones (--filter) omit objects: " +
+			"run git fetch --refetch --no-filter, or clone without a filter in the pipeline"
 	}
 	return e.err.Error()
 }
-func (e *unreadableError) Is(target error) bool { return target == ErrDamagedCache }
-func (e *unreadableError) Unwrap() error        { return e.err }
+func (e *unreadableRepositoryError) Is(target error) bool { return target == ErrDamagedCache }
+func (e *unreadableRepositoryError) Unwrap() error        { return e.err }
 
-// damaged marks err as ErrDamagedCache, unless it is this machine's and would hit a new cache as well.
-func damaged(err error) error {
+// wrapDamaged marks err as ErrDamagedCache, unless it is a resource or permission error that would affect a new cache
+// as well.
+func wrapDamaged(err error) error {
 	for _, other := range []error{ErrDamagedCache, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EACCES, syscall.EPERM} {
 		if errors.Is(err, other) {
 			return err
 		}
 	}
-	return &damageError{err}
+	return &damagedCacheError{err}
 }
 
-// caught is deferred, and turns a panic in go-git into an error. Hostile or damaged data must not stop the agent.
-func caught(err *error) {
+// recoverPanic converts a panic in go-git into an error, so that malicious or corrupt data cannot crash the agent. It
+// must be called with defer.
+func recoverPanic(err *error) {
 	if r := recover(); r != nil {
-		*err = errPanic(r)
+		*err = newPanicError(r)
 	}
 }
 
-func errPanic(r any) error { return fmt.Errorf("git library panicked on this data: %v", r) }
+func newPanicError(r any) error { return fmt.Errorf("git library panicked: %v", r) }
 
-const maxErrorText = 2000 // bytes; servers put whole web pages into their errors
+// maxErrorBytes limits the length of error messages, because some servers return entire web pages as errors.
+const maxErrorBytes = 2000
 
-// shownError is an error whose text is safe to print: no secret, no control
-// characters that would confuse a terminal or a log, no endless text.
-type shownError struct {
+// sanitizedError is an error whose message is safe to print: secrets are redacted, control characters are removed and
+// the length is limited.
+type sanitizedError struct {
 	prefix string
 	err    error
-	hide   func(string) string
+	redact func(string) string
 }
 
-func (e *shownError) Error() string {
-	return sanitize.Message(e.hide(e.prefix+e.err.Error()), maxErrorText)
+func (e *sanitizedError) Error() string {
+	return sanitize.Message(e.redact(e.prefix+e.err.Error()), maxErrorBytes)
 }
 
-func (e *shownError) Unwrap() error { return e.err }
+func (e *sanitizedError) Unwrap() error { return e.err }

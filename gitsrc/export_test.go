@@ -4,9 +4,9 @@ package gitsrc
 func BlobsRead(c *Commit) int { return c.files.cache.blobsRead }
 
 // SetPacks sets how many downloads the cache of s collects.
-func SetPacks(s *Source, n int) { s.packs = n }
+func SetPacks(s *Source, n int) { s.reclonePacks = n }
 
 // Urgent and MaxTrailers are how a message is read.
-var Urgent = urgent
+var Urgent = isUrgent
 
-const MaxTrailers = maxTrailers
+const MaxTrailers = maxTrailerMessageBytes

@@ -150,7 +150,7 @@ func TestABranchThatIsNotThere(t *testing.T) {
 	r.Commit("a.yaml", "one\n")
 	for _, url := range []string{empty, r.Dir} {
 		s, _ := source(t, url, func(c *gitsrc.Config) { c.Ref = "prod" })
-		fetchError(t, s, "fetch "+url+" prod: ", "refs/heads/prod", "its branches are main")
+		fetchError(t, s, "fetch "+url+" prod: ", "refs/heads/prod", "available branches: main")
 	}
 	s, _ = source(t, filepath.Dir(r.Dir))
 	fetchError(t, s, "is not a git repository")
@@ -178,5 +178,5 @@ func TestAlternativesToAMissingBranchAreListedAnew(t *testing.T) {
 	fetchError(t, s, "it is empty")
 	r.Commit("a.yaml", "one\n")
 	r.Git("branch", "-m", "master")
-	fetchError(t, s, "its branches are master")
+	fetchError(t, s, "available branches: master")
 }

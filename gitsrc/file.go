@@ -13,119 +13,119 @@ import (
 )
 
 var (
-	errFolder    = errors.New("is a folder")
-	errNotFolder = errors.New("is not a folder")
+	errIsDir  = errors.New("is a directory")
+	errNotDir = errors.New("not a directory")
 )
 
-// refuseMode lets plain files and folders pass.
-func refuseMode(name string, mode gitMode) error {
+// validateMode returns an error unless mode is that of a regular file or a directory.
+func validateMode(name string, mode gitMode) error {
 	switch {
-	case mode.file(), mode.folder():
+	case mode.isRegular(), mode.isDir():
 		return nil
-	case mode.symlink():
-		return fmt.Errorf("%q is a symbolic link, and links are not followed; commit the file itself", name)
-	case mode.submodule():
-		return fmt.Errorf("%q is a submodule, and submodules are not fetched; commit the files themselves", name)
+	case mode.isSymlink():
+		return fmt.Errorf("%q is a symbolic link, which is not supported; commit the file itself", name)
+	case mode.isSubmodule():
+		return fmt.Errorf("%q is a submodule, which is not supported; commit its files directly", name)
 	}
-	return fmt.Errorf("%q has the unknown mode %o", name, uint32(mode))
+	return fmt.Errorf("%q has unknown mode %o", name, uint32(mode))
 }
 
-type info struct {
-	entry
-	size int64
-	time time.Time
+// fileInfo implements fs.FileInfo for a tree entry.
+type fileInfo struct {
+	treeEntry
+	size    int64
+	modTime time.Time
 }
 
-func (i info) Name() string       { return i.name }
-func (i info) Size() int64        { return i.size }
-func (i info) Mode() fs.FileMode  { return i.mode.fsMode() }
-func (i info) ModTime() time.Time { return i.time }
-func (i info) IsDir() bool        { return i.mode.folder() }
-func (i info) Sys() any           { return nil }
+func (i fileInfo) Name() string       { return i.name }
+func (i fileInfo) Size() int64        { return i.size }
+func (i fileInfo) Mode() fs.FileMode  { return i.mode.fsMode() }
+func (i fileInfo) ModTime() time.Time { return i.modTime }
+func (i fileInfo) IsDir() bool        { return i.mode.isDir() }
+func (i fileInfo) Sys() any           { return nil }
 
-func (t *tree) info(e entry, size int64) info { return info{e, size, t.time} }
+func (t *treeFS) newFileInfo(e treeEntry, size int64) fileInfo { return fileInfo{e, size, t.modTime} }
 
-// measure describes an entry, asking the store for a file's size alone.
-func (t *tree) measure(e entry) (fs.FileInfo, error) {
-	if !e.mode.file() {
-		return t.info(e, 0), nil
+// statEntry returns the file information for an entry. It reads the size of a file but not its content.
+func (t *treeFS) statEntry(e treeEntry) (fs.FileInfo, error) {
+	if !e.mode.isRegular() {
+		return t.newFileInfo(e, 0), nil
 	}
-	size, err := t.cache.size(e.hash)
+	size, err := t.cache.objectSize(e.hash)
 	if err != nil {
 		return nil, err
 	}
-	return t.info(e, size), nil
+	return t.newFileInfo(e, size), nil
 }
 
-// list makes a folder's entries fs.DirEntry. One name that is not plain spoils
-// the listing: whoever walks it would pass the name on.
-func (t *tree) list(name string, folder entry) ([]fs.DirEntry, error) {
-	entries, err := t.folder(name, folder.hash)
+// listDir returns the entries of a directory. A single unsafe name fails the whole listing, because a caller that walks
+// the directory would propagate that name.
+func (t *treeFS) listDir(name string, dir treeEntry) ([]fs.DirEntry, error) {
+	entries, err := t.readTree(name, dir.hash)
 	if err != nil {
 		return nil, err
 	}
 	list := make([]fs.DirEntry, 0, len(entries))
 	for _, e := range entries {
-		if why := refuseName(e.name); why != "" {
-			return nil, fmt.Errorf("name %q in folder %q %s", e.name, name, why)
+		if problem := describeUnsafeName(e.name); problem != "" {
+			return nil, fmt.Errorf("name %q in directory %q %s", e.name, name, problem)
 		}
 		list = append(list, dirEntry{t, path.Join(name, e.name), e})
 	}
-	// Git sorts folders as if their names ended with a slash; fs.ReadDirFS
-	// wants plain order.
+	// Git sorts directories as if their names ended with a slash, whereas fs.ReadDirFS requires lexical order.
 	slices.SortFunc(list, func(a, b fs.DirEntry) int { return cmp.Compare(a.Name(), b.Name()) })
 	return list, nil
 }
 
-// dirEntry is fs.DirEntry. It measures a file when asked, not before.
+// dirEntry implements fs.DirEntry. The file size is read lazily by Info.
 type dirEntry struct {
-	tree *tree
+	tree *treeFS
 	path string
-	entry
+	treeEntry
 }
 
 func (d dirEntry) Name() string      { return d.name }
-func (d dirEntry) IsDir() bool       { return d.mode.folder() }
+func (d dirEntry) IsDir() bool       { return d.mode.isDir() }
 func (d dirEntry) Type() fs.FileMode { return d.mode.fsMode().Type() }
 func (d dirEntry) String() string    { return fs.FormatDirEntry(d) }
 
 func (d dirEntry) Info() (fs.FileInfo, error) {
 	d.tree.mu.Lock()
 	defer d.tree.mu.Unlock()
-	info, err := d.tree.measure(d.entry)
-	return info, pathError("stat", d.path, err)
+	info, err := d.tree.statEntry(d.treeEntry)
+	return info, newPathError("stat", d.path, err)
 }
 
-// openFile is a file in memory. It embeds bytes.Reader for Seek and ReadAt.
+// openFile is an in-memory fs.File. It embeds bytes.Reader to support Seek and ReadAt.
 type openFile struct {
 	*bytes.Reader
-	info info
+	info fileInfo
 }
 
 func (f *openFile) Stat() (fs.FileInfo, error) { return f.info, nil }
 func (f *openFile) Close() error               { return nil }
 
-// openFolder is fs.ReadDirFile.
-type openFolder struct {
-	info info
-	list []fs.DirEntry
+// openDir implements fs.ReadDirFile.
+type openDir struct {
+	info    fileInfo
+	entries []fs.DirEntry
 }
 
-func (f *openFolder) Stat() (fs.FileInfo, error) { return f.info, nil }
-func (f *openFolder) Close() error               { return nil }
-func (f *openFolder) Read([]byte) (int, error)   { return 0, pathError("read", f.info.name, errFolder) }
+func (f *openDir) Stat() (fs.FileInfo, error) { return f.info, nil }
+func (f *openDir) Close() error               { return nil }
+func (f *openDir) Read([]byte) (int, error)   { return 0, newPathError("read", f.info.name, errIsDir) }
 
-func (f *openFolder) ReadDir(n int) ([]fs.DirEntry, error) {
+func (f *openDir) ReadDir(n int) ([]fs.DirEntry, error) {
 	if n <= 0 {
-		rest := f.list
-		f.list = nil
+		rest := f.entries
+		f.entries = nil
 		return rest, nil
 	}
-	if len(f.list) == 0 {
+	if len(f.entries) == 0 {
 		return nil, io.EOF
 	}
-	n = min(n, len(f.list))
-	page := f.list[:n]
-	f.list = f.list[n:]
+	n = min(n, len(f.entries))
+	page := f.entries[:n]
+	f.entries = f.entries[n:]
 	return page, nil
 }

@@ -10,87 +10,91 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/object"
 )
 
-// tree is the read-only file system of one commit.
-type tree struct {
-	cache  *cache
-	root   entry
-	time   time.Time
-	limits Limits
+// treeFS is the read-only file system of a commit.
+type treeFS struct {
+	cache   *cache
+	root    treeEntry
+	modTime time.Time
+	limits  Limits
 
-	mu      sync.Mutex // go-git's store must be read by one at a time
-	folders map[plumbing.Hash][]entry
-	counted map[string]bool // the files that count towards the limits
-	bytes   int64
+	// mu serializes reads because go-git's object store is not safe for concurrent use.
+	mu   sync.Mutex
+	dirs map[plumbing.Hash][]treeEntry
+	// countedFiles is the set of files that have already been counted toward the limits.
+	countedFiles map[string]bool
+	totalBytes   int64
 }
 
 var (
-	_ fs.ReadFileFS = (*tree)(nil)
-	_ fs.ReadDirFS  = (*tree)(nil)
-	_ fs.StatFS     = (*tree)(nil)
+	_ fs.ReadFileFS = (*treeFS)(nil)
+	_ fs.ReadDirFS  = (*treeFS)(nil)
+	_ fs.StatFS     = (*treeFS)(nil)
 )
 
-func newTree(c *cache, o *object.Commit, limits Limits) *tree {
-	return &tree{
-		cache:   c,
-		root:    entry{name: ".", mode: 0o040000, hash: o.TreeHash},
-		time:    o.Committer.When,
-		limits:  limits,
-		folders: map[plumbing.Hash][]entry{},
-		counted: map[string]bool{},
+func newTreeFS(c *cache, o *object.Commit, limits Limits) *treeFS {
+	return &treeFS{
+		cache:        c,
+		root:         treeEntry{name: ".", mode: 0o040000, hash: o.TreeHash},
+		modTime:      o.Committer.When,
+		limits:       limits,
+		dirs:         map[plumbing.Hash][]treeEntry{},
+		countedFiles: map[string]bool{},
 	}
 }
 
-// Open opens a file, whose content it reads, or a folder.
-func (t *tree) Open(name string) (fs.File, error) {
-	return found(t, "open", name, func(e entry) (fs.File, error) {
-		if e.mode.folder() {
-			list, err := t.list(name, e)
-			return &openFolder{info: t.info(e, 0), list: list}, err
+// Open opens a file or directory. The content of a file is read immediately.
+func (t *treeFS) Open(name string) (fs.File, error) {
+	return readEntry(t, "open", name, func(e treeEntry) (fs.File, error) {
+		if e.mode.isDir() {
+			list, err := t.listDir(name, e)
+			return &openDir{info: t.newFileInfo(e, 0), entries: list}, err
 		}
-		data, err := t.content(name, e)
-		return &openFile{bytes.NewReader(data), t.info(e, int64(len(data)))}, err
+		data, err := t.readBlob(name, e)
+		return &openFile{bytes.NewReader(data), t.newFileInfo(e, int64(len(data)))}, err
 	})
 }
 
-// ReadFile returns a file's content.
-func (t *tree) ReadFile(name string) ([]byte, error) {
-	return found(t, "read", name, func(e entry) ([]byte, error) {
-		if e.mode.folder() {
-			return nil, errFolder
+// ReadFile returns the content of a file.
+func (t *treeFS) ReadFile(name string) ([]byte, error) {
+	return readEntry(t, "read", name, func(e treeEntry) ([]byte, error) {
+		if e.mode.isDir() {
+			return nil, errIsDir
 		}
-		return t.content(name, e)
+		return t.readBlob(name, e)
 	})
 }
 
-// ReadDir lists a folder, sorted by name.
-func (t *tree) ReadDir(name string) ([]fs.DirEntry, error) {
-	return found(t, "readdir", name, func(e entry) ([]fs.DirEntry, error) {
-		if !e.mode.folder() {
-			return nil, errNotFolder
+// ReadDir returns the entries of a directory, sorted by name.
+func (t *treeFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	return readEntry(t, "readdir", name, func(e treeEntry) ([]fs.DirEntry, error) {
+		if !e.mode.isDir() {
+			return nil, errNotDir
 		}
-		return t.list(name, e)
+		return t.listDir(name, e)
 	})
 }
 
-// Stat describes a file or folder without reading its content.
-func (t *tree) Stat(name string) (fs.FileInfo, error) { return found(t, "stat", name, t.measure) }
+// Stat returns information about a file or directory without reading its content.
+func (t *treeFS) Stat(name string) (fs.FileInfo, error) {
+	return readEntry(t, "stat", name, t.statEntry)
+}
 
-// found returns what read makes of the entry with this name.
-func found[T any](t *tree, op, name string, read func(entry) (T, error)) (result T, err error) {
+// readEntry looks up the named entry and returns the result of calling read on it. Errors are wrapped in *fs.PathError.
+func readEntry[T any](t *treeFS, op, name string, read func(treeEntry) (T, error)) (result T, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	e, err := t.find(name)
+	e, err := t.lookup(name)
 	if err == nil {
 		if result, err = read(e); err == nil {
 			return result, nil
 		}
 	}
-	var none T
-	return none, pathError(op, name, err)
+	var zero T
+	return zero, newPathError(op, name, err)
 }
 
-// pathError names the file once: a LimitError learns it here.
-func pathError(op, name string, err error) error {
+// newPathError wraps err in an *fs.PathError. If err is a *LimitError without a path, its path is set as well.
+func newPathError(op, name string, err error) error {
 	if err == nil {
 		return nil
 	}

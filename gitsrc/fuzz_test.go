@@ -50,7 +50,7 @@ func FuzzTree(f *testing.F) {
 // plainName holds a name that is not refused to what plain means.
 func plainName(t *testing.T, name string) {
 	t.Helper()
-	if refuseName(name) != "" {
+	if describeUnsafeName(name) != "" {
 		return
 	}
 	if !fs.ValidPath(name) || !filepath.IsLocal(name) || path.Base(name) != name || filepath.Join("x", name) != "x/"+name || name == "." ||
@@ -59,7 +59,7 @@ func plainName(t *testing.T, name string) {
 	}
 }
 
-func sameAsGoGit(t *testing.T, data []byte, entries []entry) {
+func sameAsGoGit(t *testing.T, data []byte, entries []treeEntry) {
 	t.Helper()
 	var stored plumbing.MemoryObject
 	stored.SetType(plumbing.TreeObject)
@@ -74,23 +74,23 @@ func sameAsGoGit(t *testing.T, data []byte, entries []entry) {
 		t.Fatalf("go-git reads %d entries, we read %d", len(theirs.Entries), len(entries))
 	}
 	for i, e := range entries {
-		known := e.mode.folder() || e.mode.content() || e.mode.submodule() // others we refuse, and go-git takes for submodules
-		if o := theirs.Entries[i]; o.Name != e.name || o.Hash != e.hash || known && gitMode(o.Mode).format() != e.mode.format() {
+		known := e.mode.isDir() || e.mode.isBlob() || e.mode.isSubmodule() // others we refuse, and go-git takes for submodules
+		if o := theirs.Entries[i]; o.Name != e.name || o.Hash != e.hash || known && gitMode(o.Mode).fileType() != e.mode.fileType() {
 			t.Errorf("go-git reads %v, we read %v", o, e)
 		}
 	}
 }
 
 // lists walks a file system whose every folder holds these entries: itself, without end.
-func lists(t *testing.T, entries []entry) {
+func lists(t *testing.T, entries []treeEntry) {
 	t.Helper()
-	files := &tree{root: entry{name: ".", mode: 0o040000}, limits: Limits{}.withDefaults(), folders: map[plumbing.Hash][]entry{{}: entries}}
+	files := &treeFS{root: treeEntry{name: ".", mode: 0o040000}, limits: Limits{}.withDefaults(), dirs: map[plumbing.Hash][]treeEntry{{}: entries}}
 	for _, e := range entries {
-		files.folders[e.hash] = entries
+		files.dirs[e.hash] = entries
 	}
 	list, err := files.ReadDir(".")
 	if err != nil {
-		if len(entries) > 0 && !slices.ContainsFunc(entries, func(e entry) bool { return refuseName(e.name) != "" }) {
+		if len(entries) > 0 && !slices.ContainsFunc(entries, func(e treeEntry) bool { return describeUnsafeName(e.name) != "" }) {
 			t.Errorf("plain names are not listed: %v", err)
 		}
 		return
@@ -101,7 +101,7 @@ func lists(t *testing.T, entries []entry) {
 	for _, e := range list {
 		plainName(t, e.Name())
 		deep := strings.Repeat(e.Name()+"/", 40) + e.Name()
-		if _, err := files.find(deep); err == nil {
+		if _, err := files.lookup(deep); err == nil {
 			t.Errorf("%q is deeper than every limit, and was found", deep)
 		}
 		if e.Type().IsRegular() {
@@ -110,7 +110,7 @@ func lists(t *testing.T, entries []entry) {
 		if _, err := files.ReadDir(e.Name()); (err == nil) != e.IsDir() {
 			t.Errorf("%s: listed: %v", fs.FormatDirEntry(e), err)
 		}
-		if _, err := files.find(e.Name()); (err == nil) != e.IsDir() {
+		if _, err := files.lookup(e.Name()); (err == nil) != e.IsDir() {
 			t.Error(fmt.Errorf("%s is found: %w", fs.FormatDirEntry(e), err))
 		}
 	}

@@ -15,16 +15,16 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
-// server is git http-backend behind a real HTTP server.
-type server struct {
+// remoteUpstream is git http-backend behind a real HTTP server.
+type remoteUpstream struct {
 	*httptest.Server
 	requests, packs, bytes atomic.Int64
 }
 
 // serve serves a repository over smart HTTP. Its URL is url().
-func serve(t testing.TB, r *gittest.Repo) *server {
+func serve(t testing.TB, r *gittest.Repo) *remoteUpstream {
 	t.Helper()
-	s, backend := &server{}, r.Backend(2)
+	s, backend := &remoteUpstream{}, r.Backend(2)
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		s.requests.Add(1)
 		if asksForPack(req) {
@@ -43,7 +43,7 @@ func asksForPack(req *http.Request) bool {
 	return err == nil && bytes.Contains(body, []byte("want "))
 }
 
-func (s *server) url() string { return s.URL + "/fleet/.git" }
+func (s *remoteUpstream) url() string { return s.URL + "/fleet/.git" }
 
 type countedWriter struct {
 	http.ResponseWriter

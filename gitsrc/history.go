@@ -10,203 +10,237 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// History says what happens to a commit that does not descend from the last accepted one.
+// History is the policy for commits that do not descend from the last accepted commit.
 type History string
 
-// The values of History. Empty means FastForwardOnly.
+// These are the valid values of History. The empty value means FastForwardOnly.
 const (
-	FastForwardOnly History = "ff-only" // it is refused
-	Warn            History = "warn"    // it is accepted, with a warning
-	Allow           History = "allow"
+	// FastForwardOnly rejects the commit.
+	FastForwardOnly History = "ff-only"
+	// Warn accepts the commit with a warning.
+	Warn History = "warn"
+	// Allow accepts the commit without a warning.
+	Allow History = "allow"
 )
 
-// Accepted is the last accepted commit. The caller keeps it where it survives the loss of the cache.
+// Accepted records the last accepted commit. The caller must store it outside the cache so that it survives the loss of
+// the cache.
 type Accepted struct {
-	Commit  string `json:"commit"`        // 40 hexadecimal digits; empty if there is none yet
-	Follows string `json:"follows"`       // what was followed then; the commit only counts while the same is followed
-	Tag     string `json:"tag,omitempty"` // the tag that named it, where the highest version is followed
+	// Commit is the full commit hash, or empty if no commit has been accepted yet.
+	Commit string `json:"commit"`
+	// Follows identifies the target that was tracked at the time. Commit applies only while the target is unchanged.
+	Follows string `json:"follows"`
+	// Tag is the tag that pointed to the commit, if a semver range is tracked.
+	Tag string `json:"tag,omitempty"`
 
-	// Versions are the accepted versions with their commits. They count whatever is followed, so the caller keeps them when
-	// that changes.
+	// Versions lists the accepted versions and their commits. It applies to every target, so the caller must keep it
+	// when the target changes.
 	Versions string `json:"versions,omitempty"`
 }
 
-// Refusal says that the repository names a commit which this node does not accept. The node stays at the last one that it
-// accepted.
+// Refusal is the error returned when the node rejects the commit that the tracked ref points to. The node stays at the
+// last accepted commit.
 type Refusal struct {
-	Reason string // one of the reasons below, or of those of the package signature
+	// Reason is one of the Reason constants of this package or of package signature.
+	Reason string
 	Commit string
-	Text   string // what is wrong, and what to do
+	// Text describes the problem and how to fix it.
+	Text string
 }
 
 func (r *Refusal) Error() string {
-	return fmt.Sprintf("commit %s is refused: %s; nothing was changed on this node", r.Commit[:min(12, len(r.Commit))], r.Text)
+	return fmt.Sprintf("commit %s was rejected: %s; nothing was changed on this node", r.Commit[:min(12, len(r.Commit))], r.Text)
 }
 
-// The reasons for which history refuses a commit. Those of signatures are in the package signature.
+// These are the values of Refusal.Reason. Package signature defines additional reasons for signature failures.
 const (
-	ReasonRewind       = "rewind"        // the branch was moved back
-	ReasonDiverged     = "diverged"      // the branch was moved elsewhere, as by a force-push
-	ReasonTagMoved     = "tag-moved"     // the tag of a version names another commit than before
-	ReasonBelowMinimum = "below-minimum" // it does not descend from the configured minimum
-	ReasonNotACommit   = "not-a-commit"  // the ref names a file, a folder or a tag of a tag
-	ReasonTagName      = "tag-name"      // the signed tag is another one than the ref says
+	// ReasonRewind means that the branch was reset to an ancestor of the last accepted commit.
+	ReasonRewind = "rewind"
+	// ReasonDiverged means that the history has diverged, for example after a force push.
+	ReasonDiverged = "diverged"
+	// ReasonTagMoved means that a version tag points to a different commit than before.
+	ReasonTagMoved = "tag-moved"
+	// ReasonBelowMinimum means that the commit does not descend from Config.MinimumCommit.
+	ReasonBelowMinimum = "below-minimum"
+	// ReasonNotACommit means that the ref points to a blob, a tree or a nested tag.
+	ReasonNotACommit = "not-a-commit"
+	// ReasonTagName means that the name in the signed tag does not match the ref.
+	ReasonTagName = "tag-name"
 )
 
-// judge says whether a commit may follow the last accepted one.
-func (s *Source) judge(ctx context.Context, candidate plumbing.Hash, tag string, after Accepted) (warning string, err error) {
+// checkHistory applies MinimumCommit and the History policy to a candidate commit. It returns a *Refusal if the commit
+// is rejected, and a warning if it is only tolerated.
+func (s *Source) checkHistory(ctx context.Context, candidate plumbing.Hash, tag string, after Accepted) (warning string, err error) {
 	if minimum := s.cfg.MinimumCommit; minimum != "" {
-		switch above, err := s.descends(ctx, candidate, plumbing.NewHash(minimum)); {
+		switch isDescendant, err := s.isDescendant(ctx, candidate, plumbing.NewHash(minimum)); {
 		case err != nil:
 			return "", err
-		case !above:
+		case !isDescendant:
 			return "", &Refusal{ReasonBelowMinimum, candidate.String(),
-				fmt.Sprintf("it does not descend from %s, which source.minimumCommit asks for", minimum)}
+				fmt.Sprintf("not a descendant of source.minimumCommit %s", minimum)}
 		}
 	}
-	if s.cfg.History == Allow || s.target.pinned() {
+	if s.cfg.History == Allow || s.target.isPinned() {
 		return "", nil
 	}
-	refusal, err := s.compare(ctx, candidate, tag, after)
+	refusal, err := s.checkFastForward(ctx, candidate, tag, after)
 	switch {
 	case s.cfg.History == Warn && errors.Is(err, errTooShallow):
-		return fmt.Sprintf("whether it descends from %s, which was accepted last, is not known: %v", after.Commit, err), nil
+		return fmt.Sprintf("cannot determine whether the commit descends from the last accepted commit %s: %v", after.Commit, err), nil
 	case err != nil || refusal == nil:
 		return "", err
 	case s.cfg.History == Warn:
 		return refusal.Text, nil
 	}
 	if refusal.Reason == ReasonTagMoved {
-		refusal.Text += "; publish what is new under a new version, or set source.history to warn until it is accepted"
+		refusal.Text += "; publish the change as a new version, or set source.history to warn until the commit is accepted"
 	} else {
-		refusal.Text += "; if that is meant, push a merge that has it as a parent (git merge -s ours " + after.Commit + ")"
-		if s.target.versions != nil {
-			refusal.Text += " and tag that as a newer version"
-		} else if s.target.tags() {
-			refusal.Text += " and move the tag to that"
+		refusal.Text += "; if this is intended, push a merge with the last accepted commit as a parent (git merge -s ours " + after.Commit + ")"
+		if s.target.semverRange != nil {
+			refusal.Text += " and tag it as a newer version"
+		} else if s.target.isTagBased() {
+			refusal.Text += " and move the tag to it"
 		}
-		refusal.Text += ", or set source.history to warn until it is accepted"
+		refusal.Text += ", or set source.history to warn until the commit is accepted"
 	}
 	return "", refusal
 }
 
-func (s *Source) compare(ctx context.Context, candidate plumbing.Hash, tag string, after Accepted) (*Refusal, error) {
-	if s.target.versions != nil {
-		if refusal := after.moved(candidate, tag); refusal != nil {
+// checkFastForward returns a Refusal if the candidate moves a version tag or does not descend from the last accepted
+// commit.
+func (s *Source) checkFastForward(ctx context.Context, candidate plumbing.Hash, tag string, after Accepted) (*Refusal, error) {
+	if s.target.semverRange != nil {
+		if refusal := after.checkTagMoved(candidate, tag); refusal != nil {
 			return refusal, nil
 		}
 	}
-	if after.Commit == "" || after.Follows != s.target.text || after.Commit == candidate.String() {
+	hasBaseline := after.Commit != "" && after.Follows == s.target.name
+	if !hasBaseline || after.Commit == candidate.String() {
 		return nil, nil
 	}
 	last := plumbing.NewHash(after.Commit)
-	if forward, err := s.descends(ctx, candidate, last); forward || err != nil {
+	if isFastForward, err := s.isDescendant(ctx, candidate, last); isFastForward || err != nil {
 		return nil, err
 	}
 	if known, err := s.cache.hasCommit(last); err != nil {
 		return nil, err
 	} else if known {
-		switch back, err := s.descends(ctx, last, candidate); {
-		case errors.Is(err, errTooShallow): // it does not descend, which is enough to refuse it
+		switch isRewind, err := s.isDescendant(ctx, last, candidate); {
+		case errors.Is(err, errTooShallow):
+			// The candidate is known not to be a descendant, which is enough to reject it.
 		case err != nil:
 			return nil, err
-		case back:
+		case isRewind:
 			return &Refusal{ReasonRewind, candidate.String(),
-				fmt.Sprintf("%s was moved back to it: it is older than %s, which was accepted last", s.target.text, after.Commit)}, nil
+				fmt.Sprintf("%s was reset to an ancestor of the last accepted commit %s", s.target.name, after.Commit)}, nil
 		}
 	}
 	return &Refusal{ReasonDiverged, candidate.String(),
-		fmt.Sprintf("%s was moved to another history: it does not descend from %s, which was accepted last", s.target.text, after.Commit)}, nil
+		fmt.Sprintf("%s has diverged and does not descend from the last accepted commit %s", s.target.name, after.Commit)}, nil
 }
 
-// descent is a question about two commits. Its answer never changes, since a commit's hash covers its history.
-type descent struct{ commit, ancestor plumbing.Hash }
+// ancestryQuery is the key of a cached ancestry check. The result never changes because a commit hash covers its
+// history.
+type ancestryQuery struct{ commit, ancestor plumbing.Hash }
 
-// maxDescents bounds how many answers are remembered: a refused commit is asked about at each poll.
-const maxDescents = 64
+// maxAncestryCacheEntries limits the number of cached ancestry checks. They are cached because a rejected commit is
+// checked again on every poll.
+const maxAncestryCacheEntries = 64
 
-// descends reports whether ancestor is the commit or in its history.
-func (s *Source) descends(ctx context.Context, commit, ancestor plumbing.Hash) (bool, error) {
-	question := descent{commit, ancestor}
-	if answer, known := s.descents[question]; known {
-		return answer, nil
+// isDescendant reports whether commit is equal to or descends from ancestor.
+func (s *Source) isDescendant(ctx context.Context, commit, ancestor plumbing.Hash) (bool, error) {
+	query := ancestryQuery{commit, ancestor}
+	if result, ok := s.ancestryCache[query]; ok {
+		return result, nil
 	}
-	answer, err := s.cache.reaches(ctx, commit, ancestor, func(at plumbing.Hash) bool { return s.descents[descent{at, ancestor}] })
+	isKnownDescendant := func(h plumbing.Hash) bool { return s.ancestryCache[ancestryQuery{h, ancestor}] }
+	result, err := s.cache.isReachable(ctx, commit, ancestor, isKnownDescendant)
 	if err != nil {
 		return false, err
 	}
-	if s.descents == nil || len(s.descents) >= maxDescents {
-		s.descents = map[descent]bool{}
+	if s.ancestryCache == nil || len(s.ancestryCache) >= maxAncestryCacheEntries {
+		s.ancestryCache = map[ancestryQuery]bool{}
 	}
-	s.descents[question] = answer
-	return answer, nil
+	s.ancestryCache[query] = result
+	return result, nil
 }
 
-// reaches looks for a commit in the history of another one. Of some it may be known that they have it. The error is errTooShallow where
-// the history ends before that is certain.
-func (c *cache) reaches(ctx context.Context, from, to plumbing.Hash, known func(plumbing.Hash) bool) (found bool, err error) {
-	ends, err := c.walk(ctx, from, map[plumbing.Hash]bool{}, func(at plumbing.Hash, parents []plumbing.Hash) bool {
-		found = at == to || slices.Contains(parents, to) || known(at)
+// isReachable reports whether to is in the history of from. The search stops early at any commit for which
+// isKnownDescendant returns true. It returns errTooShallow if the fetched history ends before the result is certain.
+func (c *cache) isReachable(
+	ctx context.Context,
+	from,
+	to plumbing.Hash,
+	isKnownDescendant func(plumbing.Hash) bool,
+) (found bool, err error) {
+	boundary, err := c.walkHistory(ctx, from, map[plumbing.Hash]bool{}, func(commit plumbing.Hash, parents []plumbing.Hash) bool {
+		found = commit == to || slices.Contains(parents, to) || isKnownDescendant(commit)
 		return found
 	})
-	if err != nil || len(ends) == 0 || found {
+	if err != nil || len(boundary) == 0 || found {
 		return found, err
 	}
-	all := func(plumbing.Hash, []plumbing.Hash) bool { return false }
-	// What is older than the one that is looked for does not descend from it, whatever lies behind.
-	older := map[plumbing.Hash]bool{}
+	visitAll := func(plumbing.Hash, []plumbing.Hash) bool { return false }
+	// An ancestor of the target cannot descend from it, so the history behind such a commit is irrelevant.
+	ancestors := map[plumbing.Hash]bool{}
 	if has, err := c.hasCommit(to); err != nil {
 		return false, err
 	} else if has {
-		if _, err := c.walk(ctx, to, older, all); err != nil {
+		if _, err := c.walkHistory(ctx, to, ancestors, visitAll); err != nil {
 			return false, err
 		}
 	}
-	if ends, err = c.walk(ctx, from, older, all); err == nil && len(ends) > 0 {
+	if boundary, err = c.walkHistory(ctx, from, ancestors, visitAll); err == nil && len(boundary) > 0 {
 		err = errTooShallow
 	}
 	return false, err
 }
 
-// walk shows a history that was not seen yet, the nearest commits first: what is looked for is most often the parent. It goes on until
-// visit returns true, and returns the commits at which a shallow history ends.
-func (c *cache) walk(ctx context.Context, from plumbing.Hash, seen map[plumbing.Hash]bool, visit func(at plumbing.Hash, parents []plumbing.Hash) bool) (ends []plumbing.Hash, err error) {
+// walkHistory visits the unseen commits in a history in breadth-first order, because the commit being searched for is
+// usually a direct parent. It stops when visit returns true. Otherwise it returns the commits at the shallow boundary.
+func (c *cache) walkHistory(
+	ctx context.Context,
+	from plumbing.Hash,
+	seen map[plumbing.Hash]bool,
+	visit func(commit plumbing.Hash, parents []plumbing.Hash) bool,
+) (boundary []plumbing.Hash, err error) {
 	for pending := []plumbing.Hash{from}; len(pending) > 0; pending = pending[1:] {
-		at := pending[0]
-		if seen[at] {
+		commit := pending[0]
+		if seen[commit] {
 			continue
 		}
-		seen[at] = true
+		seen[commit] = true
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		raw, err := c.read(plumbing.CommitObject, at)
+		raw, err := c.readObject(plumbing.CommitObject, commit)
 		if err != nil {
-			return nil, fmt.Errorf("read the history of %s: %w", from, err)
+			return nil, fmt.Errorf("read history of %s: %w", from, err)
 		}
-		parents := parents(raw)
-		if visit(at, parents) {
+		parents := parseParents(raw)
+		if visit(commit, parents) {
 			return nil, nil
 		}
 		for _, parent := range parents {
-			has := true
+			isPresent := true
 			if c.shallow != nil && !seen[parent] {
-				if has, err = c.has(parent); err != nil {
+				if isPresent, err = c.hasObject(parent); err != nil {
 					return nil, err
 				}
 			}
-			if has {
+			if isPresent {
 				pending = append(pending, parent)
 			} else {
-				ends = append(ends, at)
+				boundary = append(boundary, commit)
 			}
 		}
 	}
-	return ends, nil
+	return boundary, nil
 }
 
-// parents reads them from a commit object, up to the first line that names neither its tree nor a parent.
-func parents(raw []byte) (hashes []plumbing.Hash) {
+// parseParents returns the parents of a raw commit object. It stops at the first line that is neither a tree nor a
+// parent header.
+func parseParents(raw []byte) (hashes []plumbing.Hash) {
 	for line := range strings.Lines(string(raw)) {
 		hex, isParent := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "parent ")
 		switch {
@@ -219,11 +253,11 @@ func parents(raw []byte) (hashes []plumbing.Hash) {
 	return hashes
 }
 
-// Validate reports a mode that does not exist.
+// Validate returns an error if h is not a known policy.
 func (h History) Validate() error {
 	switch h {
 	case "", FastForwardOnly, Warn, Allow:
 		return nil
 	}
-	return fmt.Errorf("is %q, must be %s, %s or %s", string(h), FastForwardOnly, Warn, Allow)
+	return fmt.Errorf("must be %s, %s or %s, got %q", FastForwardOnly, Warn, Allow, string(h))
 }

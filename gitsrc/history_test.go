@@ -33,14 +33,14 @@ func TestABranchGoesForwardOnly(t *testing.T) {
 			}
 
 			r.Git("reset", "-q", "--hard", first)
-			wantRefusal(t, refusedAfter(t, s, accepted, "main was moved back", second, "nothing was changed", "merge -s ours"), gitsrc.ReasonRewind)
+			wantRefusal(t, refusedAfter(t, s, accepted, "main was reset to an ancestor", second, "nothing was changed", "merge -s ours"), gitsrc.ReasonRewind)
 			if err := os.RemoveAll(cfg.Dir); err != nil { // without the cache nobody knows that it is older, but not that it descends either
 				t.Fatal(err)
 			}
 			wantRefusal(t, refusedAfter(t, s, accepted), gitsrc.ReasonDiverged)
 
 			forced := r.Commit("a.yaml", "another history\n")
-			wantRefusal(t, refusedAfter(t, s, accepted, "another history", forced[:12], second), gitsrc.ReasonDiverged)
+			wantRefusal(t, refusedAfter(t, s, accepted, "has diverged", forced[:12], second), gitsrc.ReasonDiverged)
 			r.Git("checkout", "-q", "--orphan", "fresh")
 			r.Commit("a.yaml", "no common history\n")
 			r.Git("branch", "-f", "main", "HEAD")
@@ -70,13 +70,13 @@ func TestHistoryMayBeLetPass(t *testing.T) {
 		}
 		c := fetchAfter(t, s, accepted)
 		wantCommit(t, c, first)
-		if got := strings.Contains(c.Warning, "moved back"); got != warns {
+		if got := strings.Contains(c.Warning, "reset to an ancestor"); got != warns {
 			t.Errorf("history %s warns: %q", mode, c.Warning)
 		}
 	}
 	cfg.History = "sometimes"
 	_, err := gitsrc.New(cfg)
-	errorSays(t, err, `history: is "sometimes", must be ff-only, warn or allow`)
+	errorSays(t, err, `history: must be ff-only, warn or allow, got "sometimes"`)
 }
 
 func TestAnotherBranchIsAnotherHistory(t *testing.T) {
@@ -110,7 +110,7 @@ func TestTheMinimumCommitNeedsNoMemory(t *testing.T) {
 		r.Git("reset", "-q", "--hard", third)
 	}
 	_, err := gitsrc.New(gitsrc.Config{URL: "/x", Ref: "main", Dir: "/x", MinimumCommit: second[:12]})
-	errorSays(t, err, "minimum commit", "full hash")
+	errorSays(t, err, "minimum commit", "full commit hash")
 }
 
 func TestARefusedCommitDoesNotBarTheNextOne(t *testing.T) {

@@ -36,11 +36,11 @@ func TestLimitsOnReading(t *testing.T) {
 		"bytes in all files": {func(l *gitsrc.Limits, n int64) { l.TotalBytes = n }, 20, readTwo,
 			gitsrc.LimitError{What: "bytes read from one commit", Path: "1.yaml"}},
 		"depth": {func(l *gitsrc.Limits, n int64) { l.Depth = n }, 3, opens("d/e/f.yaml"),
-			gitsrc.LimitError{What: "folders in a path", Path: "d/e/f.yaml"}},
+			gitsrc.LimitError{What: "directories in a path", Path: "d/e/f.yaml"}},
 		"bytes in a path": {func(l *gitsrc.Limits, n int64) { l.PathBytes = n }, 10, opens("d/e/f.yaml"),
 			gitsrc.LimitError{What: "bytes in a path", Path: "d/e/f.yaml"}},
 		"entries in a folder": {func(l *gitsrc.Limits, n int64) { l.FolderEntries = n }, 20, opens("wide"),
-			gitsrc.LimitError{What: "entries in a folder", Path: "wide"}},
+			gitsrc.LimitError{What: "entries in a directory", Path: "wide"}},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -112,7 +112,7 @@ func TestLimitsOnFetching(t *testing.T) {
 	manyRefs(r, "refs/tags/v1.0.", 50)
 	t.Run("a list of refs that is too long", func(t *testing.T) {
 		s, _ := source(t, srv.url(), func(c *gitsrc.Config) { c.Ref, c.Semver, c.Limits.RefListBytes = "", "1", 2000 })
-		wantLimit(t, fetchError(t, s, "list the refs"), gitsrc.LimitError{What: "bytes in the list of refs", Limit: 2000})
+		wantLimit(t, fetchError(t, s, "list refs"), gitsrc.LimitError{What: "bytes in the list of refs", Limit: 2000})
 	})
 }
 

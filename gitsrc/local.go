@@ -22,11 +22,10 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// local is a repository in a folder of this machine. It is read directly:
-// go-git's transport for files runs the git binary, which a node need not
-// have, and its server in Go holds every object of the pack in memory.
-// It is opened for each question: packs come and go between two of them.
-type local struct{ dir string }
+// localUpstream is a repository on the local file system. It is read directly because go-git's file transport runs the
+// git binary, which a node may not have, and go-git's in-process server holds every object of a pack in memory. The
+// repository is reopened for every request because packs can be added or removed between requests.
+type localUpstream struct{ dir string }
 
 func openLocal(dir string) (*filesystem.Storage, error) {
 	gitDir, err := findGitDir(dir)
@@ -34,47 +33,53 @@ func openLocal(dir string) (*filesystem.Storage, error) {
 		return nil, err
 	}
 	store, isShallow, err := openStore(osfs.New(gitDir, osfs.WithBoundOS()), filesystem.Options{
-		KeepDescriptors: true, // else each object opens its pack anew
-		ExclusiveAccess: true, // and is looked for as a file of its own
+		// KeepDescriptors avoids reopening the pack for every object.
+		KeepDescriptors: true,
+		// ExclusiveAccess avoids looking for a loose file for every object.
+		ExclusiveAccess: true,
 	})
 	if err == nil && isShallow {
-		err = errors.New("is a shallow clone, whose history is missing; run git fetch --unshallow there")
+		err = errors.New("repository is a shallow clone with incomplete history; run git fetch --unshallow in it")
 	}
 	return store, err
 }
 
-// openStore opens what git keeps of somebody's repository.
+// openStore opens the object store of a user's repository and reports whether it is a shallow clone.
 func openStore(files billy.Filesystem, o filesystem.Options) (store *filesystem.Storage, isShallow bool, err error) {
-	o.LargeObjectThreshold = 1 << 20 // what is larger is streamed
+	// Objects above this size are streamed.
+	o.LargeObjectThreshold = 1 << 20
 	o.AlternatesFS = osfs.New("/", osfs.WithBoundOS())
 	store = filesystem.NewStorageWithOptions(files, objcache.NewObjectLRU(objectCacheBytes), o)
-	if err := knownFormat(store); err != nil {
+	if err := checkRepositoryFormat(store); err != nil {
 		return nil, false, err
 	}
 	shallow, err := store.Shallow()
 	return store, len(shallow) > 0, err
 }
 
-// knownFormat refuses a repository of a format that go-git does not read, and would take for an empty one (gitrepository-layout, git-config:
-// extensions).
-func knownFormat(store *filesystem.Storage) error {
+// checkRepositoryFormat rejects repository formats that go-git does not support and would treat as empty (see
+// gitrepository-layout, and extensions in git-config).
+func checkRepositoryFormat(store *filesystem.Storage) error {
 	settings := config.New()
 	if file, err := store.Filesystem().Open("config"); err == nil {
-		_ = config.NewDecoder(file).Decode(settings) // nothing else in it matters here, so neither do mistakes
+		// Only the extensions section is needed, so syntax errors are ignored.
+		_ = config.NewDecoder(file).Decode(settings)
 		_ = file.Close()
 	}
 	extensions := settings.Section("extensions")
 	if format := extensions.Option("objectFormat"); format != "" && format != "sha1" {
-		return fmt.Errorf("the repository names its objects by %q; perch reads sha1 alone: make the repository with git init --object-format=sha1", sanitize.Text(format, 40))
+		return fmt.Errorf("unsupported object format %q: only sha1 is supported; "+
+			"create the repository with git init --object-format=sha1", sanitize.Text(format, 40))
 	}
 	if format := extensions.Option("refStorage"); format != "" && format != "files" {
-		return fmt.Errorf("the repository keeps its refs in the format %q, and perch reads files alone: run git refs migrate --ref-format=files there, or have a Git server serve it",
+		return fmt.Errorf("unsupported ref storage format %q: only files is supported; "+
+			"run git refs migrate --ref-format=files in the repository, or serve it from a Git server",
 			sanitize.Text(format, 40))
 	}
 	return nil
 }
 
-// findGitDir accepts a bare repository and a folder with a .git folder in it.
+// findGitDir returns the Git directory of dir, which must be a bare repository or contain a .git directory.
 func findGitDir(dir string) (string, error) {
 	for _, candidate := range []string{filepath.Join(dir, ".git"), dir} {
 		info, err := os.Stat(candidate)
@@ -84,7 +89,7 @@ func findGitDir(dir string) (string, error) {
 		case err != nil:
 			return "", err
 		case !info.IsDir() && candidate != dir:
-			return "", fmt.Errorf("%s is a linked work tree or submodule; name the repository it belongs to", dir)
+			return "", fmt.Errorf("%s is a linked worktree or submodule; specify the repository that it belongs to", dir)
 		}
 		if _, err := os.Stat(filepath.Join(candidate, "objects")); err == nil {
 			if _, err := os.Stat(filepath.Join(candidate, "HEAD")); err == nil {
@@ -95,8 +100,9 @@ func findGitDir(dir string) (string, error) {
 	return "", fmt.Errorf("%s is not a git repository", dir)
 }
 
-// Refs asks for the prefix as if it were a whole name first: that costs one look, however many refs there are.
-func (l *local) Refs(ctx context.Context, prefix string) (found []remote.Ref, err error) {
+// Refs returns the refs whose names start with prefix. It first tries prefix as a full ref name, which takes a single
+// lookup regardless of the number of refs.
+func (l *localUpstream) Refs(ctx context.Context, prefix string) (found []remote.Ref, err error) {
 	store, err := openLocal(l.dir)
 	if err != nil {
 		return nil, err
@@ -107,14 +113,17 @@ func (l *local) Refs(ctx context.Context, prefix string) (found []remote.Ref, er
 	gitDir := store.Filesystem().Root()
 	refs := map[string]plumbing.Hash{}
 	err = filepath.WalkDir(filepath.Join(gitDir, "refs"), func(path string, entry fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) { // somebody removes or packs refs just now
+		if errors.Is(err, fs.ErrNotExist) {
+			// Another process is deleting or packing refs.
 			return nil
 		}
-		if err != nil || entry.IsDir() || strings.HasSuffix(path, ".lock") { // which ends the name of no ref
+		if err != nil || entry.IsDir() || strings.HasSuffix(path, ".lock") {
+			// Ref names cannot end in ".lock".
 			return err
 		}
 		name, _ := filepath.Rel(gitDir, path)
-		// One that is broken, as a power cut may leave it, is passed over: git upload-pack does not show it either, and go-git shows none then.
+		// Skip broken refs, which a power failure can leave behind. git upload-pack skips them too, whereas go-git
+		// would list no refs at all.
 		refs[name] = plumbing.ZeroHash
 		if r, err := storer.ResolveReference(store, plumbing.ReferenceName(name)); err == nil {
 			refs[name] = r.Hash()
@@ -135,8 +144,8 @@ func (l *local) Refs(ctx context.Context, prefix string) (found []remote.Ref, er
 	return found, nil
 }
 
-// addPackedRefs adds the refs that are in one file (gitrepository-layout) and have none of their own. Git reads them last too: what it packs
-// meanwhile is in either.
+// addPackedRefs adds the refs in the packed-refs file (gitrepository-layout) that have no loose ref. Like Git, the
+// caller reads packed refs last, so that a ref that is packed concurrently is found in one of the two places.
 func addPackedRefs(gitDir string, refs map[string]plumbing.Hash) error {
 	text, err := os.ReadFile(filepath.Join(gitDir, "packed-refs"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -145,28 +154,31 @@ func addPackedRefs(gitDir string, refs map[string]plumbing.Hash) error {
 	for line := range strings.Lines(string(text)) {
 		hash, name, _ := strings.Cut(strings.TrimSpace(line), " ")
 		_, isKnown := refs[name]
-		if !isKnown && plumbing.IsHash(hash) { // else it is a comment, or what the tag before points to
+		// Lines that do not start with a hash are comments or the peeled target of the preceding tag.
+		if !isKnown && plumbing.IsHash(hash) {
 			refs[name] = plumbing.NewHash(hash)
 		}
 	}
 	return nil
 }
 
-// Fetch gives a part of a history as if nothing of it were there: that is rare, and costs no network.
-func (l *local) Fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, p part, to io.Writer) error {
+// Fetch implements upstream. A fetch with a limited depth ignores the objects that the caller already has, because such
+// fetches are rare and cause no network traffic.
+func (l *localUpstream) Fetch(ctx context.Context, want plumbing.Hash, haves []plumbing.Hash, opts fetchOptions, w io.Writer) error {
 	store, err := openLocal(l.dir)
 	if err != nil {
 		return err
 	}
-	if p.depth != 0 {
-		haves, p.shallow = nil, nil
+	if opts.depth != 0 {
+		haves = nil
+		opts.shallow = nil
 	}
-	defer store.Close() //nolint:errcheck // only read
-	found, err := newObjects(ctx, store, want, haves, p)
+	defer store.Close() //nolint:errcheck // The store is only read.
+	found, err := collectMissingObjects(ctx, store, want, haves, opts)
 	if err != nil {
-		return fmt.Errorf("list the objects of %s: %w", want, err)
+		return fmt.Errorf("list objects of %s: %w", want, err)
 	}
-	return writePack(ctx, store, found, to)
+	return writePack(ctx, store, found, w)
 }
 
-func (l *local) Close() {}
+func (l *localUpstream) Close() {}

@@ -37,7 +37,7 @@ func TestLocalRepositoriesOfEveryKind(t *testing.T) {
 	}
 	refused := map[string][2]string{
 		"a shallow clone":    {elsewhere("clone", "-q", "--depth=1", "file://"+r.Dir), "git fetch --unshallow"},
-		"a linked work tree": {elsewhere("worktree", "add", "-q", "--detach"), "linked work tree"},
+		"a linked work tree": {elsewhere("worktree", "add", "-q", "--detach"), "linked worktree"},
 		"no folder":          {"/nonexistent/fleet", "is not a git repository"},
 	}
 	for name, tc := range refused {

@@ -16,125 +16,136 @@ import (
 	"github.com/go-git/go-git/v5/storage/filesystem"
 )
 
-// newObjects lists what want needs and haves lack: the commits that are not in
-// the history of haves, with their folders and files except those that a
-// neighbouring commit of that history has; or a part of that.
+// collectMissingObjects collects the objects that are reachable from want but not from haves: the commits that are not
+// in the history of haves, and their trees and blobs, except for those of adjacent commits in that history. The options
+// can restrict the result further.
 //
-// go-git's revlist does the same, but it ends without an error at the first
-// folder entry that it finds odd, knows no context, and reads every folder of
-// the whole history on each update.
-func newObjects(ctx context.Context, from storer.EncodedObjectStorer, want plumbing.Hash, haves []plumbing.Hash, p part) (*objectWalk, error) {
-	known := objectWalk{ctx: ctx, from: from, seen: map[plumbing.Hash]bool{}, ends: p.shallow}
+// go-git's revlist package does the same, but it stops silently at the first unusual tree entry, does not accept a
+// context, and reads every tree in the history on each update.
+func collectMissingObjects(
+	ctx context.Context,
+	from storer.EncodedObjectStorer,
+	want plumbing.Hash,
+	haves []plumbing.Hash,
+	opts fetchOptions,
+) (*objectWalker, error) {
+	known := objectWalker{ctx: ctx, store: from, seen: map[plumbing.Hash]bool{}, shallow: opts.shallow}
 	for _, h := range haves {
-		if from.HasEncodedObject(h) == nil { // after a force-push it may be gone there
-			if _, err := known.commits(h, nil, 0); err != nil {
+		// The commit may no longer exist upstream after a force push.
+		if from.HasEncodedObject(h) == nil {
+			if _, err := known.addCommits(h, nil, 0); err != nil {
 				return nil, err
 			}
 		}
 	}
-	fresh := &objectWalk{ctx: ctx, from: from, seen: map[plumbing.Hash]bool{}, ends: p.shallow}
-	tip, err := fresh.tip(want, known.seen)
+	missing := &objectWalker{ctx: ctx, store: from, seen: map[plumbing.Hash]bool{}, shallow: opts.shallow}
+	tip, err := missing.addTip(want, known.seen)
 	if err != nil {
 		return nil, err
 	}
-	commits, err := fresh.commits(tip, known.seen, p.depth)
-	if err != nil || p.bare {
-		return fresh, err
+	commits, err := missing.addCommits(tip, known.seen, opts.depth)
+	if err != nil || opts.commitsOnly {
+		return missing, err
 	}
 	for _, c := range commits {
 		for _, parent := range c.ParentHashes {
 			if !known.seen[parent] {
 				continue
 			}
-			p, err := object.GetCommit(from, parent)
+			parentCommit, err := object.GetCommit(from, parent)
 			if err != nil {
 				return nil, err
 			}
-			if err := known.tree(p.TreeHash, nil); err != nil {
+			if err := known.addTree(parentCommit.TreeHash, nil); err != nil {
 				return nil, err
 			}
 		}
 	}
 	for _, c := range commits {
-		if err := fresh.tree(c.TreeHash, known.seen); err != nil {
+		if err := missing.addTree(c.TreeHash, known.seen); err != nil {
 			return nil, err
 		}
 	}
-	return fresh, nil
+	return missing, nil
 }
 
-// objectWalk collects objects, each once.
-type objectWalk struct {
+// objectWalker collects objects without duplicates.
+type objectWalker struct {
 	ctx   context.Context
-	from  storer.EncodedObjectStorer
+	store storer.EncodedObjectStorer
 	seen  map[plumbing.Hash]bool
-	ends  []plumbing.Hash // commits behind which nothing is looked for
-	order []plumbing.Hash
+	// shallow lists the commits whose parents are not visited.
+	shallow []plumbing.Hash
+	hashes  []plumbing.Hash
 }
 
-// add reports whether h is new and not among those to leave out.
-func (w *objectWalk) add(h plumbing.Hash, except map[plumbing.Hash]bool) bool {
-	if w.seen[h] || except[h] {
+// add adds h unless it has already been added or is excluded, and reports whether it did.
+func (w *objectWalker) add(h plumbing.Hash, exclude map[plumbing.Hash]bool) bool {
+	if w.seen[h] || exclude[h] {
 		return false
 	}
 	w.seen[h] = true
-	w.order = append(w.order, h)
+	w.hashes = append(w.hashes, h)
 	return true
 }
 
-// tip adds what is not a commit, and returns the commit that it stands for: zero if none, which whoever asked finds out.
-func (w *objectWalk) tip(h plumbing.Hash, except map[plumbing.Hash]bool) (plumbing.Hash, error) {
-	o, err := w.from.EncodedObject(plumbing.AnyObject, h)
+// addTip returns the commit that h resolves to, and adds h itself if it is not a commit. It returns the zero hash if h
+// does not resolve to a commit, which the receiver of the pack detects.
+func (w *objectWalker) addTip(h plumbing.Hash, exclude map[plumbing.Hash]bool) (plumbing.Hash, error) {
+	o, err := w.store.EncodedObject(plumbing.AnyObject, h)
 	if err != nil || o.Type() == plumbing.CommitObject {
 		return h, err
 	}
-	w.add(h, except)
-	if tag, err := object.GetTag(w.from, h); err == nil && tag.TargetType == plumbing.CommitObject {
+	w.add(h, exclude)
+	if tag, err := object.GetTag(w.store, h); err == nil && tag.TargetType == plumbing.CommitObject {
 		return tag.Target, nil
 	}
 	return plumbing.ZeroHash, nil
 }
 
-// commits walks a history, one generation after the other, as many as depth says; 0: all. That of no commit is empty.
-func (w *objectWalk) commits(from plumbing.Hash, except map[plumbing.Hash]bool, depth int) (found []*object.Commit, err error) {
+// addCommits adds and returns up to depth generations of the history of from, in breadth-first order. A depth of 0
+// means no limit. The history of the zero hash is empty.
+func (w *objectWalker) addCommits(from plumbing.Hash, exclude map[plumbing.Hash]bool, depth int) (found []*object.Commit, err error) {
 	if from.IsZero() {
 		return nil, nil
 	}
 	generation := []plumbing.Hash{from}
 	for n := 0; len(generation) > 0 && (depth == 0 || n < depth); n++ {
-		var before []plumbing.Hash
+		var nextGeneration []plumbing.Hash
 		for _, h := range generation {
 			if err := w.ctx.Err(); err != nil {
 				return nil, err
 			}
-			if !w.add(h, except) {
+			if !w.add(h, exclude) {
 				continue
 			}
-			c, err := object.GetCommit(w.from, h)
+			c, err := object.GetCommit(w.store, h)
 			if err != nil {
 				return nil, fmt.Errorf("read commit %s: %w", h, err)
 			}
 			found = append(found, c)
-			if !slices.Contains(w.ends, h) {
-				before = append(before, c.ParentHashes...)
+			if !slices.Contains(w.shallow, h) {
+				nextGeneration = append(nextGeneration, c.ParentHashes...)
 			}
 		}
-		generation = before
+		generation = nextGeneration
 	}
 	return found, nil
 }
 
-// tree adds a folder and all below it.
-func (w *objectWalk) tree(root plumbing.Hash, except map[plumbing.Hash]bool) error {
-	if !w.add(root, except) {
+// addTree adds a tree and everything below it.
+func (w *objectWalker) addTree(root plumbing.Hash, exclude map[plumbing.Hash]bool) error {
+	if !w.add(root, exclude) {
 		return nil
 	}
-	return walkTree(w.ctx, root, func(h plumbing.Hash) ([]byte, error) { return objectContent(w.from, plumbing.TreeObject, h) }, func(e entry) (bool, error) {
-		return (e.mode.folder() || e.mode.content()) && w.add(e.hash, except), nil
+	readTree := func(h plumbing.Hash) ([]byte, error) { return readObjectContent(w.store, plumbing.TreeObject, h) }
+	return walkTree(w.ctx, root, readTree, func(e treeEntry) (bool, error) {
+		isTreeOrBlob := e.mode.isDir() || e.mode.isBlob()
+		return isTreeOrBlob && w.add(e.hash, exclude), nil
 	})
 }
 
-func objectContent(from storer.EncodedObjectStorer, t plumbing.ObjectType, h plumbing.Hash) (data []byte, err error) {
+func readObjectContent(from storer.EncodedObjectStorer, t plumbing.ObjectType, h plumbing.Hash) (data []byte, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("read %s %s: %w", t, h, err)
@@ -152,22 +163,25 @@ func objectContent(from storer.EncodedObjectStorer, t plumbing.ObjectType, h plu
 	return io.ReadAll(r)
 }
 
-// writePack writes a pack of what a walk has found, one object in memory at a time: version 2 of git's pack format
-// (gitformat-pack).
-func writePack(ctx context.Context, from *filesystem.Storage, found *objectWalk, to io.Writer) error {
+// writePack writes the collected objects as a version 2 pack (gitformat-pack). It holds only one object in memory at a
+// time.
+func writePack(ctx context.Context, from *filesystem.Storage, objects *objectWalker, out io.Writer) error {
 	sum := sha1.New()
-	w := bufio.NewWriterSize(io.MultiWriter(to, sum), 64<<10) // to is a pipe, and most writes are of a few bytes
-	header := binary.BigEndian.AppendUint32([]byte("PACK\x00\x00\x00\x02"), uint32(len(found.order)))
+	// The output is a pipe and most writes are only a few bytes long, so they are buffered.
+	w := bufio.NewWriterSize(io.MultiWriter(out, sum), 64<<10)
+	header := binary.BigEndian.AppendUint32([]byte("PACK\x00\x00\x00\x02"), uint32(len(objects.hashes)))
 	if _, err := w.Write(header); err != nil {
 		return err
 	}
-	z, err := zlib.NewWriterLevel(w, zlib.BestSpeed) // for all objects, since it takes most of a megabyte
+	// All objects share one zlib writer because it allocates almost a megabyte.
+	z, err := zlib.NewWriterLevel(w, zlib.BestSpeed)
 	if err != nil {
 		return err
 	}
-	written := found.seen // from here on
+	// Reuse the map to track the objects that have been written.
+	written := objects.seen
 	clear(written)
-	for _, h := range found.order {
+	for _, h := range objects.hashes {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -179,28 +193,31 @@ func writePack(ctx context.Context, from *filesystem.Storage, found *objectWalk,
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	_, err = to.Write(sum.Sum(nil))
+	_, err = out.Write(sum.Sum(nil))
 	return err
 }
 
-// writePackObject writes a delta as it is found, if its base comes before it: two packs may each have the base of what the
-// other one has as a delta.
+// writePackObject writes one object. An object that is stored as a delta is written as a delta only if its base has
+// already been written, because two source packs may each contain the base of a delta in the other.
 func writePackObject(from *filesystem.Storage, h plumbing.Hash, written map[plumbing.Hash]bool, w io.Writer, z *zlib.Writer) error {
 	o, err := from.DeltaObject(plumbing.AnyObject, h)
 	var base plumbing.Hash
-	if delta, is := o.(plumbing.DeltaObject); is && err == nil {
+	if delta, ok := o.(plumbing.DeltaObject); ok && err == nil {
 		base = delta.BaseHash()
 	}
-	if err != nil || !base.IsZero() && !written[base] {
+	isBaseMissing := !base.IsZero() && !written[base]
+	if err != nil || isBaseMissing {
 		base = plumbing.ZeroHash
-		o, err = from.EncodedObject(plumbing.AnyObject, h) // which looks into the repositories that this one borrows from
+		// Unlike DeltaObject, EncodedObject also searches alternate object directories.
+		o, err = from.EncodedObject(plumbing.AnyObject, h)
 	}
 	if err != nil {
 		return fmt.Errorf("read object %s: %w", h, err)
 	}
-	// Type in bits 4 to 6, size in the other bits, 4 and then 7 a byte, the
-	// lowest first.
-	size, kind := uint64(o.Size()), o.Type()
+	// The header holds the type in bits 4 to 6 of the first byte. The size is little-endian, with 4 bits in the first
+	// byte and 7 bits in each following byte.
+	size := uint64(o.Size())
+	kind := o.Type()
 	if !base.IsZero() {
 		kind = plumbing.REFDeltaObject
 	}

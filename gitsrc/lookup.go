@@ -10,60 +10,61 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// find walks from the root to a name, reading the folders on the way alone.
-func (t *tree) find(name string) (entry, error) {
+// lookup returns the entry at the given path. It reads only the directories on that path.
+func (t *treeFS) lookup(name string) (treeEntry, error) {
 	if !fs.ValidPath(name) {
-		return entry{}, fs.ErrInvalid
+		return treeEntry{}, fs.ErrInvalid
 	}
 	if int64(len(name)) > t.limits.PathBytes {
-		return entry{}, &LimitError{What: "bytes in a path", Limit: t.limits.PathBytes}
+		return treeEntry{}, &LimitError{What: "bytes in a path", Limit: t.limits.PathBytes}
 	}
-	at := t.root
+	current := t.root
 	if name == "." {
-		return at, nil
+		return current, nil
 	}
 	names := strings.Split(name, "/")
 	if int64(len(names)) > t.limits.Depth {
-		return entry{}, &LimitError{What: "folders in a path", Limit: t.limits.Depth}
+		return treeEntry{}, &LimitError{What: "directories in a path", Limit: t.limits.Depth}
 	}
 	for i, part := range names {
-		upTo := path.Join(names[:i+1]...)
-		if why := refuseName(part); why != "" {
-			return entry{}, fmt.Errorf("name %q %s", part, why)
+		partialPath := path.Join(names[:i+1]...)
+		if problem := describeUnsafeName(part); problem != "" {
+			return treeEntry{}, fmt.Errorf("name %q %s", part, problem)
 		}
-		if !at.mode.folder() {
-			return entry{}, fs.ErrNotExist
+		if !current.mode.isDir() {
+			return treeEntry{}, fs.ErrNotExist
 		}
-		entries, err := t.folder(path.Dir(upTo), at.hash)
+		entries, err := t.readTree(path.Dir(partialPath), current.hash)
 		if err != nil {
-			return entry{}, err
+			return treeEntry{}, err
 		}
-		found := slices.IndexFunc(entries, func(e entry) bool { return e.name == part })
-		if found < 0 {
-			return entry{}, fs.ErrNotExist
+		index := slices.IndexFunc(entries, func(e treeEntry) bool { return e.name == part })
+		if index < 0 {
+			return treeEntry{}, fs.ErrNotExist
 		}
-		at = entries[found]
-		if err := refuseMode(upTo, at.mode); err != nil {
-			return entry{}, err
+		current = entries[index]
+		if err := validateMode(partialPath, current.mode); err != nil {
+			return treeEntry{}, err
 		}
 	}
-	return at, nil
+	return current, nil
 }
 
-func (t *tree) folder(name string, h plumbing.Hash) ([]entry, error) {
-	if entries, ok := t.folders[h]; ok {
+// readTree returns the entries of the tree object h. The name is used only in errors.
+func (t *treeFS) readTree(name string, h plumbing.Hash) ([]treeEntry, error) {
+	if entries, ok := t.dirs[h]; ok {
 		return entries, nil
 	}
-	tooMany := &LimitError{What: "entries in a folder", Path: name, Limit: t.limits.FolderEntries}
-	size, err := t.cache.size(h)
+	tooMany := &LimitError{What: "entries in a directory", Path: name, Limit: t.limits.FolderEntries}
+	size, err := t.cache.objectSize(h)
 	if err != nil {
 		return nil, err
 	}
-	// Mode, hash and a name of 4096 bytes: no honest folder is larger.
+	// No legitimate entry is larger than a mode, a hash and a name of 4096 bytes.
 	if size/(32+4096) > t.limits.FolderEntries {
 		return nil, tooMany
 	}
-	data, err := t.cache.read(plumbing.TreeObject, h)
+	data, err := t.cache.readObject(plumbing.TreeObject, h)
 	if err != nil {
 		return nil, err
 	}
@@ -72,36 +73,37 @@ func (t *tree) folder(name string, h plumbing.Hash) ([]entry, error) {
 		return nil, tooMany
 	}
 	if err != nil {
-		return nil, fmt.Errorf("folder %q: %w", name, err)
+		return nil, fmt.Errorf("directory %q: %w", name, err)
 	}
-	t.folders[h] = entries
+	t.dirs[h] = entries
 	return entries, nil
 }
 
-// content reads a file after counting it.
-func (t *tree) content(name string, e entry) ([]byte, error) {
-	size, err := t.cache.size(e.hash)
+// readBlob counts a file toward the limits and returns its content.
+func (t *treeFS) readBlob(name string, e treeEntry) ([]byte, error) {
+	size, err := t.cache.objectSize(e.hash)
 	if err != nil {
 		return nil, err
 	}
 	if size > t.limits.FileBytes {
 		return nil, &LimitError{What: "bytes in one file", Limit: t.limits.FileBytes}
 	}
-	// Whoever may push can make a file's name point to a folder. The cache is not damaged: each clone would be the same.
-	if kind, err := t.cache.kind(e.hash); err != nil {
+	// Anyone with push access can make a file entry point to a tree. This is not cache damage, because a new clone
+	// would have the same content.
+	if kind, err := t.cache.objectType(e.hash); err != nil {
 		return nil, err
 	} else if kind != plumbing.BlobObject {
-		return nil, fmt.Errorf("is a %s where a file should be", kind)
+		return nil, fmt.Errorf("expected a file, found a %s", kind)
 	}
-	if !t.counted[name] {
-		if int64(len(t.counted)) >= t.limits.Files {
+	if !t.countedFiles[name] {
+		if int64(len(t.countedFiles)) >= t.limits.Files {
 			return nil, &LimitError{What: "files read from one commit", Limit: t.limits.Files}
 		}
-		if t.bytes+size > t.limits.TotalBytes {
+		if t.totalBytes+size > t.limits.TotalBytes {
 			return nil, &LimitError{What: "bytes read from one commit", Limit: t.limits.TotalBytes}
 		}
-		t.counted[name] = true
-		t.bytes += size
+		t.countedFiles[name] = true
+		t.totalBytes += size
 	}
-	return t.cache.read(plumbing.BlobObject, e.hash)
+	return t.cache.readObject(plumbing.BlobObject, e.hash)
 }

@@ -38,9 +38,9 @@ func TestTheFileSystemKeepsTheRulesOfFS(t *testing.T) {
 		}
 	}
 	_, err = fs.ReadFile(files, "a")
-	errorSays(t, err, "is a folder")
+	errorSays(t, err, "is a directory")
 	_, err = fs.ReadDir(files, "empty")
-	errorSays(t, err, "is not a folder")
+	errorSays(t, err, "not a directory")
 }
 
 func TestLinksAndSubmodulesAreRefusedWhenOpened(t *testing.T) {
@@ -112,7 +112,7 @@ func TestNamesThatAreNotPlainAreRefused(t *testing.T) {
 				t.Errorf("its neighbour cannot be read: %v", err)
 			}
 			_, err := fs.ReadDir(files, "odd")
-			errorSays(t, err, fmt.Sprintf("name %q in folder \"odd\"", name))
+			errorSays(t, err, fmt.Sprintf("name %q in directory \"odd\"", name))
 			if _, err := files.Open("odd"); err == nil {
 				t.Error("its folder opened")
 			}
@@ -130,7 +130,7 @@ func TestTreesThatGitWouldNotMakeAreRefused(t *testing.T) {
 		tree string
 		says string
 	}{
-		"a name that is there twice": {rawTree(r, rawEntry{"100644", "a", blob}, rawEntry{"100755", "a", blob}), `"a" twice`},
+		"a name that is there twice": {rawTree(r, rawEntry{"100644", "a", blob}, rawEntry{"100755", "a", blob}), `duplicate entry "a"`},
 		"a mode that is no number":   {rawTree(r, rawEntry{"rw-r--r--", "a", blob}), "malformed"},
 		"a mode that is unknown":     {rawTree(r, rawEntry{"20644", "a", blob}), "unknown mode 20644"},
 		"an entry that is cut off":   {r.Store("tree", "100644 a\x00123"), "malformed"},

@@ -12,149 +12,156 @@ import (
 )
 
 const (
-	// maxNegotiated is from how many commits those are chosen that the server is told we have. It knows the newest,
-	// unless there was a force-push or a mirror is behind.
-	maxNegotiated = 64
+	// maxNegotiationCommits is the number of recent commits from which the haves are chosen. The server has the newest
+	// one unless there was a force push or it is an outdated mirror.
+	maxNegotiationCommits = 64
 
-	// maxUncheckedTree is the size in bytes from where on a tree object is not
-	// worth checking: its folder is beyond every limit.
-	maxUncheckedTree = 64 << 20
+	// maxCheckedTreeBytes is the size above which a tree object is not checked, because such a directory exceeds every
+	// limit anyway.
+	maxCheckedTreeBytes = 64 << 20
 )
 
-// read returns an object's content, proved by its hash. This is where go-git
-// meets data that a power cut or a hostile server may have shaped: errors and
-// panics mean that the cache is damaged.
-func (c *cache) read(t plumbing.ObjectType, h plumbing.Hash) (data []byte, err error) {
-	defer c.recovered(h, &err)
+// readObject returns the content of an object after verifying its hash. The data may be malicious or corrupted by a
+// power failure, so errors and panics in go-git are reported as cache damage.
+func (c *cache) readObject(t plumbing.ObjectType, h plumbing.Hash) (data []byte, err error) {
+	defer c.recoverAsDamage(h, &err)
 	if t == plumbing.BlobObject {
 		c.blobsRead++
 	}
-	if data, err = objectContent(c.store, t, h); err != nil {
-		return nil, c.damaged(err)
+	if data, err = readObjectContent(c.store, t, h); err != nil {
+		return nil, c.markDamaged(err)
 	}
 	if plumbing.ComputeHash(t, data) != h {
-		return nil, c.damaged(fmt.Errorf("read %s %s: the content has another hash", t, h))
+		return nil, c.markDamaged(fmt.Errorf("read %s %s: hash mismatch", t, h))
 	}
 	return data, nil
 }
 
-// size returns an object's size in bytes without reading its content.
-func (c *cache) size(h plumbing.Hash) (n int64, err error) {
-	defer c.recovered(h, &err)
+// objectSize returns the size of an object in bytes without reading its content.
+func (c *cache) objectSize(h plumbing.Hash) (n int64, err error) {
+	defer c.recoverAsDamage(h, &err)
 	n, err = c.store.EncodedObjectSize(h)
-	if c.foreign && errors.Is(err, plumbing.ErrObjectNotFound) { // which does not look into the repositories that this one borrows from
+	if c.isUnmanaged && errors.Is(err, plumbing.ErrObjectNotFound) {
+		// EncodedObjectSize does not search alternate object directories, but EncodedObject does.
 		var o plumbing.EncodedObject
 		if o, err = c.store.EncodedObject(plumbing.AnyObject, h); err == nil {
 			return o.Size(), nil
 		}
 	}
 	if err != nil {
-		return 0, c.damaged(fmt.Errorf("measure object %s: %w", h, err))
+		return 0, c.markDamaged(fmt.Errorf("get size of object %s: %w", h, err))
 	}
 	return n, nil
 }
 
-// holds reports whether a commit or tag is there with all that it needs, as the current one is.
-func (c *cache) holds(tip, current plumbing.Hash) (bool, error) {
-	ok, err := c.has(tip)
+// hasTip reports whether a commit or tag is present along with its tree. The current tip is assumed to be complete.
+func (c *cache) hasTip(tip, current plumbing.Hash) (bool, error) {
+	ok, err := c.hasObject(tip)
 	if !ok || err != nil || tip == current || c.shallow == nil {
 		return ok, err
 	}
-	named, err := c.peel(tip)
+	peeled, err := c.peel(tip)
 	if err != nil {
-		return true, nil // check reports what is wrong
+		// The caller runs checkTree next, which reports the error.
+		return true, nil
 	}
-	return c.isWhole(named.commit)
+	return c.hasCommitWithTree(peeled.commit)
 }
 
-// has reports whether there is an object of that name. It reads the index alone.
-func (c *cache) has(h plumbing.Hash) (ok bool, err error) {
-	defer c.recovered(h, &err)
+// hasObject reports whether an object exists. It reads only the index.
+func (c *cache) hasObject(h plumbing.Hash) (ok bool, err error) {
+	defer c.recoverAsDamage(h, &err)
 	switch err := c.store.HasEncodedObject(h); {
 	case err == nil:
 		return true, nil
 	case errors.Is(err, plumbing.ErrObjectNotFound):
 		return false, nil
 	default:
-		return false, c.damaged(fmt.Errorf("find object %s: %w", h, err))
+		return false, c.markDamaged(fmt.Errorf("find object %s: %w", h, err))
 	}
 }
 
 func (c *cache) hasCommit(h plumbing.Hash) (bool, error) {
-	ok, err := c.has(h)
+	ok, err := c.hasObject(h)
 	if !ok || err != nil {
 		return false, err
 	}
-	_, err = c.read(plumbing.CommitObject, h)
+	_, err = c.readObject(plumbing.CommitObject, h)
 	return err == nil, err
 }
 
-// recent returns a tip's commit and some of its ancestors: the nearest ones, and then fewer and fewer, since each is sent
-// with every new commit.
-func (c *cache) recent(ctx context.Context, tip plumbing.Hash) (hashes []plumbing.Hash, err error) {
-	named, err := c.peel(tip)
+// selectHaves returns the commit of tip and a sample of its ancestors at exponentially increasing distances. The sample
+// is kept small because it is sent with the request for every new commit.
+func (c *cache) selectHaves(ctx context.Context, tip plumbing.Hash) (hashes []plumbing.Hash, err error) {
+	peeled, err := c.peel(tip)
 	if err != nil {
 		return nil, err
 	}
 	n := 0
-	var broken error
-	_, err = c.walk(ctx, named.commit, map[plumbing.Hash]bool{}, func(at plumbing.Hash, _ []plumbing.Hash) bool {
-		if n&(n-1) == 0 { // 0, 1, 2, 4, 8, …
-			var whole bool
-			if whole, broken = c.isWhole(at); whole {
-				hashes = append(hashes, at)
+	var visitErr error
+	_, err = c.walkHistory(ctx, peeled.commit, map[plumbing.Hash]bool{}, func(commit plumbing.Hash, _ []plumbing.Hash) bool {
+		// Select the commits at positions 0, 1, 2, 4, 8 and so on.
+		if n&(n-1) == 0 {
+			var complete bool
+			if complete, visitErr = c.hasCommitWithTree(commit); complete {
+				hashes = append(hashes, commit)
 			}
 		}
 		n++
-		return n > maxNegotiated || broken != nil
+		return n > maxNegotiationCommits || visitErr != nil
 	})
-	return hashes, errors.Join(err, broken)
+	return hashes, errors.Join(err, visitErr)
 }
 
-// check proves that a tip's whole tree is there: it reads every folder and
-// looks up every file. The files' content is proved when it is read. Its cost
-// grows with the repository, so it runs after a download and when a process
-// first opens a cache, and not on each poll.
-func (c *cache) check(ctx context.Context, tip plumbing.Hash) error {
-	named, err := c.peel(tip)
+// checkTree verifies that the entire tree of a tip is present by reading every directory and looking up every file.
+// File content is verified later, when it is read. The cost grows with the size of the repository, so the check runs
+// after a download and when a process first opens the cache, but not on every poll.
+func (c *cache) checkTree(ctx context.Context, tip plumbing.Hash) error {
+	peeled, err := c.peel(tip)
 	if err != nil {
 		return err
 	}
-	root, err := c.rootOf(named.commit)
+	root, err := c.rootTreeHash(peeled.commit)
 	if err != nil {
 		return err
 	}
-	if c.proven == nil || len(c.proven) > maxProven {
-		c.proven = map[plumbing.Hash]bool{}
+	if c.verified == nil || len(c.verified) > maxVerifiedObjects {
+		c.verified = map[plumbing.Hash]bool{}
 	}
 	seen := map[plumbing.Hash]bool{root: true}
 	err = walkTree(ctx, root, func(h plumbing.Hash) ([]byte, error) {
-		if n, err := c.size(h); err != nil || n > maxUncheckedTree {
+		if n, err := c.objectSize(h); err != nil || n > maxCheckedTreeBytes {
 			return nil, err
 		}
-		return c.read(plumbing.TreeObject, h)
-	}, func(e entry) (isNew bool, err error) {
-		if seen[e.hash] || c.proven[e.hash] {
+		return c.readObject(plumbing.TreeObject, h)
+	}, func(e treeEntry) (isNew bool, err error) {
+		if seen[e.hash] || c.verified[e.hash] {
 			return false, nil
 		}
 		seen[e.hash] = true
-		if !e.mode.content() {
+		if !e.mode.isBlob() {
 			return true, nil
 		}
-		there, err := c.has(e.hash)
-		if err == nil && !there {
-			err = c.damaged(fmt.Errorf("object %s of %q is missing", e.hash, e.name))
+		exists, err := c.hasObject(e.hash)
+		if err == nil && !exists {
+			err = c.markDamaged(fmt.Errorf("object %s of %q is missing", e.hash, e.name))
 		}
 		return true, err
 	})
 	if err == nil {
-		maps.Copy(c.proven, seen)
+		maps.Copy(c.verified, seen)
 	}
 	return err
 }
 
-// walkTree visits all that is in a folder, and goes on into those folders that are new. What is malformed is refused when it is opened.
-func walkTree(ctx context.Context, root plumbing.Hash, read func(plumbing.Hash) ([]byte, error), visit func(entry) (isNew bool, err error)) error {
+// walkTree calls visit for every entry of a tree, and descends into the subtrees for which visit returns true.
+// Malformed trees are tolerated here and rejected when they are opened.
+func walkTree(
+	ctx context.Context,
+	root plumbing.Hash,
+	read func(plumbing.Hash) ([]byte, error),
+	visit func(treeEntry) (isNew bool, err error),
+) error {
 	for pending := []plumbing.Hash{root}; len(pending) > 0; {
 		last := len(pending) - 1
 		data, err := read(pending[last])
@@ -168,7 +175,7 @@ func walkTree(ctx context.Context, root plumbing.Hash, read func(plumbing.Hash) 
 			if err != nil {
 				return err
 			}
-			if isNew && e.mode.folder() {
+			if isNew && e.mode.isDir() {
 				pending = append(pending, e.hash)
 			}
 		}
@@ -176,31 +183,32 @@ func walkTree(ctx context.Context, root plumbing.Hash, read func(plumbing.Hash) 
 	return nil
 }
 
-// maxProven bounds what check remembers, about 5 MB: a repository's every change for years.
-const maxProven = 1 << 17
+// maxVerifiedObjects limits the size of cache.verified to about 5 MB, which is enough for years of changes.
+const maxVerifiedObjects = 1 << 17
 
-func (c *cache) rootOf(commit plumbing.Hash) (root plumbing.Hash, err error) {
-	defer c.recovered(commit, &err)
+func (c *cache) rootTreeHash(commit plumbing.Hash) (root plumbing.Hash, err error) {
+	defer c.recoverAsDamage(commit, &err)
 	o, err := object.GetCommit(c.store, commit)
 	if err != nil {
-		return root, c.damaged(fmt.Errorf("read commit %s: %w", commit, err))
+		return root, c.markDamaged(fmt.Errorf("read commit %s: %w", commit, err))
 	}
 	return o.TreeHash, nil
 }
 
-// damaged records that the cache is damaged, if err says so.
-func (c *cache) damaged(err error) error {
-	if c.foreign {
-		return &unreadableError{err}
+// markDamaged wraps err with wrapDamaged and records the first error that indicates cache damage.
+func (c *cache) markDamaged(err error) error {
+	if c.isUnmanaged {
+		return &unreadableRepositoryError{err}
 	}
-	if err = damaged(err); c.damage == nil && errors.Is(err, ErrDamagedCache) {
-		c.damage = err
+	if err = wrapDamaged(err); c.damageErr == nil && errors.Is(err, ErrDamagedCache) {
+		c.damageErr = err
 	}
 	return err
 }
 
-func (c *cache) recovered(h plumbing.Hash, err *error) {
+// recoverAsDamage converts a panic while reading object h into cache damage. It must be called with defer.
+func (c *cache) recoverAsDamage(h plumbing.Hash, err *error) {
 	if r := recover(); r != nil {
-		*err = c.damaged(fmt.Errorf("object %s: %w", h, errPanic(r)))
+		*err = c.markDamaged(fmt.Errorf("object %s: %w", h, newPanicError(r)))
 	}
 }

@@ -13,33 +13,40 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-func (l Limits) bounds() pack.Limits {
-	return pack.Limits{MaxBytes: l.FetchBytes, MaxObjects: l.Objects, MaxObjectBytes: l.ObjectBytes, MaxInflatedBytes: l.UnfoldedBytes, MaxDeltaDepth: int(l.DeltaDepth)}
+func (l Limits) packLimits() pack.Limits {
+	return pack.Limits{
+		MaxBytes:         l.FetchBytes,
+		MaxObjects:       l.Objects,
+		MaxObjectBytes:   l.ObjectBytes,
+		MaxInflatedBytes: l.UnfoldedBytes,
+		MaxDeltaDepth:    int(l.DeltaDepth),
+	}
 }
 
-// addPack stores the pack that fill writes. It is checked in its temporary file as it arrives, and appears under its name whole,
-// indexed and synced, or not at all.
-func (c *cache) addPack(ctx context.Context, bounds pack.Limits, fill func(io.Writer) error) (*pack.Pack, error) {
+// addPack stores the pack that produce writes. The pack is validated as it is written to a temporary file, and is
+// renamed into place only once it is complete, indexed and synced.
+func (c *cache) addPack(ctx context.Context, limits pack.Limits, produce func(io.Writer) error) (*pack.Pack, error) {
 	dir := filepath.Join(c.dir, packDir)
 	f, err := os.CreateTemp(dir, "tmp_pack_")
 	if err != nil {
 		return nil, err
 	}
-	defer os.Remove(f.Name()) // gone already when all went well
+	// This is a no-op after a successful rename.
+	defer os.Remove(f.Name())
 	defer f.Close()
-	received, err := receive(ctx, f, bounds, fill)
+	received, err := receivePack(ctx, f, limits, produce)
 	if err != nil || received.Objects == 0 {
 		return received, err
 	}
 	base := filepath.Join(dir, "pack-"+received.Hash.String())
 	if err := writeIndex(received, base+".idx"); err != nil {
-		return nil, fmt.Errorf("write the index of a pack: %w", err)
+		return nil, fmt.Errorf("write pack index: %w", err)
 	}
 	if err := f.Sync(); err != nil {
 		return nil, err
 	}
-	// After its index: a pack without one is damage, an index without a pack
-	// is swept away.
+	// Rename the pack after writing its index. A pack without an index counts as damage, whereas an index without a
+	// pack is simply cleaned up.
 	if err := os.Rename(f.Name(), base+".pack"); err != nil {
 		return nil, err
 	}
@@ -47,20 +54,21 @@ func (c *cache) addPack(ctx context.Context, bounds pack.Limits, fill func(io.Wr
 	return received, durable.SyncDir(dir)
 }
 
-// receive checks what fill writes while it does.
-func receive(ctx context.Context, f *os.File, bounds pack.Limits, fill func(io.Writer) error) (*pack.Pack, error) {
+// receivePack runs produce and validates its output concurrently, copying it to f.
+func receivePack(ctx context.Context, f *os.File, limits pack.Limits, produce func(io.Writer) error) (*pack.Pack, error) {
 	r, w := io.Pipe()
-	filled := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(filled)
+		defer close(done)
 		var err error
-		defer func() { w.CloseWithError(err) }() //nolint:errcheck // never fails
-		defer caught(&err)
-		err = fill(w)
+		defer func() { w.CloseWithError(err) }() //nolint:errcheck // CloseWithError never fails.
+		defer recoverPanic(&err)
+		err = produce(w)
 	}()
-	received, err := pack.Receive(ctx, f, r, bounds)
-	r.CloseWithError(err) //nolint:errcheck // never fails; ends fill, should it write on
-	<-filled
+	received, err := pack.Receive(ctx, f, r, limits)
+	// Unblock produce in case it is still writing.
+	r.CloseWithError(err) //nolint:errcheck // CloseWithError never fails.
+	<-done
 	return received, err
 }
 

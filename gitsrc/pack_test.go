@@ -19,22 +19,22 @@ func TestAPackThatLacksAFileIsSeenAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := newObjects(ctx, from, commit, nil, part{})
+	all, err := collectMissingObjects(ctx, from, commit, nil, fetchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	without := &objectWalk{seen: all.seen, order: slices.DeleteFunc(slices.Clone(all.order), func(h plumbing.Hash) bool { return h == file })}
-	for want, found := range map[error]*objectWalk{nil: all, ErrDamagedCache: without} {
+	without := &objectWalker{seen: all.seen, hashes: slices.DeleteFunc(slices.Clone(all.hashes), func(h plumbing.Hash) bool { return h == file })}
+	for want, found := range map[error]*objectWalker{nil: all, ErrDamagedCache: without} {
 		c, err := createCache(filepath.Join(t.TempDir(), "git"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = c.addPack(ctx, Limits{}.withDefaults().bounds(), func(w io.Writer) error { return writePack(ctx, from, found, w) })
+		_, err = c.addPack(ctx, Limits{}.withDefaults().packLimits(), func(w io.Writer) error { return writePack(ctx, from, found, w) })
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.check(ctx, commit); !errors.Is(err, want) {
-			t.Errorf("a pack of %d of %d objects: %v, want %v", len(found.order), len(all.order), err, want)
+		if err := c.checkTree(ctx, commit); !errors.Is(err, want) {
+			t.Errorf("a pack of %d of %d objects: %v, want %v", len(found.hashes), len(all.hashes), err, want)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestAServerThatRefusesClonesDoesNotFillTheDisk(t *testing.T) {
 			accepted = c.Accepted
 		}
 	}
-	errorSays(t, err, "has to be cloned afresh", "500")
+	errorSays(t, err, "must be cloned again", "500")
 	if n := clones.Load(); n != 3 { // the first one, and one each for too many packs and too many bytes
 		t.Errorf("the server was asked for %d clones", n)
 	}

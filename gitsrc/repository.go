@@ -15,102 +15,107 @@ import (
 	"github.com/go-git/go-git/v5/storage/filesystem/dotgit"
 )
 
-// Repository is a repository on this machine, whose commits are read as a node would read them. It is never written to,
-// uses no network, and may be a shallow clone. Not safe for concurrent use.
+// Repository is a local repository whose commits are read in the same way as on a node. It is read-only, never uses the
+// network, and may be a shallow clone. It is not safe for concurrent use.
 type Repository struct {
-	cache   *cache
-	limits  Limits
-	shallow bool
+	cache     *cache
+	limits    Limits
+	isShallow bool
 }
 
-// OpenRepository opens the repository of a work tree, named by its topmost folder, or a bare one. Limits are those of the
-// Commits that it gives.
+// OpenRepository opens the repository at dir, which must be the root of a worktree or a bare repository. The limits
+// apply to the commits that it returns.
 func OpenRepository(dir string, limits Limits) (*Repository, error) {
 	if err := limits.validate(); err != nil {
 		return nil, err
 	}
-	own, common, err := gitDirs(dir)
+	gitDir, commonDir, err := resolveGitDirs(dir)
 	if err != nil {
 		return nil, err
 	}
-	var files billy.Filesystem = osfs.New(own, osfs.WithBoundOS())
-	if common != "" {
-		files = dotgit.NewRepositoryFilesystem(files, osfs.New(common, osfs.WithBoundOS()))
+	var files billy.Filesystem = osfs.New(gitDir, osfs.WithBoundOS())
+	if commonDir != "" {
+		files = dotgit.NewRepositoryFilesystem(files, osfs.New(commonDir, osfs.WithBoundOS()))
 	}
 	store, isShallow, err := openStore(files, filesystem.Options{})
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", own, err)
+		return nil, fmt.Errorf("read %s: %w", gitDir, err)
 	}
-	return &Repository{cache: &cache{dir: own, store: store, foreign: true}, limits: limits.withDefaults(), shallow: isShallow}, nil
+	return &Repository{cache: &cache{dir: gitDir, store: store, isUnmanaged: true}, limits: limits.withDefaults(), isShallow: isShallow}, nil
 }
 
-// gitDirs finds what git keeps for a folder; of a linked work tree that is its own folder, and the one that all share.
-func gitDirs(dir string) (own, common string, err error) {
+// resolveGitDirs returns the Git directory for dir. For a linked worktree, it also returns the common directory that
+// all worktrees share.
+func resolveGitDirs(dir string) (gitDir, commonDir string, err error) {
 	dir, err = filepath.Abs(dir)
 	if err != nil {
 		return "", "", err
 	}
 	link, err := os.ReadFile(filepath.Join(dir, ".git"))
-	if target, is := strings.CutPrefix(strings.TrimSpace(string(link)), "gitdir: "); err == nil && is {
-		own = within(dir, target)
-		shared, err := os.ReadFile(filepath.Join(own, "commondir"))
-		if errors.Is(err, os.ErrNotExist) { // a submodule
-			return own, "", nil
+	if target, ok := strings.CutPrefix(strings.TrimSpace(string(link)), "gitdir: "); err == nil && ok {
+		gitDir = resolvePath(dir, target)
+		commonPath, err := os.ReadFile(filepath.Join(gitDir, "commondir"))
+		if errors.Is(err, os.ErrNotExist) {
+			// A submodule has no commondir file.
+			return gitDir, "", nil
 		}
-		return own, within(own, strings.TrimSpace(string(shared))), err
+		return gitDir, resolvePath(gitDir, strings.TrimSpace(string(commonPath))), err
 	}
-	own, err = findGitDir(dir)
+	gitDir, err = findGitDir(dir)
 	if err == nil {
-		return own, "", nil
+		return gitDir, "", nil
 	}
-	for above := filepath.Dir(dir); above != filepath.Dir(above); above = filepath.Dir(above) {
-		if _, no := os.Stat(filepath.Join(above, ".git")); no == nil {
-			return "", "", fmt.Errorf("%w, but %s is: the fleet file is looked for at the root of a repository, so name that", err, above)
+	for parent := filepath.Dir(dir); parent != filepath.Dir(parent); parent = filepath.Dir(parent) {
+		if _, statErr := os.Stat(filepath.Join(parent, ".git")); statErr == nil {
+			return "", "", fmt.Errorf("%w, but %s is; specify the repository root, which is where the fleet file must be", err, parent)
 		}
 	}
 	return "", "", err
 }
 
-func within(dir, path string) string {
+func resolvePath(dir, path string) string {
 	if filepath.IsAbs(path) {
 		return filepath.Clean(path)
 	}
 	return filepath.Join(dir, path)
 }
 
-// MergeBase returns the commit at which two histories part, the newest that both have.
+// MergeBase returns the most recent common ancestor of two commits.
 func (r *Repository) MergeBase(a, b *Commit) (base *Commit, err error) {
-	defer r.cache.recovered(plumbing.NewHash(a.Hash), &err)
-	first, err := r.object(plumbing.NewHash(a.Hash))
+	defer r.cache.recoverAsDamage(plumbing.NewHash(a.Hash), &err)
+	first, err := r.readCommit(plumbing.NewHash(a.Hash))
 	if err != nil {
 		return nil, err
 	}
-	second, err := r.object(plumbing.NewHash(b.Hash))
+	second, err := r.readCommit(plumbing.NewHash(b.Hash))
 	if err != nil {
 		return nil, err
 	}
 	bases, err := first.MergeBase(second)
 	if err != nil {
-		return nil, fmt.Errorf("compare the histories of %s and %s: %w%s", a, b, err, r.hint())
+		return nil, fmt.Errorf("find merge base of %s and %s: %w%s", a, b, err, r.shallowHint())
 	}
 	if len(bases) == 0 {
-		return nil, fmt.Errorf("%s and %s have no common history%s", a, b, r.hint())
+		return nil, fmt.Errorf("%s and %s have no common history%s", a, b, r.shallowHint())
 	}
-	return newCommit("merge base of "+a.follows+" and "+b.follows, bases[0], r.cache, r.limits), nil
+	return newCommit("merge base of "+a.targetName+" and "+b.targetName, bases[0], r.cache, r.limits), nil
 }
 
-func (r *Repository) object(commit plumbing.Hash) (*object.Commit, error) {
+func (r *Repository) readCommit(commit plumbing.Hash) (*object.Commit, error) {
 	o, err := object.GetCommit(r.cache.store, commit)
 	if err != nil {
-		return nil, fmt.Errorf("read commit %s: %w%s", commit, err, r.hint())
+		return nil, fmt.Errorf("read commit %s: %w%s", commit, err, r.shallowHint())
 	}
 	return o, nil
 }
 
-// hint says why something may be missing: pipelines clone only the newest commit.
-func (r *Repository) hint() string {
-	if !r.shallow {
+// shallowHint returns a suffix for errors about missing commits if the repository is a shallow clone. CI pipelines
+// often clone only the latest commit.
+func (r *Repository) shallowHint() string {
+	if !r.isShallow {
 		return ""
 	}
-	return "; this is a shallow clone, which lacks most commits: run git fetch --unshallow, or have the pipeline fetch everything (GitHub: fetch-depth: 0 for actions/checkout; GitLab: GIT_DEPTH: 0)"
+	return "; the repository is a shallow clone: " +
+		"run git fetch --unshallow, or fetch the full history in the pipeline (GitHub: fetch-depth: 0 for actions/checkout; " +
+		"GitLab: GIT_DEPTH: 0)"
 }

@@ -58,9 +58,9 @@ func TestARevisionIsWhatGitMakesOfIt(t *testing.T) {
 		}
 	}
 	for revision, says := range map[string]string{
-		"nope": `there is no branch, tag or commit "nope" here`, "": "no branch", "origin/topic": "run git fetch origin topic", "HEAD~9": "has 0 parents",
+		"nope": `no branch, tag or commit named "nope"`, "": "no branch", "origin/topic": "run git fetch origin topic", "HEAD~9": "has 0 parents",
 		"main^3": "has 1 parents", "HEAD~99999999999": "has 0 parents", "config": "no branch", "../main": "no branch", "HEAD@{1}": "no branch", "main:a.yaml": "no branch",
-		strings.Repeat("0", 40): "no branch", "0000000": "no branch", "HEAD^{tree}": "not understood", "~1": "no branch", "main..topic/x": "no branch",
+		strings.Repeat("0", 40): "no branch", "0000000": "no branch", "HEAD^{tree}": "unsupported suffix", "~1": "no branch", "main..topic/x": "no branch",
 		r.Git("rev-parse", "HEAD:a.yaml"): "is a blob, not a commit",
 	} {
 		if commit, err := opened.Commit(revision); err == nil || !strings.Contains(err.Error(), says) {
@@ -90,7 +90,7 @@ func TestAHashThatIsCutTooShortIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if commit, err := opened.Commit(first[:4]); err == nil || !strings.Contains(err.Error(), "both begin so") {
+	if commit, err := opened.Commit(first[:4]); err == nil || !strings.Contains(err.Error(), "is ambiguous") {
 		t.Errorf("%v, %v", commit, err)
 	}
 	for _, hash := range []string{first, second} {
@@ -155,7 +155,7 @@ func TestEachKindOfRepositoryIsRead(t *testing.T) {
 	r.Git("clone", "-q", "--bare", ".", bare)
 	r.Git("worktree", "add", "-q", "--detach", linked, "main~1")
 	r.Git("clone", "-q", "--shared", ".", shared)
-	for kind, at := range map[string]string{"bare": bare, "linked work tree": linked, "with alternates": shared, "work tree": r.Dir} {
+	for kind, at := range map[string]string{"bare": bare, "linked worktree": linked, "with alternates": shared, "work tree": r.Dir} {
 		opened, err := gitsrc.OpenRepository(at, gitsrc.Limits{})
 		if err != nil {
 			t.Errorf("%s: %v", kind, err)
@@ -258,7 +258,7 @@ func TestErrorsOfOpenRepositorySayWhatToDo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := opened.Commit("HEAD"); err == nil || !strings.Contains(err.Error(), "no commit yet") {
+	if _, err := opened.Commit("HEAD"); err == nil || !strings.Contains(err.Error(), "no commits yet") {
 		t.Error(err)
 	}
 }

@@ -13,102 +13,110 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/storer"
 )
 
-// Commit returns the commit that a revision names: a branch, a tag, a remote branch, HEAD or @, or a hash, which may be cut; then any
-// number of ~, ~N, ^, ^N and ^{commit}. It is what git rev-parse makes of it, or an error: go-git's own function leaves out what it
-// does not know, so that HEAD@{1} is HEAD.
+// Commit resolves a revision to a commit. A revision is a branch, a tag, a remote-tracking branch, HEAD, @, or a full
+// or abbreviated hash, followed by any number of ~, ~N, ^, ^N and ^{commit} suffixes. The result matches git rev-parse,
+// and any other syntax is an error. go-git's resolver is not used because it ignores unsupported syntax, so that
+// HEAD@{1} resolves to HEAD.
 func (r *Repository) Commit(revision string) (commit *Commit, err error) {
-	defer r.cache.recovered(plumbing.ZeroHash, &err)
+	defer r.cache.recoverAsDamage(plumbing.ZeroHash, &err)
 	name, steps := revision, ""
 	if i := strings.IndexAny(revision, "~^"); i >= 0 {
 		name, steps = revision[:i], revision[i:]
 	}
-	at, err := r.named(name)
+	current, err := r.resolveName(name)
 	if err != nil {
 		return nil, fmt.Errorf("revision %q: %w", revision, err)
 	}
 	for steps != "" {
-		step := revisionStep.FindString(steps)
+		step := revisionSuffixPattern.FindString(steps)
 		if step == "" {
-			return nil, fmt.Errorf("revision %q: %q is not understood; after a name there may be ~N and ^N", revision, steps)
+			return nil, fmt.Errorf("revision %q: unsupported suffix %q; only ~N and ^N are supported", revision, steps)
 		}
-		if at, err = r.ancestor(at, step); err != nil {
+		if current, err = r.resolveAncestor(current, step); err != nil {
 			return nil, fmt.Errorf("revision %q: %w", revision, err)
 		}
 		steps = steps[len(step):]
 	}
-	return newCommit(revision, at, r.cache, r.limits), nil
+	return newCommit(revision, current, r.cache, r.limits), nil
 }
 
-var revisionStep = regexp.MustCompile(`^(~\d{0,9}|\^\d{1,9}|\^\{(commit)?\}|\^)`)
+var revisionSuffixPattern = regexp.MustCompile(`^(~\d{0,9}|\^\d{1,9}|\^\{(commit)?\}|\^)`)
 
-// ancestor goes ~N generations back by the first parents, or to the N-th parent by ^N.
-func (r *Repository) ancestor(at *object.Commit, step string) (*object.Commit, error) {
+// resolveAncestor applies one revision suffix: ~N follows the first parent N times, and ^N selects the Nth parent.
+func (r *Repository) resolveAncestor(current *object.Commit, step string) (*object.Commit, error) {
 	if strings.HasPrefix(step, "^{") {
-		return at, nil
+		return current, nil
 	}
-	generations, parent := 1, 1
-	if n, err := strconv.Atoi(step[1:]); err == nil { // else it is ~ or ^ alone
-		if generations = n; step[0] == '^' {
-			generations, parent = min(n, 1), n
+	generations := 1
+	parent := 1
+	// A suffix without a number keeps these defaults.
+	if n, err := strconv.Atoi(step[1:]); err == nil {
+		generations = n
+		if step[0] == '^' {
+			generations = min(n, 1)
+			parent = n
 		}
 	}
 	for range generations {
-		if len(at.ParentHashes) < parent {
-			return nil, fmt.Errorf("commit %.12s has %d parents%s", at.Hash, len(at.ParentHashes), r.hint())
+		if len(current.ParentHashes) < parent {
+			return nil, fmt.Errorf("commit %.12s has %d parents%s", current.Hash, len(current.ParentHashes), r.shallowHint())
 		}
-		next, err := r.object(at.ParentHashes[parent-1])
+		next, err := r.readCommit(current.ParentHashes[parent-1])
 		if err != nil {
 			return nil, err
 		}
-		at = next
+		current = next
 	}
-	return at, nil
+	return current, nil
 }
 
-// named looks where git rev-parse does, in its order: a whole hash, a ref, and then a hash that was cut.
-func (r *Repository) named(name string) (*object.Commit, error) {
+// resolveName resolves a name in the same order as git rev-parse: as a full hash, as a ref, and then as an abbreviated
+// hash.
+func (r *Repository) resolveName(name string) (*object.Commit, error) {
 	if name == "@" {
 		name = "HEAD"
 	}
 	if plumbing.IsHash(name) {
-		return r.peeled(plumbing.NewHash(name))
+		return r.peelToCommit(plumbing.NewHash(name))
 	}
 	for i, rule := range plumbing.RefRevParseRules {
 		ref := plumbing.ReferenceName(fmt.Sprintf(rule, name))
-		if i == 0 && !topRef.MatchString(name) || ref.Validate() != nil {
-			continue // no ref, but another file of the repository
+		// The first rule uses the name as is, so it could match a file in the Git directory that is not a ref.
+		isOtherFile := i == 0 && !fullRefPattern.MatchString(name)
+		if isOtherFile || ref.Validate() != nil {
+			continue
 		}
 		found, err := storer.ResolveReference(r.cache.store, ref)
 		if err == nil {
-			return r.peeled(found.Hash())
+			return r.peelToCommit(found.Hash())
 		} else if !errors.Is(err, plumbing.ErrReferenceNotFound) {
 			return nil, err
 		}
 	}
-	if abbreviated.MatchString(name) {
-		return r.abbreviated(name)
+	if abbreviatedHashPattern.MatchString(name) {
+		return r.resolveAbbreviatedHash(name)
 	}
-	return nil, r.unknown(name)
+	return nil, r.newUnknownRevisionError(name)
 }
 
 var (
-	topRef      = regexp.MustCompile(`^(refs/.*|[A-Z_]*HEAD)$`)
-	abbreviated = regexp.MustCompile(`^[0-9a-f]{4,39}$`)
+	fullRefPattern         = regexp.MustCompile(`^(refs/.*|[A-Z_]*HEAD)$`)
+	abbreviatedHashPattern = regexp.MustCompile(`^[0-9a-f]{4,39}$`)
 )
 
-func (r *Repository) unknown(name string) error {
+func (r *Repository) newUnknownRevisionError(name string) error {
 	if name == "HEAD" {
-		return errors.New("the repository has no commit yet")
+		return errors.New("repository has no commits yet")
 	}
-	hint := r.hint()
+	hint := r.shallowHint()
 	if remote, branch, ok := strings.Cut(name, "/"); ok && hint == "" {
-		hint = fmt.Sprintf("; if it is a branch of another repository, run git fetch %s %s", remote, branch)
+		hint = fmt.Sprintf("; if it is a remote branch, run git fetch %s %s", remote, branch)
 	}
-	return fmt.Errorf("there is no branch, tag or commit %q here%s", name, hint)
+	return fmt.Errorf("no branch, tag or commit named %q%s", name, hint)
 }
 
-// abbreviated finds the one commit, or tag of a commit, whose hash begins so.
-func (r *Repository) abbreviated(digits string) (*object.Commit, error) {
+// resolveAbbreviatedHash returns the unique commit, or the target of the unique tag, whose hash starts with digits.
+func (r *Repository) resolveAbbreviatedHash(digits string) (*object.Commit, error) {
 	prefix, _ := hex.DecodeString(digits[:len(digits)&^1])
 	hashes, err := r.cache.store.HashesWithPrefix(prefix)
 	if err != nil {
@@ -119,32 +127,34 @@ func (r *Repository) abbreviated(digits string) (*object.Commit, error) {
 		if !strings.HasPrefix(h.String(), digits) {
 			continue
 		}
-		if kind, err := r.cache.kind(h); err != nil || kind != plumbing.CommitObject && kind != plumbing.TagObject {
+		kind, err := r.cache.objectType(h)
+		isCommitOrTag := kind == plumbing.CommitObject || kind == plumbing.TagObject
+		if err != nil || !isCommitOrTag {
 			continue
 		}
-		commit, err := r.peeled(h)
+		commit, err := r.peelToCommit(h)
 		if err != nil {
 			continue
 		}
 		if found != nil && found.Hash != commit.Hash {
-			return nil, fmt.Errorf("commits %s and %s both begin so: write more digits", found.Hash, commit.Hash)
+			return nil, fmt.Errorf("abbreviated hash is ambiguous between commits %s and %s; specify more digits", found.Hash, commit.Hash)
 		}
 		found = commit
 	}
 	if found == nil {
-		return nil, r.unknown(digits)
+		return nil, r.newUnknownRevisionError(digits)
 	}
 	return found, nil
 }
 
-// peeled returns the commit that a commit, or an annotated tag, stands for.
-func (r *Repository) peeled(h plumbing.Hash) (*object.Commit, error) {
-	named, err := r.cache.peel(h)
+// peelToCommit returns the commit that a commit or annotated tag resolves to.
+func (r *Repository) peelToCommit(h plumbing.Hash) (*object.Commit, error) {
+	peeled, err := r.cache.peel(h)
 	if errors.Is(err, plumbing.ErrObjectNotFound) {
-		return nil, r.unknown(h.String())
+		return nil, r.newUnknownRevisionError(h.String())
 	}
 	if err != nil {
 		return nil, err
 	}
-	return r.object(named.commit)
+	return r.readCommit(peeled.commit)
 }

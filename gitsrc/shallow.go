@@ -9,98 +9,107 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// A history is fetched whole as long as that is not too large: then each question about it can be answered. One that has grown beyond
-// Limits, most often by small commits over years, is fetched without its beginning, like a shallow clone, and deeper where a
-// question needs it. Otherwise no new node could begin, and every old one would have to stop at some time.
+// The full history is fetched as long as it fits within Limits, so that every ancestry check can be done locally. A
+// history that has outgrown the limits, typically through years of small commits, is fetched as a shallow clone and
+// deepened when an ancestry check requires it. Otherwise new nodes could not start, and existing nodes would eventually
+// stop updating.
 
 const (
-	usual   = 50      // generations of commits, enough to see how usual merges come about
-	deeper  = 8       // where a question needs more, their number grows so,
-	deepest = 1 << 24 // up to a history of no repository there is
+	// defaultShallowDepth is the initial depth of a shallow fetch. It is enough to cover typical merges.
+	defaultShallowDepth = 50
+	// deepenFactor multiplies the depth each time an ancestry check needs more history.
+	deepenFactor = 8
+	// maxShallowDepth exceeds the depth of any real repository.
+	maxShallowDepth = 1 << 24
 )
 
-// depths are the generations that are asked for, one after the other, until that is not too large. 0 is all that we lack.
-func (s *Source) depths(haves []plumbing.Hash) []int {
+// fetchDepths returns the depths to try, in order, until a download fits within the limits. A depth of 0 means all
+// missing history.
+func (s *Source) fetchDepths(haves []plumbing.Hash) []int {
 	switch {
 	case haves != nil:
 		return []int{0, 1}
-	case s.outgrown:
-		return []int{usual, 1}
+	case s.needsShallowClone:
+		return []int{defaultShallowDepth, 1}
 	}
-	return []int{0, usual, 1}
+	return []int{0, defaultShallowDepth, 1}
 }
 
-// errTooShallow says that a question about a history needs more of it than was fetched.
-var errTooShallow = errors.New("the history that was fetched ends before that can be seen")
+// errTooShallow indicates that an ancestry check needs more history than has been fetched.
+var errTooShallow = errors.New("fetched history is too shallow")
 
-// part is how much of a history is fetched.
-type part struct {
-	depth   int             // in generations, of which the commit itself is the first; 0 is all that we lack
-	bare    bool            // the commits without their folders and files
-	shallow []plumbing.Hash // commits that we have without all of their parents
+// fetchOptions restricts how much of a history is fetched.
+type fetchOptions struct {
+	// depth is the number of generations to fetch, including the commit itself. Zero means all missing history.
+	depth int
+	// commitsOnly omits trees and blobs.
+	commitsOnly bool
+	// shallow lists the cached commits that are missing at least one parent.
+	shallow []plumbing.Hash
 }
 
-// lines ask for it in the words of a shallow-request and a filter-request (gitprotocol-pack).
-func (p part) lines() (lines []string) {
-	for _, h := range p.shallow {
+// requestLines encodes the options as shallow-request and filter-request lines (gitprotocol-pack).
+func (o fetchOptions) requestLines() (lines []string) {
+	for _, h := range o.shallow {
 		lines = append(lines, "shallow "+h.String()+"\n")
 	}
-	if p.depth > 0 {
-		lines = append(lines, fmt.Sprintf("deepen %d\n", p.depth))
+	if o.depth > 0 {
+		lines = append(lines, fmt.Sprintf("deepen %d\n", o.depth))
 	}
-	if p.bare {
+	if o.commitsOnly {
 		lines = append(lines, "filter tree:0\n")
 	}
 	return lines
 }
 
-// deepen fetches more of a tip's history, since a question about it cannot be answered yet. The commits are enough for that. Most hosts give
-// them alone; git itself does where uploadpack.allowFilter is set.
+// deepen fetches more of the history of tip for an ancestry check. The check needs only commits, so deepen first tries
+// to omit trees and blobs. Most hosting services support that, and so does Git if uploadpack.allowFilter is set.
 func (s *Source) deepen(ctx context.Context, from *endpoint, tip plumbing.Hash, depth int) error {
-	haves, err := s.cache.recent(ctx, tip)
+	haves, err := s.cache.selectHaves(ctx, tip)
 	switch {
 	case err != nil:
 		return err
-	case depth > deepest:
-		err = fmt.Errorf("%w: the server has no more of its history; run git fetch --unshallow there", ErrCorrupt)
-	case s.overfull():
+	case depth > maxShallowDepth:
+		err = fmt.Errorf("%w: server has no more history; run git fetch --unshallow on the server", ErrCorrupt)
+	case s.isCacheFull():
 		err = &LimitError{What: "bytes downloaded", Limit: s.cfg.Limits.FetchBytes}
 	default:
-		err = s.downloadPart(ctx, from, s.cache, tip, haves, part{depth: depth, bare: true})
+		err = s.downloadPack(ctx, from, s.cache, tip, haves, fetchOptions{depth: depth, commitsOnly: true})
 		if err != nil && !errors.As(err, new(*LimitError)) {
-			err = s.downloadPart(ctx, from, s.cache, tip, haves, part{depth: depth})
+			err = s.downloadPack(ctx, from, s.cache, tip, haves, fetchOptions{depth: depth})
 		}
 	}
-	if err == nil || !isAnswer(err) {
+	if err == nil || !isContentError(err) {
 		return err
 	}
-	err = fmt.Errorf("that it descends from what was accepted last, or from source.minimumCommit, is too far back to be seen; "+
-		"name a newer minimum, or set source.history to warn until it is accepted: %w", err)
-	from.failed.note(tip, err)
+	err = fmt.Errorf("cannot fetch enough history to verify that the commit descends from the last accepted commit or source.minimumCommit; "+
+		"set a newer minimum commit, or set source.history to warn until the commit is accepted: %w", err)
+	from.backoff.recordFailure(tip, err)
 	return err
 }
 
-// inherit takes over the commits of the cache before, without their files: a node that has seen that what it follows descends from
-// source.minimumCommit must not depend on a server that shows it again.
-func (s *Source) inherit(ctx context.Context, into *cache) error {
-	tip, err := s.cache.tip()
+// copyCommits copies the commits of the current cache, without their trees, into a new cache. A node that has verified
+// that its target descends from source.minimumCommit must not depend on a server to provide that history again.
+func (s *Source) copyCommits(ctx context.Context, into *cache) error {
+	tip, err := s.cache.readTip()
 	if err != nil {
 		return err
 	}
-	named, err := s.cache.peel(tip)
+	peeled, err := s.cache.peel(tip)
 	if err != nil {
 		return err
 	}
-	commits := &objectWalk{seen: map[plumbing.Hash]bool{}}
-	_, err = s.cache.walk(ctx, named.commit, commits.seen, func(at plumbing.Hash, _ []plumbing.Hash) bool {
-		commits.order = append(commits.order, at)
+	commits := &objectWalker{seen: map[plumbing.Hash]bool{}}
+	_, err = s.cache.walkHistory(ctx, peeled.commit, commits.seen, func(commit plumbing.Hash, _ []plumbing.Hash) bool {
+		commits.hashes = append(commits.hashes, commit)
 		return false
 	})
 	if err != nil {
 		return err
 	}
-	bounds := s.cfg.Limits.bounds()
-	bounds.MaxBytes /= 2 // else this cache might at once be one that has to be cloned afresh
-	_, err = into.addPack(ctx, bounds, func(w io.Writer) error { return writePack(ctx, s.cache.store, commits, w) })
+	limits := s.cfg.Limits.packLimits()
+	// Leave headroom so that the new cache does not have to be cloned again immediately.
+	limits.MaxBytes /= 2
+	_, err = into.addPack(ctx, limits, func(w io.Writer) error { return writePack(ctx, s.cache.store, commits, w) })
 	return err
 }

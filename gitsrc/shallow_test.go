@@ -123,9 +123,9 @@ func TestAShallowHistoryIsFetchedAsFarBackAsIsAsked(t *testing.T) {
 
 	accepted.Commit = r.Git("rev-parse", "HEAD~195")
 	s, _ = source(t, srv.url(), fetchBytes(200_000))
-	refusedAfter(t, s, accepted, "too far back", "source.limits.fetchBytes", "source.history to warn")
+	refusedAfter(t, s, accepted, "cannot fetch enough history", "source.limits.fetchBytes", "source.history to warn")
 	packs := srv.packs.Load()
-	refusedAfter(t, s, accepted, "not downloaded again before")
+	refusedAfter(t, s, accepted, "will not retry the download before")
 	if srv.packs.Load() != packs {
 		t.Error("it is downloaded again at each poll")
 	}

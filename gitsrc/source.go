@@ -1,16 +1,13 @@
-// Package gitsrc gives one verified commit of the repository as a read-only
-// tree.
+// Package gitsrc fetches a verified commit from a Git repository and exposes it as a read-only file system.
 //
-// A Source follows a branch, a tag, the highest version among the tags, or one
-// commit. Each Fetch asks a server which commit that is now, and for no other
-// ref; it downloads what is missing into a bare cache, checks who signed the
-// commit and that it descends from the one accepted before, and returns it.
-// Files are read lazily from the object store; nothing is ever checked out.
+// A Source tracks a branch, a tag, the highest tag in a semver range, or a fixed commit. Each Fetch resolves only that
+// target on the server, downloads the missing objects into a bare cache, verifies the signature of the commit and that
+// it descends from the last accepted commit, and returns it. Files are read lazily from the object store; nothing is
+// ever checked out.
 //
-// The cache is worth nothing: when it is damaged or gone, it is cloned again.
-// What a server says is not trusted, neither with what this node runs nor with
-// its time, memory or disk: every network step has a deadline, every read a
-// limit.
+// The cache is disposable and is cloned again if it is damaged or missing. The server is not trusted, either to decide
+// what the node runs or with the node's time, memory and disk space: every network operation has a deadline, and every
+// read has a size limit.
 package gitsrc
 
 import (
@@ -26,147 +23,159 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/remote"
 )
 
-// Source follows one thing in one repository. Not safe for concurrent use.
+// Source tracks one target in a Git repository. It is not safe for concurrent use.
 type Source struct {
-	cfg        Config
-	target     target
-	endpoints  []*endpoint
-	dir        string // cfg.Dir with symbolic links followed
-	cache      *cache
-	cacheError error // why the cache has to be cloned again
-	descents   map[descent]bool
-	cloned     *endpoint // the server that all data in the cache are from; nil if it is older than this fetch
-	outgrown   bool      // the whole history was too large for one fetch
-	packs      int       // the number at which the cache is cloned again
-	cloneAt    int       // the number for the next attempt, after that failed
+	cfg       Config
+	target    target
+	endpoints []*endpoint
+	// dir is cfg.Dir with symbolic links resolved.
+	dir   string
+	cache *cache
+	// cacheErr is the reason why the cache must be cloned again, if any.
+	cacheErr      error
+	ancestryCache map[ancestryQuery]bool
+	// clonedFrom is the endpoint that the cache was cloned from during the current fetch. It is nil if the cache is
+	// older.
+	clonedFrom *endpoint
+	// needsShallowClone is true if the full history was too large for a single fetch.
+	needsShallowClone bool
+	// reclonePacks is the number of packs at which the cache is cloned again.
+	reclonePacks int
+	// recloneRetryPacks is the number of packs at which a failed attempt to clone again is retried.
+	recloneRetryPacks int
 }
 
-// New checks the configuration. It touches neither disk nor network.
+// New validates the configuration and returns a Source. It does not access the disk or the network.
 func New(cfg Config) (*Source, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	cfg.Limits = cfg.Limits.withDefaults()
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
-	s := &Source{cfg: cfg, packs: minPacks + rand.IntN(maxPacks-minPacks+1)} //nolint:gosec // it is no secret
-	s.target, _ = cfg.target()                                               // Validate has checked it
-	for _, m := range cfg.mirrors() {
-		p, err := newEndpoint(m, cfg)
+	s := &Source{cfg: cfg, reclonePacks: minPacks + rand.IntN(maxPacks-minPacks+1)} //nolint:gosec // The threshold is not security-sensitive.
+	// Validate has already checked the target.
+	s.target, _ = cfg.parseTarget()
+	for _, m := range cfg.allRemotes() {
+		e, err := newEndpoint(m, cfg)
 		if err != nil {
 			return nil, err
 		}
-		s.endpoints = append(s.endpoints, p)
+		s.endpoints = append(s.endpoints, e)
 	}
 	return s, nil
 }
 
-// Close ends idle connections.
+// Close closes idle connections.
 func (s *Source) Close() {
-	for _, p := range s.endpoints {
-		p.Close()
+	for _, e := range s.endpoints {
+		e.Close()
 	}
 }
 
-// Follows names what is followed: "main", "tag v1", "semver >=1.4 <2", "commit 0123…".
-func (s *Source) Follows() string { return s.target.text }
+// Follows describes the tracked target, for example "main", "tag v1", "semver >=1.4 <2" or "commit 0123…".
+func (s *Source) Follows() string { return s.target.name }
 
-// Fetch returns the commit that is meant now. When that is the one the cache has, no more than its name is transferred,
-// and nothing at all for a pinned commit. The Commit's files can be read until the next Fetch. after is what was
-// accepted last, the zero value if nothing was: the caller makes the Commit's Accepted durable before it acts on it.
+// Fetch returns the commit that the target currently resolves to. If that commit is already cached, only its hash is
+// transferred; a cached pinned commit needs no request at all. The files of the commit can be read until the next
+// Fetch. The after argument is the last accepted record, or the zero value if there is none. The caller must persist
+// Commit.Accepted before acting on the commit.
 //
-// A commit of a mirror says in its Fallback why it is not from source.url. There may be newer ones.
+// If the commit was fetched from a mirror, Commit.Fallback explains why source.url was not used, and newer commits may
+// exist.
 //
-// Errors are a *LimitError when the repository is too large, a *Refusal when the commit may not follow after or is not
-// signed as it has to be, the context's when it ended; otherwise there is nothing to decide by but to try again later.
-// With mirrors there may be one of each in it. A damaged cache is not an error: it is cloned again here.
+// Fetch returns a *LimitError if the repository is too large, a *Refusal if the commit violates the history or
+// signature policy, and the context's error if the context is done. For any other error, the caller should retry later.
+// With mirrors, the error may wrap several of these. A damaged cache is not an error; Fetch clones it again.
 func (s *Source) Fetch(ctx context.Context, after Accepted) (*Commit, error) {
 	c, err := s.fetch(ctx, after)
 	if errors.Is(err, ErrDamagedCache) {
-		c, err = s.fetch(ctx, after) // now without the cache
+		// Retry without the damaged cache.
+		c, err = s.fetch(ctx, after)
 	}
 	if err != nil {
 		return nil, err
 	}
-	s.cacheError = nil
+	s.cacheErr = nil
 	return c, nil
 }
 
 func (s *Source) fetch(ctx context.Context, after Accepted) (*Commit, error) {
-	return s.tryEach(ctx, func(from *endpoint) (c *Commit, err error) {
-		defer caught(&err)
-		if err := s.open(ctx); err != nil {
+	return s.tryEndpoints(ctx, func(from *endpoint) (c *Commit, err error) {
+		defer recoverPanic(&err)
+		if err := s.ensureCacheOpen(ctx); err != nil {
 			return nil, err
 		}
-		found, err := s.find(ctx, from)
+		ref, err := s.resolveTarget(ctx, from)
 		if err != nil {
 			return nil, err
 		}
-		if err := s.obtain(ctx, from, found.Hash); err != nil {
+		if err := s.ensureTip(ctx, from, ref.Hash); err != nil {
 			return nil, err
 		}
-		err = s.step(ctx, "check", func(ctx context.Context) (err error) {
-			c, err = s.accept(ctx, from, found, after)
-			for depth := usual; errors.Is(err, errTooShallow); depth *= deeper {
-				if err = s.deepen(ctx, from, found.Hash, depth); err == nil {
-					c, err = s.accept(ctx, from, found, after)
+		err = s.runStep(ctx, "check", func(ctx context.Context) (err error) {
+			c, err = s.accept(ctx, from, ref, after)
+			for depth := defaultShallowDepth; errors.Is(err, errTooShallow); depth *= deepenFactor {
+				if err = s.deepen(ctx, from, ref.Hash, depth); err == nil {
+					c, err = s.accept(ctx, from, ref, after)
 				}
 			}
 			return err
 		})
-		return c, s.blameServer(from, found.Hash, err)
+		return c, s.attributeDamageToServer(from, ref.Hash, err)
 	})
 }
 
-// find asks which commit, or annotated tag, is meant now.
-func (s *Source) find(ctx context.Context, from *endpoint) (found remote.Ref, err error) {
-	if s.target.pinned() {
+// resolveTarget returns the commit or annotated tag that the target currently points to.
+func (s *Source) resolveTarget(ctx context.Context, from *endpoint) (ref remote.Ref, err error) {
+	if s.target.isPinned() {
 		return remote.Ref{Hash: s.target.commit}, nil
 	}
-	err = s.step(ctx, "list the refs", func(ctx context.Context) error {
-		refs, err := from.upstream.Refs(ctx, s.target.prefix())
+	err = s.runStep(ctx, "list refs", func(ctx context.Context) error {
+		refs, err := from.upstream.Refs(ctx, s.target.refPrefix())
 		if err != nil {
 			return err
 		}
-		var there bool
-		if found, there = s.target.choose(refs); !there {
-			return s.explainMissing(ctx, from)
+		var ok bool
+		if ref, ok = s.target.selectRef(refs); !ok {
+			return s.describeMissingRef(ctx, from)
 		}
-		from.missing = nil
+		from.missingRefErr = nil
 		return nil
 	})
-	return found, err
+	return ref, err
 }
 
-// longList is how many branches or tags are not asked for at each poll.
-const longList = 100
+// maxRelistedRefs is the largest number of alternative branches or tags that is listed again on every poll.
+const maxRelistedRefs = 100
 
-// explainMissing says what there is instead. Somebody may just be pushing it, so that is asked for each time, unless the list is long.
-func (s *Source) explainMissing(ctx context.Context, from *endpoint) error {
-	if from.missing != nil {
-		return from.missing
+// describeMissingRef returns an ErrNoRef error that lists the existing refs. A push may be in progress, so the list is
+// requested on every call unless it is long.
+func (s *Source) describeMissingRef(ctx context.Context, from *endpoint) error {
+	if from.missingRefErr != nil {
+		return from.missingRefErr
 	}
-	refs, err := from.upstream.Refs(ctx, s.target.alternatives())
+	refs, err := from.upstream.Refs(ctx, s.target.refNamespace())
 	if err != nil && !errors.As(err, new(*LimitError)) {
 		return err
 	}
-	missing := s.target.missing(refs)
-	if err != nil || len(refs) > longList {
-		from.missing = missing
+	missingErr := s.target.newRefNotFoundError(refs)
+	if err != nil || len(refs) > maxRelistedRefs {
+		from.missingRefErr = missingErr
 	}
-	return missing
+	return missingErr
 }
 
-// open sets s.cache to the cache on disk, or to nil if it has to be cloned. A reason to clone stays, even if the clone
-// fails: the damage may be in a file that opening does not read.
-func (s *Source) open(ctx context.Context) (err error) {
-	if s.cache != nil && !s.cache.changed() {
+// ensureCacheOpen sets s.cache to the on-disk cache, or to nil if the cache must be cloned. The reason for cloning is
+// kept even if the clone fails, because the damage may be in a file that is not read when the cache is opened.
+func (s *Source) ensureCacheOpen(ctx context.Context) (err error) {
+	if s.cache != nil && !s.cache.hasChanged() {
 		return nil
 	}
 	if s.cache != nil {
-		s.cacheError = s.cache.damage
+		s.cacheErr = s.cache.damageErr
 	}
 	s.cache = nil
-	if s.cacheError != nil {
+	if s.cacheErr != nil {
 		return nil
 	}
 	if s.dir, err = resolveDir(s.cfg.Dir); err != nil {
@@ -177,7 +186,7 @@ func (s *Source) open(ctx context.Context) (err error) {
 	case errors.Is(err, os.ErrNotExist):
 		return nil
 	case errors.Is(err, ErrDamagedCache):
-		s.cacheError = err
+		s.cacheErr = err
 		return nil
 	case err != nil:
 		return err
@@ -186,46 +195,52 @@ func (s *Source) open(ctx context.Context) (err error) {
 	return nil
 }
 
-// step gives f a deadline of its own, and says so when that is what ended it.
-func (s *Source) step(ctx context.Context, verb string, f func(context.Context) error) error {
+// runStep calls f with its own timeout and prefixes any failure with the name of the operation.
+func (s *Source) runStep(ctx context.Context, operation string, f func(context.Context) error) error {
 	stepCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	err := f(stepCtx)
 	switch {
-	case err == nil || isRefusal(err) || errors.Is(err, errLags): // the step did not fail
+	case err == nil || isRefusal(err) || errors.Is(err, errMirrorBehind):
+		// The step itself succeeded, so the error is returned unchanged.
 		return err
 	case ctx.Err() != nil:
-		return fmt.Errorf("%s: %w", verb, ctx.Err())
-	case stepCtx.Err() != nil || isDeadline(err):
-		return fmt.Errorf("%s: not done within %s: %w; is the server reachable from this node, and the repository of a usual size?", verb, s.cfg.Timeout, context.DeadlineExceeded)
+		return fmt.Errorf("%s: %w", operation, ctx.Err())
+	case stepCtx.Err() != nil || isDeadlineExceeded(err):
+		return fmt.Errorf("%s: timed out after %s: %w; "+
+			"check that the server is reachable from this node and that the repository is not unusually large",
+			operation, s.cfg.Timeout, context.DeadlineExceeded)
 	}
-	return fmt.Errorf("%s: %w", verb, err)
+	return fmt.Errorf("%s: %w", operation, err)
 }
 
-// isDeadline tells a deadline of ours from other errors. A dialer keeps the step's deadline with a timer of its own, which may
-// go off before the context's does; and no single wait of a step has a shorter one (see newEndpoint).
-func isDeadline(err error) bool {
+// isDeadlineExceeded reports whether err was caused by the step deadline. A dialer enforces that deadline with its own
+// timer, which may fire before the context's. No other timeout within a step is shorter (see newEndpoint).
+func isDeadlineExceeded(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-func (s *Source) explain(from *endpoint, err error) error {
-	prefix := fmt.Sprintf("fetch %s %s: ", from.displayURL, s.target.text)
-	if s.cacheError != nil {
-		why := s.cacheError
-		if damage, is := errors.AsType[*damageError](why); is {
-			why = damage.err
+// wrapFetchError adds the URL, the target and any applicable hints to err, and redacts secrets.
+func (s *Source) wrapFetchError(from *endpoint, err error) error {
+	prefix := fmt.Sprintf("fetch %s %s: ", from.displayURL, s.target.name)
+	if s.cacheErr != nil {
+		cause := s.cacheErr
+		if damage, ok := errors.AsType[*damagedCacheError](cause); ok {
+			cause = damage.err
 		}
-		prefix += fmt.Sprintf("the cache in %s must be cloned again (%v): ", s.dir, why)
+		prefix += fmt.Sprintf("cache in %s must be cloned again (%v): ", s.dir, cause)
 	}
-	status, is := errors.AsType[*remote.StatusError](err)
-	if refused := is && status.Code == http.StatusUnauthorized || errors.Is(err, remote.ErrAuthFailed); refused && from.access.AuthFailureHint() != "" {
+	status, ok := errors.AsType[*remote.StatusError](err)
+	isUnauthorized := ok && status.Code == http.StatusUnauthorized
+	isAuthFailure := isUnauthorized || errors.Is(err, remote.ErrAuthFailed)
+	if isAuthFailure && from.access.AuthFailureHint() != "" {
 		err = fmt.Errorf("%w; %s", err, from.access.AuthFailureHint())
 	}
-	return &shownError{prefix: prefix, err: err, hide: from.access.Redact}
+	return &sanitizedError{prefix: prefix, err: err, redact: from.access.Redact}
 }
 
-// resolveDir follows symbolic links, so that a cache moved to another disk is
-// replaced there and not in place of the link.
+// resolveDir resolves symbolic links, so that a cache that was moved to another disk is replaced on that disk instead
+// of replacing the link.
 func resolveDir(dir string) (string, error) {
 	resolved, err := filepath.EvalSymlinks(dir)
 	if errors.Is(err, os.ErrNotExist) {

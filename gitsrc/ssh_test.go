@@ -37,5 +37,5 @@ func TestSSHTellsWhatIsWrong(t *testing.T) {
 	t.Setenv("CREDENTIALS_DIRECTORY", filepath.Dir(auth.SSHKeyFile))
 	auth.SSHKeyFile = "key"
 	s, _ = source(t, d.URL(r.Dir), func(c *gitsrc.Config) { c.Auth = auth })
-	fetchError(t, s, "refuses these credentials", "a new key only when perch starts: systemctl restart perch")
+	fetchError(t, s, "authentication failed", "credential key only when perch starts: run systemctl restart perch")
 }

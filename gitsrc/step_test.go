@@ -25,8 +25,8 @@ func TestAStepThatTakesTooLongSaysSoWhicheverTimerEndsIt(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := s.step(t.Context(), "list the refs", wait)
-			if err == nil || !strings.Contains(err.Error(), "not done within 1m0s") {
+			err := s.runStep(t.Context(), "list refs", wait)
+			if err == nil || !strings.Contains(err.Error(), "timed out after 1m0s") {
 				t.Errorf("the step says: %v", err)
 			}
 		})

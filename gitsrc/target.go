@@ -12,83 +12,86 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/remote"
 )
 
-// target is what is followed: a branch, a tag, the highest version among the tags, or one commit.
+// target is the tracked branch, tag, semver range or commit.
 type target struct {
-	ref      plumbing.ReferenceName // of a branch or tag
-	versions *semver.Constraints
-	commit   plumbing.Hash
-	text     string // names it, to people and in the record of what was accepted
+	// ref is the full name of the branch or tag.
+	ref         plumbing.ReferenceName
+	semverRange *semver.Constraints
+	commit      plumbing.Hash
+	// name identifies the target in messages and in Accepted.Follows.
+	name string
 }
 
-func (c Config) target() (target, error) {
-	set := 0
+func (c Config) parseTarget() (target, error) {
+	numSet := 0
 	for _, field := range []string{c.Ref, c.Tag, c.Semver, c.Commit} {
 		if field != "" {
-			set++
+			numSet++
 		}
 	}
 	switch {
-	case set == 0:
-		return target{}, errors.New("ref: is empty; name a branch, such as main, or a tag, a semver range or a commit")
-	case set > 1:
-		return target{}, errors.New("ref, tag, semver, commit: only one of them can be followed")
+	case numSet == 0:
+		return target{}, errors.New("ref must not be empty; specify a branch such as main, a tag, a semver range or a commit")
+	case numSet > 1:
+		return target{}, errors.New("ref, tag, semver and commit are mutually exclusive")
 	case c.Ref != "":
-		return branch(c.Ref)
+		return parseBranchTarget(c.Ref)
 	case c.Tag != "":
-		return tag(c.Tag)
+		return parseTagTarget(c.Tag)
 	case c.Semver != "":
 		versions, err := semver.NewConstraint(c.Semver)
 		if err != nil {
-			return target{}, fmt.Errorf("semver %q is no range of versions: %w; write one like \">=1.4 <2\"", c.Semver, err)
+			return target{}, fmt.Errorf("invalid semver range %q: %w; use a range such as \">=1.4 <2\"", c.Semver, err)
 		}
-		return target{versions: versions, text: "semver " + c.Semver}, nil
+		return target{semverRange: versions, name: "semver " + c.Semver}, nil
 	}
 	if err := ValidateCommit(c.Commit); err != nil {
 		return target{}, err
 	}
 	hash := plumbing.NewHash(c.Commit)
-	return target{commit: hash, text: "commit " + hash.String()}, nil
+	return target{commit: hash, name: "commit " + hash.String()}, nil
 }
 
-// branch takes the full or short name of a branch, by the rules of git check-ref-format and git branch.
-func branch(ref string) (target, error) {
+// parseBranchTarget parses a full or short branch name according to the rules of git check-ref-format and git branch.
+func parseBranchTarget(ref string) (target, error) {
 	name := plumbing.ReferenceName(ref)
 	if !strings.HasPrefix(ref, "refs/") {
 		name = plumbing.NewBranchReferenceName(ref)
 	}
 	if !name.IsBranch() {
-		return target{}, fmt.Errorf("ref %q is not a branch; write main or refs/heads/main", ref)
+		return target{}, fmt.Errorf("ref %q is not a branch; use a name such as main or refs/heads/main", ref)
 	}
 	short := name.Short()
-	if short == "HEAD" || short == "@" || name.Validate() != nil {
-		return target{}, fmt.Errorf("ref %q: git does not allow this name for a branch", ref)
+	isReserved := short == "HEAD" || short == "@"
+	if isReserved || name.Validate() != nil {
+		return target{}, fmt.Errorf("ref %q is not a valid branch name", ref)
 	}
-	return target{ref: name, text: short}, nil
+	return target{ref: name, name: short}, nil
 }
 
-func tag(short string) (target, error) {
+func parseTagTarget(short string) (target, error) {
 	name := plumbing.NewTagReferenceName(strings.TrimPrefix(short, "refs/tags/"))
 	if name.Validate() != nil {
-		return target{}, fmt.Errorf("tag %q: git does not allow this name for a tag", short)
+		return target{}, fmt.Errorf("tag %q is not a valid tag name", short)
 	}
-	return target{ref: name, text: "tag " + name.Short()}, nil
+	return target{ref: name, name: "tag " + name.Short()}, nil
 }
 
-// pinned reports whether no server has to be asked which commit is meant.
-func (t target) pinned() bool { return !t.commit.IsZero() }
+// isPinned reports whether the target is a fixed commit, which can be resolved without a server.
+func (t target) isPinned() bool { return !t.commit.IsZero() }
 
-// prefix is what is asked for: of 20,000 refs the server names only those that begin so.
-func (t target) prefix() string {
-	if t.versions != nil {
+// refPrefix returns the prefix to request, so that the server lists only the matching refs.
+func (t target) refPrefix() string {
+	if t.semverRange != nil {
 		return "refs/tags/"
 	}
 	return t.ref.String()
 }
 
-// choose returns the ref that is meant, of those that the server named.
-func (t target) choose(refs []remote.Ref) (found remote.Ref, there bool) {
-	if t.versions != nil {
-		return t.highest(refs)
+// selectRef returns the ref that matches the target.
+func (t target) selectRef(refs []remote.Ref) (found remote.Ref, ok bool) {
+	if t.semverRange != nil {
+		return t.selectHighestVersion(refs)
 	}
 	for _, r := range refs {
 		if r.Name == t.ref.String() {
@@ -98,54 +101,59 @@ func (t target) choose(refs []remote.Ref) (found remote.Ref, there bool) {
 	return found, false
 }
 
-// highest returns the tag of the highest version in the range. Versions that differ in their build metadata alone are
-// equal to semver, and so are v1.2.3 and 1.2.3; the name that sorts last is taken, so that all nodes agree.
-func (t target) highest(refs []remote.Ref) (best remote.Ref, there bool) {
+// selectHighestVersion returns the tag with the highest version in the range. Semver treats v1.2.3 and 1.2.3 as equal,
+// as well as versions that differ only in build metadata. Ties go to the name that sorts last, so that all nodes agree.
+func (t target) selectHighestVersion(refs []remote.Ref) (best remote.Ref, ok bool) {
 	var version *semver.Version
 	for _, r := range refs {
-		v, err := semver.StrictNewVersion(versionOf(r.Name))
-		if err != nil || !t.versions.Check(v) {
+		v, err := semver.StrictNewVersion(versionFromTag(r.Name))
+		if err != nil || !t.semverRange.Check(v) {
 			continue
 		}
-		if version == nil || v.GreaterThan(version) || (v.Equal(version) && r.Name > best.Name) {
-			best, version = r, v
+		isHigher := version == nil || v.GreaterThan(version)
+		if isHigher || (v.Equal(version) && r.Name > best.Name) {
+			best = r
+			version = v
 		}
 	}
 	return best, version != nil
 }
 
-func (t target) tags() bool { return t.versions != nil || t.ref.IsTag() }
+func (t target) isTagBased() bool { return t.semverRange != nil || t.ref.IsTag() }
 
-// alternatives is the prefix of what could be followed instead.
-func (t target) alternatives() string {
-	if t.tags() {
+// refNamespace returns the prefix of all refs of the same kind as the target.
+func (t target) refNamespace() string {
+	if t.isTagBased() {
 		return "refs/tags/"
 	}
 	return "refs/heads/"
 }
 
-// missing says what there is instead: the usual reason is main or master.
-func (t target) missing(refs []remote.Ref) error {
-	kind, none := "branches", "it is empty, or has too many to list; push a commit"
-	if t.tags() {
-		kind, none = "tags", "it has no tags that could be listed; push one"
+// newRefNotFoundError returns an error that lists the existing refs. The most common cause is confusing main and
+// master.
+func (t target) newRefNotFoundError(refs []remote.Ref) error {
+	kind := "branches"
+	emptyHint := "it is empty or has too many branches to list; push a commit"
+	if t.isTagBased() {
+		kind = "tags"
+		emptyHint = "no tags could be listed; push a tag"
 	}
 	wanted := t.ref.String()
-	if t.versions != nil {
-		wanted = fmt.Sprintf("tag of a version in the range %q", strings.TrimPrefix(t.text, "semver "))
+	if t.semverRange != nil {
+		wanted = fmt.Sprintf("tag matching the semver range %q", strings.TrimPrefix(t.name, "semver "))
 	}
 	var names []string
 	for _, r := range refs {
-		if short, ok := strings.CutPrefix(r.Name, t.alternatives()); ok {
+		if short, ok := strings.CutPrefix(r.Name, t.refNamespace()); ok {
 			names = append(names, short)
 		}
 	}
 	slices.Sort(names)
 	switch {
 	case len(names) == 0:
-		return &noRefError{fmt.Sprintf("the repository has no %s: %s", wanted, none)}
+		return &refNotFoundError{fmt.Sprintf("repository has no %s: %s", wanted, emptyHint)}
 	case len(names) > 5:
 		names = append(names[:5], "…")
 	}
-	return &noRefError{fmt.Sprintf("the repository has no %s; its %s are %s", wanted, kind, strings.Join(names, ", "))}
+	return &refNotFoundError{fmt.Sprintf("repository has no %s; available %s: %s", wanted, kind, strings.Join(names, ", "))}
 }

@@ -42,8 +42,8 @@ func TestATagIsFollowed(t *testing.T) {
 					r.Git("tag", "-f", "-a", "-m", "moved", tag, second)
 					moved := fetchAfter(t, again, c.Accepted)
 					wantCommit(t, moved, second)
-					r.Git("tag", "-f", "-a", "-m", "moved back", tag, first)
-					wantRefusal(t, refusedAfter(t, again, moved.Accepted, "tag heavy was moved back", "and move the tag to that"), gitsrc.ReasonRewind)
+					r.Git("tag", "-f", "-a", "-m", "reset to an ancestor", tag, first)
+					wantRefusal(t, refusedAfter(t, again, moved.Accepted, "tag heavy was reset to an ancestor", "and move the tag to it"), gitsrc.ReasonRewind)
 				}
 				again.Close()
 			}
@@ -70,7 +70,7 @@ func TestTheHighestVersionInTheRangeIsFollowed(t *testing.T) {
 				}
 			}
 			s, _ := source(t, url, follow(func(c *gitsrc.Config) { c.Semver = ">=9" }))
-			fetchError(t, s, `no tag of a version in the range ">=9"`, "its tags are 2.0.0")
+			fetchError(t, s, `no tag matching the semver range ">=9"`, "available tags: 2.0.0")
 		})
 	}
 }
@@ -89,7 +89,7 @@ func TestAVersionNeverMoves(t *testing.T) {
 	wantCommit(t, c, next)
 	r.Git("tag", "-d", "v1.0.1")
 	r.Git("tag", "-f", "v1.0.0", accepted.Commit)
-	wantRefusal(t, refusedAfter(t, s, c.Accepted, "tag that as a newer version"), gitsrc.ReasonRewind)
+	wantRefusal(t, refusedAfter(t, s, c.Accepted, "tag it as a newer version"), gitsrc.ReasonRewind)
 }
 
 // A version that was accepted once stays what it was, whatever was accepted since and however its tag is written.
@@ -101,7 +101,7 @@ func TestAVersionThatWasAcceptedOnceNeverMoves(t *testing.T) {
 		semver      string // is followed then
 	}{
 		"the newest one is withdrawn":        {"v1.1.0", "v1.2.0", "v1.1.0", "tag " + one + " was moved", "1"},
-		"the same version under another tag": {"v1.1.0", "v1.2.0", "1.2.0", "tag refs/tags/1.2.0 names another commit than " + two, "1"},
+		"the same version under another tag": {"v1.1.0", "v1.2.0", "1.2.0", "tag refs/tags/1.2.0 has the same version as " + two, "1"},
 		"the range is written anew":          {"v1.1.0", "v1.2.0", "v1.2.0", "tag " + two + " was moved", "1.x"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -124,7 +124,7 @@ func TestAVersionThatWasAcceptedOnceNeverMoves(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantRefusal(t, refusedAfter(t, s, accepted, c.says, "publish what is new under a new version"), gitsrc.ReasonTagMoved)
+			wantRefusal(t, refusedAfter(t, s, accepted, c.says, "publish the change as a new version"), gitsrc.ReasonTagMoved)
 			r.Git("tag", "v1.3.0")
 			wantCommit(t, fetchAfter(t, s, accepted), moved)
 		})
@@ -164,11 +164,11 @@ func TestACommitIsPinned(t *testing.T) {
 		})
 	}
 	_, err := gitsrc.New(gitsrc.Config{URL: "/x", Commit: "abc", Dir: "/x"})
-	errorSays(t, err, "full hash")
+	errorSays(t, err, "full commit hash")
 	_, err = gitsrc.New(gitsrc.Config{URL: "/x", Commit: "abc", Ref: "main", Dir: "/x"})
-	errorSays(t, err, "only one of them")
+	errorSays(t, err, "mutually exclusive")
 	_, err = gitsrc.New(gitsrc.Config{URL: "/x", Semver: "newest", Dir: "/x"})
-	errorSays(t, err, `"newest"`, "no range")
+	errorSays(t, err, `"newest"`, "invalid semver range")
 }
 
 // Gerrit's answer, over SSH, to who wants what no ref names: eclipse-jgit/jgit, UploadPack.java: WantNotValidException, and its text in
@@ -191,7 +191,7 @@ func TestAServerThatServesOnlyRefs(t *testing.T) {
 	}))
 	t.Cleanup(gerrit.Close)
 	s, _ := source(t, gerrit.URL+"/fleet/.git", follow(func(c *gitsrc.Config) { c.Commit = first }))
-	fetchError(t, s, "not valid", "name it by a tag there, and that in source.tag")
+	fetchError(t, s, "not valid", "tag the commit and set source.tag")
 	r.Git("tag", "pinned", first)
 	s, _ = source(t, gerrit.URL+"/fleet/.git", follow(func(c *gitsrc.Config) { c.Tag = "pinned" }))
 	wantCommit(t, fetch(t, s), first)
@@ -206,7 +206,7 @@ func TestATagOfSomethingElseIsRefused(t *testing.T) {
 	r.Git("tag", "-a", "-m", "t", "outer", "inner")
 	for name, url := range map[string]string{"over HTTP": serve(t, r).url(), "from a folder": r.Dir} {
 		t.Run(name, func(t *testing.T) {
-			for tag, says := range map[string]string{"tree": "the tag names a tree, not a commit", "blob": "it is a blob, not a commit", "outer": "the tag names a tag, not a commit"} {
+			for tag, says := range map[string]string{"tree": "tag points to a tree, not a commit", "blob": "object is a blob, not a commit", "outer": "tag points to a tag, not a commit"} {
 				s, _ := source(t, url, follow(func(c *gitsrc.Config) { c.Tag = tag }))
 				for range 2 {
 					wantRefusal(t, fetchError(t, s, says), gitsrc.ReasonNotACommit)

@@ -13,74 +13,75 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// entry is one name in a tree object.
-type entry struct {
+// treeEntry is an entry of a tree object.
+type treeEntry struct {
 	name string
 	mode gitMode
 	hash plumbing.Hash
 }
 
-// gitMode is the mode of a tree entry, as git stores it.
+// gitMode is the mode of a tree entry as stored by Git.
 type gitMode uint32
 
-func (m gitMode) format() gitMode { return m & 0o170000 }
-func (m gitMode) folder() bool    { return m.format() == 0o040000 }
-func (m gitMode) file() bool      { return m.format() == 0o100000 }
-func (m gitMode) symlink() bool   { return m.format() == 0o120000 }
-func (m gitMode) submodule() bool { return m.format() == 0o160000 }
+func (m gitMode) fileType() gitMode { return m & 0o170000 }
+func (m gitMode) isDir() bool       { return m.fileType() == 0o040000 }
+func (m gitMode) isRegular() bool   { return m.fileType() == 0o100000 }
+func (m gitMode) isSymlink() bool   { return m.fileType() == 0o120000 }
+func (m gitMode) isSubmodule() bool { return m.fileType() == 0o160000 }
 
-// content reports whether the entry's hash is that of a blob.
-func (m gitMode) content() bool { return m.file() || m.symlink() }
+// isBlob reports whether the entry refers to a blob.
+func (m gitMode) isBlob() bool { return m.isRegular() || m.isSymlink() }
 
-// fsMode is the mode that the read-only file system shows.
+// fsMode returns the equivalent mode in the read-only file system.
 func (m gitMode) fsMode() fs.FileMode {
 	switch {
-	case m.folder():
+	case m.isDir():
 		return fs.ModeDir | 0o555
-	case m.file() && m&0o111 != 0:
+	case m.isRegular() && m&0o111 != 0:
 		return 0o555
-	case m.file():
+	case m.isRegular():
 		return 0o444
-	case m.symlink():
+	case m.isSymlink():
 		return fs.ModeSymlink | 0o777
 	}
 	return fs.ModeIrregular
 }
 
-// parseTree reads a tree object: "<octal mode> <name>\0<20 bytes>" repeated.
-// go-git's own reader accepts what we want to refuse, such as a name that is
-// there twice, of which git and a reviewer might see different ones.
-func parseTree(data []byte) ([]entry, error) {
-	var entries []entry
+// parseTree parses a tree object, which is a sequence of "<octal mode> <name>\0<20-byte hash>" entries. go-git's parser
+// is too lenient: for example, it accepts duplicate names, for which Git and a reviewer might see different files.
+func parseTree(data []byte) ([]treeEntry, error) {
+	var entries []treeEntry
 	names := map[string]bool{}
 	for len(data) > 0 {
 		head, rest, ok := bytes.Cut(data, []byte{0})
-		mode, name, spaced := strings.Cut(string(head), " ")
+		mode, name, hasName := strings.Cut(string(head), " ")
 		bits, err := strconv.ParseUint(mode, 8, 32)
-		if !ok || !spaced || err != nil || len(rest) < len(plumbing.Hash{}) {
-			return entries, fmt.Errorf("folder is malformed after %d entries", len(entries))
+		hasHash := ok && len(rest) >= len(plumbing.Hash{})
+		if !hasHash || !hasName || err != nil {
+			return entries, fmt.Errorf("malformed tree object after %d entries", len(entries))
 		}
 		if names[name] {
-			return entries, fmt.Errorf("folder has %q twice", name)
+			return entries, fmt.Errorf("duplicate entry %q", name)
 		}
 		names[name] = true
-		e := entry{name: name, mode: gitMode(bits)}
+		e := treeEntry{name: name, mode: gitMode(bits)}
 		data = rest[copy(e.hash[:], rest):]
 		entries = append(entries, e)
 	}
 	return entries, nil
 }
 
-// refuseName says what is wrong with a name that this node would not want to
-// meet in a path, a log line or an archive; "" when it is plain.
-func refuseName(name string) string {
+// describeUnsafeName returns the reason why a name is unsafe to use in a path, a log line or an archive. It returns an
+// empty string if the name is safe.
+func describeUnsafeName(name string) string {
 	switch {
 	case name == "":
 		return "is empty"
 	case name == "." || name == "..":
-		return "points to another folder"
-	case strings.EqualFold(name, ".git"), strings.EqualFold(name, "git~1"): // the latter is its short name on Windows; git refuses both (path.c, is_ntfs_dotgit)
-		return "is git's own"
+		return "refers to another directory"
+	case strings.EqualFold(name, ".git"), strings.EqualFold(name, "git~1"):
+		// "git~1" is the short name of ".git" on Windows. Git rejects both (is_ntfs_dotgit in path.c).
+		return "is reserved by Git"
 	case strings.HasPrefix(name, "/"):
 		return "is absolute"
 	case strings.ContainsAny(name, `/\`):
@@ -90,7 +91,7 @@ func refuseName(name string) string {
 	case strings.ContainsFunc(name, sanitize.IsControl):
 		return "contains control characters"
 	case strings.ContainsFunc(name, sanitize.IsInvisible):
-		return "contains characters that cannot be seen, or that turn the text around them"
+		return "contains invisible or bidirectional control characters"
 	}
 	return ""
 }

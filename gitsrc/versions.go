@@ -7,31 +7,32 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// maxVersions bounds how many accepted versions are remembered.
-const maxVersions = 100
+// maxAcceptedVersions limits the number of versions stored in Accepted.Versions.
+const maxAcceptedVersions = 100
 
-// versionOf is what a tag calls a version: v1.2.3 and 1.2.3 are one. Metadata of a build make another one, since releases differ
-// by them.
-func versionOf(tag string) string {
+// versionFromTag returns the version in a tag name, so that v1.2.3 and 1.2.3 are the same version. Build metadata is
+// kept because it distinguishes releases.
+func versionFromTag(tag string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(tag, "refs/tags/"), "v")
 }
 
-// versions are those that were accepted, as "refs/tags/v1.2.3=COMMIT", the newest first.
-func (a Accepted) versions() []string {
+// versionEntries returns the accepted versions in the form "refs/tags/v1.2.3=COMMIT", newest first.
+func (a Accepted) versionEntries() []string {
 	all := strings.Fields(a.Versions)
-	if a.Tag != "" { // a record from before there were Versions has this one alone
+	// Records that predate the Versions field have only Tag.
+	if a.Tag != "" {
 		all = append([]string{a.Tag + "=" + a.Commit}, all...)
 	}
 	return all
 }
 
-// withVersion adds a version, in place of what was accepted under its name before.
+// withVersion returns Versions with the given version added, replacing any previous entry for it.
 func (a Accepted) withVersion(tag, commit string) string {
 	all := []string{tag + "=" + commit}
-	seen := map[string]bool{versionOf(tag): true}
-	for _, entry := range a.versions() {
+	seen := map[string]bool{versionFromTag(tag): true}
+	for _, entry := range a.versionEntries() {
 		name, _, _ := strings.Cut(entry, "=")
-		if version := versionOf(name); !seen[version] && len(all) < maxVersions {
+		if version := versionFromTag(name); !seen[version] && len(all) < maxAcceptedVersions {
 			seen[version] = true
 			all = append(all, entry)
 		}
@@ -39,19 +40,21 @@ func (a Accepted) withVersion(tag, commit string) string {
 	return strings.Join(all, " ")
 }
 
-// moved refuses a version that was accepted with another commit, whatever its tag is, and whatever was accepted since.
-func (a Accepted) moved(candidate plumbing.Hash, tag string) *Refusal {
-	for _, entry := range a.versions() {
+// checkTagMoved returns a Refusal if the version was previously accepted with a different commit, regardless of how its
+// tag is spelled and of the versions accepted since.
+func (a Accepted) checkTagMoved(candidate plumbing.Hash, tag string) *Refusal {
+	for _, entry := range a.versionEntries() {
 		name, commit, _ := strings.Cut(entry, "=")
 		switch {
-		case versionOf(name) != versionOf(tag):
+		case versionFromTag(name) != versionFromTag(tag):
 			continue
 		case commit == candidate.String():
 			return nil
 		case name == tag:
-			return &Refusal{ReasonTagMoved, candidate.String(), fmt.Sprintf("tag %s was moved: it named %s before", tag, commit)}
+			return &Refusal{ReasonTagMoved, candidate.String(), fmt.Sprintf("tag %s was moved; it previously pointed to %s", tag, commit)}
 		}
-		return &Refusal{ReasonTagMoved, candidate.String(), fmt.Sprintf("tag %s names another commit than %s, the same version, which named %s", tag, name, commit)}
+		return &Refusal{ReasonTagMoved, candidate.String(), fmt.Sprintf("tag %s has the same version as %s, "+
+			"which pointed to a different commit (%s)", tag, name, commit)}
 	}
 	return nil
 }

@@ -14,14 +14,14 @@ func TestADamagedCacheIsNoFaultOfTheServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = s.tryEach(t.Context(), func(*endpoint) (*Commit, error) {
+		_, err = s.tryEndpoints(t.Context(), func(*endpoint) (*Commit, error) {
 			time.Sleep(2 * time.Second)
-			return nil, damaged(errors.New("a pack is torn"))
+			return nil, wrapDamaged(errors.New("a pack is torn"))
 		})
 		if !errors.Is(err, ErrDamagedCache) {
 			t.Fatal(err)
 		}
-		if order := s.order(); order[0] != 0 {
+		if order := s.endpointOrder(); order[0] != 0 {
 			t.Errorf("the next fetch asks the servers in the order %v", order)
 		}
 	})

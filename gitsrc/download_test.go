@@ -10,10 +10,10 @@ func TestEachSourceClonesAfreshAtAnotherNumberOfDownloads(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.packs < 60 || s.packs > 100 {
-			t.Errorf("it is %d", s.packs)
+		if s.reclonePacks < 60 || s.reclonePacks > 100 {
+			t.Errorf("it is %d", s.reclonePacks)
 		}
-		seen[s.packs] = true
+		seen[s.reclonePacks] = true
 	}
 	if len(seen) < 10 {
 		t.Errorf("200 sources have only %d different ones", len(seen))

@@ -24,16 +24,16 @@ func TestTheSearchForTheEndOfAHistoryCanBeStopped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := newObjects(t.Context(), from, commit, nil, part{})
+	all, err := collectMissingObjects(t.Context(), from, commit, nil, fetchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.addPack(t.Context(), Limits{}.withDefaults().bounds(), func(w io.Writer) error { return writePack(t.Context(), from, all, w) }); err != nil {
+	if _, err := c.addPack(t.Context(), Limits{}.withDefaults().packLimits(), func(w io.Writer) error { return writePack(t.Context(), from, all, w) }); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := c.noteShallow(ctx, []plumbing.Hash{commit}); !errors.Is(err, context.Canceled) {
+	if err := c.updateShallow(ctx, []plumbing.Hash{commit}); !errors.Is(err, context.Canceled) {
 		t.Errorf("it says %v", err)
 	}
 }
