@@ -28,7 +28,7 @@ func TestACommitThatDoesNotDescendFromTheLastOneChangesNothing(t *testing.T) {
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD~1:main")
-	if log := s.sync(lifecycle.Refused); !strings.Contains(log, "level=error") || !strings.Contains(log, "was moved back") {
+	if log := s.sync(lifecycle.Refused); !strings.Contains(log, "level=error") || !strings.Contains(log, "was reset to an ancestor") {
 		t.Errorf("log: %s", log)
 	}
 	if log := s.sync(lifecycle.Refused); log != "" {
@@ -270,7 +270,7 @@ func TestWhatAMirrorNamesIsNoRefusalWhileTheFirstPlaceIsDown(t *testing.T) {
 	s.Poller.Source = source
 	for range 2 {
 		s.sync(lifecycle.Failed)
-		if said := s.Store.LastSync().Error; !strings.Contains(said, "the server fails") || !strings.Contains(said, "was moved to another history") {
+		if said := s.Store.LastSync().Error; !strings.Contains(said, "server error (") || !strings.Contains(said, "has diverged") {
 			t.Errorf("it says %s", said)
 		}
 	}
@@ -400,7 +400,7 @@ func TestWhatGitNamesIsKnownAlsoWhereItCannotBeUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD~1:main")
-	named(lifecycle.Refused, s.git(s.tree, "rev-parse", "HEAD~1"), "moved back")
+	named(lifecycle.Refused, s.git(s.tree, "rev-parse", "HEAD~1"), "reset to an ancestor")
 }
 
 // An agent that is stopped while it asks Git has learnt nothing about Git.

@@ -107,7 +107,7 @@ func TestAProxyThatRefusesIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.close()
-	if err := c.get(t.Context(), "/readyz", nil); err == nil || !strings.Contains(err.Error(), "answers 403") || !strings.Contains(err.Error(), "NO_PROXY") {
+	if err := c.get(t.Context(), "/readyz", nil); err == nil || !strings.Contains(err.Error(), "returned status 403") || !strings.Contains(err.Error(), "NO_PROXY") {
 		t.Errorf("got %v", err)
 	}
 }

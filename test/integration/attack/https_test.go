@@ -26,9 +26,9 @@ func (s *secure) connections() []misbehaviour {
 	pass := func() { s.gate.do(nil) }
 	rows := []misbehaviour{
 		{"is not there", func() { s.gate.shut(); s.gate.hangUp() }, s.gate.reopen, []string{"refused"}},
-		{"hangs at accept", func() { s.gate.hangUp(); s.gate.fill() }, s.gate.reopen, []string{"not done within 2s"}},
+		{"hangs at accept", func() { s.gate.hangUp(); s.gate.fill() }, s.gate.reopen, []string{"timed out after 2s"}},
 	}
-	words := map[string]string{"hangs": "not done within 2s", "closes": "clos", "sends garbage": "TLS"}
+	words := map[string]string{"hangs": "timed out after 2s", "closes": "clos", "sends garbage": "TLS"}
 	for _, m := range manners {
 		rows = append(rows, misbehaviour{m.name + " at TLS", func() { s.gate.do(m.do) }, pass, []string{words[m.name]}})
 	}
@@ -68,7 +68,7 @@ func (s *secure) conversations() (rows []misbehaviour) {
 			}
 			return x.asks == pack
 		})
-	}, nil, []string{"not done within 2s"}})
+	}, nil, []string{"timed out after 2s"}})
 }
 
 // kind is the end of the content type of an answer.

@@ -33,7 +33,7 @@ func proxied(a *arena, rows *[]misbehaviour) (string, string) {
 		{"proxy refuses", answers("HTTP/1.1 403 Forbidden"), []string{"proxy", "403"}},
 		{"proxy wants another password", answers("HTTP/1.1 407 Proxy Authentication Required"), []string{"proxy", "407"}},
 		{"proxy cannot reach the server", answers("HTTP/1.1 502 Bad Gateway"), []string{"proxy", "502"}},
-		{"proxy hangs", hangs, []string{"not done within 2s"}},
+		{"proxy hangs", hangs, []string{"timed out after 2s"}},
 		{"proxy closes", closes, nil},
 		{"proxy sends garbage", babbles, nil},
 		{"proxy connects to something else", func(c net.Conn) {

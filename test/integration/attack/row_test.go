@@ -188,7 +188,7 @@ func (a *arena) attack(row attack, result *line) (usable bool) {
 // unseen reports whether a busy machine has been too slow for source.timeout or for rendering, so that nobody has looked at the attack yet.
 func (row attack) unseen(text string) bool {
 	silent := row.want == "Failed" && slices.Contains(strings.Split(row.reason, "|"), "") // which is the attack
-	return strings.Contains(text, "not done within") && !silent || strings.Contains(text, tooLong) && !row.isEndless()
+	return strings.Contains(text, "timed out after") && !silent || strings.Contains(text, tooLong) && !row.isEndless()
 }
 
 const tooLong = "rendering timed out"

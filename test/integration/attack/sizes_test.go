@@ -14,7 +14,7 @@ func sizes() []attack {
 				entries = append(entries, entry{mode: plain, name: fmt.Sprintf("x%06d.yaml", i)})
 			}
 			inOverlay("", entries...)(a)
-		}, "Failed", "limit", []string{"entries in a folder"}},
+		}, "Failed", "limit", []string{"entries in a directory"}},
 		{"100,000 files in a folder beside the overlay", func(a *arena) {
 			r := a.repository
 			var entries []entry

@@ -54,10 +54,10 @@ func (d *sshd) greetings() []misbehaviour {
 	pass := func() { d.gate.do(nil) }
 	rows := []misbehaviour{
 		{"ssh: is not there", func() { d.gate.shut(); d.gate.hangUp() }, d.gate.reopen, []string{"refused"}},
-		{"ssh: hangs at accept", func() { d.gate.hangUp(); d.gate.fill() }, d.gate.reopen, []string{"not done within 2s"}},
+		{"ssh: hangs at accept", func() { d.gate.hangUp(); d.gate.fill() }, d.gate.reopen, []string{"timed out after 2s"}},
 	}
 	for _, m := range manners {
-		says := map[string][]string{"hangs": {"not done within 2s"}}[m.name]
+		says := map[string][]string{"hangs": {"timed out after 2s"}}[m.name]
 		rows = append(rows, misbehaviour{"ssh: " + m.name + " at the banner", func() { d.gate.do(m.do) }, pass, says})
 		for _, place := range []struct {
 			name    string
@@ -105,7 +105,7 @@ func (d *sshd) sessions() (rows []misbehaviour) {
 		name, command string
 		says          []string
 	}{
-		{"hangs in the session", "sleep 60", []string{"not done within 2s"}},
+		{"hangs in the session", "sleep 60", []string{"timed out after 2s"}},
 		{"has no git", "git-upload-pack-is-not-installed", []string{"not found"}},
 		{"says something else first", "echo welcome; sleep 0.1", nil},
 		{"ends the session at once", "true", nil},

@@ -137,9 +137,9 @@ func TestEveryMistakeIsNamedAtOnceWithItsLine(t *testing.T) {
 		{"too many to tell", "source: {url: /x}\nnotifications: [" + strings.Repeat("{url: \"https://h\"}, ", 17) + "]\n", []string{"line 4: notifications: names 17 targets, must be at most 16"}},
 		{"several mistakes in the source", "source:\n  url: \"https:/ada:hunter2@git.example.com/fleet.git \"\n  auth: {sshKeyFile: /k, tokenFile: t/x}\n  ref: \" a..b\"\n  tag: v1\n" +
 			"  mirrors: [{url: \"http:/h/x\", auth: {sshKeyFile: /k, tokenFile: t/x}}]\n  schedule: nonsense\n",
-			[]string{"line 3: source: ref, tag, semver and commit: only one", "line 4: source.url: has a blank at one end", "line 4: source.url: needs two slashes", "line 4: source.url: url \"https://xxxxx@git.example.com/fleet.git\": holds a password",
-				"line 6: source.ref: has a blank", "line 6: source.ref: ref \"a..b\": git does not allow",
-				"line 8: source.mirrors[0].url: needs two slashes", "line 8: source.mirrors[0].auth.sshKeyFile: is for ssh", "line 8: source.mirrors[0].auth.tokenFile: is \"t/x\"", "line 9: source.schedule"}},
+			[]string{"line 3: source: ref, tag, semver and commit: only one", "line 4: source.url: has a blank at one end", "line 4: source.url: needs two slashes", "line 4: source.url: url \"https://xxxxx@git.example.com/fleet.git\": must not contain a password",
+				"line 6: source.ref: has a blank", "line 6: source.ref: ref \"a..b\" is not a valid branch name",
+				"line 8: source.mirrors[0].url: needs two slashes", "line 8: source.mirrors[0].auth.sshKeyFile: must not be set for an http URL", "line 8: source.mirrors[0].auth.tokenFile: is \"t/x\"", "line 9: source.schedule"}},
 		{"two things to follow", "source: {url: /x, ref: main, tag: v1}\n", []string{"line 3: source: ref, tag, semver and commit: only one"}},
 		{"wrong types", "source: {url: [1]}\nhealth: {soak: soon}\n", []string{"line 3: source.url", "line 4: health.soak"}},
 	} {

@@ -84,10 +84,10 @@ func TestWhatIsAnswered(t *testing.T) {
 		{"GET", "/", "", 404, "404 page not found\n"},
 		{"GET", "/v1/sync", "", 404, "404 page not found\n"},
 		{"GET", "/metrics/", "", 404, "404 page not found\n"},
-		{"POST", "/metrics", "", 405, "there is nothing to do here, only to read: GET\n"},
-		{"DELETE", "/healthz", "", 405, "there is nothing to do here, only to read: GET\n"},
-		{"PUT", "/readyz", "x", 405, "there is nothing to do here, only to read: GET\n"},
-		{"GET", "/metrics", "x", 400, "there is nothing to send here, only to read\n"},
+		{"POST", "/metrics", "", 405, "method not allowed: this endpoint is read-only, use GET\n"},
+		{"DELETE", "/healthz", "", 405, "method not allowed: this endpoint is read-only, use GET\n"},
+		{"PUT", "/readyz", "x", 405, "method not allowed: this endpoint is read-only, use GET\n"},
+		{"GET", "/metrics", "x", 400, "request must not have a body\n"},
 	} {
 		if status, text := s.ask(c.method, c.path, strings.NewReader(c.body)); status != c.status || text != c.text {
 			t.Errorf("%s %s: %d %q, want %d %q", c.method, c.path, status, text, c.status, c.text)

@@ -15,7 +15,7 @@ func TestAProxyThatRefusesIsNamed(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	got := Config{URL: "https://hooks.example.com/perch"}.send(t.Context(), Options{}, event(Degraded, ""))
-	if got.err == nil || !strings.Contains(got.err.Error(), "the proxy "+proxy.Listener.Addr().String()+" answers 403") || !strings.Contains(got.err.Error(), "NO_PROXY") {
+	if got.err == nil || !strings.Contains(got.err.Error(), "proxy "+proxy.Listener.Addr().String()+" returned status 403") || !strings.Contains(got.err.Error(), "NO_PROXY") {
 		t.Errorf("got %v", got.err)
 	}
 }

@@ -37,7 +37,7 @@ func TestOfACredentialOfSystemdItIsSaidWhenANewOneCounts(t *testing.T) {
 		s := listen(t, webhook.Config{Provider: provider.provider})
 		s.secret.Store(&secret{text: []byte("old")})
 		s.post(http.StatusUnauthorized, publishedPayload, provider.proof, provider.event)
-		if log := s.log.String(); !strings.Contains(log, "a new secret only when perch starts: systemctl restart perch") {
+		if log := s.log.String(); !strings.Contains(log, "credential secret only when perch starts: run systemctl restart perch") {
 			t.Errorf("%s: %s", provider.provider, log)
 		}
 	}
