@@ -17,6 +17,7 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // trace keeps the order of questions and of signs of life.
@@ -41,9 +42,9 @@ func (tr *trace) longest() (longest time.Duration, between []string) {
 		case "alive":
 			now, since = 0, nil
 		case "StopPodSandbox":
-			now += stopTimeout
+			now += kubelet.StopSandboxTimeout
 		default:
-			now += askTimeout
+			now += kubelet.RequestTimeout
 		}
 		if now > longest {
 			longest, between = now, since
@@ -55,7 +56,7 @@ func (tr *trace) longest() (longest time.Duration, between []string) {
 // A watchdog must not take a loop that meets one slow answer after the other for one that hangs.
 func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 	t.Parallel()
-	const most = stopTimeout + time.Second
+	const most = kubelet.StopSandboxTimeout + time.Second
 	var set render.Manifests
 	var pods []*corev1.Pod
 	var own, stuck []*criv1.PodSandbox
@@ -65,19 +66,19 @@ func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 		set = append(set, adopted(t, name, ""))
 		pods = append(pods, named(podOf(name, "", "", true), name))
 		own = append(own, sandboxNamed(name, name, "", ""))
-		many = append(many, &criv1.Container{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{labelContainerName: name}})
+		many = append(many, &criv1.Container{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: name}})
 		stuck = append(stuck, sandboxNamed(name, "old-"+name, "d1", "1"))
 	}
-	running := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{labelContainerName: "main"}}}
+	running := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "main"}}}
 	for _, c := range []struct {
 		name     string
-		kubelet  *kubelet
+		kubelet  *fakeKubelet
 		runtime  *runtime
 		does     func(*Node) error
 		lastWord string // of what has to have been asked
 	}{
-		{"answers", &kubelet{}, &runtime{}, func(n *Node) error { return n.Answers(t.Context(), set) }, "ListPodSandbox"},
-		{"wait", &kubelet{hidden: pods}, &runtime{}, func(n *Node) error {
+		{"answers", &fakeKubelet{}, &runtime{}, func(n *Node) error { return n.Answers(t.Context(), set) }, "ListPodSandbox"},
+		{"wait", &fakeKubelet{hidden: pods}, &runtime{}, func(n *Node) error {
 			return errors.Unwrap(n.Wait(t.Context(), Want{Running: set, Patience: 8 * time.Second}))
 		}, "ListPods"},
 		{"wait, by the runtime", nil, &runtime{sandboxes: own, containers: running}, func(n *Node) error { return n.Wait(t.Context(), Want{Running: set}) }, "ListContainers"},
@@ -85,10 +86,10 @@ func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 			_, err := n.UnhealthyPods(t.Context(), set)
 			return err
 		}, "ListContainers"},
-		{"what is stuck is stopped", &kubelet{}, &runtime{stopped: make(chan string, 10)}, func(n *Node) error {
+		{"what is stuck is stopped", &fakeKubelet{}, &runtime{stopped: make(chan string, 10)}, func(n *Node) error {
 			l := n.newObserver(t.Context())
 			defer l.end()
-			l.watch.sight(t.Context())
+			l.watch.WaitForSync(t.Context())
 			for range 2 {
 				n.unstick(t.Context(), l, Want{Running: set}, stuck)
 				for id := range l.stuck.ages {
@@ -127,8 +128,8 @@ func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 func TestAPodThatEndsSlowlyIsWaitedForWithSignsOfLife(t *testing.T) {
 	t.Parallel()
 	var signs atomic.Int32
-	n := newTestNode(t, &kubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, &runtime{}, Config{Alive: func() { signs.Add(1) }})
-	ctx, cancel := context.WithTimeout(t.Context(), 8*lookInterval) // for three of them
+	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, &runtime{}, Config{Alive: func() { signs.Add(1) }})
+	ctx, cancel := context.WithTimeout(t.Context(), 8*kubelet.PollInterval) // for three of them
 	defer cancel()
 	if ended, err := n.Ending(ctx, wanted(t, "")[0], func() error { signs.Store(0); return nil }); ended || err != nil {
 		t.Errorf("ended %v, %v", ended, err)

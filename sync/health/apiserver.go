@@ -13,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // apiServer returns nil if the API server is ready: the one among the wanted Pods, or the configured one once the whole set is checked.
@@ -41,7 +42,7 @@ func apiServerReady(ctx context.Context, url string) error {
 	if url == "" {
 		return nil
 	}
-	status, body, err := get(ctx, local, url+"/readyz", mostWords)
+	status, body, err := kubelet.GetLocal(ctx, url+"/readyz")
 	if err != nil {
 		return fmt.Errorf("the API server does not answer: %w", err)
 	}
@@ -60,7 +61,7 @@ func (n *Node) APIServerVersion(ctx context.Context, manifest render.Manifest) (
 	if err != nil || url == "" {
 		return "", err
 	}
-	status, body, err := get(ctx, local, url+"/version", mostWords)
+	status, body, err := kubelet.GetLocal(ctx, url+"/version")
 	if err != nil {
 		return "", fmt.Errorf("ask the API server for its version: %w", err)
 	}

@@ -5,24 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 
 	"k8s.io/apimachinery/pkg/types"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
-)
-
-const (
-	labelContainerName     = "io.kubernetes.container.name"
-	annotationRestartCount = "io.kubernetes.container.restartCount"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // runningByRuntime finds a Pod by what the container runtime has: one ready sandbox with the manifest's stamp, each of
 // its containers running, and the declared probes passing when they are run from here.
 func (n *Node) runningByRuntime(ctx context.Context, l *observer, manifest render.Manifest) (running, error) {
-	sandboxes, err := n.sandboxes(ctx)
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return running{}, err
 	}
@@ -44,23 +39,23 @@ func (n *Node) runningByRuntime(ctx context.Context, l *observer, manifest rende
 
 // sandboxRuns checks all containers of a Pod, so that probing starts for each, and returns the first problem.
 func (n *Node) sandboxRuns(ctx context.Context, l *observer, manifest render.Manifest, sandbox *criv1.PodSandbox) (running, error) {
-	found := running{manifest: manifest, uid: types.UID(sandbox.Labels[labelPodUID])}
-	containers, err := n.newestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
+	found := running{manifest: manifest, uid: types.UID(sandbox.Labels[kubelet.LabelPodUID])}
+	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
 	if err != nil {
 		return found, err
 	}
 	for _, container := range containers {
-		found.restarts += restartCount(container)
+		found.restarts += kubelet.RestartCount(container)
 	}
 	var unhealthy error
 	for _, spec := range controlplane.LongRunning(manifest.Pod.Spec) {
 		container := containers[spec.Name]
-		if err := l.watch.notUpdated(manifest, spec, container); err != nil {
+		if err := l.tracker.notUpdated(manifest, spec, container); err != nil {
 			unhealthy = cmp.Or(unhealthy, fmt.Errorf("%w%s", err, n.withoutImage(ctx, manifest)))
 			continue
 		}
-		count := restartCount(container)
-		err := n.containerRuns(manifest, spec.Name, container, l.watch.restarts(found.uid, spec.Name, count))
+		count := kubelet.RestartCount(container)
+		err := n.containerRuns(manifest, spec.Name, container, l.tracker.restarts(found.uid, spec.Name, count))
 		if errors.As(err, new(*hopelessError)) {
 			return found, err
 		}
@@ -89,28 +84,4 @@ func (n *Node) containerRuns(manifest render.Manifest, name string, container *c
 	default:
 		return fmt.Errorf("pod %s: container %s does not run (%s, %d restarts)", manifest, name, container.State, restarts)
 	}
-}
-
-// restartCount is what the kubelet has written on a container; 0 where there is none yet.
-func restartCount(container *criv1.Container) int32 {
-	count, _ := strconv.ParseInt(container.GetAnnotations()[annotationRestartCount], 10, 32)
-	return int32(count)
-}
-
-// newestContainers returns the containers of a sandbox or a Pod by name, of each the one created last.
-func (n *Node) newestContainers(ctx context.Context, of *criv1.ContainerFilter) (map[string]*criv1.Container, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	response, err := criv1.NewRuntimeServiceClient(n.cri).ListContainers(ctx, &criv1.ListContainersRequest{Filter: of})
-	if err != nil {
-		return nil, &blindError{fmt.Errorf("the container runtime does not answer at %s: %w", n.config.CRI, err)}
-	}
-	newest := map[string]*criv1.Container{}
-	for _, container := range response.GetContainers() {
-		name := container.Labels[labelContainerName]
-		if old := newest[name]; old == nil || old.CreatedAt < container.CreatedAt {
-			newest[name] = container
-		}
-	}
-	return newest, nil
 }

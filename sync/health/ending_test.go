@@ -41,7 +41,7 @@ func TestEnding(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			k := &kubelet{shut: c.shut, pods: c.pods, events: make(chan *podsv1alpha1.WatchPodsEvent, 1)}
+			k := &fakeKubelet{shut: c.shut, pods: c.pods, events: make(chan *podsv1alpha1.WatchPodsEvent, 1)}
 			n := newTestNode(t, k, &runtime{}, Config{})
 			writes := 0
 			ended, err := n.Ending(t.Context(), wanted(t, "")[0], func() error {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // evaluator turns a series of observations into a health check result. Time counts only while the node can be observed: a revision is not to blame for a
@@ -49,7 +51,7 @@ func newEvaluator(config Config, want Want, now time.Time) *evaluator {
 func (v *evaluator) judge(restarts int32, unhealthy error, now time.Time) (bool, error) {
 	passed := step(v.last, now)
 	v.last = now
-	if errors.As(unhealthy, new(*blindError)) {
+	if errors.As(unhealthy, new(*kubelet.UnavailableError)) {
 		v.healthyFor, v.healthyLooks = 0, 0
 		v.blind += passed
 		if v.blind >= v.dark {
@@ -98,7 +100,4 @@ func (v *evaluator) giveUp(unhealthy error) (bool, error) {
 type (
 	hopelessError struct{ error } // waiting does not heal it
 	missingError  struct{ error } // the kubelet does not have the Pod
-	blindError    struct{ error } // the kubelet or the runtime does not answer, which says nothing about the Pods
 )
-
-func (e *blindError) Unwrap() error { return e.error }

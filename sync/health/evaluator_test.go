@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // A evaluator is told what each look found, one a second; a story is written as one letter a look.
@@ -45,7 +47,7 @@ func TestTheHealthCheckResult(t *testing.T) {
 				case 'm':
 					unhealthy = &missingError{errors.New("missing")}
 				case 'b':
-					unhealthy = &blindError{errors.New("no answer")}
+					unhealthy = &kubelet.UnavailableError{Err: errors.New("no answer")}
 				case 'r':
 					restarts++
 				}
@@ -64,7 +66,7 @@ func TestTheHealthCheckResult(t *testing.T) {
 func TestAHealthCheckWithoutAnswersEndsWithoutAResult(t *testing.T) {
 	start := time.Now()
 	v := newEvaluator(Config{Deadline: time.Minute}, Want{}, start)
-	dark := &blindError{errors.New("the kubelet does not answer")}
+	dark := &kubelet.UnavailableError{Err: errors.New("the kubelet does not answer")}
 	at := start
 	for ; at.Before(start.Add(maxDark - time.Second)); at = at.Add(time.Second) {
 		if done, _ := v.judge(0, dark, at); done {

@@ -34,7 +34,7 @@ func TestAPodThatTheKubeletHasForgottenIsJudgedByItsContainers(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			n := newTestNode(t, &kubelet{pods: []*corev1.Pod{forgottenPod()}}, &runtime{sandboxes: c.sandboxes, containers: []*criv1.Container{c.container}[:len(c.sandboxes)]}, Config{})
+			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{forgottenPod()}}, &runtime{sandboxes: c.sandboxes, containers: []*criv1.Container{c.container}[:len(c.sandboxes)]}, Config{})
 			n.limits.unhealthy, n.limits.sight = time.Second, long
 			if c.want == "" {
 				n.limits.unhealthy = long
@@ -49,22 +49,5 @@ func TestAPodThatTheKubeletHasForgottenIsJudgedByItsContainers(t *testing.T) {
 				t.Errorf("the Pod to update in place: %q, %v", uid, err)
 			}
 		})
-	}
-}
-
-func TestAPodThatTheKubeletForgetsWithinASoakStaysHealthy(t *testing.T) {
-	watch := &podWatch{changed: make(chan struct{}, 1)}
-	for _, pod := range []*corev1.Pod{podOf("u2", "d2", "2", true), forgottenPod(), forgottenPod()} {
-		watch.replace([]*corev1.Pod{pod})
-		pods, err := watch.named("kube-system", "etcd-n")
-		if err != nil || len(pods) != 1 || pods[0].Status.Phase != corev1.PodRunning {
-			t.Fatalf("%v, %v", pods, err)
-		}
-	}
-	another := forgottenPod()
-	another.UID = "u3"
-	watch.replace([]*corev1.Pod{another})
-	if pods, _ := watch.named("kube-system", "etcd-n"); pods[0].Status.Phase != corev1.PodPending {
-		t.Error("a new Pod has the status of the one before")
 	}
 }

@@ -7,7 +7,6 @@ package health
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // Want is what a node should run.
@@ -38,23 +38,23 @@ func (v *UnhealthyError) Error() string { return v.Reason }
 
 // Config says where a node's evidence is, and how long to wait for it.
 type Config struct {
-	NodeName     string        // the kubelet's; part of a static Pod's name
-	NodeIP       string        // the kubelet's: where it sends the probes of Pods on the host's network; empty: 127.0.0.1
-	Healthz      string        // the kubelet's, a URL
-	PodsAPI      string        // path of the kubelet's pods-api.sock
-	KubeletAPI   KubeletAPI    // asked where there is no Pods API, before Kubernetes 1.37; zero: it is not asked
-	StaticPodURL string        // the kubelet's; empty: it has none
-	CRI          string        // the container runtime's endpoint, unix:///…
-	APIServer    string        // URL of an API server to ask; empty: the one among the Pods, if there is one
-	Deadline     time.Duration // for the Pods to get healthy, of observed time
-	Soak         time.Duration // for the Pods to stay healthy, with no restart
-	FileCheck    time.Duration // the kubelet's fileCheckFrequency: how often it lists the folder again
+	NodeName     string            // the kubelet's; part of a static Pod's name
+	NodeIP       string            // the kubelet's: where it sends the probes of Pods on the host's network; empty: 127.0.0.1
+	Healthz      string            // the kubelet's, a URL
+	PodsAPI      string            // path of the kubelet's pods-api.sock
+	KubeletAPI   kubelet.APIConfig // asked where there is no Pods API, before Kubernetes 1.37; zero: it is not asked
+	StaticPodURL string            // the kubelet's; empty: it has none
+	CRI          string            // the container runtime's endpoint, unix:///…
+	APIServer    string            // URL of an API server to ask; empty: the one among the Pods, if there is one
+	Deadline     time.Duration     // for the Pods to get healthy, of observed time
+	Soak         time.Duration     // for the Pods to stay healthy, with no restart
+	FileCheck    time.Duration     // the kubelet's fileCheckFrequency: how often it lists the folder again
 
 	Alert     func(message string) // reports problems that need a person, each once; may be nil
 	StopStuck bool                 // stop an old sandbox that the kubelet has lost track of, instead of only reporting it
 	Memory    string               // a file that remembers which kubelet has reached its API server; empty: forgotten at exit
 
-	// Alive, if not nil, feeds the watchdog. It is called in each round of each loop, and before each step that has a timeout. So at most stopTimeout
+	// Alive, if not nil, feeds the watchdog. It is called in each round of each loop, and before each step that has a timeout. So at most kubelet.StopSandboxTimeout
 	// and a second lie between two calls. Background work must not call it: a Report, a meter, the watch or the probes would hide a loop that hangs.
 	Alive func()
 }
@@ -63,8 +63,7 @@ type Config struct {
 type Node struct {
 	config Config
 	limits limits
-	pods   *grpc.ClientConn
-	cri    *grpc.ClientConn
+	client *kubelet.Client
 
 	// kubeconfig finds the file that says which API server the kubelet uses; empty: there is none. A test has one of its own.
 	kubeconfig func() string
@@ -73,45 +72,43 @@ type Node struct {
 	rested   atomic.Int32 // an evidence
 	alerted  sync.Map     // by message, without its digits
 
-	mutex   sync.Mutex // guards what has been learnt over time
-	podsAPI struct {
-		seen bool      // it has been there
-		gone time.Time // when it was first found gone; zero while it is there
-	}
-	pid     int // where the kubelet was found last
-	memory  memory
-	version struct { // what a process has said about itself
-		of      process
-		version string
-	}
+	mutex  sync.Mutex // guards what has been learnt over time
+	memory memory
 }
 
 // New prepares the connections; nothing is asked yet, and neither socket has to exist.
 func New(config Config) (*Node, error) {
-	if err := config.KubeletAPI.check(); err != nil {
-		return nil, err
-	}
 	if config.Alive == nil {
 		config.Alive = func() {}
 	}
-	pods, err := dial("unix://" + config.PodsAPI)
+	n := &Node{config: config, limits: usual}
+	client, err := kubelet.NewClient(kubelet.Config{
+		NodeName:   config.NodeName,
+		Healthz:    config.Healthz,
+		PodsAPI:    config.PodsAPI,
+		KubeletAPI: config.KubeletAPI,
+		CRI:        config.CRI,
+		Alertf:     n.alert,
+	})
 	if err != nil {
-		return nil, fmt.Errorf("kubelet Pods API: %w", err)
+		return nil, err
 	}
-	cri, err := dial(Endpoint(config.CRI))
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("container runtime: %w", err), pods.Close())
-	}
-	n := &Node{config: config, limits: usual, pods: pods, cri: cri}
-	n.kubeconfig = n.kubeconfigOfKubelet
+	n.client = client
+	n.kubeconfig = client.KubeconfigPath
 	return n, nil
 }
 
 // Close ends the connections.
-func (n *Node) Close() error { return errors.Join(n.pods.Close(), n.cri.Close()) }
+func (n *Node) Close() error { return n.client.Close() }
 
 // Runtime is the connection to the container runtime, for other packages. It ends with Close.
-func (n *Node) Runtime() *grpc.ClientConn { return n.cri }
+func (n *Node) Runtime() *grpc.ClientConn { return n.client.RuntimeConn() }
+
+// KubeletVersion returns the version of the running kubelet, such as v1.37.2.
+func (n *Node) KubeletVersion(ctx context.Context) (string, error) { return n.client.Version(ctx) }
+
+// ErrInitialising means that the kubelet has not reached its API server since it started.
+var ErrInitialising = kubelet.ErrInitializing
 
 // Answers returns nil if a health check is possible. Otherwise no change is begun, since neither it nor its rollback could be verified. ErrInitialising
 // means that the kubelet has not reached its API server since it started, or that an older kubelet may not have: it then starts new Pods, but stops no
@@ -124,17 +121,17 @@ func (n *Node) Answers(ctx context.Context, inPlace render.Manifests) error {
 
 func (n *Node) answers(ctx context.Context, inPlace render.Manifests) error {
 	n.config.Alive()
-	if err := n.kubeletHealthz(ctx); err != nil {
+	if err := n.client.CheckHealthz(ctx); err != nil {
 		return err
 	}
-	pods, older, answer := n.shownPods(ctx)
+	pods, older, answer := n.client.DiscoverPods(ctx)
 	if older {
 		answer = nil // its /pods may say nothing while the API server is away
 	}
-	if answer != nil && !isInitialising(answer) {
-		return fmt.Errorf("%w (%s)", podsAPIError(answer), n.config.PodsAPI)
+	if answer != nil && !kubelet.IsInitializing(answer) {
+		return fmt.Errorf("%w (%s)", kubelet.WrapPodsAPIError(answer), n.config.PodsAPI)
 	}
-	sandboxes, err := n.sandboxes(ctx)
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return err
 	}
@@ -142,11 +139,11 @@ func (n *Node) answers(ctx context.Context, inPlace render.Manifests) error {
 		return err
 	}
 	if answer != nil {
-		return fmt.Errorf("%w (%s)", podsAPIError(answer), n.config.PodsAPI)
+		return fmt.Errorf("%w (%s)", kubelet.WrapPodsAPIError(answer), n.config.PodsAPI)
 	}
 	for _, pod := range pods {
-		if err := endedByShutdown(pod); err != nil {
-			return notJudged(err)
+		if err := kubelet.CheckNodeShutdown(pod); err != nil {
+			return kubelet.WrapShutdownError(err)
 		}
 	}
 	if older {
@@ -169,30 +166,27 @@ func (n *Node) Wait(ctx context.Context, want Want) error {
 		if done, err := evaluator.judge(restarts, unhealthy, time.Now()); done {
 			return err
 		}
-		if !l.watch.next(ctx) {
+		if !l.watch.WaitForChange(ctx) {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// lookInterval is how often sources without a watch are polled, such as sandboxes.
-const lookInterval = time.Second
-
 // look gathers all evidence once, the strongest first. It returns how often the wanted Pods' containers have restarted,
 // and what is wrong.
 func (n *Node) look(ctx context.Context, want Want, l *observer) (int32, error) {
 	l.alive()
-	if err := n.kubeletHealthz(ctx); err != nil {
+	if err := n.client.CheckHealthz(ctx); err != nil {
 		return 0, err
 	}
 	healthy, unhealthy := n.running(ctx, l, want.Running)
 	l.alive()
-	sandboxes, err := n.sandboxes(ctx) // after the Pods, so that the sandboxes are not the older answer
+	sandboxes, err := n.client.ListReadySandboxes(ctx) // after the Pods, so that the sandboxes are not the older answer
 	if err == nil {
 		n.unstick(ctx, l, want, sandboxes)
 	}
 	l.alive()
-	if err := l.watch.shuttingDown(); err != nil { // after the Pods: what was wrong with them may have come of it
+	if err := l.watch.ShutdownError(); err != nil { // after the Pods: what was wrong with them may have come of it
 		return 0, err
 	}
 	if unhealthy != nil {

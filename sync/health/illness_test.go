@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 func TestWhatAKubeletsPodSaysAboutItself(t *testing.T) {
@@ -55,7 +55,7 @@ func TestWhatAKubeletsPodSaysAboutItself(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := &Node{limits: usual}
-			watch := &podWatch{baseline: map[string]int32{"/main": c.before}}
+			watch := &restartTracker{baseline: map[string]int32{"/main": c.before}}
 			err := n.problem(&corev1.Pod{Status: c.status}, watch)
 			var hopeless *hopelessError
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) || errors.As(err, &hopeless) != c.hopeless {
@@ -75,7 +75,7 @@ func TestAPodThatCrashesForWantOfAnotherIsNotBlamed(t *testing.T) {
 		set = append(set, m)
 	}
 	n := &Node{config: Config{NodeName: "n"}, limits: usual}
-	l := &observer{alive: func() {}, watch: &podWatch{synced: true, source: byPodsAPI, baseline: map[string]int32{}}}
+	l := &observer{alive: func() {}, tracker: &restartTracker{baseline: map[string]int32{}}}
 	for _, look := range []struct {
 		server   bool // is ready
 		crashes  int32
@@ -86,7 +86,7 @@ func TestAPodThatCrashesForWantOfAnotherIsNotBlamed(t *testing.T) {
 		server.Annotations, controller.Annotations = nil, nil
 		controller.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "main", RestartCount: look.crashes,
 			State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}}}
-		l.watch.pods = map[types.UID]*corev1.Pod{"s": server, "c": controller}
+		l.watch = watchOf(t, kubelet.SourcePodsAPI, server, controller)
 		_, err := n.running(t.Context(), l, set)
 		if err == nil || errors.As(err, new(*hopelessError)) != look.hopeless || !look.server && !strings.Contains(err.Error(), "server") {
 			t.Errorf("%+v: %v", look, err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // If a manifest has the UID of a running Pod, the kubelet updates that Pod: it replaces the containers whose image has changed. The sandbox keeps its
@@ -23,7 +24,7 @@ import (
 // hosts reports whether a sandbox is that of a manifest's Pod.
 func hosts(sandbox *criv1.PodSandbox, manifest render.Manifest) bool {
 	if uid := manifest.Stamp.UID; uid != "" {
-		return sandbox.Labels[labelPodUID] == uid
+		return sandbox.Labels[kubelet.LabelPodUID] == uid
 	}
 	return manifest.Stamp.IsOn(sandbox.Annotations)
 }
@@ -38,18 +39,18 @@ func isPodOf(pod *corev1.Pod, manifest render.Manifest) bool {
 func imageOf(container *criv1.Container) string { return container.GetImage().GetUserSpecifiedImage() }
 
 // podProblem says why the kubelet's Pod of a manifest is not healthy with that content, or nil.
-func (n *Node) podProblem(ctx context.Context, watch *podWatch, manifest render.Manifest, pod *corev1.Pod) error {
+func (n *Node) podProblem(ctx context.Context, tracker *restartTracker, manifest render.Manifest, pod *corev1.Pod) error {
 	if manifest.Stamp.UID == "" {
-		return n.problem(pod, watch)
+		return n.problem(pod, tracker)
 	}
-	containers, err := n.newestContainers(ctx, &criv1.ContainerFilter{LabelSelector: map[string]string{labelPodUID: string(pod.UID)}})
+	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{LabelSelector: map[string]string{kubelet.LabelPodUID: string(pod.UID)}})
 	if err != nil {
 		return err
 	}
 	var old error
 	for _, spec := range controlplane.LongRunning(manifest.Pod.Spec) {
 		container := containers[spec.Name]
-		err := watch.notUpdated(manifest, spec, container)
+		err := tracker.notUpdated(manifest, spec, container)
 		switch {
 		case container == nil:
 			err = fmt.Errorf("pod %s: container %s is not created yet", manifest, spec.Name)
@@ -58,7 +59,7 @@ func (n *Node) podProblem(ctx context.Context, watch *podWatch, manifest render.
 		}
 		old = cmp.Or(old, err)
 	}
-	problem := n.problem(pod, watch)
+	problem := n.problem(pod, tracker)
 	if old == nil || errors.As(problem, new(*hopelessError)) || errors.As(problem, new(*waitingError)) { // the latter two are about the new container
 		return problem
 	}
@@ -74,12 +75,12 @@ func isKnown(pod *corev1.Pod, name, id string) bool {
 }
 
 // notUpdated returns an error if a container still has its old image. The restart that the update causes does not count as a crash.
-func (w *podWatch) notUpdated(manifest render.Manifest, spec corev1.Container, container *criv1.Container) error {
+func (w *restartTracker) notUpdated(manifest render.Manifest, spec corev1.Container, container *criv1.Container) error {
 	uid := manifest.Stamp.UID
 	if uid == "" || container == nil || imageOf(container) == spec.Image {
 		return nil
 	}
-	w.baseline[uid+"/"+spec.Name] = restartCount(container) + 1
+	w.baseline[uid+"/"+spec.Name] = kubelet.RestartCount(container) + 1
 	return fmt.Errorf("pod %s: container %s was created for image %s, and the kubelet has not created one for %s yet", manifest, spec.Name, imageOf(container), spec.Image)
 }
 
@@ -88,7 +89,7 @@ func (n *Node) runningDigest(ctx context.Context, manifest render.Manifest, sand
 	if manifest.Stamp.UID == "" || !hosts(sandbox, manifest) {
 		return digestOf(sandbox.Annotations)
 	}
-	containers, err := n.newestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
+	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
 	for _, spec := range controlplane.LongRunning(manifest.Pod.Spec) {
 		if err != nil || imageOf(containers[spec.Name]) != spec.Image {
 			return "" // of an earlier update, if it was one
@@ -108,16 +109,16 @@ func (n *Node) UpdatableUID(ctx context.Context, inPlace render.Manifest) (strin
 		return "", err
 	}
 	n.config.Alive()
-	sandboxes, err := n.sandboxes(ctx)
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return "", err
 	}
 	own := n.of(inPlace, sandboxes)
-	if len(own) != 1 || !hosts(own[0], inPlace) || uid != "" && own[0].Labels[labelPodUID] != string(uid) {
+	if len(own) != 1 || !hosts(own[0], inPlace) || uid != "" && own[0].Labels[kubelet.LabelPodUID] != string(uid) {
 		return "", fmt.Errorf("pod %s does not have one sandbox, its own, but %d", inPlace, len(own))
 	}
 	n.config.Alive()
-	containers, err := n.newestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: own[0].Id})
+	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: own[0].Id})
 	if err != nil {
 		return "", err
 	}
@@ -132,31 +133,31 @@ func (n *Node) UpdatableUID(ctx context.Context, inPlace render.Manifest) (strin
 			return "", fmt.Errorf("pod %s: container %s has image %s still, from before an earlier update", inPlace, spec.Name, image)
 		}
 	}
-	return own[0].Labels[labelPodUID], nil
+	return own[0].Labels[kubelet.LabelPodUID], nil
 }
 
 // runningUID returns the Pod's UID according to the kubelet; empty if the kubelet shows no Pods.
 func (n *Node) runningUID(ctx context.Context, inPlace render.Manifest) (types.UID, error) {
-	watch := n.watchPods(ctx)
-	defer watch.stop()
+	watch := n.client.WatchPods(ctx)
+	defer watch.Stop()
 	n.config.Alive()
 	seeing, cancel := context.WithTimeout(ctx, n.limits.sight)
 	defer cancel()
-	switch source := watch.sight(seeing); {
+	switch source := watch.WaitForSync(seeing); {
 	case source == 0:
 		return "", fmt.Errorf("pod %s: the kubelet does not show its Pods", inPlace)
-	case watch.initialising():
+	case watch.IsInitializing():
 		return "", ErrInitialising
-	case source == byRuntime:
+	case source == kubelet.SourceRuntime:
 		return "", nil
 	}
-	pods, err := watch.named(inPlace.Namespace, n.fullName(inPlace))
+	pods, err := watch.PodsByName(inPlace.Namespace, n.fullName(inPlace))
 	switch {
 	case err != nil:
 		return "", err
 	case len(pods) != 1 || !isPodOf(pods[0], inPlace):
 		return "", fmt.Errorf("pod %s: the kubelet has %d Pods of that name, and not just the one in place", inPlace, len(pods))
-	case pods[0].Status.Phase != corev1.PodRunning && !isForgotten(pods[0]): // a forgotten Pod was admitted if it has a sandbox, which the caller checks
+	case pods[0].Status.Phase != corev1.PodRunning && !kubelet.IsStatusMissing(pods[0]): // a forgotten Pod was admitted if it has a sandbox, which the caller checks
 		return "", fmt.Errorf("pod %s is %s", inPlace, pods[0].Status.Phase)
 	}
 	return pods[0].UID, nil

@@ -9,12 +9,13 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // containerOf is one of Pod u1, created for an image. What is created later has a higher ID.
 func containerOf(id, image string, state criv1.ContainerState) *criv1.Container {
 	return &criv1.Container{Id: id, State: state, CreatedAt: int64(id[len(id)-1]), Image: &criv1.ImageSpec{Image: "sha256:1", UserSpecifiedImage: image},
-		Labels: map[string]string{labelContainerName: "etcd", labelPodUID: "u1"}, Annotations: map[string]string{annotationRestartCount: id[len(id)-1:]}}
+		Labels: map[string]string{kubelet.LabelContainerName: "etcd", kubelet.LabelPodUID: "u1"}, Annotations: map[string]string{kubelet.AnnotationRestartCount: id[len(id)-1:]}}
 }
 
 // updated is the wanted Pod where the kubelet updates Pod u1 to it: its container is to have image e.
@@ -65,7 +66,7 @@ func TestOnlyANewContainerProvesAnUpdate(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			k := &kubelet{shut: c.pod == nil}
+			k := &fakeKubelet{shut: c.pod == nil}
 			if c.pod != nil {
 				k.pods = []*corev1.Pod{c.pod}
 			}
@@ -74,7 +75,7 @@ func TestOnlyANewContainerProvesAnUpdate(t *testing.T) {
 				Config{Alert: func(message string) { told = append(told, message) }})
 			l := n.newObserver(t.Context())
 			defer l.end()
-			l.watch.sight(t.Context())
+			l.watch.WaitForSync(t.Context())
 			for range 2 {
 				_, err := n.look(t.Context(), Want{Running: updated(t, "")}, l)
 				if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -94,7 +95,7 @@ func TestOnlyANewContainerProvesAnUpdate(t *testing.T) {
 func TestTheRestartOfAnUpdateIsNoCrash(t *testing.T) {
 	manifest := updated(t, "")[0]
 	spec := manifest.Pod.Spec.Containers[0]
-	watch := &podWatch{baseline: map[string]int32{}}
+	watch := &restartTracker{baseline: map[string]int32{}}
 	if watch.restarts("u1", "etcd", 1) != 0 || watch.notUpdated(manifest, spec, containerOf("c1", "old", runs)) == nil {
 		t.Fatal("an old container is called new")
 	}
@@ -103,7 +104,7 @@ func TestTheRestartOfAnUpdateIsNoCrash(t *testing.T) {
 		if err := watch.notUpdated(manifest, spec, container); err != nil {
 			t.Fatal(err)
 		}
-		if got := watch.restarts("u1", "etcd", restartCount(container)); got != i {
+		if got := watch.restarts("u1", "etcd", kubelet.RestartCount(container)); got != i {
 			t.Errorf("%s: %d restarts, want %d", name, got, i)
 		}
 	}
@@ -146,7 +147,7 @@ func TestWhichPodTheKubeletWouldUpdate(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			n := newTestNode(t, &kubelet{pods: c.pods, shut: c.shut}, &runtime{sandboxes: c.sandboxes, containers: c.containers}, Config{})
+			n := newTestNode(t, &fakeKubelet{pods: c.pods, shut: c.shut}, &runtime{sandboxes: c.sandboxes, containers: c.containers}, Config{})
 			n.limits.sight = long
 			inPlace := wanted(t, "")[0]
 			inPlace.Stamp.UID = c.uid

@@ -13,22 +13,19 @@ import (
 // Interrupt kills the running containers of a Pod through the container runtime; the kubelet starts them again at once.
 func (n *Node) Interrupt(ctx context.Context, manifest render.Manifest) error {
 	n.config.Alive()
-	sandboxes, err := n.sandboxes(ctx)
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return err
 	}
 	var failed []error
 	for _, sandbox := range n.of(manifest, sandboxes) {
 		n.config.Alive()
-		containers, err := n.newestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
+		containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
 		failed = append(failed, err)
 		for _, container := range containers {
 			if container.State == criv1.ContainerState_CONTAINER_RUNNING {
 				n.config.Alive()
-				bounded, cancel := context.WithTimeout(ctx, askTimeout)
-				_, err := criv1.NewRuntimeServiceClient(n.cri).StopContainer(bounded, &criv1.StopContainerRequest{ContainerId: container.Id})
-				cancel()
-				failed = append(failed, err)
+				failed = append(failed, n.client.KillContainer(ctx, container.Id))
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // A kubelet that was started while its API server is away starts new Pods but ends none until it has reached it. From
@@ -21,14 +22,14 @@ const provingTime = time.Minute
 // memory is what is known about one kubelet process.
 type memory struct {
 	read     bool
-	proven   process   // has reached its API server; zero: none
-	saved    bool      // and the file says so
-	watching process   // may be proven next
-	since    time.Time // its API server has answered at every notice since then
+	proven   kubelet.Process // has reached its API server; zero: none
+	saved    bool            // and the file says so
+	watching kubelet.Process // may be proven next
+	since    time.Time       // its API server has answered at every notice since then
 }
 
 type record struct {
-	process
+	kubelet.Process
 	Proven bool `json:"proven"`
 }
 
@@ -36,10 +37,10 @@ type record struct {
 // it cannot be found out once the API server is down.
 func (n *Node) Notice(ctx context.Context, inPlace render.Manifests) {
 	n.config.Alive()
-	if !nobodyListens(ctx, n.config.PodsAPI) {
+	if !n.client.IsPodsAPISocketAbsent(ctx) {
 		return // its Pods API says so itself
 	}
-	running, err := n.kubelet()
+	running, err := n.client.FindProcess()
 	if err != nil {
 		return
 	}
@@ -56,13 +57,13 @@ func (n *Node) Notice(ctx context.Context, inPlace render.Manifests) {
 }
 
 // note takes one observation and reports whether the process is proven by now.
-func (n *Node) note(running process, answers bool, now time.Time) bool {
+func (n *Node) note(running kubelet.Process, answers bool, now time.Time) bool {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	m := &n.memory
 	switch {
 	case !answers:
-		m.watching = process{}
+		m.watching = kubelet.Process{}
 	case m.watching != running:
 		m.watching, m.since = running, now
 	case now.Sub(m.since) >= provingTime:
@@ -72,14 +73,14 @@ func (n *Node) note(running process, answers bool, now time.Time) bool {
 }
 
 // isProven reports whether a kubelet is known to have reached its API server.
-func (n *Node) isProven(running process) bool {
+func (n *Node) isProven(running kubelet.Process) bool {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	if !n.memory.read && n.config.Memory != "" {
 		var remembered record
 		data, err := os.ReadFile(n.config.Memory)
 		if err == nil && json.Unmarshal(data, &remembered) == nil && remembered.Proven {
-			n.memory.proven, n.memory.saved = remembered.process, true
+			n.memory.proven, n.memory.saved = remembered.Process, true
 		}
 	}
 	n.memory.read = true
@@ -87,7 +88,7 @@ func (n *Node) isProven(running process) bool {
 }
 
 // save replaces the file if it says something else. It is of use only until the next boot.
-func (n *Node) save(proven process) error {
+func (n *Node) save(proven kubelet.Process) error {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	if n.config.Memory == "" || n.memory.saved {
@@ -104,7 +105,7 @@ func (n *Node) initialising(answer error) error {
 	if answer == nil {
 		return nil
 	}
-	if running, err := n.kubelet(); err == nil && n.isProven(running) {
+	if running, err := n.client.FindProcess(); err == nil && n.isProven(running) {
 		return nil
 	}
 	return ErrInitialising

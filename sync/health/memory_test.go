@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // apiServerThat answers with a status that can be changed.
@@ -60,7 +62,7 @@ func TestAnOlderKubeletMayWaitForItsAPIServer(t *testing.T) {
 	}
 
 	n = node()
-	n.isProven(process{}) // reads the file
+	n.isProven(kubelet.Process{}) // reads the file
 	n.memory.proven.Started--
 	if err := n.Answers(t.Context(), nil); !errors.Is(err, ErrInitialising) {
 		t.Errorf("another kubelet has reached it, not this one: %v", err)
@@ -73,7 +75,7 @@ func TestAKubeletWithoutAnAPIServerWaitsForNone(t *testing.T) {
 		t.Error(err)
 	}
 	n.Notice(t.Context(), wanted(t, ""))
-	if n.memory.watching != (process{}) {
+	if n.memory.watching != (kubelet.Process{}) {
 		t.Error("that nothing answered counts for it")
 	}
 }
@@ -105,7 +107,7 @@ func TestHowAKubeletIsProven(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := &Node{}
-			now, life := time.Now(), process{PID: 1}
+			now, life := time.Now(), kubelet.Process{PID: 1}
 			proven := false
 			for _, letter := range c.story {
 				if letter == 'r' {

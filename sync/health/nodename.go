@@ -8,6 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // ErrOtherName means that the kubelet calls this node something else than its configuration here does. Its Pods could not be found by
@@ -26,8 +28,8 @@ func (n *Node) sameName(pods []*corev1.Pod, sandboxes []*criv1.PodSandbox) error
 	}
 	var static []string
 	for _, sandbox := range sandboxes {
-		if sandbox.Annotations[annotationSource] == "file" {
-			static = append(static, sandbox.Labels[labelPodName])
+		if sandbox.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceFile {
+			static = append(static, sandbox.Labels[kubelet.LabelPodName])
 		}
 	}
 	if len(static) == 0 || slices.ContainsFunc(static, func(pod string) bool { return strings.HasSuffix(pod, "-"+n.config.NodeName) }) {

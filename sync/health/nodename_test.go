@@ -2,13 +2,15 @@ package health
 
 import (
 	"errors"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/perch-gitops/perch/internal/testing/kubelettest"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 func TestNothingIsBegunUnderAnotherNameThanTheKubelets(t *testing.T) {
@@ -18,27 +20,27 @@ func TestNothingIsBegunUnderAnotherNameThanTheKubelets(t *testing.T) {
 		return pod
 	}
 	sandboxAt := func(node string) *criv1.PodSandbox {
-		return &criv1.PodSandbox{Id: node, Labels: map[string]string{labelPodName: "etcd-" + node}, Annotations: map[string]string{annotationSource: "file"}}
+		return &criv1.PodSandbox{Id: node, Labels: map[string]string{kubelet.LabelPodName: "etcd-" + node}, Annotations: map[string]string{kubelet.AnnotationConfigSource: "file"}}
 	}
 	for _, c := range []struct {
 		name      string
-		kubelet   *kubelet    // nil: one without a Pods API
-		pods      *corev1.Pod // of such a one, by its /pods
+		kubelet   *fakeKubelet // nil: one without a Pods API
+		pods      *corev1.Pod  // of such a one, by its /pods
 		sandboxes []*criv1.PodSandbox
 		want      string // part of the error; empty: none
 	}{
-		{name: "the same name", kubelet: &kubelet{pods: []*corev1.Pod{podAt("n")}}, sandboxes: []*criv1.PodSandbox{sandboxAt("n")}},
-		{name: "another one by the Pods API", kubelet: &kubelet{pods: []*corev1.Pod{podAt("cp-1")}}, want: "set node.name: cp-1 in"},
+		{name: "the same name", kubelet: &fakeKubelet{pods: []*corev1.Pod{podAt("n")}}, sandboxes: []*criv1.PodSandbox{sandboxAt("n")}},
+		{name: "another one by the Pods API", kubelet: &fakeKubelet{pods: []*corev1.Pod{podAt("cp-1")}}, want: "set node.name: cp-1 in"},
 		{name: "another one by /pods", pods: podAt("cp-1"), want: "set node.name: cp-1 in"},
 		{name: "another one by the sandboxes", sandboxes: []*criv1.PodSandbox{sandboxAt("cp-1")}, want: "static pod etcd-cp-1 does not end with n"},
-		{name: "another one while the Pods API is shut", kubelet: &kubelet{shut: true}, sandboxes: []*criv1.PodSandbox{sandboxAt("cp-1")}, want: "static pod etcd-cp-1"},
+		{name: "another one while the Pods API is shut", kubelet: &fakeKubelet{shut: true}, sandboxes: []*criv1.PodSandbox{sandboxAt("cp-1")}, want: "static pod etcd-cp-1"},
 		{name: "the node was renamed just now", sandboxes: []*criv1.PodSandbox{sandboxAt("old"), sandboxAt("n")}},
-		{name: "no Pod", kubelet: &kubelet{}},
+		{name: "no Pod", kubelet: &fakeKubelet{}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			config := Config{}
 			if c.pods != nil {
-				config.KubeletAPI = podsServer(t, newAuthority(t), listOf(c.pods))
+				config.KubeletAPI = podsServer(t, kubelettest.NewAuthority(t), kubelettest.PodList(c.pods))
 			}
 			err := newTestNode(t, c.kubelet, &runtime{sandboxes: c.sandboxes}, config).Answers(t.Context(), nil)
 			if c.want == "" && err != nil || c.want != "" && (!errors.Is(err, ErrOtherName) || !strings.Contains(err.Error(), c.want)) {
@@ -52,8 +54,8 @@ func TestNothingIsBegunUnderAnotherNameThanTheKubelets(t *testing.T) {
 func TestAPodIsFoundByTheKubeletsNameForTheNode(t *testing.T) {
 	t.Parallel()
 	pod, sandbox := podOf("u2", "d2", "2", true), sandboxOf("u2", "d2", "2")
-	pod.Name, pod.Spec.NodeName, sandbox.Labels[labelPodName] = "etcd-cp-1", "cp-1", "etcd-cp-1"
-	n := newTestNode(t, &kubelet{pods: []*corev1.Pod{pod}}, &runtime{sandboxes: []*criv1.PodSandbox{sandbox}}, Config{Deadline: 5 * time.Minute, FileCheck: time.Second})
+	pod.Name, pod.Spec.NodeName, sandbox.Labels[kubelet.LabelPodName] = "etcd-cp-1", "cp-1", "etcd-cp-1"
+	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, &runtime{sandboxes: []*criv1.PodSandbox{sandbox}}, Config{Deadline: 5 * time.Minute, FileCheck: time.Second})
 	if err := n.Wait(t.Context(), Want{Running: wanted(t, "")}); err != nil {
 		t.Error(err)
 	}
@@ -61,7 +63,7 @@ func TestAPodIsFoundByTheKubeletsNameForTheNode(t *testing.T) {
 
 func TestAnEndpointMayBeAPathAlone(t *testing.T) {
 	for given, want := range map[string]string{"/run/crio/crio.sock": "unix:///run/crio/crio.sock", "unix:///run/crio/crio.sock": "unix:///run/crio/crio.sock", "": ""} {
-		if got := Endpoint(given); got != want {
+		if got := kubelet.NormalizeEndpoint(given); got != want {
 			t.Errorf("%q: %q", given, got)
 		}
 	}
@@ -72,26 +74,7 @@ func TestAnEndpointMayBeAPathAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer again.Close() //nolint:errcheck // the test is over
-	if _, err := again.sandboxes(t.Context()); err != nil {
+	if _, err := again.client.ListReadySandboxes(t.Context()); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestTheNodesOwnAddressIsAsLocalAsLoopback(t *testing.T) {
-	own, err := net.InterfaceAddrs()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, address := range own {
-		ip := address.(*net.IPNet).IP.String()
-		api := KubeletAPI{URL: "https://" + net.JoinHostPort(ip, "10250"), ClientCertificate: "/c", ClientKey: "/c"}
-		if err := api.check(); err != nil {
-			t.Error(err)
-		}
-	}
-	for _, host := range []string{"192.0.2.200", "example.com"} {
-		if err := (KubeletAPI{URL: "https://" + host, ClientCertificate: "/c", ClientKey: "/c"}).check(); err == nil || !strings.Contains(err.Error(), "name a certificate authority") {
-			t.Errorf("%s: %v", host, err)
-		}
 	}
 }

@@ -7,11 +7,10 @@ import (
 	"path"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
@@ -35,8 +34,8 @@ func (n *Node) NormalPods(ctx context.Context, rule standin.Rule, replaced bool)
 	}
 	if facts.Kept = facts.Kept || len(containers) > 0 && knows; facts.Kept {
 		facts.Ready = slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
-			_, mirror := pod.Annotations[annotationMirror]
-			return !mirror && pod.Annotations[annotationSource] == sourceAPI && rule.Selects(pod.Namespace, pod.Labels) && isReady(pod)
+			_, mirror := pod.Annotations[kubelet.AnnotationMirror]
+			return !mirror && pod.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceAPI && rule.Selects(pod.Namespace, pod.Labels) && isReady(pod)
 		})
 		return facts, nil
 	}
@@ -50,7 +49,7 @@ func (n *Node) NormalPods(ctx context.Context, rule standin.Rule, replaced bool)
 
 // normalContainers returns the containers of Pods that came from the API server, of sandboxes that are ready: those from before a boot are not.
 func (n *Node) normalContainers(ctx context.Context, rule standin.Rule) ([]*criv1.Container, error) {
-	sandboxes, err := n.sandboxes(ctx)
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +58,7 @@ func (n *Node) normalContainers(ctx context.Context, rule standin.Rule) ([]*criv
 		if !isNormal(sandbox, rule) {
 			continue
 		}
-		containers, err := n.newestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
+		containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
 		if err != nil {
 			return nil, err
 		}
@@ -69,28 +68,14 @@ func (n *Node) normalContainers(ctx context.Context, rule standin.Rule) ([]*criv
 }
 
 func isNormal(sandbox *criv1.PodSandbox, rule standin.Rule) bool {
-	return sandbox.Annotations[annotationSource] == sourceAPI && rule.Selects(sandbox.Labels[labelPodNamespace], sandbox.Labels)
+	return sandbox.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceAPI && rule.Selects(sandbox.Labels[kubelet.LabelPodNamespace], sandbox.Labels)
 }
 
 // removeEnded removes the containers of normal Pods that ended in a power cut. While one exists, the kubelet counts each failed start as a crash
 // (pkg/kubelet/kuberuntime/kuberuntime_manager.go, doBackOff), and the first starts fail until it has read all Services. After the one crash that the
 // stand-in's port causes, it would then back off for up to five minutes.
 func (n *Node) removeEnded(ctx context.Context, rule standin.Rule) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	runtime := criv1.NewRuntimeServiceClient(n.cri)
-	answer, _ := runtime.ListPodSandbox(ctx, &criv1.ListPodSandboxRequest{}) //nolint:errcheck // the next look tries again
-	for _, sandbox := range answer.GetItems() {
-		if !isNormal(sandbox, rule) {
-			continue
-		}
-		containers, _ := runtime.ListContainers(ctx, &criv1.ListContainersRequest{Filter: &criv1.ContainerFilter{PodSandboxId: sandbox.Id}}) //nolint:errcheck // likewise
-		for _, container := range containers.GetContainers() {
-			if container.State == criv1.ContainerState_CONTAINER_EXITED {
-				runtime.RemoveContainer(ctx, &criv1.RemoveContainerRequest{ContainerId: container.Id}) //nolint:errcheck // likewise
-			}
-		}
-	}
+	n.client.RemoveExitedContainers(ctx, func(sandbox *criv1.PodSandbox) bool { return isNormal(sandbox, rule) })
 }
 
 // sharedFolder returns a folder of the node that both the stand-in and one of these containers write to; empty if there is none.
@@ -98,17 +83,14 @@ func (n *Node) sharedFolder(ctx context.Context, rule standin.Rule, containers [
 	if len(rule.Folders) == 0 {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kubelet.RequestTimeout)
 	defer cancel()
 	for _, container := range containers {
-		answer, err := criv1.NewRuntimeServiceClient(n.cri).ContainerStatus(ctx, &criv1.ContainerStatusRequest{ContainerId: container.Id})
-		if status.Code(err) == codes.NotFound { // it has gone since
-			continue
-		}
+		mounts, err := n.client.ContainerMounts(ctx, container.Id)
 		if err != nil {
-			return "", &blindError{fmt.Errorf("the container runtime does not say what a container of Pods with %s mounts: %w", rule.Selector, err)}
+			return "", &kubelet.UnavailableError{Err: fmt.Errorf("the container runtime does not say what a container of Pods with %s mounts: %w", rule.Selector, err)}
 		}
-		for _, mount := range answer.GetStatus().GetMounts() {
+		for _, mount := range mounts {
 			if folder := path.Clean(mount.HostPath); !mount.Readonly && slices.Contains(rule.Folders, folder) {
 				return folder, nil
 			}
@@ -120,23 +102,23 @@ func (n *Node) sharedFolder(ctx context.Context, rule standin.Rule, containers [
 // podsOfKubelet returns the Pods that the kubelet shows. It knows none of the API server's until it has reached that since it started: their containers
 // may run on from before, but it does not start them again.
 func (n *Node) podsOfKubelet(ctx context.Context) (pods []*corev1.Pod, knows bool, err error) {
-	pods, older, answer := n.shownPods(ctx)
+	pods, older, answer := n.client.DiscoverPods(ctx)
 	switch {
 	case older: // and where its /pods says nothing, no Pod is known to be Ready
-		if err := n.kubeletHealthz(ctx); err != nil {
+		if err := n.client.CheckHealthz(ctx); err != nil {
 			return nil, false, err
 		}
 		return pods, n.initialising(n.kubeletsAPIServer(ctx)) == nil, nil
 	case answer == nil:
 		return pods, true, nil
-	case isInitialising(answer):
+	case kubelet.IsInitializing(answer):
 		return nil, false, nil
 	}
-	return nil, false, podsAPIError(answer)
+	return nil, false, kubelet.WrapPodsAPIError(answer)
 }
 
 // Pods returns all Pods that the kubelet shows, including those from the API server.
 func (n *Node) Pods(ctx context.Context) ([]*corev1.Pod, error) {
-	pods, _, err := n.shownPods(ctx)
+	pods, _, err := n.client.DiscoverPods(ctx)
 	return pods, err
 }

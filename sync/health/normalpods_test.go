@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
@@ -21,23 +22,23 @@ func TestWhatANodeHasOfNormalPods(t *testing.T) {
 	const running, exited = criv1.ContainerState_CONTAINER_RUNNING, criv1.ContainerState_CONTAINER_EXITED
 	sandbox := func(source, app string) []*criv1.PodSandbox {
 		s := sandboxOf("u1", "", "")
-		s.Annotations, s.Labels["app"] = map[string]string{annotationSource: source}, app
+		s.Annotations, s.Labels["app"] = map[string]string{kubelet.AnnotationConfigSource: source}, app
 		return []*criv1.PodSandbox{s}
 	}
 	pod := func(source string, ready bool) *corev1.Pod {
 		p := podOf("u1", "", "", ready)
-		p.Annotations, p.Labels = map[string]string{annotationSource: source}, map[string]string{"app": "a"}
+		p.Annotations, p.Labels = map[string]string{kubelet.AnnotationConfigSource: source}, map[string]string{"app": "a"}
 		return p
 	}
-	mirror := pod(sourceAPI, true)
-	mirror.Annotations[annotationMirror] = "x"
+	mirror := pod(kubelet.ConfigSourceAPI, true)
+	mirror.Annotations[kubelet.AnnotationMirror] = "x"
 	container := func(state criv1.ContainerState) []*criv1.Container {
-		return []*criv1.Container{{Id: "old", State: state, Labels: map[string]string{labelContainerName: "c"}}}
+		return []*criv1.Container{{Id: "old", State: state, Labels: map[string]string{kubelet.LabelContainerName: "c"}}}
 	}
 	kept, away := standin.Facts{Kept: true}, standin.Facts{Away: true}
 	for _, c := range []struct {
 		name       string
-		kubelet    kubelet
+		kubelet    fakeKubelet
 		runtime    runtime
 		untilReady bool
 		apiServer  int // what the kubelet's says; 0: it is not healthy
@@ -45,24 +46,24 @@ func TestWhatANodeHasOfNormalPods(t *testing.T) {
 		want       standin.Facts
 		removed    bool // what has ended
 	}{
-		{name: "one that runs, whatever the kubelet knows", kubelet: kubelet{shut: true}, runtime: runtime{sandboxes: sandbox(sourceAPI, "a"), containers: container(running)}, want: kept},
-		{name: "one that the kubelet starts again", runtime: runtime{sandboxes: sandbox(sourceAPI, "a"), containers: container(exited)}, want: kept},
-		{name: "one that ended after a restart of the kubelet, which does not know it", kubelet: kubelet{shut: true},
-			runtime: runtime{sandboxes: sandbox(sourceAPI, "a"), containers: container(exited)}, apiServer: 200, want: away, removed: true},
-		{name: "a sandbox alone", kubelet: kubelet{shut: true}, runtime: runtime{sandboxes: sandbox(sourceAPI, "a")}, want: away},
-		{name: "the stand-in itself", kubelet: kubelet{shut: true}, runtime: runtime{sandboxes: sandbox("file", "a"), containers: container(running)}, want: away},
-		{name: "a Pod with other labels", kubelet: kubelet{shut: true}, runtime: runtime{sandboxes: sandbox(sourceAPI, "b"), containers: container(running)}, want: away},
+		{name: "one that runs, whatever the kubelet knows", kubelet: fakeKubelet{shut: true}, runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running)}, want: kept},
+		{name: "one that the kubelet starts again", runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(exited)}, want: kept},
+		{name: "one that ended after a restart of the kubelet, which does not know it", kubelet: fakeKubelet{shut: true},
+			runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(exited)}, apiServer: 200, want: away, removed: true},
+		{name: "a sandbox alone", kubelet: fakeKubelet{shut: true}, runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a")}, want: away},
+		{name: "the stand-in itself", kubelet: fakeKubelet{shut: true}, runtime: runtime{sandboxes: sandbox("file", "a"), containers: container(running)}, want: away},
+		{name: "a Pod with other labels", kubelet: fakeKubelet{shut: true}, runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "b"), containers: container(running)}, want: away},
 		{name: "none, and the API server answers", apiServer: 200},
 		{name: "none, and the API server asks who we are", apiServer: 401},
 		{name: "none, and the API server went away later", want: away},
-		{name: "none, and the kubelet may wait for its staticPodURL", kubelet: kubelet{shut: true}, apiServer: 200, url: "http://u.test/pods"},
-		{name: "one that is ready", kubelet: kubelet{pods: []*corev1.Pod{pod(sourceAPI, true)}}, runtime: runtime{sandboxes: sandbox(sourceAPI, "a"), containers: container(running)},
+		{name: "none, and the kubelet may wait for its staticPodURL", kubelet: fakeKubelet{shut: true}, apiServer: 200, url: "http://u.test/pods"},
+		{name: "one that is ready", kubelet: fakeKubelet{pods: []*corev1.Pod{pod(kubelet.ConfigSourceAPI, true)}}, runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running)},
 			untilReady: true, want: standin.Facts{Kept: true, Ready: true}},
-		{name: "one that is not ready", kubelet: kubelet{pods: []*corev1.Pod{pod(sourceAPI, false), pod("file", true), mirror}},
-			runtime: runtime{sandboxes: sandbox(sourceAPI, "a"), containers: container(running)}, untilReady: true, want: kept},
-		{name: "one that writes to the stand-in's folder", runtime: runtime{sandboxes: sandbox(sourceAPI, "a"), containers: container(running),
+		{name: "one that is not ready", kubelet: fakeKubelet{pods: []*corev1.Pod{pod(kubelet.ConfigSourceAPI, false), pod("file", true), mirror}},
+			runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running)}, untilReady: true, want: kept},
+		{name: "one that writes to the stand-in's folder", runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running),
 			mounts: []*criv1.Mount{{HostPath: "/etc/dns"}, {HostPath: "/var/lib/dns/"}}}, want: standin.Facts{Kept: true, Shares: "/var/lib/dns"}},
-		{name: "one that only reads it", runtime: runtime{sandboxes: sandbox(sourceAPI, "a"), containers: container(running),
+		{name: "one that only reads it", runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running),
 			mounts: []*criv1.Mount{{HostPath: "/var/lib/dns", Readonly: true}}}, want: kept},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -89,9 +90,9 @@ func TestWhatANodeHasOfNormalPods(t *testing.T) {
 // A look every 10 s must not fill the kubelet's log: it writes a line for each list of its Pods.
 func TestTheKubeletIsNotAskedWhileANormalPodRuns(t *testing.T) {
 	sandbox := sandboxOf("u1", "", "")
-	sandbox.Annotations = map[string]string{annotationSource: sourceAPI}
+	sandbox.Annotations = map[string]string{kubelet.AnnotationConfigSource: kubelet.ConfigSourceAPI}
 	var asked []string
-	n := newTestNode(t, &kubelet{}, &runtime{asked: func(what string) { asked = append(asked, what) }, sandboxes: []*criv1.PodSandbox{sandbox},
+	n := newTestNode(t, &fakeKubelet{}, &runtime{asked: func(what string) { asked = append(asked, what) }, sandboxes: []*criv1.PodSandbox{sandbox},
 		containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING}}}, Config{})
 	facts, err := n.NormalPods(t.Context(), standin.Rule{Namespace: "kube-system", Selector: labels.Everything(), UntilReady: true}, false)
 	if said := strings.Join(asked, " "); err != nil || !facts.Kept || said != "ListPodSandbox ListContainers" {
@@ -112,30 +113,4 @@ clusters: [{name: other, cluster: {server: "https://other.test"}}, {name: here, 
 		t.Fatal(err)
 	}
 	return file
-}
-
-func TestWhichAPIServerAKubeconfigLeadsTo(t *testing.T) {
-	data, err := os.ReadFile(kubeconfigFor(t, "https://10.0.0.1:6443"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for text, want := range map[string]string{string(data): "https://10.0.0.1:6443", "": "", "[]": "", "clusters: [{name: a, cluster: {server: b}}]": ""} {
-		if got := serverOf([]byte(text)); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-}
-
-func TestTheKubeconfigOfARunningKubelet(t *testing.T) {
-	for flags, want := range map[string]string{
-		"--v=2 --kubeconfig=/etc/kubernetes/kubelet.conf": "/etc/kubernetes/kubelet.conf",
-		"--kubeconfig kubelet.conf --v=2":                 "/srv/kubelet.conf",
-		"--bootstrap-kubeconfig=/b --config=/c":           "",
-		"--kubeconfig":                                    "",
-		"--kubeconfig=/a --kubeconfig=/b":                 "/b",
-	} {
-		if got := kubeconfigOf(Started{Arguments: strings.Fields(flags), Folder: "/srv"}); got != want {
-			t.Errorf("%s: %q, want %q", flags, got, want)
-		}
-	}
 }

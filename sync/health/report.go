@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health/probe"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // Report is a snapshot of a node, for people. It is no health check result, which needs a soak.
@@ -53,7 +54,6 @@ type PodReport struct {
 type limits struct {
 	crashes int // that are seen of a container, until its Pod is given up
 
-	poll      time.Duration // one poll of /pods
 	sight     time.Duration // for the kubelet to show its Pods; longer than a poll, so that the runtime is tried next
 	unhealthy time.Duration // a look before a change, for all to be healthy
 	meter     time.Duration // one question of a meter
@@ -62,7 +62,7 @@ type limits struct {
 	ask    time.Duration // in it, one question or look
 }
 
-var usual = limits{crashes: 3, poll: pollTimeout, sight: pollTimeout + time.Second/4, unhealthy: unhealthyTime, meter: meterTimeout, report: 3 * time.Second, ask: 3 * time.Second / 2}
+var usual = limits{crashes: 3, sight: kubelet.DefaultPollTimeout + time.Second/4, unhealthy: unhealthyTime, meter: meterTimeout, report: 3 * time.Second, ask: 3 * time.Second / 2}
 
 // Report says what this node runs of a set right now. It takes 3 s at most, even if the kubelet, the runtime or the API server hang, and usually far
 // less. What cannot be learnt is noted for each Pod; the only error is the context's.
@@ -77,10 +77,10 @@ func (n *Node) Report(ctx context.Context, set render.Manifests) (Report, error)
 	asking, asked := context.WithTimeout(bounded, n.limits.ask)
 	defer asked()
 	l.begin(asking, n, set)
-	kubelet := n.askKubelet(bounded, asking, l)
-	now := n.glance(bounded, l, set, kubelet)
+	healthzErr := n.askKubelet(bounded, asking, l)
+	now := n.glance(bounded, l, set, healthzErr)
 	for now.unsure && wait.For(bounded, n.limits.ask/10) {
-		next := n.glance(bounded, l, set, kubelet)
+		next := n.glance(bounded, l, set, healthzErr)
 		// Else the round was cut short. A server's own timeout may arrive just before the context's.
 		if over, _ := bounded.Deadline(); bounded.Err() == nil && time.Now().Before(over) {
 			now = next
@@ -90,7 +90,7 @@ func (n *Node) Report(ctx context.Context, set render.Manifests) (Report, error)
 		return Report{}, context.Cause(ctx)
 	}
 	report := Report{
-		Kubelet: witness(n.config.Healthz, kubelet), Runtime: witness(n.config.CRI, now.runtime),
+		Kubelet: witness(n.config.Healthz, healthzErr), Runtime: witness(n.config.CRI, now.runtime),
 		Evidence: now.weakest.String(), Pods: now.pods,
 	}
 	if url := n.apiServerURL(set); url != "" {
@@ -105,39 +105,39 @@ func (n *Node) Report(ctx context.Context, set render.Manifests) (Report, error)
 func (n *Node) askKubelet(bounded, asking context.Context, l *observer) error {
 	seeing, cancel := context.WithTimeout(bounded, n.limits.sight)
 	defer cancel()
-	var kubelet error
+	var healthzErr error
 	var goes sync.WaitGroup
 	goes.Go(func() {
-		if kubelet = n.kubeletHealthz(asking); kubelet != nil {
+		if healthzErr = n.client.CheckHealthz(asking); healthzErr != nil {
 			cancel()
 		}
 	})
 	goes.Go(func() { l.apiServer() }) //nolint:errcheck // it is remembered
-	l.watch.sight(seeing)
+	l.watch.WaitForSync(seeing)
 	goes.Wait()
-	return kubelet
+	return healthzErr
 }
 
 type snapshot struct {
 	pods    []PodReport
-	runtime error    // nil: it answers
-	weakest evidence // of any Pod
-	unsure  bool     // a probe has no result yet
+	runtime error          // nil: it answers
+	weakest kubelet.Source // of any Pod
+	unsure  bool           // a probe has no result yet
 }
 
 // glance looks at each Pod once, by the best evidence there is.
-func (n *Node) glance(ctx context.Context, l *observer, set render.Manifests, kubelet error) snapshot {
+func (n *Node) glance(ctx context.Context, l *observer, set render.Manifests, healthzErr error) snapshot {
 	ctx, cancel := context.WithTimeout(ctx, n.limits.ask)
 	defer cancel()
 	now := snapshot{pods: []PodReport{}}
-	pods, unhealthy, by := make([]running, len(set)), make([]error, len(set)), make([]evidence, len(set))
+	pods, unhealthy, by := make([]running, len(set)), make([]error, len(set)), make([]kubelet.Source, len(set))
 	for i, manifest := range set {
-		if unhealthy[i] = kubelet; kubelet == nil {
-			by[i] = l.watch.shown()
+		if unhealthy[i] = healthzErr; healthzErr == nil {
+			by[i] = l.watch.Source()
 			pods[i], unhealthy[i] = n.runs(ctx, l, manifest)
 		}
 	}
-	sandboxes, err := n.sandboxes(ctx) // after the Pods: see look
+	sandboxes, err := n.client.ListReadySandboxes(ctx) // after the Pods: see look
 	now.runtime = err
 	for i, manifest := range set {
 		unhealthy[i] = cmp.Or(unhealthy[i], err)
@@ -154,15 +154,15 @@ func (n *Node) glance(ctx context.Context, l *observer, set render.Manifests, ku
 }
 
 // judge writes down whether a Pod is ready, and what that rests on.
-func (p *PodReport) judge(manifest render.Manifest, unhealthy error, by evidence) {
+func (p *PodReport) judge(manifest render.Manifest, unhealthy error, by kubelet.Source) {
 	p.Ready = unhealthy == nil
-	p.Known = !errors.As(unhealthy, new(*blindError)) && !errors.Is(unhealthy, probe.ErrNoResult)
+	p.Known = !errors.As(unhealthy, new(*kubelet.UnavailableError)) && !errors.Is(unhealthy, probe.ErrNoResult)
 	p.Why, p.Evidence = oneLine(unhealthy), by.String()
 	switch {
 	case p.Owned && manifest.Stamp.Digest != manifest.Digest:
 		p.Note = "edited since perch wrote it: the perch/digest that it still has is not that of its content"
 	case p.Owned:
-	case p.Ready && by == byRuntime:
+	case p.Ready && by == kubelet.SourceRuntime:
 		p.Note = "not perch's yet: without a perch/digest all that is known is that a Pod of this name runs that has none either"
 	case p.Ready:
 		p.Note = "not perch's yet: without a perch/digest all that is known is that what runs is, by its UID, what the kubelet has read last"

@@ -15,7 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/kubelettest"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 var sandboxTime, podTime = time.Unix(1_700_000_000, 0), time.Unix(1_700_000_005, 0)
@@ -64,9 +66,9 @@ func TestWhatRunsNow(t *testing.T) {
 		LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Reason: "Error", ExitCode: 1, Message: "flag\x1b[31m\nnot known"}}}}
 	own := startedAt(sandboxOf("u2", "d2", "2"), sandboxTime)
 	before := startedAt(sandboxOf("u1", "d1", "1"), sandboxTime.Add(-time.Hour))
-	running := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{labelContainerName: "etcd"},
-		Annotations: map[string]string{annotationRestartCount: "2"}}}
-	runs := PodReport{Owned: true, Wanted: "d2", Running: "d2", UID: "u2", Ready: true, Known: true, Since: sandboxTime, Restarts: 3, Evidence: byPodsAPI.String()}
+	running := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "etcd"},
+		Annotations: map[string]string{kubelet.AnnotationRestartCount: "2"}}}
+	runs := PodReport{Owned: true, Wanted: "d2", Running: "d2", UID: "u2", Ready: true, Known: true, Since: sandboxTime, Restarts: 3, Evidence: kubelet.SourcePodsAPI.String()}
 	with := func(change func(*PodReport)) PodReport {
 		report := runs
 		change(&report)
@@ -75,7 +77,7 @@ func TestWhatRunsNow(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		set       render.Manifests // nil: etcd
-		kubelet   *kubelet
+		kubelet   *fakeKubelet
 		pods      http.HandlerFunc // the kubelet's /pods; nil: it is not asked
 		runtime   runtime
 		healthz   string
@@ -85,73 +87,73 @@ func TestWhatRunsNow(t *testing.T) {
 		prompt    bool          // nobody is waited for
 		leaves    time.Duration // to a runtime that hangs, of the time for all; 0: what one question has
 	}{
-		{name: "what is wanted", kubelet: &kubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, want: runs, prompt: true},
-		{name: "nothing", kubelet: &kubelet{}, want: PodReport{Owned: true, Wanted: "d2", Known: true, Why: "the kubelet does not have it", Evidence: byPodsAPI.String()}, prompt: true},
-		{name: "what was there before", kubelet: &kubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
-			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "still has an earlier content", Since: sandboxTime.Add(-time.Hour), Evidence: byPodsAPI.String()}},
-		{name: "what was there before, and what is wanted waits", kubelet: &kubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}, hidden: []*corev1.Pod{waiting}},
+		{name: "what is wanted", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, want: runs, prompt: true},
+		{name: "nothing", kubelet: &fakeKubelet{}, want: PodReport{Owned: true, Wanted: "d2", Known: true, Why: "the kubelet does not have it", Evidence: kubelet.SourcePodsAPI.String()}, prompt: true},
+		{name: "what was there before", kubelet: &fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
+			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "still has an earlier content", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
+		{name: "what was there before, and what is wanted waits", kubelet: &fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}, hidden: []*corev1.Pod{waiting}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
-			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "waits for its predecessor to end", Since: sandboxTime.Add(-time.Hour), Evidence: byPodsAPI.String()}},
-		{name: "both", kubelet: &kubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own, before}}, prompt: true,
+			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "waits for its predecessor to end", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
+		{name: "both", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own, before}}, prompt: true,
 			want: with(func(p *PodReport) { p.Ready, p.Why = false, "1 of an earlier one" })},
-		{name: "it crashes, and its words are tamed", kubelet: &kubelet{pods: []*corev1.Pod{crashing}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, prompt: true,
+		{name: "it crashes, and its words are tamed", kubelet: &fakeKubelet{pods: []*corev1.Pod{crashing}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, prompt: true,
 			want: with(func(p *PodReport) {
 				p.Ready, p.Restarts, p.Why = false, 7, "restarted 7 times: Error, exit code 1: flag[31m not known"
 			})},
-		{name: "edited by hand", set: edited, kubelet: &kubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, prompt: true,
+		{name: "edited by hand", set: edited, kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, prompt: true,
 			want: with(func(p *PodReport) { p.Wanted, p.Note = "d4", "edited since perch wrote it" })},
-		{name: "found in place", set: found, kubelet: &kubelet{pods: []*corev1.Pod{named(podOf("u3", "", "", true), "found")}},
+		{name: "found in place", set: found, kubelet: &fakeKubelet{pods: []*corev1.Pod{named(podOf("u3", "", "", true), "found")}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("found", "u3", "", ""), sandboxTime)}}, prompt: true,
-			want: PodReport{Wanted: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: byPodsAPI.String(), Note: "by its UID"}},
-		{name: "found in place, and what runs has another UID", set: found, kubelet: &kubelet{pods: []*corev1.Pod{named(podOf("u3", "", "", true), "found")}},
+			want: PodReport{Wanted: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Note: "by its UID"}},
+		{name: "found in place, and what runs has another UID", set: found, kubelet: &fakeKubelet{pods: []*corev1.Pod{named(podOf("u3", "", "", true), "found")}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("found", "u0", "", ""), sandboxTime)}}, prompt: true,
-			want: PodReport{Wanted: "f", UID: "u0", Known: true, Since: sandboxTime, Evidence: byPodsAPI.String(), Why: "0 sandboxes of its own", Note: "no perch/digest to compare"}},
+			want: PodReport{Wanted: "f", UID: "u0", Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Why: "0 sandboxes of its own", Note: "no perch/digest to compare"}},
 		{name: "found in place, by the runtime", set: found, runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("found", "u3", "", ""), sandboxTime)},
-			containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{labelContainerName: "main"}}}}, prompt: true,
-			want: PodReport{Wanted: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: byRuntime.String(), Note: "a Pod of this name runs"}},
-		{name: "by /pods", pods: listOf(ready), runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, want: with(func(p *PodReport) { p.Evidence = byKubeletPods.String() }), prompt: true},
+			containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "main"}}}}, prompt: true,
+			want: PodReport{Wanted: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: kubelet.SourceRuntime.String(), Note: "a Pod of this name runs"}},
+		{name: "by /pods", pods: kubelettest.PodList(ready), runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, want: with(func(p *PodReport) { p.Evidence = kubelet.SourcePodsEndpoint.String() }), prompt: true},
 		{name: "by the runtime", runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, prompt: true,
-			want: with(func(p *PodReport) { p.Evidence, p.Restarts = byRuntime.String(), 2 })},
-		{name: "by the runtime, while the kubelet has not reached its API server", kubelet: &kubelet{shut: true}, runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
-			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "has not reached its API server", Since: sandboxTime.Add(-time.Hour), Evidence: byRuntime.String()}},
+			want: with(func(p *PodReport) { p.Evidence, p.Restarts = kubelet.SourceRuntime.String(), 2 })},
+		{name: "by the runtime, while the kubelet has not reached its API server", kubelet: &fakeKubelet{shut: true}, runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
+			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "has not reached its API server", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourceRuntime.String()}},
 		{name: "by the runtime, once its probe has a result", set: probed(`, "readinessProbe": {"exec": {"command": ["c"]}, "successThreshold": 5}`), prompt: true,
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running, executed: make(chan []string, 10)},
-			want:    with(func(p *PodReport) { p.Evidence, p.Restarts = byRuntime.String(), 2 })},
+			want:    with(func(p *PodReport) { p.Evidence, p.Restarts = kubelet.SourceRuntime.String(), 2 })},
 		{name: "by the runtime: its probe fails", set: probed(`, "readinessProbe": {"tcpSocket": {"host": "127.0.0.1", "port": 1}}`), prompt: true,
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running},
 			want: with(func(p *PodReport) {
-				p.Evidence, p.Restarts, p.Ready, p.Why = byRuntime.String(), 2, false, "connection refused"
+				p.Evidence, p.Restarts, p.Ready, p.Why = kubelet.SourceRuntime.String(), 2, false, "connection refused"
 			})},
 		{name: "by the runtime: its probe is not due yet", set: probed(`, "readinessProbe": {"initialDelaySeconds": 3600, "tcpSocket": {"port": 1}}`),
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING,
-				CreatedAt: time.Now().UnixNano(), Labels: map[string]string{labelContainerName: "etcd"}}}},
+				CreatedAt: time.Now().UnixNano(), Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}}},
 			want: with(func(p *PodReport) {
-				p.Evidence, p.Restarts, p.Ready, p.Known, p.Why = byRuntime.String(), 0, false, false, "no result yet"
+				p.Evidence, p.Restarts, p.Ready, p.Known, p.Why = kubelet.SourceRuntime.String(), 0, false, false, "no result yet"
 			})},
-		{name: "no kubelet", kubelet: &kubelet{hangs: true}, healthz: "http://127.0.0.1:1/healthz", runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, witnesses: "kubelet", prompt: true,
+		{name: "no kubelet", kubelet: &fakeKubelet{hangs: true}, healthz: "http://127.0.0.1:1/healthz", runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, witnesses: "kubelet", prompt: true,
 			want: with(func(p *PodReport) {
 				p.Ready, p.Known, p.Restarts, p.Evidence, p.Why = false, false, 2, "", "the kubelet does not answer"
 			})},
-		{name: "a kubelet that hangs, and all else", kubelet: &kubelet{hangs: true}, healthz: "hung", runtime: runtime{dead: true}, apiServer: "hung", witnesses: "kubelet runtime API server",
+		{name: "a kubelet that hangs, and all else", kubelet: &fakeKubelet{hangs: true}, healthz: "hung", runtime: runtime{dead: true}, apiServer: "hung", witnesses: "kubelet runtime API server",
 			leaves: slow.report - slow.ask, want: PodReport{Owned: true, Wanted: "d2", Why: "the kubelet does not answer"}},
-		{name: "a kubelet that does not send its Pods", kubelet: &kubelet{hangs: true}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
+		{name: "a kubelet that does not send its Pods", kubelet: &fakeKubelet{hangs: true}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
 			want: with(func(p *PodReport) {
 				p.Ready, p.Known, p.Restarts, p.Evidence, p.Why = false, false, 0, "", "has not sent its Pods yet"
 			})},
 		{name: "a /pods that hangs leaves the runtime its time", pods: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
-			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, want: with(func(p *PodReport) { p.Evidence, p.Restarts = byRuntime.String(), 2 })},
-		{name: "a runtime that hangs", kubelet: &kubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{dead: true}, witnesses: "runtime",
+			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, want: with(func(p *PodReport) { p.Evidence, p.Restarts = kubelet.SourceRuntime.String(), 2 })},
+		{name: "a runtime that hangs", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{dead: true}, witnesses: "runtime",
 			want: with(func(p *PodReport) {
 				p.Ready, p.Known, p.Since, p.Why = false, false, podTime, "the container runtime does not answer"
 			})},
 		{name: "a runtime that hangs, and only it can be asked", runtime: runtime{dead: true}, witnesses: "runtime",
-			want: PodReport{Owned: true, Wanted: "d2", Why: "the container runtime does not answer", Evidence: byRuntime.String()}},
-		{name: "the API server's Pod, which is not ready by its own account", set: server, kubelet: &kubelet{pods: []*corev1.Pod{named(podOf("u4", "", "", true), "kube-apiserver")}},
+			want: PodReport{Owned: true, Wanted: "d2", Why: "the container runtime does not answer", Evidence: kubelet.SourceRuntime.String()}},
+		{name: "the API server's Pod, which is not ready by its own account", set: server, kubelet: &fakeKubelet{pods: []*corev1.Pod{named(podOf("u4", "", "", true), "kube-apiserver")}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("kube-apiserver", "u4", "", ""), sandboxTime)}}, apiServer: unhealthy, witnesses: "API server", prompt: true,
-			want: PodReport{Wanted: "s", UID: "u4", Known: true, Since: sandboxTime, Evidence: byPodsAPI.String(), Why: "API server is not ready", Note: "no perch/digest"}},
-		{name: "an API server elsewhere that hangs is no Pod's fault", kubelet: &kubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
+			want: PodReport{Wanted: "s", UID: "u4", Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Why: "API server is not ready", Note: "no perch/digest"}},
+		{name: "an API server elsewhere that hangs is no Pod's fault", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
 			apiServer: "hung", want: runs, witnesses: "API server"},
-		{name: "an API server that lets nobody in is ready", kubelet: &kubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
+		{name: "an API server that lets nobody in is ready", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
 			apiServer: well, want: runs, prompt: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -163,7 +165,7 @@ func TestWhatRunsNow(t *testing.T) {
 				}
 			}
 			if c.pods != nil {
-				config.KubeletAPI = podsServer(t, newAuthority(t), c.pods)
+				config.KubeletAPI = podsServer(t, kubelettest.NewAuthority(t), c.pods)
 			}
 			if c.set == nil {
 				c.set = etcd
@@ -177,9 +179,10 @@ func TestWhatRunsNow(t *testing.T) {
 				}
 			}
 			n := newTestNode(t, c.kubelet, &c.runtime, config)
-			n.limits.poll = pollTimeout
+			n.client.PollTimeout = kubelet.DefaultPollTimeout
 			if n.limits.report, n.limits.sight, n.limits.ask = slow.report, slow.sight, slow.ask; c.prompt {
-				n.limits = limits{crashes: 3, poll: 2 * long, report: 2 * long, sight: 2 * long, ask: 15 * time.Second}
+				n.client.PollTimeout = 2 * long
+				n.limits = limits{crashes: 3, report: 2 * long, sight: 2 * long, ask: 15 * time.Second}
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), long)
 			defer cancel()
@@ -239,7 +242,7 @@ func TestALookThatIsBrokenOffSpoilsNoReport(t *testing.T) {
 	var questions atomic.Int32
 	over := make(chan struct{})
 	r := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")},
-		containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, CreatedAt: time.Now().UnixNano(), Labels: map[string]string{labelContainerName: "etcd"}}},
+		containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, CreatedAt: time.Now().UnixNano(), Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}},
 		asked: func(string) {
 			if questions.Add(1) > 10 { // which are some looks
 				<-over
@@ -257,20 +260,8 @@ func TestALookThatIsBrokenOffSpoilsNoReport(t *testing.T) {
 	}
 }
 
-func TestPodsThatHaveNotAllComeInAreNotSeenYet(t *testing.T) {
-	watch := &podWatch{changed: make(chan struct{}, 1), source: byPodsAPI}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
-	if watch.sight(ctx) != 0 {
-		t.Error("the first of several is taken for all")
-	}
-	if watch.synced = true; watch.sight(t.Context()) != byPodsAPI {
-		t.Error("all are there")
-	}
-}
-
 func TestAReportThatNobodyWaitsForAnyMoreIsNone(t *testing.T) {
-	n := newTestNode(t, &kubelet{hangs: true}, &runtime{}, Config{})
+	n := newTestNode(t, &fakeKubelet{hangs: true}, &runtime{}, Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if report, err := n.Report(ctx, wanted(t, "")); !errors.Is(err, context.DeadlineExceeded) {
@@ -279,7 +270,7 @@ func TestAReportThatNobodyWaitsForAnyMoreIsNone(t *testing.T) {
 }
 
 func TestAReportIsThereForProgramsToo(t *testing.T) {
-	n := newTestNode(t, &kubelet{}, &runtime{}, Config{})
+	n := newTestNode(t, &fakeKubelet{}, &runtime{}, Config{})
 	report, err := n.Report(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // running is a wanted Pod that has been found healthy.
@@ -26,7 +27,7 @@ type running struct {
 // minutes to start one.
 func (n *Node) running(ctx context.Context, l *observer, set render.Manifests) ([]running, error) {
 	l.begin(ctx, n, set)
-	if name := l.watch.nodeName(); name != "" {
+	if name := l.watch.NodeName(); name != "" {
 		n.nodeName.Store(name)
 	}
 	defer func() { n.restsOn(l.rested) }()
@@ -34,7 +35,7 @@ func (n *Node) running(ctx context.Context, l *observer, set render.Manifests) (
 	var unhealthy error
 	wave := 0 // the wave of the first that is unhealthy
 	for _, manifest := range slices.SortedStableFunc(slices.Values(set), func(a, b render.Manifest) int { return a.Wave() - b.Wave() }) {
-		l.watch.forgives = unhealthy != nil && manifest.Wave() > wave
+		l.tracker.forgives = unhealthy != nil && manifest.Wave() > wave
 		switch pod, err := n.runs(ctx, l, manifest); {
 		case errors.As(err, new(*hopelessError)):
 			return healthy, err
@@ -53,16 +54,16 @@ func (n *Node) running(ctx context.Context, l *observer, set render.Manifests) (
 // requests to /pods. That is so during every bootstrap. Then the container runtime is used, and perch runs the Pod's probes itself.
 func (n *Node) runs(ctx context.Context, l *observer, manifest render.Manifest) (running, error) {
 	l.alive()
-	shown := l.watch.shown()
+	shown := l.watch.Source()
 	l.rested = max(l.rested, shown)
-	if shown == byRuntime {
+	if shown == kubelet.SourceRuntime {
 		return n.runningByRuntime(ctx, l, manifest)
 	}
 	return n.runningByKubelet(ctx, l, manifest)
 }
 
 func (n *Node) runningByKubelet(ctx context.Context, l *observer, manifest render.Manifest) (running, error) {
-	pods, err := l.watch.named(manifest.Namespace, n.fullName(manifest))
+	pods, err := l.watch.PodsByName(manifest.Namespace, n.fullName(manifest))
 	if err != nil {
 		return running{}, err
 	}
@@ -70,12 +71,12 @@ func (n *Node) runningByKubelet(ctx context.Context, l *observer, manifest rende
 		if !isPodOf(pod, manifest) {
 			continue
 		}
-		if isForgotten(pod) {
+		if kubelet.IsStatusMissing(pod) {
 			if found, runs, err := n.runningThough(ctx, l, manifest, pod); runs {
 				return found, err
 			}
 		}
-		if err := n.podProblem(ctx, l.watch, manifest, pod); err != nil {
+		if err := n.podProblem(ctx, l.tracker, manifest, pod); err != nil {
 			return running{}, err
 		}
 		return running{manifest: manifest, uid: pod.UID, restarts: restarts(pod)}, nil
@@ -85,11 +86,11 @@ func (n *Node) runningByKubelet(ctx context.Context, l *observer, manifest rende
 
 // whereIs says why a Pod is not among those that the kubelet has sent. While a Pod waits for its predecessor to end the
 // kubelet's Pods API announces nothing of it, but it is in its list. In /pods it is at once.
-func (n *Node) whereIs(ctx context.Context, watch *podWatch, manifest render.Manifest, predecessor bool) error {
+func (n *Node) whereIs(ctx context.Context, watch *kubelet.PodWatch, manifest render.Manifest, predecessor bool) error {
 	var pods []*corev1.Pod
 	var err error
-	if watch.shown() == byPodsAPI {
-		pods, err = n.list(ctx)
+	if watch.Source() == kubelet.SourcePodsAPI {
+		pods, err = n.client.ListPods(ctx)
 	}
 	listed := slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
 		return pod.Namespace == manifest.Namespace && pod.Name == n.fullName(manifest) && isPodOf(pod, manifest)
@@ -114,9 +115,9 @@ func (n *Node) fullName(manifest render.Manifest) string {
 	return manifest.Name + "-" + strings.ToLower(cmp.Or(known, n.config.NodeName))
 }
 
-func (n *Node) problem(pod *corev1.Pod, watch *podWatch) error {
+func (n *Node) problem(pod *corev1.Pod, tracker *restartTracker) error {
 	name := pod.Namespace + "/" + pod.Name
-	if err := endedByShutdown(pod); err != nil {
+	if err := kubelet.CheckNodeShutdown(pod); err != nil {
 		return err
 	}
 	if pod.Status.Phase == corev1.PodFailed {
@@ -124,7 +125,7 @@ func (n *Node) problem(pod *corev1.Pod, watch *podWatch) error {
 	}
 	var waits error
 	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		restarts := watch.restarts(pod.UID, container.Name, container.RestartCount)
+		restarts := tracker.restarts(pod.UID, container.Name, container.RestartCount)
 		err := n.containerProblem(name, container, restarts)
 		if errors.As(err, new(*hopelessError)) {
 			return err

@@ -1,40 +1,20 @@
 package health
 
 import (
-	"context"
 	"fmt"
 
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
-
-// The kubelet labels each sandbox and each container with its Pod (pkg/kubelet/kuberuntime/labels.go).
-const (
-	labelPodName      = "io.kubernetes.pod.name"
-	labelPodNamespace = "io.kubernetes.pod.namespace"
-	labelPodUID       = "io.kubernetes.pod.uid"
-)
-
-// sandboxes lists the sandboxes that are ready, which the kubelet would call running.
-func (n *Node) sandboxes(ctx context.Context) ([]*criv1.PodSandbox, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	response, err := criv1.NewRuntimeServiceClient(n.cri).ListPodSandbox(ctx, &criv1.ListPodSandboxRequest{
-		Filter: &criv1.PodSandboxFilter{State: &criv1.PodSandboxStateValue{State: criv1.PodSandboxState_SANDBOX_READY}},
-	})
-	if err != nil {
-		return nil, &blindError{fmt.Errorf("the container runtime does not answer at %s: %w", n.config.CRI, err)}
-	}
-	return response.GetItems(), nil
-}
 
 // alone returns nil if a Pod has one ready sandbox, its own. The kubelet drops an old Pod from its lists at once while the
 // old containers may still run, and may still hold a port or a file.
 func (n *Node) alone(pod running, sandboxes []*criv1.PodSandbox) error {
 	own, others := 0, 0
 	for _, sandbox := range n.of(pod.manifest, sandboxes) {
-		if sandbox.Labels[labelPodUID] == string(pod.uid) {
+		if sandbox.Labels[kubelet.LabelPodUID] == string(pod.uid) {
 			own++
 		} else {
 			others++
@@ -64,7 +44,7 @@ func (n *Node) onlyThese(healthy []running, gone render.Manifests, sandboxes []*
 func (n *Node) of(manifest render.Manifest, sandboxes []*criv1.PodSandbox) []*criv1.PodSandbox {
 	var found []*criv1.PodSandbox
 	for _, sandbox := range sandboxes {
-		if sandbox.Labels[labelPodNamespace] == manifest.Namespace && sandbox.Labels[labelPodName] == n.fullName(manifest) {
+		if sandbox.Labels[kubelet.LabelPodNamespace] == manifest.Namespace && sandbox.Labels[kubelet.LabelPodName] == n.fullName(manifest) {
 			found = append(found, sandbox)
 		}
 	}

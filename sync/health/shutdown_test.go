@@ -11,12 +11,13 @@ import (
 	podsv1alpha1 "k8s.io/kubelet/pkg/apis/pods/v1alpha1"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // What the kubelet says of static Pods when the machine is told to shut down; test/e2e/packages has a real one say it.
 func endedPod() *corev1.Pod {
 	pod := podOf("u2", "d2", "2", false)
-	pod.Annotations[annotationSource] = "file"
+	pod.Annotations[kubelet.AnnotationConfigSource] = "file"
 	pod.Status.Phase, pod.Status.Reason, pod.Status.Message = corev1.PodFailed, "Terminated", "Pod was terminated in response to imminent node shutdown."
 	return pod
 }
@@ -57,7 +58,7 @@ func TestAShutdownIsHeldAgainstNobody(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			k := &kubelet{pods: c.pods, events: make(chan *podsv1alpha1.WatchPodsEvent, 1)}
+			k := &fakeKubelet{pods: c.pods, events: make(chan *podsv1alpha1.WatchPodsEvent, 1)}
 			for _, event := range c.events {
 				k.events <- event
 			}
@@ -87,8 +88,8 @@ func TestAShutdownIsHeldAgainstNobody(t *testing.T) {
 func TestAnEarlierShutdownIsNone(t *testing.T) {
 	t.Parallel()
 	old := named(endedPod(), "job")
-	old.UID, old.Annotations[annotationSource] = "u9", sourceAPI
-	n := newTestNode(t, &kubelet{pods: []*corev1.Pod{old, podOf("u2", "d2", "2", true)}}, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, Config{Deadline: long})
+	old.UID, old.Annotations[kubelet.AnnotationConfigSource] = "u9", kubelet.ConfigSourceAPI
+	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{old, podOf("u2", "d2", "2", true)}}, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, Config{Deadline: long})
 	if err := n.Wait(t.Context(), Want{Running: wanted(t, "")}); err != nil {
 		t.Error(err)
 	}

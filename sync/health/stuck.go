@@ -11,14 +11,11 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// stuckMargin is how long an earlier sandbox may outlive the grace of its Pod before a person is told. stopTimeout bounds
-// a request to stop it.
-const (
-	stuckMargin = 30 * time.Second
-	stopTimeout = 30 * time.Second
-)
+// stuckMargin is how long an earlier sandbox may outlive the grace of its Pod before a person is told.
+const stuckMargin = 30 * time.Second
 
 // stuck watches earlier sandboxes that do not end. The kubelet can lose sight of one; it then stays, with the ports and
 // files that it holds, and only the container runtime can stop it.
@@ -107,7 +104,7 @@ func (n *Node) unstick(ctx context.Context, l *observer, want Want, sandboxes []
 		l.alive()
 		if err != nil {
 			n.alert("pod %s: sandbox %s is not stopped: %v; see: crictl inspectp %s", e.manifest, id, err, id)
-		} else if err := n.stop(ctx, id); err != nil {
+		} else if err := n.client.StopSandbox(ctx, id); err != nil {
 			n.alert("pod %s: sandbox %s could not be stopped: %v; stop it with: crictl stopp %s", e.manifest, id, err, id)
 		} else {
 			n.alert("pod %s: sandbox %s was stopped, as runtime.stopStuck says", e.manifest, id)
@@ -123,11 +120,11 @@ func (n *Node) mayStop(ctx context.Context, l *observer, e earlier, sandboxes []
 	}
 	var pods []*corev1.Pod
 	var err error
-	switch l.watch.shown() {
-	case byPodsAPI:
-		pods, err = n.list(ctx)
-	case byKubeletPods:
-		pods, err = l.watch.named(e.manifest.Namespace, n.fullName(e.manifest))
+	switch l.watch.Source() {
+	case kubelet.SourcePodsAPI:
+		pods, err = n.client.ListPods(ctx)
+	case kubelet.SourcePodsEndpoint:
+		pods, err = l.watch.PodsByName(e.manifest.Namespace, n.fullName(e.manifest))
 	default:
 		// The kubelet starts a Pod only when it knows of no earlier one of that name. So if the successor runs, it has lost sight of this one.
 		if !e.removed && slices.ContainsFunc(n.of(e.manifest, sandboxes), func(s *criv1.PodSandbox) bool { return hosts(s, e.manifest) }) {
@@ -139,16 +136,9 @@ func (n *Node) mayStop(ctx context.Context, l *observer, e earlier, sandboxes []
 		return err
 	}
 	for _, pod := range pods {
-		if string(pod.UID) == e.sandbox.Labels[labelPodUID] {
+		if string(pod.UID) == e.sandbox.Labels[kubelet.LabelPodUID] {
 			return errors.New("the kubelet still has its Pod")
 		}
 	}
 	return nil
-}
-
-func (n *Node) stop(ctx context.Context, sandbox string) error {
-	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
-	defer cancel()
-	_, err := criv1.NewRuntimeServiceClient(n.cri).StopPodSandbox(ctx, &criv1.StopPodSandboxRequest{PodSandboxId: sandbox})
-	return err
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
@@ -20,12 +20,12 @@ func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
 	gone := wanted(t, "")
 	gone[0].Name = "gone"
 	sandboxOfGone := sandboxOf("gone", "d2", "2")
-	sandboxOfGone.Labels[labelPodName] = "gone-n"
+	sandboxOfGone.Labels[kubelet.LabelPodName] = "gone-n"
 	for _, c := range []struct {
 		name    string
 		sandbox *criv1.PodSandbox
 		beside  []*criv1.PodSandbox
-		source  evidence
+		source  kubelet.Source
 		kubelet []*corev1.Pod // what it lists
 		want    Want
 		stop    bool
@@ -43,13 +43,13 @@ func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
 		{name: "the wanted one, whatever its UID", sandbox: sandboxOf("any", "d2", "2"), want: Want{Running: wanted(t, "")}, stop: true},
 		{name: "one whose Pod the kubelet still has", sandbox: sandboxOf("old", "d1", "1"), kubelet: []*corev1.Pod{podOf("old", "d1", "1", true)},
 			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"still runs", "is not stopped: the kubelet still has its Pod"}},
-		{name: "an older kubelet does not list it", sandbox: sandboxOf("old", "d1", "1"), source: byKubeletPods, want: Want{Running: wanted(t, "")}, stop: true,
+		{name: "an older kubelet does not list it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourcePodsEndpoint, want: Want{Running: wanted(t, "")}, stop: true,
 			stopped: []string{"old"}, told: []string{"still runs", "was stopped"}},
-		{name: "an older kubelet lists it", sandbox: sandboxOf("old", "d1", "1"), source: byKubeletPods, kubelet: []*corev1.Pod{podOf("old", "d1", "1", true)},
+		{name: "an older kubelet lists it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourcePodsEndpoint, kubelet: []*corev1.Pod{podOf("old", "d1", "1", true)},
 			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"still runs", "is not stopped: the kubelet still has its Pod"}},
-		{name: "nobody knows whether the kubelet has it", sandbox: sandboxOf("old", "d1", "1"), source: byRuntime,
+		{name: "nobody knows whether the kubelet has it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourceRuntime,
 			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"still runs", "is not stopped: the kubelet cannot be asked"}},
-		{name: "its successor runs beside it", sandbox: sandboxOf("old", "d1", "1"), beside: []*criv1.PodSandbox{sandboxOf("new", "d2", "2")}, source: byRuntime,
+		{name: "its successor runs beside it", sandbox: sandboxOf("old", "d1", "1"), beside: []*criv1.PodSandbox{sandboxOf("new", "d2", "2")}, source: kubelet.SourceRuntime,
 			want: Want{Running: wanted(t, "")}, stop: true, stopped: []string{"old"}, told: []string{"still runs", "was stopped"}},
 		{name: "one that came after the change began", sandbox: late, want: Want{Running: wanted(t, "")}, stop: true,
 			told: []string{"still runs", "is not stopped: it was created after"}},
@@ -61,11 +61,8 @@ func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := &runtime{stopped: make(chan string, 10)}
 			var told []string
-			n := newTestNode(t, &kubelet{pods: c.kubelet}, r, Config{StopStuck: c.stop, Alert: func(message string) { told = append(told, message) }})
-			l := &observer{alive: n.config.Alive, stuck: newStuck(began), watch: &podWatch{source: max(c.source, byPodsAPI), synced: true, polled: time.Now(), pods: map[types.UID]*corev1.Pod{}}}
-			for _, pod := range c.kubelet {
-				l.watch.pods[pod.UID] = pod
-			}
+			n := newTestNode(t, &fakeKubelet{pods: c.kubelet}, r, Config{StopStuck: c.stop, Alert: func(message string) { told = append(told, message) }})
+			l := &observer{alive: n.config.Alive, stuck: newStuck(began), watch: watchOf(t, max(c.source, kubelet.SourcePodsAPI), c.kubelet...)}
 			for range 3 {
 				if n.unstick(t.Context(), l, c.want, append(c.beside, c.sandbox)); len(r.stopped) > 0 {
 					break // it has ended
@@ -93,18 +90,18 @@ func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
 func TestASandboxIsStoppedAsSoonAsTheKubeletLetsGoOfIt(t *testing.T) {
 	r := &runtime{stopped: make(chan string, 10)}
 	n := newTestNode(t, nil, r, Config{StopStuck: true})
-	l := &observer{alive: n.config.Alive, stuck: newStuck(time.Now()), watch: &podWatch{source: byKubeletPods, synced: true, polled: time.Now()}}
+	l := &observer{alive: n.config.Alive, stuck: newStuck(time.Now()), watch: watchOf(t, kubelet.SourcePodsEndpoint)}
 	look := func() int {
 		n.unstick(t.Context(), l, Want{Running: wanted(t, "")}, []*criv1.PodSandbox{sandboxOf("old", "d1", "1")})
 		return len(r.stopped)
 	}
 	look()
 	l.stuck.ages["old"] += stuckMargin + time.Second
-	l.watch.pods = map[types.UID]*corev1.Pod{"old": podOf("old", "d1", "1", true)}
+	l.watch = watchOf(t, kubelet.SourcePodsEndpoint, podOf("old", "d1", "1", true))
 	if look() > 0 {
 		t.Error("the kubelet still had its Pod")
 	}
-	l.watch.pods = nil
+	l.watch = watchOf(t, kubelet.SourcePodsEndpoint)
 	if look() != 1 {
 		t.Error("it was not stopped")
 	}

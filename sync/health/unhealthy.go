@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // unhealthyTime is how long a node is looked at before a change.
@@ -28,7 +29,7 @@ func (n *Node) UnhealthyPods(ctx context.Context, set render.Manifests) (map[str
 		if err == nil {
 			last = unhealthy
 		}
-		if err == nil && len(unhealthy) == 0 || !l.watch.next(looking) {
+		if err == nil && len(unhealthy) == 0 || !l.watch.WaitForChange(looking) {
 			switch {
 			case ctx.Err() != nil:
 				return nil, context.Cause(ctx)
@@ -43,7 +44,7 @@ func (n *Node) UnhealthyPods(ctx context.Context, set render.Manifests) (map[str
 // unhealthyNow takes one look. A Pod that cannot be seen does not count as unhealthy.
 func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifests) (map[string]string, error) {
 	l.alive()
-	if err := n.kubeletHealthz(ctx); err != nil {
+	if err := n.client.CheckHealthz(ctx); err != nil {
 		return nil, err
 	}
 	l.begin(ctx, n, set)
@@ -52,7 +53,7 @@ func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifes
 	var healthy []running
 	for _, manifest := range set {
 		switch pod, err := n.runs(ctx, l, manifest); {
-		case errors.As(err, new(*blindError)):
+		case errors.As(err, new(*kubelet.UnavailableError)):
 			return nil, err
 		case err != nil:
 			unhealthy[manifest.File] = err.Error()
@@ -60,11 +61,11 @@ func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifes
 			healthy = append(healthy, pod)
 		}
 	}
-	if err := l.watch.shuttingDown(); err != nil {
+	if err := l.watch.ShutdownError(); err != nil {
 		return nil, err
 	}
 	l.alive()
-	sandboxes, err := n.sandboxes(ctx)
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return nil, err
 	}

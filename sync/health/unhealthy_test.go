@@ -11,6 +11,7 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 func adopted(t *testing.T, name, component string) render.Manifest {
@@ -30,7 +31,7 @@ func named(pod *corev1.Pod, name string) *corev1.Pod {
 
 func sandboxNamed(name, uid, digest, attempt string) *criv1.PodSandbox {
 	sandbox := sandboxOf(uid, digest, attempt)
-	sandbox.Labels[labelPodName] = name + "-n"
+	sandbox.Labels[kubelet.LabelPodName] = name + "-n"
 	return sandbox
 }
 
@@ -66,7 +67,7 @@ func TestWhatIsWrongBeforeAChange(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			n := newTestNode(t, &kubelet{pods: c.pods}, &runtime{sandboxes: c.sandboxes}, Config{APIServer: c.apiServer})
+			n := newTestNode(t, &fakeKubelet{pods: c.pods}, &runtime{sandboxes: c.sandboxes}, Config{APIServer: c.apiServer})
 			if len(c.want) == 0 {
 				n.limits.unhealthy = 2 * long // which is not waited for where all is healthy
 			}
@@ -94,12 +95,12 @@ func TestWhatCannotBeSeenIsNoIllness(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name    string
-		kubelet kubelet
+		kubelet fakeKubelet
 		healthz string
 		want    string
 	}{
 		{name: "no kubelet", healthz: "http://127.0.0.1:1/healthz", want: "the kubelet does not answer"},
-		{name: "a kubelet that does not show its Pods", kubelet: kubelet{silent: true}, want: "Pods API does not answer"},
+		{name: "a kubelet that does not show its Pods", kubelet: fakeKubelet{silent: true}, want: "Pods API does not answer"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -113,7 +114,7 @@ func TestWhatCannotBeSeenIsNoIllness(t *testing.T) {
 
 func TestAContainerThatIsProbedSlowlyIsHealthyBeforeAChangeAtTheFirstSuccess(t *testing.T) {
 	r := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, executed: make(chan []string, 10),
-		containers: []*criv1.Container{{Id: "c", State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{labelContainerName: "etcd"}}}}
+		containers: []*criv1.Container{{Id: "c", State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}}}
 	n := newTestNode(t, nil, r, Config{})
 	n.limits.unhealthy = long
 	unhealthy, err := n.UnhealthyPods(t.Context(), wanted(t, `, "readinessProbe": {"exec": {"command": ["check"]}, "successThreshold": 5}`))
@@ -123,7 +124,7 @@ func TestAContainerThatIsProbedSlowlyIsHealthyBeforeAChangeAtTheFirstSuccess(t *
 	if got := strings.Join(<-r.executed, " "); got != "c check" {
 		t.Errorf("ran %q", got)
 	}
-	if n.Evidence() != byRuntime.String() {
+	if n.Evidence() != kubelet.SourceRuntime.String() {
 		t.Errorf("by %q", n.Evidence())
 	}
 }

@@ -10,12 +10,11 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // A kubelet with a staticPodURL runs the Pods that it finds there beside those of its folder (pkg/kubelet/config/http.go). Of two with one
 // name it runs the one that came first, and the other waits. Until the URL has answered once the kubelet ends no Pod at all.
-
-const sourceURL = "http" // see annotationSource
 
 // FromURL returns those of a set that the kubelet has from its staticPodURL, too.
 func (n *Node) FromURL(ctx context.Context, set render.Manifests) (render.Manifests, error) {
@@ -33,22 +32,22 @@ func (n *Node) FromURL(ctx context.Context, set render.Manifests) (render.Manife
 // started.
 func (n *Node) podsFromURL(ctx context.Context) (fromURL map[string]bool, heard bool, err error) {
 	fromURL = map[string]bool{}
-	sandboxes, err := n.sandboxes(ctx)
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return nil, false, err
 	}
 	for _, s := range sandboxes { // which have the Pod's annotations, and tell of a kubelet that shows no Pods
-		if s.Annotations[annotationSource] == sourceURL {
-			fromURL[s.Labels[labelPodNamespace]+"/"+s.Labels[labelPodName]] = true
+		if s.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceURL {
+			fromURL[s.Labels[kubelet.LabelPodNamespace]+"/"+s.Labels[kubelet.LabelPodName]] = true
 		}
 	}
-	pods, err := n.list(ctx)
+	pods, err := n.client.ListPods(ctx)
 	heard = err == nil // its Pods API is shut before that
 	if err != nil {
-		pods, _ = n.kubeletPods(ctx)
+		pods, _ = n.client.PollPods(ctx)
 	}
 	for _, pod := range pods { // those that wait, too
-		if pod.Annotations[annotationSource] == sourceURL {
+		if pod.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceURL {
 			fromURL[pod.Namespace+"/"+pod.Name], heard = true, true
 		}
 	}

@@ -3,9 +3,11 @@ package health
 import (
 	"context"
 	"errors"
+	goflag "flag"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -22,11 +24,21 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 	podsv1alpha1 "k8s.io/kubelet/pkg/apis/pods/v1alpha1"
 
+	"github.com/perch-gitops/perch/internal/testing/kubelettest"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// kubelet and runtime answer over real sockets what a test tells them to. What the real ones say, test/e2e/experiments shows.
-type kubelet struct {
+func TestMain(m *testing.M) {
+	goflag.Parse()
+	if err := goflag.Set("test.parallel", "16"); err != nil { // these tests wait for what a kubelet does in seconds, and hardly compute
+		panic(err)
+	}
+	os.Exit(m.Run())
+}
+
+// fakeKubelet and runtime answer over real sockets what a test tells them to. What the real ones say, test/e2e/experiments shows.
+type fakeKubelet struct {
 	podsv1alpha1.UnimplementedPodsServer
 	shut   bool // as before it has reached its API server
 	silent bool // about its Pods, for no reason that is known
@@ -37,7 +49,7 @@ type kubelet struct {
 	hidden []*corev1.Pod                     // only listed, as a Pod that waits for its predecessor
 }
 
-func (k *kubelet) encode(pods ...*corev1.Pod) ([][]byte, error) {
+func (k *fakeKubelet) encode(pods ...*corev1.Pod) ([][]byte, error) {
 	if k.shut {
 		return nil, status.Error(codes.FailedPrecondition, "Kubelet is initializing")
 	}
@@ -52,7 +64,7 @@ func (k *kubelet) encode(pods ...*corev1.Pod) ([][]byte, error) {
 	return encoded, nil
 }
 
-func (k *kubelet) WatchPods(_ *podsv1alpha1.WatchPodsRequest, stream podsv1alpha1.Pods_WatchPodsServer) error {
+func (k *fakeKubelet) WatchPods(_ *podsv1alpha1.WatchPodsRequest, stream podsv1alpha1.Pods_WatchPodsServer) error {
 	if k.hangs {
 		<-stream.Context().Done()
 	}
@@ -86,12 +98,12 @@ func (k *kubelet) WatchPods(_ *podsv1alpha1.WatchPodsRequest, stream podsv1alpha
 	}
 }
 
-func (k *kubelet) ListPods(context.Context, *podsv1alpha1.ListPodsRequest) (*podsv1alpha1.ListPodsResponse, error) {
+func (k *fakeKubelet) ListPods(context.Context, *podsv1alpha1.ListPodsRequest) (*podsv1alpha1.ListPodsResponse, error) {
 	pods, err := k.encode(slices.Concat(k.pods, k.hidden)...)
 	return &podsv1alpha1.ListPodsResponse{Pods: pods}, err
 }
 
-func (k *kubelet) GetPod(context.Context, *podsv1alpha1.GetPodRequest) (*podsv1alpha1.GetPodResponse, error) {
+func (k *fakeKubelet) GetPod(context.Context, *podsv1alpha1.GetPodRequest) (*podsv1alpha1.GetPodResponse, error) {
 	if _, err := k.encode(); err != nil {
 		return nil, err
 	}
@@ -156,7 +168,7 @@ func (r *runtime) StopPodSandbox(_ context.Context, request *criv1.StopPodSandbo
 }
 
 // newTestNode makes a node; one without a kubelet that has a Pods API if k is nil.
-func newTestNode(t *testing.T, k *kubelet, r *runtime, config Config) *Node {
+func newTestNode(t *testing.T, k *fakeKubelet, r *runtime, config Config) *Node {
 	t.Helper()
 	dir := t.TempDir()
 	server := grpc.NewServer(grpc.UnaryInterceptor(func(ctx context.Context, request any, info *grpc.UnaryServerInfo, answer grpc.UnaryHandler) (any, error) {
@@ -194,7 +206,7 @@ func newTestNode(t *testing.T, k *kubelet, r *runtime, config Config) *Node {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Close() }) //nolint:errcheck // the test is over
-	n.limits.poll, n.limits.meter = long, long
+	n.client.PollTimeout, n.limits.meter = long, long
 	return n
 }
 
@@ -237,48 +249,48 @@ func podOf(uid, digest, attempt string, ready bool) *corev1.Pod {
 
 func sandboxOf(uid, digest, attempt string) *criv1.PodSandbox {
 	return &criv1.PodSandbox{Id: uid,
-		Labels:      map[string]string{labelPodName: "etcd-n", labelPodNamespace: "kube-system", labelPodUID: uid},
+		Labels:      map[string]string{kubelet.LabelPodName: "etcd-n", kubelet.LabelPodNamespace: "kube-system", kubelet.LabelPodUID: uid},
 		Annotations: map[string]string{"perch/digest": digest, "perch/attempt": attempt}}
 }
 
 func TestWait(t *testing.T) {
 	t.Parallel()
-	running := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{labelContainerName: "etcd"}}}
+	running := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}}
 	for _, c := range []struct {
 		name    string
-		kubelet kubelet
+		kubelet fakeKubelet
 		runtime runtime
 		config  Config
 		probe   string
 		whole   bool
 		want    string // part of the result; empty: healthy
 	}{
-		{name: "the wanted Pod runs, alone", kubelet: kubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
+		{name: "the wanted Pod runs, alone", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}},
-		{name: "the Pod before it runs", kubelet: kubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}},
+		{name: "the Pod before it runs", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}}, want: "still has an earlier content"},
-		{name: "the same content from before runs, which may be about to end", kubelet: kubelet{pods: []*corev1.Pod{podOf("u1", "d2", "1", true)}},
+		{name: "the same content from before runs, which may be about to end", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d2", "1", true)}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d2", "1")}}, want: "still has an earlier content"},
-		{name: "it waits for its predecessor", kubelet: kubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}, hidden: []*corev1.Pod{podOf("u2", "d2", "2", false)}},
+		{name: "it waits for its predecessor", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}, hidden: []*corev1.Pod{podOf("u2", "d2", "2", false)}},
 			want: "waits for its predecessor to end"},
 		{name: "the kubelet does not have it", config: Config{Deadline: 8 * time.Second}, want: "did not take the manifest"},
-		{name: "it is not Ready", kubelet: kubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, want: "not Ready"},
-		{name: "its predecessor's sandbox is still there", kubelet: kubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
+		{name: "it is not Ready", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, want: "not Ready"},
+		{name: "its predecessor's sandbox is still there", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2"), sandboxOf("u1", "d1", "1")}}, want: "1 of an earlier one"},
-		{name: "it has no sandbox", kubelet: kubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, want: "0 sandboxes of its own"},
-		{name: "the configured API server does not answer", kubelet: kubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, whole: true,
+		{name: "it has no sandbox", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, want: "0 sandboxes of its own"},
+		{name: "the configured API server does not answer", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, whole: true,
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, config: Config{APIServer: "https://127.0.0.1:1"}, want: "API server does not answer"},
-		{name: "the configured API server is not asked before all Pods are there", kubelet: kubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
+		{name: "the configured API server is not asked before all Pods are there", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, config: Config{APIServer: "https://127.0.0.1:1"}},
-		{name: "by the runtime: it runs", kubelet: kubelet{shut: true},
+		{name: "by the runtime: it runs", kubelet: fakeKubelet{shut: true},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: running}},
-		{name: "by the runtime: its container does not run", kubelet: kubelet{shut: true},
+		{name: "by the runtime: its container does not run", kubelet: fakeKubelet{shut: true},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, want: "not created yet"},
-		{name: "by the runtime: its probe fails", kubelet: kubelet{shut: true}, probe: `, "readinessProbe": {"tcpSocket": {"host": "127.0.0.1", "port": 1}}`,
+		{name: "by the runtime: its probe fails", kubelet: fakeKubelet{shut: true}, probe: `, "readinessProbe": {"tcpSocket": {"host": "127.0.0.1", "port": 1}}`,
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: running}, config: Config{Deadline: 8 * time.Second}, want: "connection refused"},
-		{name: "by the runtime: its predecessor stays, since this kubelet ends none", kubelet: kubelet{shut: true},
+		{name: "by the runtime: its predecessor stays, since this kubelet ends none", kubelet: fakeKubelet{shut: true},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}}, want: "systemctl restart kubelet"},
-		{name: "by the runtime: a runtime that hangs does not hold up the deadline", kubelet: kubelet{shut: true}, probe: `, "readinessProbe": {"tcpSocket": {"port": 1}}`,
+		{name: "by the runtime: a runtime that hangs does not hold up the deadline", kubelet: fakeKubelet{shut: true}, probe: `, "readinessProbe": {"tcpSocket": {"port": 1}}`,
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: running, hangs: true}, want: "not healthy after"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -302,7 +314,7 @@ func TestWait(t *testing.T) {
 func TestARemovedPodIsGoneOnlyWithItsSandbox(t *testing.T) {
 	t.Parallel()
 	r := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}}
-	n := newTestNode(t, &kubelet{}, r, Config{Deadline: 2 * time.Second})
+	n := newTestNode(t, &fakeKubelet{}, r, Config{Deadline: 2 * time.Second})
 	err := n.Wait(t.Context(), Want{Gone: wanted(t, "")})
 	if err == nil || !strings.Contains(err.Error(), "is removed but still has 1 sandboxes") {
 		t.Errorf("%v", err)
@@ -315,7 +327,7 @@ func TestARemovedPodIsGoneOnlyWithItsSandbox(t *testing.T) {
 
 func TestWithoutWitnessesNothingIsBegunAndNobodyIsBlamed(t *testing.T) {
 	t.Parallel()
-	n := newTestNode(t, &kubelet{}, &runtime{}, Config{Healthz: "http://127.0.0.1:1/healthz", Deadline: time.Minute})
+	n := newTestNode(t, &fakeKubelet{}, &runtime{}, Config{Healthz: "http://127.0.0.1:1/healthz", Deadline: time.Minute})
 	if err := n.Answers(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "the kubelet does not answer") {
 		t.Errorf("%v", err)
 	}
@@ -324,8 +336,27 @@ func TestWithoutWitnessesNothingIsBegunAndNobodyIsBlamed(t *testing.T) {
 	if err == nil || errors.As(err, &unhealthy) {
 		t.Errorf("%v says something about the Pods", err)
 	}
-	n = newTestNode(t, &kubelet{shut: true}, &runtime{}, Config{})
+	n = newTestNode(t, &fakeKubelet{shut: true}, &runtime{}, Config{})
 	if err := n.Answers(t.Context(), nil); !errors.Is(err, ErrInitialising) {
 		t.Errorf("%v", err)
 	}
+}
+
+// watchOf returns a synced watch of a kubelet that has these Pods and shows them through a source.
+func watchOf(t *testing.T, source kubelet.Source, pods ...*corev1.Pod) *kubelet.PodWatch {
+	t.Helper()
+	var k *fakeKubelet
+	var config Config
+	switch source {
+	case kubelet.SourcePodsAPI:
+		k = &fakeKubelet{pods: pods}
+	case kubelet.SourcePodsEndpoint:
+		config.KubeletAPI = podsServer(t, kubelettest.NewAuthority(t), kubelettest.PodList(pods...))
+	}
+	watch := newTestNode(t, k, &runtime{}, config).client.WatchPods(t.Context())
+	t.Cleanup(watch.Stop)
+	if got := watch.WaitForSync(t.Context()); got != source {
+		t.Fatalf("the source is %q, want %q", got, source)
+	}
+	return watch
 }

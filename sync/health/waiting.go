@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // waitingError says why the kubelet could not start a container. It goes on trying, so this may heal by itself.
@@ -54,15 +54,15 @@ var outages = regexp.MustCompile(`(?i)\b(5\d\d|429) [a-z]|: (5\d\d|429)\b|status
 // withoutImage names an image of a Pod that is not on the node: the container runtime does not say why a container is not there yet.
 // It is empty if all are, or if that cannot be learnt.
 func (n *Node) withoutImage(ctx context.Context, manifest render.Manifest) string {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kubelet.RequestTimeout)
 	defer cancel()
 	spec := manifest.Pod.Spec
 	for _, container := range slices.Concat(spec.InitContainers, spec.Containers) {
-		answer, err := criv1.NewImageServiceClient(n.cri).ImageStatus(ctx, &criv1.ImageStatusRequest{Image: &criv1.ImageSpec{Image: container.Image}})
+		isPresent, err := n.client.HasImage(ctx, container.Image)
 		if err != nil {
 			return ""
 		}
-		if answer.GetImage().GetId() == "" {
+		if !isPresent {
 			return fmt.Sprintf(": image %s of container %s is not on this node; the kubelet is pulling it, or cannot (see its log)", container.Image, container.Name)
 		}
 	}

@@ -22,7 +22,7 @@ func waitingPod(reason, message string) *corev1.Pod {
 
 func TestAPullThatFailsOnceIsWaitedFor(t *testing.T) {
 	t.Parallel()
-	k := &kubelet{pods: []*corev1.Pod{waitingPod("ImagePullBackOff", "503 Service Unavailable")}, events: make(chan *podsv1alpha1.WatchPodsEvent)}
+	k := &fakeKubelet{pods: []*corev1.Pod{waitingPod("ImagePullBackOff", "503 Service Unavailable")}, events: make(chan *podsv1alpha1.WatchPodsEvent)}
 	n := newTestNode(t, k, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, Config{Deadline: long})
 	time.AfterFunc(2*time.Second, func() {
 		pod, err := podOf("u2", "d2", "2", true).Marshal()
@@ -42,7 +42,7 @@ func TestAContainerThatMustNotRunAsRootIsNotWaitedFor(t *testing.T) {
 		`container has runAsNonRoot and image has non-numeric user (etcd), cannot verify user is non-root (pod: "etcd-a_kube-system(u2)", container: etcd)`,
 		`container's runAsUser breaks non-root policy (pod: "etcd-a_kube-system(u2)", container: etcd)`,
 	} {
-		n := newTestNode(t, &kubelet{pods: []*corev1.Pod{waitingPod("CreateContainerConfigError", said)}}, &runtime{}, Config{Deadline: time.Hour})
+		n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{waitingPod("CreateContainerConfigError", said)}}, &runtime{}, Config{Deadline: time.Hour})
 		if err := n.Wait(t.Context(), Want{Running: wanted(t, "")}); !errors.As(err, new(*UnhealthyError)) || !strings.Contains(err.Error(), said) {
 			t.Error(err)
 		}
@@ -70,7 +70,7 @@ func TestWhatAContainerWaitedForInVainIsToldAndHeldAgainstWhomItConcerns(t *test
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := newTestNode(t, &kubelet{pods: []*corev1.Pod{waitingPod(tt.reason, tt.message)}}, &runtime{}, Config{Deadline: time.Second})
+			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{waitingPod(tt.reason, tt.message)}}, &runtime{}, Config{Deadline: time.Second})
 			err := n.Wait(t.Context(), Want{Running: wanted(t, "")})
 			var unhealthy *UnhealthyError
 			if !errors.As(err, &unhealthy) || unhealthy.Outside != tt.outside || !strings.Contains(err.Error(), "container etcd: "+tt.reason+": "+tt.message) {

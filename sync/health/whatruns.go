@@ -11,6 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // whatRuns says what runs of a manifest, healthy or not: the newest of its ready sandboxes, or, where the container runtime
@@ -20,7 +21,7 @@ func (n *Node) whatRuns(ctx context.Context, l *observer, manifest render.Manife
 		File: manifest.File, Pod: manifest.String(), Wave: manifest.Wave(), Wanted: manifest.Digest,
 		Owned: manifest.Stamp != render.Stamp{},
 	}
-	pods, _ := l.watch.named(manifest.Namespace, n.fullName(manifest)) // none, where the kubelet shows none
+	pods, _ := l.watch.PodsByName(manifest.Namespace, n.fullName(manifest)) // none, where the kubelet shows none
 	if unseen != nil {
 		for _, pod := range pods {
 			if pod.Status.Phase == corev1.PodRunning {
@@ -34,18 +35,18 @@ func (n *Node) whatRuns(ctx context.Context, l *observer, manifest render.Manife
 		return report
 	}
 	sandbox := slices.MaxFunc(own, func(a, b *criv1.PodSandbox) int { return cmp.Compare(a.CreatedAt, b.CreatedAt) })
-	report.UID = sandbox.Labels[labelPodUID]
+	report.UID = sandbox.Labels[kubelet.LabelPodUID]
 	report.Running = n.runningDigest(ctx, manifest, sandbox)
 	report.Since = time.Unix(0, sandbox.CreatedAt)
 	for _, pod := range pods {
-		if string(pod.UID) == report.UID && !isForgotten(pod) {
+		if string(pod.UID) == report.UID && !kubelet.IsStatusMissing(pod) {
 			report.Restarts = restarts(pod)
 			return report
 		}
 	}
-	containers, _ := n.newestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id}) // none, if the runtime has just fallen silent
+	containers, _ := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id}) // none, if the runtime has just fallen silent
 	for _, container := range containers {
-		report.Restarts += restartCount(container)
+		report.Restarts += kubelet.RestartCount(container)
 	}
 	return report
 }

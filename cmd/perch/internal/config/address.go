@@ -10,7 +10,7 @@ import (
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 
-	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // healthz returns the kubelet's healthz URL, or nothing if it has none. The defaults are those of
@@ -28,7 +28,7 @@ func healthz(file kubeletConfiguration, flags flags) string {
 }
 
 // setAPIDefaults completes the API's settings, if it is used at all.
-func setAPIDefaults(api *health.KubeletAPI, file kubeletConfiguration, flags flags) {
+func setAPIDefaults(api *kubelet.APIConfig, file kubeletConfiguration, flags flags) {
 	if api.ClientCertificate == "" {
 		return
 	}
@@ -80,7 +80,7 @@ func addressInHosts(name string, ofIPv6 bool) net.IP {
 	var other net.IP
 	for _, ip := range found {
 		switch {
-		case !ip.IsGlobalUnicast() || !health.IsLocal(ip):
+		case !ip.IsGlobalUnicast() || !kubelet.IsLocalIP(ip):
 		case (ip.To4() == nil) == ofIPv6:
 			return ip
 		case other == nil:

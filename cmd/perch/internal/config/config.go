@@ -20,7 +20,7 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render/configmap"
-	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // DefaultPath is where the packages put the configuration.
@@ -37,25 +37,25 @@ const (
 
 // AgentConfiguration is the file, as a person writes it. Everything but the source has a default.
 type AgentConfiguration struct {
-	APIVersion    string          `json:"apiVersion"`
-	Kind          string          `json:"kind"`
-	Source        Source          `json:"source"`
-	Node          nodeselect.Node `json:"node,omitempty"` // its name by default as the kubelet chooses it
-	Kubelet       Kubelet         `json:"kubelet,omitempty"`
-	Runtime       Runtime         `json:"runtime,omitempty"`
-	Health        Health          `json:"health,omitempty"`
-	Drift         string          `json:"drift,omitempty"` // heal or report: what happens to manual changes in staticPodPath
-	Etcd          Etcd            `json:"etcd,omitempty"`
-	State         State           `json:"state,omitempty"`
-	Secrets       Secrets         `json:"secrets,omitempty"`       // keys for encrypted files of the repository
-	Webhook       webhook.Config  `json:"webhook,omitempty"`       // polls when a Git server calls it
-	Metrics       monitor.Config  `json:"metrics,omitempty"`       // where else they are served
-	Notifications []notify.Config `json:"notifications,omitempty"` // who is notified about this node
-	Kubernetes    Kubernetes      `json:"kubernetes,omitempty"`    // the cluster that this node belongs to
-	Socket        string          `json:"socket,omitempty"`        // of the agent; /run/perch/perch.sock, or perch.sock in a state.dir that is not the default
-	HoldFile      string          `json:"-"`                       // while it exists, the node is held: hold, beside the configuration
-	Started       health.Started  `json:"-"`                       // the running kubelet whose flags were read; zero: none ran
-	Text          []byte          `json:"-"`                       // the file as it was read
+	APIVersion    string           `json:"apiVersion"`
+	Kind          string           `json:"kind"`
+	Source        Source           `json:"source"`
+	Node          nodeselect.Node  `json:"node,omitempty"` // its name by default as the kubelet chooses it
+	Kubelet       Kubelet          `json:"kubelet,omitempty"`
+	Runtime       Runtime          `json:"runtime,omitempty"`
+	Health        Health           `json:"health,omitempty"`
+	Drift         string           `json:"drift,omitempty"` // heal or report: what happens to manual changes in staticPodPath
+	Etcd          Etcd             `json:"etcd,omitempty"`
+	State         State            `json:"state,omitempty"`
+	Secrets       Secrets          `json:"secrets,omitempty"`       // keys for encrypted files of the repository
+	Webhook       webhook.Config   `json:"webhook,omitempty"`       // polls when a Git server calls it
+	Metrics       monitor.Config   `json:"metrics,omitempty"`       // where else they are served
+	Notifications []notify.Config  `json:"notifications,omitempty"` // who is notified about this node
+	Kubernetes    Kubernetes       `json:"kubernetes,omitempty"`    // the cluster that this node belongs to
+	Socket        string           `json:"socket,omitempty"`        // of the agent; /run/perch/perch.sock, or perch.sock in a state.dir that is not the default
+	HoldFile      string           `json:"-"`                       // while it exists, the node is held: hold, beside the configuration
+	Started       kubelet.Instance `json:"-"`                       // the running kubelet whose flags were read; zero: none ran
+	Text          []byte           `json:"-"`                       // the file as it was read
 }
 
 // Kubelet says where the kubelet's own settings are. Each one read from there can be set here instead.
@@ -70,7 +70,7 @@ type Kubelet struct {
 	// cannot be rolled back without a restart. Default: systemctl restart kubelet, where systemd runs; []: never.
 	Restart []string `json:"restart,omitempty"`
 	// API has the Pods of kubelets before 1.37, which have no socket for that.
-	API       health.KubeletAPI `json:"api,omitempty"`
+	API       kubelet.APIConfig `json:"api,omitempty"`
 	FileCheck time.Duration     `json:"-"` // the kubelet's fileCheckFrequency
 	Rules     PodRules          `json:"-"` // the kubelet's own
 	// Kubeconfig is the kubelet's. Empty: it has no API server. Nil: that is not known, since it does not run.

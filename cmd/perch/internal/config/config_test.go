@@ -21,7 +21,7 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/access"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/packaging"
-	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // loadWith writes a configuration and the files that it names, and loads it. FILES in it is their folder.
@@ -181,7 +181,7 @@ func TestTheSampleIsTrue(t *testing.T) {
 	named := long
 	named.Source.URL, named.Node.Labels = "", nil
 	named.Kubelet.StaticPodPath, named.Kubelet.Healthz, named.Kubelet.RootDir, named.Runtime.Endpoint, named.Health.APIServer = "", "", "", "", ""
-	named.Kubelet.NodeIP, named.Kubelet.API = "", health.KubeletAPI{}
+	named.Kubelet.NodeIP, named.Kubelet.API = "", kubelet.APIConfig{}
 	named.Source.Semver, named.Source.Auth, named.Source.Mirrors, named.Webhook, named.Metrics = "", access.Config{}, nil, webhook.Config{}, monitor.Config{}
 	named.Notifications, named.Kubernetes.Kubeconfig, named.Secrets = nil, "", Secrets{}
 	named.Kubernetes.Coordination = "" // its default depends on the kubeconfig

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
-	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // fromKubelet completes the configuration with the flags of the running kubelet, or else with those of its files.
@@ -30,17 +30,17 @@ func (c *AgentConfiguration) fromKubelet() strictyaml.Problems {
 }
 
 // kubeletAt finds the running kubelet. It searches by name only if the configuration does not identify it.
-func (c AgentConfiguration) kubeletAt(healthz string) (health.Started, error) {
-	found, err := health.KubeletAt(healthz)
+func (c AgentConfiguration) kubeletAt(healthz string) (kubelet.Instance, error) {
+	found, err := kubelet.FindByHealthz(healthz)
 	if k := c.Kubelet; err != nil && k.Config == defaultKubeletConfig && slices.Equal(k.Flags, defaultFlags) && k.Healthz == "" && k.StaticPodPath == "" {
-		return health.OnlyKubelet()
+		return kubelet.FindByName()
 	}
 	return found, err
 }
 
 // flagsOf returns the flags of a running kubelet. Configured files may have more, such as a name given by a cloud.
-func (c AgentConfiguration) flagsOf(running health.Started, files flags) flags {
-	given := flags{values: map[string]string{}, folder: running.Folder}
+func (c AgentConfiguration) flagsOf(running kubelet.Instance, files flags) flags {
+	given := flags{values: map[string]string{}, folder: running.WorkingDir}
 	given.parse(running.Arguments)
 	if !slices.Equal(c.Kubelet.Flags, defaultFlags) {
 		all := maps.Clone(files.values)
@@ -68,8 +68,8 @@ func (c *AgentConfiguration) completeBy(flags flags, running bool) strictyaml.Pr
 	if c.Kubelet.Healthz == "" && c.Health.Mode != HealthNone {
 		found.Add("kubelet.healthz", "the kubelet's healthzPort is 0, so nobody can tell whether it runs: remove that from its configuration, or from its flags, and restart it")
 	}
-	setDefault(&c.Runtime.Endpoint, health.Endpoint(flags.values["container-runtime-endpoint"]))
-	setDefault(&c.Runtime.Endpoint, health.Endpoint(file.ContainerRuntimeEndpoint))
+	setDefault(&c.Runtime.Endpoint, kubelet.NormalizeEndpoint(flags.values["container-runtime-endpoint"]))
+	setDefault(&c.Runtime.Endpoint, kubelet.NormalizeEndpoint(file.ContainerRuntimeEndpoint))
 	setDefault(&c.Runtime.Endpoint, "unix:///run/containerd/containerd.sock")
 	setAPIDefaults(&c.Kubelet.API, file, flags)
 	c.Kubelet.Rules = podRules(file, flags.values)

@@ -31,7 +31,7 @@ func TestTheRunningKubeletTakesPrecedenceOverItsFiles(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if !c.Started.Runs() {
+	if !c.Started.IsRunning() {
 		t.Errorf("%+v does not run", c.Started)
 	}
 	c, _, err = loadWith(t, "source: {url: /x}\nnode: {name: mine}\nkubelet: {config: FILES/config.yaml, healthz: \"http://"+address+"/healthz\", staticPodPath: /s, rootDir: /r}\n", map[string]string{"config.yaml": kubeadmKubelet})

@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
-	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // problems checks the file without the machine.
@@ -54,7 +54,7 @@ func (c AgentConfiguration) problems() strictyaml.Problems {
 	if ip := c.Kubelet.NodeIP; ip != "" && net.ParseIP(ip) == nil {
 		wrong("kubelet.nodeIP", "is %q, must be an IP address", ip)
 	}
-	if api := c.Kubelet.API; api.ClientCertificate == "" && api != (health.KubeletAPI{}) {
+	if api := c.Kubelet.API; api.ClientCertificate == "" && api != (kubelet.APIConfig{}) {
 		wrong("kubelet.api.clientCertificate", "is missing: without it the kubelet answers nobody")
 	}
 	for field, duration := range map[string]time.Duration{"health.deadline": c.Health.Deadline.Duration, "health.soak": c.Health.Soak.Duration} {

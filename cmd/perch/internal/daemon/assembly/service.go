@@ -151,11 +151,11 @@ func (s *Service) reloadConfig() *config.AgentConfiguration {
 // reloadKubeletSettings returns a new configuration if the kubelet has restarted with different settings, and nil
 // otherwise. While no kubelet is running, the settings of the last one remain in effect.
 func (s *Service) reloadKubeletSettings(c *config.AgentConfiguration) *config.AgentConfiguration {
-	if c.Started.Runs() {
+	if c.Started.IsRunning() {
 		return nil
 	}
 	next, err := config.Parse(s.ConfigPath, c.Text)
-	if !next.Started.Runs() {
+	if !next.Started.IsRunning() {
 		return nil
 	}
 	c.Started = next.Started

@@ -1,4 +1,4 @@
-package health
+package kubelet
 
 import (
 	"fmt"
@@ -11,23 +11,20 @@ import (
 // is cancelled they stay as they are until the kubelet restarts, or their manifests change.
 
 const (
-	annotationSource = "kubernetes.io/config.source" // of each Pod in the kubelet's lists
-	sourceAPI        = "api"
-
 	reasonEnded   = "Terminated"   // of a Pod that ran when the shutdown began
 	reasonRefused = "NodeShutdown" // of one that came later
 )
 
-// notJudged turns a shutdown of one Pod into an error for all: the others may depend on it, and end next.
-func notJudged(shutdown error) error {
-	return &blindError{fmt.Errorf("no Pod can be judged while the machine shuts down: %w", shutdown)}
+// WrapShutdownError turns a shutdown of one Pod into an error for all: the others may depend on it, and end next.
+func WrapShutdownError(shutdown error) error {
+	return &UnavailableError{Err: fmt.Errorf("no Pod can be judged while the machine shuts down: %w", shutdown)}
 }
 
-// endedByShutdown returns an error if the kubelet has ended or refused a static Pod because the machine shuts down. One of the API
+// CheckNodeShutdown returns an error if the kubelet has ended or refused a static Pod because the machine shuts down. One of the API
 // server's keeps that status over a boot, so it tells nothing.
-func endedByShutdown(pod *corev1.Pod) error {
+func CheckNodeShutdown(pod *corev1.Pod) error {
 	ended := pod.Status.Phase == corev1.PodFailed && (pod.Status.Reason == reasonEnded || pod.Status.Reason == reasonRefused)
-	if !ended || pod.Annotations[annotationSource] == sourceAPI {
+	if !ended || pod.Annotations[AnnotationConfigSource] == ConfigSourceAPI {
 		return nil
 	}
 	return fmt.Errorf("the kubelet has ended Pod %s/%s for a shutdown; if the machine stays up, restart the kubelet, which starts it again "+

@@ -1,9 +1,8 @@
-package health
+package kubelet
 
 import (
 	"context"
 	"errors"
-	goflag "flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -23,21 +22,17 @@ func TestMain(m *testing.M) {
 		fmt.Println("Kubernetes v1.36.4")
 		os.Exit(0)
 	}
-	goflag.Parse()
-	if err := goflag.Set("test.parallel", "16"); err != nil { // these tests wait for what a kubelet does in seconds, and hardly compute
-		panic(err)
-	}
 	os.Exit(m.Run())
 }
 
 func TestTheKubeletsVersionIsAskedOfItsProgramOnceInItsLife(t *testing.T) {
-	n := newTestNode(t, nil, &runtime{}, Config{})
+	n := newTestClient(t, nil, Config{})
 	for range 2 {
 		if version, err := askVersion(t, n); err != nil || version != "v1.36.4" {
 			t.Fatalf("%q, %v", version, err)
 		}
 	}
-	self, err := n.kubelet()
+	self, err := n.FindProcess()
 	if err != nil || self.PID != os.Getpid() || self.Started == 0 || len(self.BootID) != 36 {
 		t.Errorf("%+v, %v", self, err)
 	}
@@ -45,7 +40,7 @@ func TestTheKubeletsVersionIsAskedOfItsProgramOnceInItsLife(t *testing.T) {
 		t.Errorf("%+v started before %+v, %v", first, self, err)
 	}
 	n.version.version = "remembered"
-	if version, err := n.KubeletVersion(t.Context()); err != nil || version != "remembered" {
+	if version, err := n.Version(t.Context()); err != nil || version != "remembered" {
 		t.Errorf("%q, %v: its program was run again", version, err)
 	}
 	n.version.of.Started-- // an earlier process of that number
@@ -56,27 +51,27 @@ func TestTheKubeletsVersionIsAskedOfItsProgramOnceInItsLife(t *testing.T) {
 
 // Right after a boot the agent may come across a kubelet that has its name already, and no arguments yet.
 func TestAProcessWithoutACommandLineSaysNothing(t *testing.T) {
-	kubelet := exec.Command("sh")
-	kubelet.Args = []string{""}
-	stdin, err := kubelet.StdinPipe()
+	command := exec.Command("sh")
+	command.Args = []string{""}
+	stdin, err := command.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := kubelet.Start(); err != nil {
+	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer kubelet.Wait() //nolint:errcheck // it ends as its input does
+	defer command.Wait() //nolint:errcheck // it ends as its input does
 	defer stdin.Close()  //nolint:errcheck // nothing is written
-	if found, err := started(kubelet.Process.Pid); err == nil {
+	if found, err := started(command.Process.Pid); err == nil {
 		t.Errorf("it is taken for a kubelet without flags: %+v", found)
 	}
 }
 
 // askVersion asks again while the machine is too busy for an answer in time.
-func askVersion(t *testing.T, n *Node) (version string, err error) {
+func askVersion(t *testing.T, n *Client) (version string, err error) {
 	t.Helper()
 	for range 10 {
-		if version, err = n.KubeletVersion(t.Context()); !errors.Is(err, context.DeadlineExceeded) {
+		if version, err = n.Version(t.Context()); !errors.Is(err, context.DeadlineExceeded) {
 			break
 		}
 	}

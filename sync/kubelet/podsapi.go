@@ -1,4 +1,4 @@
-package health
+package kubelet
 
 import (
 	"context"
@@ -15,20 +15,20 @@ import (
 	podsv1alpha1 "k8s.io/kubelet/pkg/apis/pods/v1alpha1"
 )
 
-// list asks the Pods API for the Pods that should run: one that is ending has left the list.
-func (n *Node) list(ctx context.Context) ([]*corev1.Pod, error) {
-	pods, err := n.askPodsAPI(ctx)
+// ListPods asks the Pods API for the Pods that should run: one that is ending has left the list.
+func (c *Client) ListPods(ctx context.Context) ([]*corev1.Pod, error) {
+	pods, err := c.askPodsAPI(ctx)
 	if err != nil {
-		return nil, podsAPIError(err)
+		return nil, WrapPodsAPIError(err)
 	}
 	return pods, nil
 }
 
 // askPodsAPI is list, with gRPC's own error.
-func (n *Node) askPodsAPI(ctx context.Context) ([]*corev1.Pod, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (c *Client) askPodsAPI(ctx context.Context) ([]*corev1.Pod, error) {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	response, err := podsv1alpha1.NewPodsClient(n.pods).ListPods(ctx, &podsv1alpha1.ListPodsRequest{})
+	response, err := podsv1alpha1.NewPodsClient(c.pods).ListPods(ctx, &podsv1alpha1.ListPodsRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -43,11 +43,11 @@ func (n *Node) askPodsAPI(ctx context.Context) ([]*corev1.Pod, error) {
 	return pods, nil
 }
 
-// shownPods returns the Pods that the kubelet shows: by its Pods API, whose error is gRPC's own, or by its /pods if it is an older one.
-func (n *Node) shownPods(ctx context.Context) (pods []*corev1.Pod, older bool, err error) {
-	pods, err = n.askPodsAPI(ctx)
-	if older = n.hasNoPodsAPI(ctx, err); older {
-		pods, err = n.kubeletPods(ctx)
+// DiscoverPods returns the Pods that the kubelet shows: by its Pods API, whose error is gRPC's own, or by its /pods if it is an older one.
+func (c *Client) DiscoverPods(ctx context.Context) (pods []*corev1.Pod, older bool, err error) {
+	pods, err = c.askPodsAPI(ctx)
+	if older = c.hasNoPodsAPI(ctx, err); older {
+		pods, err = c.PollPods(ctx)
 	}
 	return pods, older, err
 }
@@ -58,7 +58,7 @@ const returnTime = 30 * time.Second
 
 // hasNoPodsAPI reports whether the kubelet has no Pods API, given how it has just answered: that of Kubernetes 1.36 and
 // older has no such socket, or nobody listens there, or the feature is off.
-func (n *Node) hasNoPodsAPI(ctx context.Context, answer error) bool {
+func (c *Client) hasNoPodsAPI(ctx context.Context, answer error) bool {
 	code := status.Code(answer)
 	switch {
 	case code == codes.Unimplemented:
@@ -66,10 +66,10 @@ func (n *Node) hasNoPodsAPI(ctx context.Context, answer error) bool {
 	case code == codes.DeadlineExceeded || code == codes.Canceled || ctx.Err() != nil:
 		return false // which says nothing either way
 	}
-	absent := code == codes.Unavailable && nobodyListens(ctx, n.config.PodsAPI)
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	api := &n.podsAPI
+	absent := code == codes.Unavailable && nobodyListens(ctx, c.config.PodsAPI)
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	api := &c.podsAPI
 	api.seen = api.seen || code != codes.Unavailable
 	switch {
 	case !absent:
@@ -95,17 +95,22 @@ func nobodyListens(ctx context.Context, socket string) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// ErrInitialising means that the kubelet has not seen all its sources since it started: it waits for its API server, and
+// ErrInitializing means that the kubelet has not seen all its sources since it started: it waits for its API server, and
 // until then it stops no Pod (pkg/kubelet/kubelet.go, deletePod: "skipping delete because sources aren't ready yet").
-var ErrInitialising = errors.New("the kubelet has not reached its API server since it started")
+var ErrInitializing = errors.New("the kubelet has not reached its API server since it started")
 
-func podsAPIError(err error) error {
+func WrapPodsAPIError(err error) error {
 	switch {
 	case err == nil:
-		return &blindError{errors.New("the kubelet has not sent its Pods yet")}
-	case isInitialising(err):
-		return ErrInitialising
+		return &UnavailableError{Err: errors.New("the kubelet has not sent its Pods yet")}
+	case IsInitializing(err):
+		return ErrInitializing
 	default:
-		return &blindError{fmt.Errorf("the kubelet's Pods API does not answer (it is on by default from Kubernetes 1.37): %s", status.Convert(err).Message())}
+		return &UnavailableError{Err: fmt.Errorf("the kubelet's Pods API does not answer (it is on by default from Kubernetes 1.37): %s", status.Convert(err).Message())}
 	}
+}
+
+// IsPodsAPISocketAbsent reports whether no process is listening on the socket of the Pods API.
+func (c *Client) IsPodsAPISocketAbsent(ctx context.Context) bool {
+	return nobodyListens(ctx, c.config.PodsAPI)
 }

@@ -1,4 +1,4 @@
-package health
+package kubelet
 
 import (
 	"cmp"
@@ -21,17 +21,17 @@ import (
 
 // KubeletAPI is how the kubelet's own HTTPS server is asked for its Pods. The files are read anew at each use, since they
 // are rotated.
-type KubeletAPI struct {
+type APIConfig struct {
 	URL                  string `json:"url,omitempty"`                  // https://host:port; empty: https://127.0.0.1:10250
 	ClientCertificate    string `json:"clientCertificate,omitempty"`    // PEM file; empty: this API is not asked
 	ClientKey            string `json:"clientKey,omitempty"`            // PEM file; may be the same one
 	CertificateAuthority string `json:"certificateAuthority,omitempty"` // PEM file; empty: the server is not verified, which only this machine is trusted for
 }
 
-// pollTimeout bounds one poll. While the API server is away, a kubelet that has to ask it who may see Pods says nothing.
-const pollTimeout = 2 * time.Second
+// DefaultPollTimeout bounds one poll. While the API server is away, a kubelet that has to ask it who may see Pods says nothing.
+const DefaultPollTimeout = 2 * time.Second
 
-func (k KubeletAPI) check() error {
+func (k APIConfig) check() error {
 	address, err := url.Parse(k.address())
 	if err != nil {
 		return fmt.Errorf("kubelet API: %w", err)
@@ -41,19 +41,19 @@ func (k KubeletAPI) check() error {
 		return fmt.Errorf("kubelet API: %s is not an https:// URL", k.URL)
 	case (k.ClientCertificate == "") != (k.ClientKey == ""):
 		return errors.New("kubelet API: a client certificate and its key go together; one of them is missing")
-	case k.CertificateAuthority == "" && address.Hostname() != "localhost" && !IsLocal(net.ParseIP(address.Hostname())):
+	case k.CertificateAuthority == "" && address.Hostname() != "localhost" && !IsLocalIP(net.ParseIP(address.Hostname())):
 		return fmt.Errorf("kubelet API: %s is no address of this machine: its certificate has to be verified, "+
 			"name a certificate authority", k.URL)
 	}
 	return nil
 }
 
-func (k KubeletAPI) address() string {
+func (k APIConfig) address() string {
 	return strings.TrimSuffix(cmp.Or(k.URL, "https://127.0.0.1:10250"), "/")
 }
 
-// IsLocal reports whether an address is this machine's own: what is sent there does not leave it.
-func IsLocal(ip net.IP) bool {
+// IsLocalIP reports whether an address is this machine's own: what is sent there does not leave it.
+func IsLocalIP(ip net.IP) bool {
 	own, err := net.InterfaceAddrs()
 	return ip.IsLoopback() || err == nil && slices.ContainsFunc(own, func(address net.Addr) bool {
 		network, ok := address.(*net.IPNet)
@@ -61,23 +61,23 @@ func IsLocal(ip net.IP) bool {
 	})
 }
 
-// kubeletPods asks the kubelet for the Pods that it should run, those that wait included. For static Pods it puts its own
+// PollPods asks the kubelet for the Pods that it should run, those that wait included. For static Pods it puts its own
 // status in (pkg/kubelet/kubelet_getters.go, GetPods). An error says that this cannot be judged by.
-func (n *Node) kubeletPods(ctx context.Context) ([]*corev1.Pod, error) {
-	api := n.config.KubeletAPI
+func (c *Client) PollPods(ctx context.Context) ([]*corev1.Pod, error) {
+	api := c.config.KubeletAPI
 	if api.ClientCertificate == "" {
 		return nil, errors.New("no client certificate for the kubelet's /pods is configured")
 	}
-	credentials, err := api.credentials(n.config.NodeName)
+	credentials, err := api.credentials(c.config.NodeName)
 	if err != nil {
-		n.alert("the kubelet's /pods cannot be asked, so Pods are judged by the %s: %v", byRuntime, err)
+		c.config.Alertf("the kubelet's /pods cannot be asked, so Pods are judged by the %s: %v", SourceRuntime, err)
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.limits.poll)
+	ctx, cancel := context.WithTimeout(ctx, c.PollTimeout)
 	defer cancel()
 	body, err := getPods(ctx, credentials, api.address()+"/pods")
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		n.alert("the kubelet's /pods cannot be asked, so Pods are judged by the %s: %v", byRuntime, err)
+		c.config.Alertf("the kubelet's /pods cannot be asked, so Pods are judged by the %s: %v", SourceRuntime, err)
 	}
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (n *Node) kubeletPods(ctx context.Context) ([]*corev1.Pod, error) {
 
 // credentials prepares a conversation with a kubelet. Its certificate names the address that is asked, or only the node, as the one
 // does that a kubelet makes for itself (cmd/kubelet/app/server.go, InitializeTLS).
-func (k KubeletAPI) credentials(node string) (*tls.Config, error) {
+func (k APIConfig) credentials(node string) (*tls.Config, error) {
 	certificate, err := tls.LoadX509KeyPair(k.ClientCertificate, k.ClientKey)
 	if err != nil {
 		return nil, fmt.Errorf("load the client certificate %s: %w", k.ClientCertificate, err)
@@ -143,9 +143,6 @@ func getPods(ctx context.Context, credentials *tls.Config, address string) ([]by
 	return body, nil
 }
 
-// annotationMirror marks what the API server says about a static Pod, which may be old and is no evidence.
-const annotationMirror = "kubernetes.io/config.mirror"
-
 func decodePods(body []byte) ([]*corev1.Pod, error) {
 	var list corev1.PodList
 	if err := json.Unmarshal(body, &list); err != nil {
@@ -156,7 +153,7 @@ func decodePods(body []byte) ([]*corev1.Pod, error) {
 	}
 	var pods []*corev1.Pod
 	for i := range list.Items {
-		if _, mirror := list.Items[i].Annotations[annotationMirror]; !mirror {
+		if _, mirror := list.Items[i].Annotations[AnnotationMirror]; !mirror {
 			pods = append(pods, &list.Items[i])
 		}
 	}

@@ -1,4 +1,4 @@
-package health
+package kubelet
 
 import (
 	"bytes"
@@ -15,30 +15,30 @@ import (
 )
 
 // process identifies one run of the kubelet.
-type process struct {
+type Process struct {
 	BootID  string `json:"bootID"`
 	PID     int    `json:"pid"`
 	Started uint64 `json:"started"` // in clock ticks since the boot
 }
 
-// kubelet finds the process that listens where the kubelet's healthz is. It is looked for first where it was last time:
+// FindProcess finds the process that listens where the kubelet's healthz is. It is looked for first where it was last time:
 // a node has a hundred thousand open files.
-func (n *Node) kubelet() (process, error) {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	found, err := listener(n.config.Healthz, n.pid)
+func (c *Client) FindProcess() (Process, error) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	found, err := listener(c.config.Healthz, c.pid)
 	if err != nil {
-		return process{}, fmt.Errorf("find the kubelet's process: %w", err)
+		return Process{}, fmt.Errorf("find the kubelet's process: %w", err)
 	}
-	n.pid = found.PID
+	c.pid = found.PID
 	return found, nil
 }
 
 // listener finds the process that listens at a URL on this machine; likely is where it may be found at once.
-func listener(address string, likely int) (process, error) {
+func listener(address string, likely int) (Process, error) {
 	sockets, err := listening(address)
 	if err != nil {
-		return process{}, err
+		return Process{}, err
 	}
 	if holds(likely, sockets) {
 		return identify(likely)
@@ -51,7 +51,7 @@ func listener(address string, likely int) (process, error) {
 			}
 		}
 	}
-	return process{}, fmt.Errorf("no process is seen to listen at %s", address)
+	return Process{}, fmt.Errorf("no process is seen to listen at %s", address)
 }
 
 // holds reports whether a process has one of these sockets open.
@@ -64,25 +64,25 @@ func holds(pid int, sockets []string) bool {
 }
 
 // identify reads what distinguishes a process from an earlier one with the same PID.
-func identify(pid int) (process, error) {
+func identify(pid int) (Process, error) {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
-		return process{}, err
+		return Process{}, err
 	}
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
-		return process{}, err
+		return Process{}, err
 	}
 	const startTime = 22 - 3 // proc(5): field 22; the first after the name, which may hold anything, is field 3
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	if len(fields) <= startTime {
-		return process{}, fmt.Errorf("/proc/%d/stat is cut short", pid)
+		return Process{}, fmt.Errorf("/proc/%d/stat is cut short", pid)
 	}
 	started, err := strconv.ParseUint(fields[startTime], 10, 64)
 	if err != nil {
-		return process{}, fmt.Errorf("/proc/%d/stat: %w", pid, err)
+		return Process{}, fmt.Errorf("/proc/%d/stat: %w", pid, err)
 	}
-	return process{BootID: strings.TrimSpace(string(boot)), PID: pid, Started: started}, nil
+	return Process{BootID: strings.TrimSpace(string(boot)), PID: pid, Started: started}, nil
 }
 
 // listening returns the sockets that take connections at a URL, as /proc/PID/fd names them.

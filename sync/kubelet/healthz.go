@@ -1,4 +1,4 @@
-package health
+package kubelet
 
 import (
 	"cmp"
@@ -10,25 +10,25 @@ import (
 	"time"
 )
 
-// askTimeout bounds one question to something on this machine.
-const askTimeout = 5 * time.Second
+// RequestTimeout bounds one question to something on this machine.
+const RequestTimeout = 5 * time.Second
 
-// kubeletHealthz proves that the kubelet's process answers, and no more than that (kubelet-side it is a plain ping).
-func (n *Node) kubeletHealthz(ctx context.Context) error {
-	status, body, err := get(ctx, local, n.config.Healthz, mostWords)
+// CheckHealthz proves that the kubelet's process answers, and no more than that (kubelet-side it is a plain ping).
+func (c *Client) CheckHealthz(ctx context.Context) error {
+	status, body, err := GetLocal(ctx, c.config.Healthz)
 	if err != nil {
-		return &blindError{fmt.Errorf("the kubelet does not answer: %w", err)}
+		return &UnavailableError{Err: fmt.Errorf("the kubelet does not answer: %w", err)}
 	}
 	if status != http.StatusOK {
-		return &blindError{fmt.Errorf("the kubelet is not healthy: %s says %d %s", n.config.Healthz, status, body)}
+		return &UnavailableError{Err: fmt.Errorf("the kubelet is not healthy: %s says %d %s", c.config.Healthz, status, body)}
 	}
 	return nil
 }
 
 // local asks servers on this machine whose certificates are for other names, or for a CA that we are not told, as the
-// kubelet's own probes do (pkg/probe/http: InsecureSkipVerify). Nothing secret is sent.
+// FindProcess's own probes do (pkg/probe/http: InsecureSkipVerify). Nothing secret is sent.
 var local = &http.Client{
-	Timeout: askTimeout,
+	Timeout: RequestTimeout,
 	Transport: &http.Transport{
 		DisableKeepAlives: true, // each answer comes from the process that listens now
 		TLSClientConfig: &tls.Config{
@@ -40,6 +40,12 @@ var local = &http.Client{
 }
 
 const mostWords = 4096 // bytes of a health endpoint's answer that are read
+
+// GetLocal sends a GET request to a server on this machine the way a kubelet probe does, without credentials or
+// certificate verification. It returns the status code and the beginning of the body.
+func GetLocal(ctx context.Context, url string) (int, []byte, error) {
+	return get(ctx, local, url, mostWords)
+}
 
 // get treats an answer that arrives as the context ends as none: a server that hangs may finish with a 200 when the request is cancelled.
 func get(ctx context.Context, client *http.Client, url string, most int64) (int, []byte, error) {

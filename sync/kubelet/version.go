@@ -1,4 +1,4 @@
-package health
+package kubelet
 
 import (
 	"context"
@@ -12,16 +12,16 @@ import (
 	"time"
 )
 
-// KubeletVersion returns the version of the kubelet that runs, like v1.37.2, by asking its program. It is remembered for
+// Version returns the version of the kubelet that runs, like v1.37.2, by asking its program. It is remembered for
 // as long as that process lives.
-func (n *Node) KubeletVersion(ctx context.Context) (string, error) {
-	running, err := n.kubelet()
+func (c *Client) Version(ctx context.Context) (string, error) {
+	running, err := c.FindProcess()
 	if err != nil {
 		return "", err
 	}
-	n.mutex.Lock()
-	known := n.version
-	n.mutex.Unlock()
+	c.mutex.Lock()
+	known := c.version
+	c.mutex.Unlock()
 	if known.of == running {
 		return known.version, nil
 	}
@@ -29,14 +29,14 @@ func (n *Node) KubeletVersion(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("ask the kubelet's program for its version: %w", err)
 	}
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	n.version.of, n.version.version = running, version
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	c.version.of, c.version.version = running, version
 	return version, nil
 }
 
 // programVersion runs a process's own executable, which may differ from the file of that name by now.
-func programVersion(ctx context.Context, running process) (string, error) {
+func programVersion(ctx context.Context, running Process) (string, error) {
 	program, err := os.Open(fmt.Sprintf("/proc/%d/exe", running.PID))
 	if err != nil {
 		return "", err
@@ -48,7 +48,7 @@ func programVersion(ctx context.Context, running process) (string, error) {
 	if now, err := identify(running.PID); err != nil || now != running { // so that what is open is what was checked
 		return "", errors.New("the kubelet has just ended")
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	command := exec.CommandContext(ctx, "/proc/self/fd/3", "--version")
 	command.ExtraFiles = []*os.File{program} // the first becomes 3
@@ -68,7 +68,7 @@ func programVersion(ctx context.Context, running process) (string, error) {
 }
 
 // isOurs returns nil if a process belongs to our own user, outside of any container. Another process could listen at the kubelet's port while the
-// kubelet is down, and perch must not run its program as root.
+// FindProcess is down, and perch must not run its program as root.
 func isOurs(pid int) error {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

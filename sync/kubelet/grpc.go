@@ -1,4 +1,4 @@
-package health
+package kubelet
 
 import (
 	"net/url"
@@ -15,17 +15,17 @@ const maxMessage = 16 << 20
 // an observation must not blind us for long.
 func dial(target string) (*grpc.ClientConn, error) {
 	reconnect := backoff.DefaultConfig
-	reconnect.BaseDelay = lookInterval / 5
-	reconnect.MaxDelay = lookInterval
+	reconnect.BaseDelay = PollInterval / 5
+	reconnect.MaxDelay = PollInterval
 	return grpc.NewClient(target,
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // a root-only socket on this machine
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: askTimeout}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: RequestTimeout}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)))
 }
 
 // Endpoint is a container runtime's endpoint as the kubelet takes it: a path alone is one, too
 // (k8s.io/cri-client/pkg/util/util_unix.go, GetAddressAndDialer).
-func Endpoint(given string) string {
+func NormalizeEndpoint(given string) string {
 	if parsed, err := url.Parse(given); err == nil && parsed.Scheme == "" && given != "" {
 		return "unix://" + given
 	}
