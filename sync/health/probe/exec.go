@@ -19,18 +19,18 @@ func runExec(ctx context.Context, target Target, spec *corev1.ExecAction, timeou
 		variables[variable.Name] = variable.Value
 	}
 	var command []string
-	for _, word := range spec.Command {
-		command = append(command, controlplane.Expand(word, variables, math.MaxInt))
+	for _, arg := range spec.Command {
+		command = append(command, controlplane.Expand(arg, variables, math.MaxInt))
 	}
 	exitCode, output, err := target.Exec(ctx, command, timeout)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("command %q takes longer than %s", strings.Join(command, " "), timeout)
+		return fmt.Errorf("command %q timed out after %s", strings.Join(command, " "), timeout)
 	case err != nil:
-		return &unrunError{err}
+		return &notRunError{err}
 	case exitCode != 0:
-		output = strings.TrimSpace(output[:min(len(output), mostWords)])
-		return fmt.Errorf("command %q exits with %d: %s", strings.Join(command, " "), exitCode, output)
+		output = strings.TrimSpace(output[:min(len(output), maxQuotedBytes)])
+		return fmt.Errorf("command %q exited with code %d: %s", strings.Join(command, " "), exitCode, output)
 	default:
 		return nil
 	}

@@ -14,19 +14,20 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// runGRPC asks the standard health service, as the kubelet does (pkg/probe/grpc): in plain text, or by TLS without a look at the certificate.
+// runGRPC calls the standard gRPC health service as the kubelet does (pkg/probe/grpc): in plaintext, or over TLS
+// without verifying the certificate.
 func runGRPC(ctx context.Context, spec *corev1.GRPCAction, address string, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	security := insecure.NewCredentials()
+	transportCredentials := insecure.NewCredentials()
 	if spec.Mode != nil && *spec.Mode == corev1.GRPCProbeModeTLS {
-		security = credentials.NewTLS(&tls.Config{InsecureSkipVerify: true}) //nolint:gosec // see above
+		transportCredentials = credentials.NewTLS(&tls.Config{InsecureSkipVerify: true}) //nolint:gosec // The kubelet does not verify probe targets either.
 	}
-	connection, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(security), grpc.WithUserAgent(userAgent), grpc.WithNoProxy())
+	connection, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(transportCredentials), grpc.WithUserAgent(userAgent), grpc.WithNoProxy())
 	if err != nil {
-		return &unrunError{err}
+		return &notRunError{err}
 	}
-	defer connection.Close() //nolint:errcheck // nothing is left to be lost
+	defer connection.Close() //nolint:errcheck // The result is already known.
 	request := &grpc_health_v1.HealthCheckRequest{}
 	if spec.Service != nil {
 		request.Service = *spec.Service
@@ -36,7 +37,7 @@ func runGRPC(ctx context.Context, spec *corev1.GRPCAction, address string, timeo
 		return fmt.Errorf("health service %q at %s: %s", request.Service, address, status.Convert(err).Message())
 	}
 	if response.GetStatus() != grpc_health_v1.HealthCheckResponse_SERVING {
-		return fmt.Errorf("health service %q at %s says %s", request.Service, address, response.GetStatus())
+		return fmt.Errorf("health service %q at %s returned %s", request.Service, address, response.GetStatus())
 	}
 	return nil
 }

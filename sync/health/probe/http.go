@@ -15,59 +15,64 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// userAgent begins as the kubelet's does: some servers let kube-probe/ in without a login, or keep it out of their logs.
+// userAgent has the same prefix as the kubelet's, because some servers exempt kube-probe/ from authentication or
+// logging.
 const userAgent = "kube-probe/1.37 perch"
 
-// transport is as the kubelet's (pkg/probe/http): no proxy, and certificates are not verified, since they are for other
-// names than a Pod's address.
-func transport(protocol *corev1.HTTPProtocol) *http.Transport {
+// newTransport returns a transport like the kubelet's (pkg/probe/http). It uses no proxy and does not verify
+// certificates, which are usually not issued for the Pod's address.
+func newTransport(protocol *corev1.HTTPProtocol) *http.Transport {
 	t := &http.Transport{
-		TLSClientConfig:    &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // see above
+		TLSClientConfig:    &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // The kubelet does not verify probe targets either.
 		ForceAttemptHTTP2:  true,
 		DisableKeepAlives:  true,
 		DisableCompression: true,
 	}
-	if protocol != nil && *protocol == corev1.HTTPProtocolHTTP2 { // which is only valid without TLS
+	// The HTTP2 protocol setting is valid only without TLS.
+	if protocol != nil && *protocol == corev1.HTTPProtocolHTTP2 {
 		t.Protocols = new(http.Protocols)
 		t.Protocols.SetUnencryptedHTTP2(true)
 	}
 	return t
 }
 
-// The bytes of an answer that are read, and that an error repeats.
 const (
-	mostBody  = 10 << 10
-	mostWords = 256
+	// maxBodyBytes limits how much of a response is read.
+	maxBodyBytes = 10 << 10
+	// maxQuotedBytes limits how much of a response or command output is included in an error.
+	maxQuotedBytes = 256
 )
 
 func runHTTP(ctx context.Context, spec *corev1.HTTPGetAction, address string, timeout time.Duration) error {
-	request, err := httpRequest(ctx, spec, address)
+	request, err := newHTTPRequest(ctx, spec, address)
 	if err != nil {
-		return &unrunError{err}
+		return &notRunError{err}
 	}
-	client := &http.Client{Timeout: timeout, Transport: transport(spec.Protocol), CheckRedirect: stayOnHost}
+	client := &http.Client{Timeout: timeout, Transport: newTransport(spec.Protocol), CheckRedirect: checkRedirect}
 	response, err := client.Do(request)
 	if err != nil {
 		return err
 	}
-	defer response.Body.Close() //nolint:errcheck // read as far as we want it
-	body, err := io.ReadAll(io.LimitReader(response.Body, mostBody))
+	defer response.Body.Close() //nolint:errcheck // The body is only read.
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxBodyBytes))
 	if err != nil {
 		return err
 	}
 	if response.StatusCode < http.StatusOK || response.StatusCode >= http.StatusBadRequest {
-		words := strings.TrimSpace(string(body[:min(len(body), mostWords)]))
-		return fmt.Errorf("%s says %d %s", request.URL, response.StatusCode, words)
+		excerpt := strings.TrimSpace(string(body[:min(len(body), maxQuotedBytes)]))
+		return fmt.Errorf("%s returned %d %s", request.URL, response.StatusCode, excerpt)
 	}
 	return nil
 }
 
-func httpRequest(ctx context.Context, spec *corev1.HTTPGetAction, address string) (*http.Request, error) {
+func newHTTPRequest(ctx context.Context, spec *corev1.HTTPGetAction, address string) (*http.Request, error) {
 	target, err := url.Parse(spec.Path)
 	if err != nil {
-		target = &url.URL{Path: spec.Path} // what the kubelet makes of it
+		// Like the kubelet, treat an unparsable value as a literal path.
+		target = &url.URL{Path: spec.Path}
 	}
-	target.Scheme, target.Host = cmp.Or(strings.ToLower(string(spec.Scheme)), "http"), address
+	target.Scheme = cmp.Or(strings.ToLower(string(spec.Scheme)), "http")
+	target.Host = address
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
 	if err != nil {
 		return nil, err
@@ -75,10 +80,10 @@ func httpRequest(ctx context.Context, spec *corev1.HTTPGetAction, address string
 	for _, header := range spec.HTTPHeaders {
 		request.Header.Add(header.Name, header.Value)
 	}
-	if _, given := request.Header["User-Agent"]; !given {
+	if _, ok := request.Header["User-Agent"]; !ok {
 		request.Header.Set("User-Agent", userAgent)
 	}
-	if _, given := request.Header["Accept"]; !given {
+	if _, ok := request.Header["Accept"]; !ok {
 		request.Header.Set("Accept", "*/*")
 	} else if request.Header.Get("Accept") == "" {
 		request.Header.Del("Accept")
@@ -87,8 +92,9 @@ func httpRequest(ctx context.Context, spec *corev1.HTTPGetAction, address string
 	return request, nil
 }
 
-// stayOnHost follows redirects on the same host only. One that leads elsewhere is an answer, and counts as a success.
-func stayOnHost(request *http.Request, via []*http.Request) error {
+// checkRedirect follows redirects only on the same host. A redirect to another host is the final response and counts as
+// a success.
+func checkRedirect(request *http.Request, via []*http.Request) error {
 	if request.URL.Hostname() != via[0].URL.Hostname() {
 		return http.ErrUseLastResponse
 	}

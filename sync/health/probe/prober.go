@@ -1,5 +1,5 @@
-// Package probe runs the startup and readiness probes that containers declare, with the kubelet's rules, for when the
-// kubelet cannot be asked how they went.
+// Package probe runs the startup and readiness probes of containers according to the kubelet's rules. It is used when
+// the kubelet's own probe results are unavailable.
 package probe
 
 import (
@@ -11,45 +11,49 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Target is a running container.
+// Target is a running container to probe.
 type Target struct {
-	Key       string // names it within the node, restart or not: a new ID under a key ends the probing of the old one
-	ID        string
-	Created   time.Time // initialDelaySeconds count from then
+	// Key identifies the container on the node across restarts. A new ID for the same key stops the probing of the old
+	// container.
+	Key string
+	// ID is the container ID.
+	ID string
+	// Created is the time from which initialDelaySeconds is measured.
+	Created   time.Time
 	Container *corev1.Container
 
-	// Address is where its Pod can be reached. It is asked only where the probe does not name a host.
+	// Address returns the Pod's IP address. It is called only for probes that do not specify a host.
 	Address func(context.Context) (string, error)
-	// Exec runs a command in it. It fails with context.DeadlineExceeded if the command took longer than the timeout.
+	// Exec runs a command in the container. It returns context.DeadlineExceeded if the command times out.
 	Exec func(ctx context.Context, command []string, timeout time.Duration) (exitCode int32, output string, err error)
 }
 
-// Prober keeps the state of the containers that it has been asked about, and probes them until it is stopped.
+// Prober probes every container that is passed to CheckReady in the background, until it is stopped.
 type Prober struct {
-	// Hasty is for one judgement within seconds of containers that have run for long: they are probed every second, and
-	// one success is enough. It is set before the first question.
-	Hasty bool
+	// FastMode probes every second and accepts a single success. It is meant for a quick check of containers that have
+	// been running for a while, and must be set before the first call to CheckReady.
+	FastMode bool
 
-	ctx    context.Context
-	cancel context.CancelFunc
-	ended  sync.WaitGroup
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
 
 	mutex   sync.Mutex
 	workers map[string]*worker
 }
 
-// New returns a Prober that has nothing to do yet.
+// New returns a Prober without any targets.
 func New(ctx context.Context) *Prober {
 	ctx, cancel := context.WithCancel(ctx)
 	return &Prober{ctx: ctx, cancel: cancel, workers: map[string]*worker{}}
 }
 
-// ErrNoResult is in what Ready returns until a container's probe has been run once.
+// ErrNoResult is wrapped by the error from CheckReady until the container has been probed once.
 var ErrNoResult = errors.New("no result yet")
 
-// Ready returns nil if the kubelet would call this running container ready, else why not. It does not wait: the first
-// question about a container begins its probing.
-func (p *Prober) Ready(target Target) error {
+// CheckReady returns an error unless the kubelet would consider the running container ready. It does not block: the
+// first call for a container starts probing it in the background.
+func (p *Prober) CheckReady(target Target) error {
 	if target.Container.StartupProbe == nil && target.Container.ReadinessProbe == nil {
 		return nil
 	}
@@ -61,17 +65,19 @@ func (p *Prober) Ready(target Target) error {
 			w.cancel()
 		}
 		ctx, cancel := context.WithCancel(p.ctx)
-		w = &worker{target: target, hasty: p.Hasty, cancel: cancel}
+		w = &worker{target: target, fastMode: p.FastMode, cancel: cancel}
 		p.workers[target.Key] = w
-		defer p.ended.Go(func() { w.run(ctx) }) // after the answer, which then does not hang on how fast the first probe is
+		// Start the worker after reading the result, so that the result does not depend on the speed of the first
+		// probe.
+		defer p.running.Go(func() { w.run(ctx) })
 	}
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	return w.now.result()
+	return w.results.result()
 }
 
-// Stop ends all probing and waits for it. No question may be asked afterwards.
+// Stop stops all workers and waits for them to exit. CheckReady must not be called afterward.
 func (p *Prober) Stop() {
 	p.cancel()
-	p.ended.Wait()
+	p.running.Wait()
 }

@@ -70,17 +70,17 @@ func TestThresholdsAndPeriodsAreTheContainersOwn(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := New(t.Context())
 				defer p.Stop()
-				p.Hasty = c.hasty
+				p.FastMode = c.hasty
 				target := Target{Key: "k", ID: "1", Created: time.Now().Add(-c.created), Exec: script(c.script),
 					Container: &corev1.Container{StartupProbe: c.startup, ReadinessProbe: c.readiness}}
-				if p.Ready(target) == nil {
+				if p.CheckReady(target) == nil {
 					t.Error("ready before it was ever asked")
 				}
 				time.Sleep(time.Second / 2)
 				got := ""
 				for range c.want {
 					synctest.Wait()
-					if p.Ready(target) == nil {
+					if p.CheckReady(target) == nil {
 						got += "r"
 					} else {
 						got += "."
@@ -100,15 +100,15 @@ func TestARestartedContainerBeginsAnew(t *testing.T) {
 		p := New(t.Context())
 		defer p.Stop()
 		target := Target{Key: "k", ID: "1", Exec: script("s"), Container: &corev1.Container{ReadinessProbe: execProbe(nil)}}
-		p.Ready(target) //nolint:errcheck // begins the probing
+		p.CheckReady(target) //nolint:errcheck // begins the probing
 		synctest.Wait()
-		if err := p.Ready(target); err != nil {
+		if err := p.CheckReady(target); err != nil {
 			t.Fatal(err)
 		}
 		target.ID, target.Exec = "2", script("f")
-		p.Ready(target) //nolint:errcheck // begins the probing
+		p.CheckReady(target) //nolint:errcheck // begins the probing
 		synctest.Wait()
-		if err := p.Ready(target); err == nil || !strings.Contains(err.Error(), "exits with 1: not yet") {
+		if err := p.CheckReady(target); err == nil || !strings.Contains(err.Error(), "exited with code 1: not yet") {
 			t.Errorf("%v", err)
 		}
 	})
@@ -124,12 +124,12 @@ func TestAProbeThatHangsHoldsUpNobodyAndEndsWithTheProber(t *testing.T) {
 			}}
 		well := Target{Key: "b", ID: "2", Container: hangs.Container, Exec: script("s")}
 		for range 2 {
-			p.Ready(hangs) //nolint:errcheck // begins the probing
-			p.Ready(well)  //nolint:errcheck // begins the probing
+			p.CheckReady(hangs) //nolint:errcheck // begins the probing
+			p.CheckReady(well)  //nolint:errcheck // begins the probing
 			synctest.Wait()
 		}
-		if p.Ready(hangs) == nil || p.Ready(well) != nil {
-			t.Errorf("the one that hangs: %v, the other: %v", p.Ready(hangs), p.Ready(well))
+		if p.CheckReady(hangs) == nil || p.CheckReady(well) != nil {
+			t.Errorf("the one that hangs: %v, the other: %v", p.CheckReady(hangs), p.CheckReady(well))
 		}
 		p.Stop()
 	})
@@ -146,12 +146,12 @@ func TestWhatIsRunInAContainer(t *testing.T) {
 		p.TimeoutSeconds = 7
 		p.Exec.Command = []string{"a$(PORT)b", "$$(PORT)", "$(NONE)$(PORT)", "$PORT", "$(PORT", "5$"}
 	})
-	err := run(t.Context(), target, spec)
+	err := runProbe(t.Context(), target, spec)
 	if want := []string{"a80b", "$(PORT)", "$(NONE)80", "$PORT", "$(PORT", "5$", "7s"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	var unrun *unrunError
-	if err == nil || errors.As(err, &unrun) || !strings.Contains(err.Error(), "takes longer than 7s") {
+	var unrun *notRunError
+	if err == nil || errors.As(err, &unrun) || !strings.Contains(err.Error(), "timed out after 7s") {
 		t.Errorf("%v: a command that takes too long is a failure", err)
 	}
 }

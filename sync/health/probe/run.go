@@ -10,27 +10,27 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// unrunError is that a probe could not be run; the kubelet throws such a result away.
-type unrunError struct{ error }
+// notRunError indicates that a probe could not be run. The kubelet discards such results.
+type notRunError struct{ error }
 
-func (e *unrunError) Unwrap() error { return e.error }
+func (e *notRunError) Unwrap() error { return e.error }
 
-func unrun(format string, args ...any) error { return &unrunError{fmt.Errorf(format, args...)} }
+func notRunErrorf(format string, args ...any) error { return &notRunError{fmt.Errorf(format, args...)} }
 
-// run runs a probe once. Nil is a success.
-func run(ctx context.Context, target Target, spec *corev1.Probe) error {
-	timeout := seconds(spec.TimeoutSeconds, 1)
+// runProbe runs a probe once and returns nil if it succeeds.
+func runProbe(ctx context.Context, target Target, spec *corev1.Probe) error {
+	timeout := secondsOrDefault(spec.TimeoutSeconds, 1)
 	switch {
 	case spec.Exec != nil:
 		return runExec(ctx, target, spec.Exec, timeout)
 	case spec.HTTPGet != nil:
-		address, err := addressOf(ctx, target, spec.HTTPGet.Host, spec.HTTPGet.Port)
+		address, err := resolveAddress(ctx, target, spec.HTTPGet.Host, spec.HTTPGet.Port)
 		if err != nil {
 			return err
 		}
 		return runHTTP(ctx, spec.HTTPGet, address, timeout)
 	case spec.TCPSocket != nil:
-		address, err := addressOf(ctx, target, spec.TCPSocket.Host, spec.TCPSocket.Port)
+		address, err := resolveAddress(ctx, target, spec.TCPSocket.Host, spec.TCPSocket.Port)
 		if err != nil {
 			return err
 		}
@@ -41,31 +41,32 @@ func run(ctx context.Context, target Target, spec *corev1.Probe) error {
 		}
 		return connection.Close()
 	case spec.GRPC != nil:
-		address, err := addressOf(ctx, target, "", intstr.FromInt32(spec.GRPC.Port))
+		address, err := resolveAddress(ctx, target, "", intstr.FromInt32(spec.GRPC.Port))
 		if err != nil {
 			return err
 		}
 		return runGRPC(ctx, spec.GRPC, address, timeout)
 	default:
-		return unrun("it is of a kind that is not known here")
+		return notRunErrorf("unsupported probe type")
 	}
 }
 
-// addressOf is where the kubelet would send a probe: the host that it names, else the Pod's address.
-func addressOf(ctx context.Context, target Target, host string, port intstr.IntOrString) (string, error) {
-	number, err := portNumber(target.Container, port)
+// resolveAddress returns the host and port to which the kubelet would send a probe. The host defaults to the Pod's
+// address.
+func resolveAddress(ctx context.Context, target Target, host string, port intstr.IntOrString) (string, error) {
+	number, err := resolvePort(target.Container, port)
 	if err != nil {
 		return "", err
 	}
 	if host == "" {
 		if host, err = target.Address(ctx); err != nil {
-			return "", &unrunError{err}
+			return "", &notRunError{err}
 		}
 	}
 	return net.JoinHostPort(host, strconv.Itoa(number)), nil
 }
 
-func portNumber(container *corev1.Container, port intstr.IntOrString) (int, error) {
+func resolvePort(container *corev1.Container, port intstr.IntOrString) (int, error) {
 	number := port.IntValue()
 	if port.Type == intstr.String {
 		number = 0
@@ -77,7 +78,7 @@ func portNumber(container *corev1.Container, port intstr.IntOrString) (int, erro
 		}
 	}
 	if number <= 0 || number > 65535 {
-		return 0, unrun("container %s has no port %q", container.Name, port.String())
+		return 0, notRunErrorf("container %s has no port %q", container.Name, port.String())
 	}
 	return number, nil
 }

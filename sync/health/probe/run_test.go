@@ -108,7 +108,7 @@ func TestEveryKindOfProbe(t *testing.T) {
 	}{
 		{name: "httpGet: 200", handler: httpGet("/", nil)},
 		{name: "httpGet: no path", handler: httpGet("", nil)},
-		{name: "httpGet: 500, with what it says", handler: httpGet("/unhealthy", nil), want: "says 500 etcd failed"},
+		{name: "httpGet: 500, with what it says", handler: httpGet("/unhealthy", nil), want: "returned 500 etcd failed"},
 		{name: "httpGet: a query", handler: httpGet("/query?verbose=1", nil)},
 		{name: "httpGet: too slow", handler: httpGet("/slow", nil), want: "Timeout"},
 		{name: "httpGet: headers, and the host among them", handler: httpGet("/headers", func(g *corev1.HTTPGetAction) {
@@ -116,12 +116,12 @@ func TestEveryKindOfProbe(t *testing.T) {
 		})},
 		{name: "httpGet: a header that is empty is left out", handler: httpGet("/bare", func(g *corev1.HTTPGetAction) { g.HTTPHeaders = []corev1.HTTPHeader{{Name: "accept"}} })},
 		{name: "httpGet: a redirect to another host is an answer", handler: httpGet("/away", nil)},
-		{name: "httpGet: a redirect on the same host is followed", handler: httpGet("/back", nil), want: "says 500"},
+		{name: "httpGet: a redirect on the same host is followed", handler: httpGet("/back", nil), want: "returned 500"},
 		{name: "httpGet: but not for ever", handler: httpGet("/loop", nil), want: "stopped after 10 redirects"},
 		{name: "httpGet: https, whatever the certificate", handler: httpGet("/", func(g *corev1.HTTPGetAction) {
 			g.Scheme, g.Port = corev1.URISchemeHTTPS, intstr.FromInt(secure)
 		})},
-		{name: "httpGet: http is not https", handler: httpGet("/", func(g *corev1.HTTPGetAction) { g.Port = intstr.FromInt(secure) }), want: "says 400"},
+		{name: "httpGet: http is not https", handler: httpGet("/", func(g *corev1.HTTPGetAction) { g.Port = intstr.FromInt(secure) }), want: "returned 400"},
 		{name: "httpGet: a named port", handler: httpGet("/", func(g *corev1.HTTPGetAction) { g.Port = intstr.FromString("web") })},
 		{name: "httpGet: a name that no port has", handler: httpGet("/", func(g *corev1.HTTPGetAction) { g.Port = intstr.FromString("nope") }), want: `no port "nope"`, unrun: true},
 		{name: "httpGet: another host", handler: httpGet("/", func(g *corev1.HTTPGetAction) { g.Host = "127.0.0.2" }), want: "refused"},
@@ -131,10 +131,10 @@ func TestEveryKindOfProbe(t *testing.T) {
 		{name: "tcpSocket: another host", handler: tcp("127.0.0.2", intstr.FromInt(plain)), want: "refused"},
 		{name: "grpc: the server serves", handler: corev1.ProbeHandler{GRPC: &corev1.GRPCAction{Port: int32(rpc)}}},
 		{name: "grpc: a service serves", handler: service("well", rpc)},
-		{name: "grpc: a service does not", handler: service("unhealthy", rpc), want: "says NOT_SERVING"},
+		{name: "grpc: a service does not", handler: service("unhealthy", rpc), want: "returned NOT_SERVING"},
 		{name: "grpc: no such service", handler: service("nope", rpc), want: "unknown service"},
 		{name: "grpc: nobody listens", handler: service("", 1), want: "refused"},
-		{name: "no kind at all", want: "not known here", unrun: true},
+		{name: "no kind at all", want: "unsupported probe type", unrun: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -144,8 +144,8 @@ func TestEveryKindOfProbe(t *testing.T) {
 			if strings.HasSuffix(c.name, "too slow") {
 				patience = 1
 			}
-			err := run(t.Context(), target, &corev1.Probe{ProbeHandler: c.handler, TimeoutSeconds: patience})
-			var unrun *unrunError
+			err := runProbe(t.Context(), target, &corev1.Probe{ProbeHandler: c.handler, TimeoutSeconds: patience})
+			var unrun *notRunError
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) || errors.As(err, &unrun) != c.unrun {
 				t.Errorf("got %v (unrun %v), want %q", err, errors.As(err, &unrun), c.want)
 			}
@@ -183,7 +183,7 @@ func TestAProbeSpeaksTheProtocolThatItNames(t *testing.T) {
 		"TLS":       {service(corev1.GRPCProbeModeTLS), true},
 		"Plaintext": {service(corev1.GRPCProbeModePlaintext), false},
 	} {
-		if err := run(t.Context(), target, &corev1.Probe{ProbeHandler: c.handler, TimeoutSeconds: 300}); (err == nil) != c.passes {
+		if err := runProbe(t.Context(), target, &corev1.Probe{ProbeHandler: c.handler, TimeoutSeconds: 300}); (err == nil) != c.passes {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -191,8 +191,8 @@ func TestAProbeSpeaksTheProtocolThatItNames(t *testing.T) {
 
 func TestAPodWithoutAnAddressIsNotBlamed(t *testing.T) {
 	target := Target{Container: &corev1.Container{}, Address: func(context.Context) (string, error) { return "", errors.New("the runtime hangs") }}
-	err := run(t.Context(), target, &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt(1)}}})
-	var unrun *unrunError
+	err := runProbe(t.Context(), target, &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt(1)}}})
+	var unrun *notRunError
 	if !errors.As(err, &unrun) {
 		t.Errorf("%v", err)
 	}

@@ -13,27 +13,31 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-// worker probes one container as the kubelet does (pkg/kubelet/prober/worker.go): first by its startup probe, until that
-// has succeeded once; then by its readiness probe. It has one of them at least.
+// worker probes one container as the kubelet does (pkg/kubelet/prober/worker.go): it runs the startup probe until that
+// succeeds, and then the readiness probe. The container must have at least one of the two.
 type worker struct {
-	target Target
-	hasty  bool
-	cancel context.CancelFunc
+	target   Target
+	fastMode bool
+	cancel   context.CancelFunc
 
-	mutex sync.Mutex
-	now   tally
+	mutex   sync.Mutex
+	results resultCounter
 }
 
 func (w *worker) run(ctx context.Context) {
-	startup, readiness := w.target.Container.StartupProbe, w.target.Container.ReadinessProbe
-	if startup == nil || w.probe(ctx, "startup", startup, true) && readiness != nil {
-		w.probe(ctx, "readiness", readiness, false)
+	startup := w.target.Container.StartupProbe
+	if startup != nil && !w.probePeriodically(ctx, "startup", startup, true) {
+		return
+	}
+	if readiness := w.target.Container.ReadinessProbe; readiness != nil {
+		w.probePeriodically(ctx, "readiness", readiness, false)
 	}
 }
 
-// probe runs one probe in its period until the context ends, or until it has succeeded, which it reports then.
-func (w *worker) probe(ctx context.Context, name string, spec *corev1.Probe, untilSuccess bool) bool {
-	period := w.begin(name, spec)
+// probePeriodically runs a probe until the context is canceled, and then returns false. If untilSuccess is set, it
+// returns true as soon as the probe has passed.
+func (w *worker) probePeriodically(ctx context.Context, name string, spec *corev1.Probe, untilSuccess bool) bool {
+	period := w.resetResults(name, spec)
 	delay := time.Duration(spec.InitialDelaySeconds) * time.Second
 	if !wait.For(ctx, min(delay-time.Since(w.target.Created), delay)) {
 		return false
@@ -41,7 +45,7 @@ func (w *worker) probe(ctx context.Context, name string, spec *corev1.Probe, unt
 	ticker := time.NewTicker(period)
 	defer ticker.Stop()
 	for {
-		succeeded := w.count(run(ctx, w.target, spec))
+		succeeded := w.recordResult(runProbe(ctx, w.target, spec))
 		if succeeded && untilSuccess {
 			return true
 		}
@@ -53,77 +57,86 @@ func (w *worker) probe(ctx context.Context, name string, spec *corev1.Probe, unt
 	}
 }
 
-// begin has the results of another probe counted, and returns its period.
-func (w *worker) begin(name string, spec *corev1.Probe) time.Duration {
+// resetResults starts counting results for a new probe and returns the probe's period.
+func (w *worker) resetResults(name string, spec *corev1.Probe) time.Duration {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	w.now = tally{name: name, toPass: max(1, int(spec.SuccessThreshold)), toFail: int(spec.FailureThreshold)}
-	if w.now.toFail <= 0 {
-		w.now.toFail = 3 // the kubelet's default
+	w.results = resultCounter{name: name, successThreshold: max(1, int(spec.SuccessThreshold)), failureThreshold: int(spec.FailureThreshold)}
+	if w.results.failureThreshold <= 0 {
+		// This is the kubelet's default.
+		w.results.failureThreshold = 3
 	}
-	if w.hasty {
-		w.now.toPass = 1
+	if w.fastMode {
+		w.results.successThreshold = 1
 		return time.Second
 	}
-	return seconds(spec.PeriodSeconds, 10)
+	return secondsOrDefault(spec.PeriodSeconds, 10)
 }
 
-// count takes one result, and reports whether the container has passed the probe by now.
-func (w *worker) count(result error) bool {
+// recordResult records one result and reports whether the container currently passes the probe.
+func (w *worker) recordResult(result error) bool {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	w.now.count(result)
-	return w.now.passed
+	w.results.record(result)
+	return w.results.passed
 }
 
-// seconds reads a field of a Probe, which the kubelet's defaults stand in for where it is not set
-// (pkg/apis/core/v1/defaults.go, SetDefaults_Probe).
-func seconds(value, unset int32) time.Duration {
+// secondsOrDefault converts a field of a Probe to a duration. If the field is unset, it uses the given Kubernetes
+// default (pkg/apis/core/v1/defaults.go, SetDefaults_Probe).
+func secondsOrDefault(value, defaultValue int32) time.Duration {
 	if value <= 0 {
-		value = unset
+		value = defaultValue
 	}
 	return time.Duration(value) * time.Second
 }
 
-// tally counts the results of one probe against its thresholds.
-type tally struct {
-	name              string
-	toPass, toFail    int
-	passed            bool
-	successes, failed int // in a row
-	lastError, notRun error
+// resultCounter counts the consecutive successes and failures of one probe against its thresholds.
+type resultCounter struct {
+	name             string
+	successThreshold int
+	failureThreshold int
+
+	passed    bool
+	successes int
+	failures  int
+	lastErr   error
+	notRunErr error
 }
 
-// count takes one result. That a probe could not be run says nothing about the container, and is not counted.
-func (t *tally) count(result error) {
-	switch {
-	case errors.As(result, new(*unrunError)):
-		t.notRun = result
+// record counts one result. A probe that could not be run is inconclusive and is not counted.
+func (c *resultCounter) record(result error) {
+	if errors.As(result, new(*notRunError)) {
+		c.notRunErr = result
 		return
-	case result == nil:
-		t.successes, t.failed, t.lastError, t.notRun = t.successes+1, 0, nil, nil
-	default:
-		t.successes, t.failed, t.lastError, t.notRun = 0, t.failed+1, result, nil
 	}
-	if t.successes >= t.toPass {
-		t.passed = true
+	c.notRunErr = nil
+	c.lastErr = result
+	if result == nil {
+		c.successes++
+		c.failures = 0
+	} else {
+		c.successes = 0
+		c.failures++
 	}
-	if t.failed >= t.toFail {
-		t.passed = false
+	if c.successes >= c.successThreshold {
+		c.passed = true
+	}
+	if c.failures >= c.failureThreshold {
+		c.passed = false
 	}
 }
 
-func (t *tally) result() error {
+func (c *resultCounter) result() error {
 	switch {
-	case t.passed:
+	case c.passed:
 		return nil
-	case t.notRun != nil:
-		return fmt.Errorf("its %s probe cannot be run: %w", t.name, t.notRun)
-	case t.lastError != nil:
-		return fmt.Errorf("its %s probe has failed %d times in a row: %w", t.name, t.failed, t.lastError)
-	case t.successes > 0:
-		return fmt.Errorf("its %s probe has succeeded %d times of %d", t.name, t.successes, t.toPass)
+	case c.notRunErr != nil:
+		return fmt.Errorf("%s probe could not be run: %w", c.name, c.notRunErr)
+	case c.lastErr != nil:
+		return fmt.Errorf("%s probe has failed %d times in a row: %w", c.name, c.failures, c.lastErr)
+	case c.successes > 0:
+		return fmt.Errorf("%s probe has %d of %d required successes", c.name, c.successes, c.successThreshold)
 	default:
-		return fmt.Errorf("its %s probe has %w", cmp.Or(t.name, "first"), ErrNoResult)
+		return fmt.Errorf("%s probe has %w", cmp.Or(c.name, "first"), ErrNoResult)
 	}
 }
