@@ -36,21 +36,17 @@ type Client struct {
 	pods   *grpc.ClientConn
 	cri    *grpc.ClientConn
 
-	mutex   sync.Mutex // guards what has been learnt over time
-	podsAPI struct {
-		seen bool      // it has been there
-		gone time.Time // when it was first found gone; zero while it is there
-	}
-	pid     int      // where the kubelet was found last
-	version struct { // what a process has said about itself
-		of      Process
-		version string
-	}
+	// mutex guards the fields below.
+	mutex   sync.Mutex
+	podsAPI podsAPIState
+	// lastPID is the PID at which the kubelet was last found.
+	lastPID int
+	version cachedVersion
 }
 
 // NewClient returns a Client, which must be closed after use. It connects lazily, so the sockets need not exist yet.
 func NewClient(config Config) (*Client, error) {
-	if err := config.KubeletAPI.check(); err != nil {
+	if err := config.KubeletAPI.validate(); err != nil {
 		return nil, err
 	}
 	if config.Alertf == nil {

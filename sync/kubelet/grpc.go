@@ -8,26 +8,27 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// maxMessage bounds one answer: a node's Pods, whole.
-const maxMessage = 16 << 20
+// maxResponseBytes limits the size of one response, which may contain all Pods of the node.
+const maxResponseBytes = 16 << 20
 
-// dial prepares a connection to a unix socket. It reconnects by itself, within a second: a kubelet that restarts during
-// an observation must not blind us for long.
+// dial returns a lazy connection to a Unix socket. It reconnects within a second, so that a kubelet restart interrupts
+// a health check only briefly.
 func dial(target string) (*grpc.ClientConn, error) {
 	reconnect := backoff.DefaultConfig
 	reconnect.BaseDelay = PollInterval / 5
 	reconnect.MaxDelay = PollInterval
+	// TLS is unnecessary, because the socket is local and accessible only to root.
 	return grpc.NewClient(target,
-		grpc.WithTransportCredentials(insecure.NewCredentials()), // a root-only socket on this machine
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: RequestTimeout}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)))
 }
 
-// Endpoint is a container runtime's endpoint as the kubelet takes it: a path alone is one, too
+// NormalizeEndpoint adds the unix:// scheme to a container runtime endpoint that is a plain path, as the kubelet does
 // (k8s.io/cri-client/pkg/util/util_unix.go, GetAddressAndDialer).
-func NormalizeEndpoint(given string) string {
-	if parsed, err := url.Parse(given); err == nil && parsed.Scheme == "" && given != "" {
-		return "unix://" + given
+func NormalizeEndpoint(endpoint string) string {
+	if parsed, err := url.Parse(endpoint); err == nil && parsed.Scheme == "" && endpoint != "" {
+		return "unix://" + endpoint
 	}
-	return given
+	return endpoint
 }

@@ -7,26 +7,28 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// KubeconfigPath reads the flag of the kubelet that runs: it may have been started after perch.
+// KubeconfigPath returns the --kubeconfig of the running kubelet, or an empty string if it is unknown. The flag is read
+// on every call, because the kubelet may start after perch.
 func (c *Client) KubeconfigPath() string {
-	running, err := c.FindProcess()
+	process, err := c.FindProcess()
 	if err != nil {
 		return ""
 	}
-	instance, err := started(running.PID)
+	instance, err := readInstance(process.PID)
 	if err != nil {
 		return ""
 	}
-	return kubeconfigOf(instance)
+	return kubeconfigFlag(instance)
 }
 
-// kubeconfigOf returns the last value of --kubeconfig, as the kubelet reads it: a drop-in of its unit may repeat the flag.
-func kubeconfigOf(instance Instance) string {
+// kubeconfigFlag returns the absolute path in --kubeconfig. A systemd drop-in may repeat the flag; as in the kubelet,
+// the last value wins.
+func kubeconfigFlag(instance Instance) string {
 	file := ""
-	for i, word := range instance.Arguments {
-		if value, given := strings.CutPrefix(word, "--kubeconfig="); given {
+	for i, arg := range instance.Arguments {
+		if value, ok := strings.CutPrefix(arg, "--kubeconfig="); ok {
 			file = value
-		} else if word == "--kubeconfig" && i+1 < len(instance.Arguments) {
+		} else if arg == "--kubeconfig" && i+1 < len(instance.Arguments) {
 			file = instance.Arguments[i+1]
 		}
 	}
@@ -36,11 +38,11 @@ func kubeconfigOf(instance Instance) string {
 	return file
 }
 
-// ServerFromKubeconfig returns the URL that a kubeconfig leads to, empty if it leads nowhere.
+// ServerFromKubeconfig returns the server URL of a kubeconfig's current context, or an empty string if there is none.
 func ServerFromKubeconfig(kubeconfig []byte) string {
 	var file struct {
-		Current  string `json:"current-context"`
-		Contexts []struct {
+		CurrentContext string `json:"current-context"`
+		Contexts       []struct {
 			Name    string
 			Context struct{ Cluster string }
 		}
@@ -54,7 +56,7 @@ func ServerFromKubeconfig(kubeconfig []byte) string {
 	}
 	for _, entry := range file.Contexts {
 		for _, cluster := range file.Clusters {
-			if entry.Name == file.Current && cluster.Name == entry.Context.Cluster {
+			if entry.Name == file.CurrentContext && cluster.Name == entry.Context.Cluster {
 				return strings.TrimSuffix(cluster.Cluster.Server, "/")
 			}
 		}

@@ -42,7 +42,7 @@ func TestTheKubeconfigOfARunningKubelet(t *testing.T) {
 		"--kubeconfig":                                    "",
 		"--kubeconfig=/a --kubeconfig=/b":                 "/b",
 	} {
-		if got := kubeconfigOf(Instance{Arguments: strings.Fields(flags), WorkingDir: "/srv"}); got != want {
+		if got := kubeconfigFlag(Instance{Arguments: strings.Fields(flags), WorkingDir: "/srv"}); got != want {
 			t.Errorf("%s: %q, want %q", flags, got, want)
 		}
 	}

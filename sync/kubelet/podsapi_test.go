@@ -18,10 +18,10 @@ func TestAPodsAPIThatWasThereIsNotGivenUpForAMoment(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.pods = gone
-	if _, older, err := n.DiscoverPods(t.Context()); older || err == nil || !strings.Contains(WrapPodsAPIError(err).Error(), "Pods API does not answer") {
+	if _, older, err := n.DiscoverPods(t.Context()); older || err == nil || !strings.Contains(WrapPodsAPIError(err).Error(), "Pods API is unreachable") {
 		t.Errorf("%v: weaker evidence was taken at once", err)
 	}
-	n.podsAPI.gone = n.podsAPI.gone.Add(-returnTime) // a kubelet that was replaced by an older one
+	n.podsAPI.absentSince = n.podsAPI.absentSince.Add(-podsAPIGracePeriod) // a kubelet that was replaced by an older one
 	if _, older, err := n.DiscoverPods(t.Context()); !older {
 		t.Errorf("no fallback to /pods: %v", err)
 	}

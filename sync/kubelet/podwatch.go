@@ -17,30 +17,36 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-// PodWatch mirrors the kubelet's Pods: by its Pods API (on by default from Kubernetes 1.37, KEP-4188), which is watched,
-// since listing is rate-limited and logged by the kubelet; where there is none by its /pods, which is polled.
+// PodWatch is a cache of the kubelet's Pods. It watches the Pods API (KEP-4188, enabled by default since Kubernetes
+// 1.37), because the kubelet rate-limits and logs list requests. If there is no Pods API, it polls /pods instead.
 type PodWatch struct {
-	changed chan struct{} // receives after a change; holds one
+	// changed is signaled after each update. It has a buffer of one.
+	changed chan struct{}
+	stop    func()
 
-	mutex  sync.Mutex
-	pods   map[types.UID]*corev1.Pod
-	synced bool      // the mirror has all Pods
-	polled time.Time // when it was filled by /pods
-	source Source    // where it has them from, or SourceRuntime: the kubelet shows none; 0 while nothing is known
-	err    error     // why the mirror is empty, if it is
-	broken bool      // it has been lost after it had synced
-
-	// shutdown names the Pod that the kubelet has ended because the machine shuts down; the Pod itself leaves the mirror. It is kept until the watch
-	// loses the kubelet, since a restarted kubelet starts its Pods again.
-	shutdown error
-
-	stop func()
+	// mutex guards the fields below.
+	mutex sync.Mutex
+	pods  map[types.UID]*corev1.Pod
+	// synced is true while the cache contains all Pods.
+	synced bool
+	// polledAt is when the cache was last filled from /pods.
+	polledAt time.Time
+	// source is the origin of the cached Pods. It is SourceRuntime if the kubelet does not expose its Pods, and zero
+	// while unknown.
+	source Source
+	// err is the error that caused the cache to be cleared.
+	err error
+	// interrupted is true if the watch has failed at least once after syncing.
+	interrupted bool
+	// shutdownErr identifies a Pod that the kubelet terminated for a node shutdown. It outlives the Pod's cache entry
+	// and is cleared when the connection is lost, because a restarted kubelet starts its Pods again.
+	shutdownErr error
 }
 
 // Stop stops the watch and waits for its goroutine to exit.
 func (w *PodWatch) Stop() { w.stop() }
 
-// WatchPods starts a watch that reconnects until it is stopped; stop waits for its end.
+// WatchPods starts a watch that reconnects until it is stopped or the context is canceled.
 func (c *Client) WatchPods(ctx context.Context) *PodWatch {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -50,11 +56,11 @@ func (c *Client) WatchPods(ctx context.Context) *PodWatch {
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
-			err := watch.follow(ctx, client)
-			if c.hasNoPodsAPI(ctx, err) {
-				c.poll(ctx, watch)
+			err := watch.consumeStream(ctx, client)
+			if c.isPodsAPIUnsupported(ctx, err) {
+				c.pollInto(ctx, watch)
 			} else {
-				watch.down(err, 0)
+				watch.reset(err, 0)
 			}
 			wait.For(ctx, PollInterval/2)
 		}
@@ -62,41 +68,44 @@ func (c *Client) WatchPods(ctx context.Context) *PodWatch {
 	return watch
 }
 
-// poll fills the mirror once from the kubelet's /pods. Where that says nothing, the container runtime has to do.
-func (c *Client) poll(ctx context.Context, watch *PodWatch) {
+// pollInto fills the cache once from /pods. If the request fails, the source falls back to the container runtime.
+func (c *Client) pollInto(ctx context.Context, watch *PodWatch) {
 	pods, err := c.PollPods(ctx)
 	if err != nil {
-		watch.down(err, SourceRuntime)
+		watch.reset(err, SourceRuntime)
 		return
 	}
-	watch.replace(pods)
+	watch.replacePods(pods)
 }
 
-// follow mirrors one stream until it breaks. Every stream begins with all Pods, so it begins with an empty mirror.
-func (w *PodWatch) follow(ctx context.Context, client podsv1alpha1.PodsClient) error {
+// consumeStream applies the events of one stream until the stream fails. Every stream starts with the full list of
+// Pods, so its first event clears the cache.
+func (w *PodWatch) consumeStream(ctx context.Context, client podsv1alpha1.PodsClient) error {
 	stream, err := client.WatchPods(ctx, &podsv1alpha1.WatchPodsRequest{})
 	if err != nil {
 		return err
 	}
-	for first := true; ; first = false {
+	for isFirst := true; ; isFirst = false {
 		event, err := stream.Recv()
 		if err != nil {
 			return err
 		}
-		if err := w.take(event, first); err != nil {
+		if err := w.handleEvent(event, isFirst); err != nil {
 			return err
 		}
 	}
 }
 
-func (w *PodWatch) take(event *podsv1alpha1.WatchPodsEvent, first bool) error {
+func (w *PodWatch) handleEvent(event *podsv1alpha1.WatchPodsEvent, isFirst bool) error {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	defer wait.End(w.changed)
-	if first {
-		w.pods, w.synced = map[types.UID]*corev1.Pod{}, false
+	if isFirst {
+		w.pods = map[types.UID]*corev1.Pod{}
+		w.synced = false
 	}
-	w.err, w.source = nil, SourcePodsAPI
+	w.err = nil
+	w.source = SourcePodsAPI
 	if event.GetType() == podsv1alpha1.EventType_INITIAL_SYNC_COMPLETE {
 		w.synced = true
 		return nil
@@ -110,61 +119,74 @@ func (w *PodWatch) take(event *podsv1alpha1.WatchPodsEvent, first bool) error {
 		return nil
 	}
 	w.pods[pod.UID] = pod
-	w.shutdown = cmp.Or(CheckNodeShutdown(pod), w.shutdown)
+	w.shutdownErr = cmp.Or(CheckNodeShutdown(pod), w.shutdownErr)
 	return nil
 }
 
-// replace fills the mirror with all Pods at once, which counts as a break of an earlier stream. A Pod that the kubelet has forgotten keeps its previous
-// status: probing it from here would restart the soak.
-func (w *PodWatch) replace(pods []*corev1.Pod) {
+// replacePods replaces the contents of the cache, which counts as an interruption of any previous stream. A Pod whose
+// status the kubelet has lost keeps its previous status, because switching to perch's own probes would restart the
+// soak.
+func (w *PodWatch) replacePods(pods []*corev1.Pod) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	defer wait.End(w.changed)
 	if w.synced && w.source == SourcePodsAPI {
-		w.broken = true
+		w.interrupted = true
 	}
-	before := w.pods
-	w.pods, w.synced, w.source, w.err, w.polled = map[types.UID]*corev1.Pod{}, true, SourcePodsEndpoint, nil, time.Now()
+	previous := w.pods
+	w.pods = map[types.UID]*corev1.Pod{}
+	w.synced = true
+	w.source = SourcePodsEndpoint
+	w.err = nil
+	w.polledAt = time.Now()
 	for _, pod := range pods {
-		if was := before[pod.UID]; was != nil && IsStatusMissing(pod) {
-			pod.Status = was.Status
+		if old := previous[pod.UID]; old != nil && IsStatusMissing(pod) {
+			pod.Status = old.Status
 		}
 		w.pods[pod.UID] = pod
-		w.shutdown = cmp.Or(CheckNodeShutdown(pod), w.shutdown)
+		w.shutdownErr = cmp.Or(CheckNodeShutdown(pod), w.shutdownErr)
 	}
 }
 
-// down empties the mirror. A kubelet that is initialising shows no Pods, and the runtime has to do.
-func (w *PodWatch) down(err error, source Source) {
+// reset clears the cache after an error. An initializing kubelet does not expose its Pods, so in that case the source
+// falls back to the container runtime.
+func (w *PodWatch) reset(err error, source Source) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	if w.synced {
-		w.broken = true
+		w.interrupted = true
 	}
 	if IsInitializing(err) {
 		source = SourceRuntime
 	}
-	w.pods, w.synced, w.err, w.source, w.shutdown = map[types.UID]*corev1.Pod{}, false, err, source, nil
+	w.pods = map[types.UID]*corev1.Pod{}
+	w.synced = false
+	w.err = err
+	w.source = source
+	w.shutdownErr = nil
 	wait.End(w.changed)
 }
 
-// WaitForChange waits for news of the Pods, and no longer than until the next look. It reports false if the context ended first.
+// WaitForChange waits until the cache changes or PollInterval elapses. It returns false if the context is canceled
+// first.
 func (w *PodWatch) WaitForChange(ctx context.Context) bool {
 	return wait.Until(ctx, PollInterval, w.changed)
 }
 
-// Source is what the Pods can be judged by at the moment; 0 while that is not known.
+// Source returns the current source of Pod status, or zero if it is unknown.
 func (w *PodWatch) Source() Source {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	return w.source
 }
 
-// WaitForSync waits until the source of evidence is known and, if that is the kubelet, all Pods have arrived. It returns 0 if the context ends first.
+// WaitForSync waits until the cache is synced or the source has fallen back to the container runtime, and returns the
+// source. It returns zero if the context is canceled first.
 func (w *PodWatch) WaitForSync(ctx context.Context) Source {
 	for {
 		w.mutex.Lock()
-		source, synced := w.source, w.synced
+		source := w.source
+		synced := w.synced
 		w.mutex.Unlock()
 		if synced || source == SourceRuntime {
 			return source
@@ -177,44 +199,45 @@ func (w *PodWatch) WaitForSync(ctx context.Context) Source {
 	}
 }
 
-// IsInitializing reports whether the kubelet keeps its Pods API shut because it has not reached its API server yet.
+// IsInitializing reports whether the Pods API is rejecting requests because the kubelet has not reached its API server.
 func (w *PodWatch) IsInitializing() bool {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	return IsInitializing(w.err)
 }
 
+// IsInitializing reports whether a gRPC error from the Pods API means that the kubelet is still initializing.
 func IsInitializing(err error) bool { return status.Code(err) == codes.FailedPrecondition }
 
-// WasInterrupted reports whether the watch has ever lost sight of the Pods.
+// WasInterrupted reports whether the watch has failed since it first synced, so that events may have been missed.
 func (w *PodWatch) WasInterrupted() bool {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	return w.broken
+	return w.interrupted
 }
 
-// ShutdownError returns an error if the kubelet has ended or refused a Pod because the machine shuts down.
+// ShutdownError returns an error if the kubelet has terminated or rejected a Pod because the node is shutting down.
 func (w *PodWatch) ShutdownError() error {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	if w.shutdown == nil {
+	if w.shutdownErr == nil {
 		return nil
 	}
-	return WrapShutdownError(w.shutdown)
+	return WrapShutdownError(w.shutdownErr)
 }
 
-// stale is when what /pods said is too old to judge by.
-const stale = DefaultPollTimeout + PollInterval
+// maxPollAge is the age at which a response from /pods becomes too stale to use.
+const maxPollAge = DefaultPollTimeout + PollInterval
 
-// PodsByName returns the kubelet's Pods of one name: none, one, or during a replacement several.
+// PodsByName returns the cached Pods with the given namespace and name. There may be several while a Pod is replaced.
 func (w *PodWatch) PodsByName(namespace, name string) ([]*corev1.Pod, error) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	switch {
-	case w.synced && w.source == SourcePodsEndpoint && time.Since(w.polled) > stale:
-		return nil, &UnavailableError{Err: errors.New("the kubelet's /pods takes too long to answer")}
-	case !w.synced:
+	if !w.synced {
 		return nil, WrapPodsAPIError(w.err)
+	}
+	if w.source == SourcePodsEndpoint && time.Since(w.polledAt) > maxPollAge {
+		return nil, &UnavailableError{Err: errors.New("timed out waiting for the kubelet's /pods endpoint")}
 	}
 	var pods []*corev1.Pod
 	for _, pod := range w.pods {
@@ -225,7 +248,7 @@ func (w *PodWatch) PodsByName(namespace, name string) ([]*corev1.Pod, error) {
 	return pods, nil
 }
 
-// NodeName is what the kubelet calls this node; empty while it shows no Pod.
+// NodeName returns the node name from the kubelet's Pods, or an empty string if there are none.
 func (w *PodWatch) NodeName() string {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
@@ -237,5 +260,5 @@ func (w *PodWatch) NodeName() string {
 	return ""
 }
 
-// PollInterval is how often sources without a watch are polled, such as sandboxes.
+// PollInterval is the polling interval for state that cannot be watched, such as sandboxes.
 const PollInterval = time.Second

@@ -30,16 +30,16 @@ func TestAnOldAnswerIsNoEvidence(t *testing.T) {
 	})
 	n := newTestClient(t, nil, Config{KubeletAPI: api})
 	watch := &PodWatch{changed: make(chan struct{}, 1)}
-	n.poll(t.Context(), watch)
+	n.pollInto(t.Context(), watch)
 	if pods, err := watch.PodsByName("kube-system", "etcd-n"); err != nil || len(pods) != 1 {
 		t.Fatalf("%d Pods, %v", len(pods), err)
 	}
-	watch.polled, n.PollTimeout = watch.polled.Add(-stale), DefaultPollTimeout
+	watch.polledAt, n.PollTimeout = watch.polledAt.Add(-maxPollAge), DefaultPollTimeout
 	var blind *UnavailableError
 	if _, err := watch.PodsByName("kube-system", "etcd-n"); !errors.As(err, &blind) {
 		t.Errorf("%v", err)
 	}
-	n.poll(t.Context(), watch)
+	n.pollInto(t.Context(), watch)
 	if watch.Source() != SourceRuntime {
 		t.Errorf("judged by %q", watch.Source())
 	}
@@ -51,8 +51,8 @@ func TestAStreamBeginsWithNothingOfWhatWasPolled(t *testing.T) {
 	n := newTestClient(t, k, Config{})
 	old := podOf("u1", "d1", "1", true)
 	watch := &PodWatch{changed: make(chan struct{}, 1)}
-	watch.replace([]*corev1.Pod{old})
-	if err := watch.follow(t.Context(), podsv1alpha1.NewPodsClient(n.pods)); status.Code(err) != codes.Unavailable {
+	watch.replacePods([]*corev1.Pod{old})
+	if err := watch.consumeStream(t.Context(), podsv1alpha1.NewPodsClient(n.pods)); status.Code(err) != codes.Unavailable {
 		t.Fatal(err)
 	}
 	pods, err := watch.PodsByName("kube-system", "etcd-n")
@@ -63,7 +63,7 @@ func TestAStreamBeginsWithNothingOfWhatWasPolled(t *testing.T) {
 	if event.Pod, err = old.Marshal(); err != nil {
 		t.Fatal(err)
 	}
-	if err := watch.take(event, true); err != nil { // as the next one begins
+	if err := watch.handleEvent(event, true); err != nil { // as the next one begins
 		t.Fatal(err)
 	}
 	if _, err := watch.PodsByName("kube-system", "etcd-n"); err == nil {
@@ -73,7 +73,7 @@ func TestAStreamBeginsWithNothingOfWhatWasPolled(t *testing.T) {
 
 func TestAPollAfterAStreamIsAGap(t *testing.T) {
 	watch := &PodWatch{changed: make(chan struct{}, 1), synced: true, source: SourcePodsAPI}
-	if watch.replace(nil); !watch.WasInterrupted() {
+	if watch.replacePods(nil); !watch.WasInterrupted() {
 		t.Error("what ended meanwhile would be believed to have been seen")
 	}
 }
@@ -88,7 +88,7 @@ func forgottenPod() *corev1.Pod {
 func TestAPodThatTheKubeletForgetsWithinASoakStaysHealthy(t *testing.T) {
 	watch := &PodWatch{changed: make(chan struct{}, 1)}
 	for _, pod := range []*corev1.Pod{podOf("u2", "d2", "2", true), forgottenPod(), forgottenPod()} {
-		watch.replace([]*corev1.Pod{pod})
+		watch.replacePods([]*corev1.Pod{pod})
 		pods, err := watch.PodsByName("kube-system", "etcd-n")
 		if err != nil || len(pods) != 1 || pods[0].Status.Phase != corev1.PodRunning {
 			t.Fatalf("%v, %v", pods, err)
@@ -96,7 +96,7 @@ func TestAPodThatTheKubeletForgetsWithinASoakStaysHealthy(t *testing.T) {
 	}
 	another := forgottenPod()
 	another.UID = "u3"
-	watch.replace([]*corev1.Pod{another})
+	watch.replacePods([]*corev1.Pod{another})
 	if pods, _ := watch.PodsByName("kube-system", "etcd-n"); pods[0].Status.Phase != corev1.PodPending {
 		t.Error("a new Pod has the status of the one before")
 	}

@@ -14,58 +14,60 @@ import (
 	"strings"
 )
 
-// process identifies one run of the kubelet.
+// Process identifies one run of the kubelet, even across PID reuse and reboots.
 type Process struct {
-	BootID  string `json:"bootID"`
-	PID     int    `json:"pid"`
-	Started uint64 `json:"started"` // in clock ticks since the boot
+	BootID string `json:"bootID"`
+	PID    int    `json:"pid"`
+	// StartTime is measured in clock ticks since boot.
+	StartTime uint64 `json:"started"`
 }
 
-// FindProcess finds the process that listens where the kubelet's healthz is. It is looked for first where it was last time:
-// a node has a hundred thousand open files.
+// FindProcess returns the process that listens on the kubelet's healthz address. It checks the last known PID first,
+// because a full search may have to inspect a hundred thousand open files.
 func (c *Client) FindProcess() (Process, error) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	found, err := listener(c.config.Healthz, c.pid)
+	found, err := findListener(c.config.Healthz, c.lastPID)
 	if err != nil {
 		return Process{}, fmt.Errorf("find the kubelet's process: %w", err)
 	}
-	c.pid = found.PID
+	c.lastPID = found.PID
 	return found, nil
 }
 
-// listener finds the process that listens at a URL on this machine; likely is where it may be found at once.
-func listener(address string, likely int) (Process, error) {
-	sockets, err := listening(address)
+// findListener returns the local process that listens on a URL's address. It checks pidHint first.
+func findListener(address string, pidHint int) (Process, error) {
+	sockets, err := findListeningSockets(address)
 	if err != nil {
 		return Process{}, err
 	}
-	if holds(likely, sockets) {
-		return identify(likely)
+	if hasSocketOpen(pidHint, sockets) {
+		return identifyProcess(pidHint)
 	}
 	if len(sockets) > 0 {
-		kubelets, others := processes()
+		kubelets, others := listProcesses()
 		for _, pid := range append(kubelets, others...) {
-			if holds(pid, sockets) {
-				return identify(pid)
+			if hasSocketOpen(pid, sockets) {
+				return identifyProcess(pid)
 			}
 		}
 	}
-	return Process{}, fmt.Errorf("no process is seen to listen at %s", address)
+	return Process{}, fmt.Errorf("no process found listening on %s", address)
 }
 
-// holds reports whether a process has one of these sockets open.
-func holds(pid int, sockets []string) bool {
-	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // none, if it has ended or is not ours to see
+// hasSocketOpen reports whether a process has any of the given sockets open.
+func hasSocketOpen(pid int, sockets []string) bool {
+	// The result is empty if the process has exited or is not accessible.
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 	return slices.ContainsFunc(descriptors, func(descriptor string) bool {
 		target, err := os.Readlink(descriptor)
 		return err == nil && slices.Contains(sockets, target)
 	})
 }
 
-// identify reads what distinguishes a process from an earlier one with the same PID.
-func identify(pid int) (Process, error) {
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+// identifyProcess reads the attributes that distinguish a process from an earlier one with the same PID.
+func identifyProcess(pid int) (Process, error) {
+	bootID, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return Process{}, err
 	}
@@ -73,59 +75,66 @@ func identify(pid int) (Process, error) {
 	if err != nil {
 		return Process{}, err
 	}
-	const startTime = 22 - 3 // proc(5): field 22; the first after the name, which may hold anything, is field 3
+	// The start time is field 22 in proc(5). Parsing starts at field 3, because the name before it may contain spaces.
+	const startTimeIndex = 22 - 3
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if len(fields) <= startTime {
-		return Process{}, fmt.Errorf("/proc/%d/stat is cut short", pid)
+	if len(fields) <= startTimeIndex {
+		return Process{}, fmt.Errorf("/proc/%d/stat is truncated", pid)
 	}
-	started, err := strconv.ParseUint(fields[startTime], 10, 64)
+	startTime, err := strconv.ParseUint(fields[startTimeIndex], 10, 64)
 	if err != nil {
 		return Process{}, fmt.Errorf("/proc/%d/stat: %w", pid, err)
 	}
-	return Process{BootID: strings.TrimSpace(string(boot)), PID: pid, Started: started}, nil
+	return Process{BootID: strings.TrimSpace(string(bootID)), PID: pid, StartTime: startTime}, nil
 }
 
-// listening returns the sockets that take connections at a URL, as /proc/PID/fd names them.
-func listening(address string) ([]string, error) {
-	where, err := url.Parse(address)
+// findListeningSockets returns the sockets that listen on a URL's address, in the format of the links in /proc/PID/fd.
+func findListeningSockets(address string) ([]string, error) {
+	parsed, err := url.Parse(address)
 	if err != nil {
 		return nil, err
 	}
-	port, err := strconv.ParseUint(where.Port(), 10, 16)
+	port, err := strconv.ParseUint(parsed.Port(), 10, 16)
 	if err != nil {
-		return nil, fmt.Errorf("%s names no port", address)
+		return nil, fmt.Errorf("URL %s has no port", address)
 	}
 	var sockets []string
 	for _, table := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
 		text, err := os.ReadFile(table)
 		if err != nil {
-			continue // no IPv6 here
+			// The table is missing if IPv6 is disabled.
+			continue
 		}
 		for line := range strings.Lines(string(text)) {
-			const listen = "0A"
-			fields := strings.Fields(line) // sl, local address, remote address, state, … inode is the tenth
-			if len(fields) < 10 || fields[3] != listen || !isAt(fields[1], where.Hostname(), uint16(port)) {
-				continue
+			const stateListen = "0A"
+			// Field 1 is the local address, field 3 the state, and field 9 the inode.
+			fields := strings.Fields(line)
+			isListening := len(fields) >= 10 && fields[3] == stateListen
+			if isListening && matchesAddress(fields[1], parsed.Hostname(), uint16(port)) {
+				sockets = append(sockets, "socket:["+fields[9]+"]")
 			}
-			sockets = append(sockets, "socket:["+fields[9]+"]")
 		}
 	}
 	return sockets, nil
 }
 
-// isAt reports whether a local address of the kernel's table takes connections to a host and port. The address is in
-// words of four bytes in the machine's order, in hexadecimal digits.
-func isAt(local, host string, port uint16) bool {
-	digits, portDigits, _ := strings.Cut(local, ":")
-	at, err := strconv.ParseUint(portDigits, 16, 16)
-	words, decodeErr := hex.DecodeString(digits)
-	if err != nil || decodeErr != nil || uint16(at) != port || len(words)%4 != 0 {
+// matchesAddress reports whether a local address from /proc/net/tcp accepts connections to a host and port. The kernel
+// prints the IP address as hexadecimal 32-bit words in native byte order.
+func matchesAddress(localAddress, host string, port uint16) bool {
+	hexIP, hexPort, _ := strings.Cut(localAddress, ":")
+	localPort, err := strconv.ParseUint(hexPort, 16, 16)
+	if err != nil || uint16(localPort) != port {
+		return false
+	}
+	words, err := hex.DecodeString(hexIP)
+	if err != nil || len(words)%4 != 0 {
 		return false
 	}
 	ip := make(net.IP, len(words))
 	for i := 0; i < len(words); i += 4 {
 		binary.NativeEndian.PutUint32(ip[i:], binary.BigEndian.Uint32(words[i:]))
 	}
-	wanted := net.ParseIP(host)
-	return ip.IsUnspecified() || ip.Equal(wanted) || wanted == nil && ip.IsLoopback()
+	hostIP := net.ParseIP(host)
+	isLoopbackName := hostIP == nil && ip.IsLoopback()
+	return ip.IsUnspecified() || ip.Equal(hostIP) || isLoopbackName
 }

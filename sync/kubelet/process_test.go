@@ -33,17 +33,17 @@ func TestTheKubeletsVersionIsAskedOfItsProgramOnceInItsLife(t *testing.T) {
 		}
 	}
 	self, err := n.FindProcess()
-	if err != nil || self.PID != os.Getpid() || self.Started == 0 || len(self.BootID) != 36 {
+	if err != nil || self.PID != os.Getpid() || self.StartTime == 0 || len(self.BootID) != 36 {
 		t.Errorf("%+v, %v", self, err)
 	}
-	if first, err := identify(1); err != nil || first.Started >= self.Started || first.BootID != self.BootID {
+	if first, err := identifyProcess(1); err != nil || first.StartTime >= self.StartTime || first.BootID != self.BootID {
 		t.Errorf("%+v started before %+v, %v", first, self, err)
 	}
-	n.version.version = "remembered"
+	n.version.value = "remembered"
 	if version, err := n.Version(t.Context()); err != nil || version != "remembered" {
 		t.Errorf("%q, %v: its program was run again", version, err)
 	}
-	n.version.of.Started-- // an earlier process of that number
+	n.version.process.StartTime-- // an earlier process of that number
 	if version, err := askVersion(t, n); err != nil || version != "v1.36.4" {
 		t.Errorf("%q, %v", version, err)
 	}
@@ -62,7 +62,7 @@ func TestAProcessWithoutACommandLineSaysNothing(t *testing.T) {
 	}
 	defer command.Wait() //nolint:errcheck // it ends as its input does
 	defer stdin.Close()  //nolint:errcheck // nothing is written
-	if found, err := started(command.Process.Pid); err == nil {
+	if found, err := readInstance(command.Process.Pid); err == nil {
 		t.Errorf("it is taken for a kubelet without flags: %+v", found)
 	}
 }
@@ -81,10 +81,10 @@ func askVersion(t *testing.T, n *Client) (version string, err error) {
 func TestNobodyListensNobodyIsFound(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	server.Close()
-	if found, err := listener(server.URL, os.Getpid()); err == nil || !strings.Contains(err.Error(), "no process") {
+	if found, err := findListener(server.URL, os.Getpid()); err == nil || !strings.Contains(err.Error(), "no process") {
 		t.Errorf("%+v, %v", found, err)
 	}
-	if _, err := listener("http://127.0.0.1/healthz", 0); err == nil || !strings.Contains(err.Error(), "names no port") {
+	if _, err := findListener("http://127.0.0.1/healthz", 0); err == nil || !strings.Contains(err.Error(), "has no port") {
 		t.Errorf("%v", err)
 	}
 }
@@ -107,7 +107,7 @@ func TestWhichSocketIsWhere(t *testing.T) {
 		{"no address", "x", "127.0.0.1", 10248, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got := isAt(c.local, c.host, c.port); got != c.want {
+			if got := matchesAddress(c.local, c.host, c.port); got != c.want {
 				t.Errorf("got %v", got)
 			}
 		})
@@ -125,11 +125,11 @@ func TestAnotherUsersProgramIsNotRun(t *testing.T) {
 	defer stranger.Wait()         //nolint:errcheck // killed
 	defer stranger.Process.Kill() //nolint:errcheck // it may have ended
 	becomes(t, stranger.Process.Pid, "sleep")
-	identity, err := identify(stranger.Process.Pid)
+	identity, err := identifyProcess(stranger.Process.Pid)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := programVersion(t.Context(), identity); err == nil || !strings.Contains(err.Error(), "another user's") {
+	if _, err := queryVersion(t.Context(), identity); err == nil || !strings.Contains(err.Error(), "belongs to another user") {
 		t.Errorf("%v", err)
 	}
 }
@@ -146,11 +146,11 @@ func TestAContainersProgramIsNotRun(t *testing.T) {
 	defer container.Process.Kill() //nolint:errcheck // it may have ended
 	child := childOf(t, container.Process.Pid)
 	becomes(t, child, "sleep")
-	identity, err := identify(child)
+	identity, err := identifyProcess(child)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := programVersion(t.Context(), identity); err == nil || !strings.Contains(err.Error(), "in a container") {
+	if _, err := queryVersion(t.Context(), identity); err == nil || !strings.Contains(err.Error(), "in a container") {
 		t.Errorf("%v", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// ListReadySandboxes lists the sandboxes that are ready, which the kubelet would call running.
+// ListReadySandboxes returns the sandboxes in the ready state, which the kubelet considers running.
 func (c *Client) ListReadySandboxes(ctx context.Context) ([]*criv1.PodSandbox, error) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
@@ -20,7 +20,7 @@ func (c *Client) ListReadySandboxes(ctx context.Context) ([]*criv1.PodSandbox, e
 		Filter: &criv1.PodSandboxFilter{State: &criv1.PodSandboxStateValue{State: criv1.PodSandboxState_SANDBOX_READY}},
 	})
 	if err != nil {
-		return nil, &UnavailableError{Err: fmt.Errorf("the container runtime does not answer at %s: %w", c.config.CRI, err)}
+		return nil, &UnavailableError{Err: fmt.Errorf("the container runtime is unreachable at %s: %w", c.config.CRI, err)}
 	}
 	return response.GetItems(), nil
 }
@@ -33,25 +33,25 @@ func (c *Client) ListAllSandboxes(ctx context.Context) ([]*criv1.PodSandbox, err
 	return response.GetItems(), err
 }
 
-// LatestContainers returns the containers of a sandbox or a Pod by name, of each the one created last.
-func (c *Client) LatestContainers(ctx context.Context, of *criv1.ContainerFilter) (map[string]*criv1.Container, error) {
+// LatestContainers returns the most recently created container of each name among those that match the filter.
+func (c *Client) LatestContainers(ctx context.Context, filter *criv1.ContainerFilter) (map[string]*criv1.Container, error) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	response, err := criv1.NewRuntimeServiceClient(c.cri).ListContainers(ctx, &criv1.ListContainersRequest{Filter: of})
+	response, err := criv1.NewRuntimeServiceClient(c.cri).ListContainers(ctx, &criv1.ListContainersRequest{Filter: filter})
 	if err != nil {
-		return nil, &UnavailableError{Err: fmt.Errorf("the container runtime does not answer at %s: %w", c.config.CRI, err)}
+		return nil, &UnavailableError{Err: fmt.Errorf("the container runtime is unreachable at %s: %w", c.config.CRI, err)}
 	}
-	newest := map[string]*criv1.Container{}
+	latest := map[string]*criv1.Container{}
 	for _, container := range response.GetContainers() {
 		name := container.Labels[LabelContainerName]
-		if old := newest[name]; old == nil || old.CreatedAt < container.CreatedAt {
-			newest[name] = container
+		if old := latest[name]; old == nil || old.CreatedAt < container.CreatedAt {
+			latest[name] = container
 		}
 	}
-	return newest, nil
+	return latest, nil
 }
 
-// RestartCount is what the kubelet has written on a container; 0 where there is none yet.
+// RestartCount returns the restart count that the kubelet recorded on a container, or 0 if the container is nil.
 func RestartCount(container *criv1.Container) int32 {
 	count, _ := strconv.ParseInt(container.GetAnnotations()[AnnotationRestartCount], 10, 32)
 	return int32(count)
@@ -83,10 +83,11 @@ func (c *Client) KillContainer(ctx context.Context, containerID string) error {
 // StopSandboxTimeout limits a request to stop a sandbox.
 const StopSandboxTimeout = 30 * time.Second
 
-func (c *Client) StopSandbox(ctx context.Context, sandbox string) error {
+// StopSandbox stops a sandbox and its containers.
+func (c *Client) StopSandbox(ctx context.Context, sandboxID string) error {
 	ctx, cancel := context.WithTimeout(ctx, StopSandboxTimeout)
 	defer cancel()
-	_, err := criv1.NewRuntimeServiceClient(c.cri).StopPodSandbox(ctx, &criv1.StopPodSandboxRequest{PodSandboxId: sandbox})
+	_, err := criv1.NewRuntimeServiceClient(c.cri).StopPodSandbox(ctx, &criv1.StopPodSandboxRequest{PodSandboxId: sandboxID})
 	return err
 }
 
@@ -96,49 +97,51 @@ func (c *Client) RemoveExitedContainers(ctx context.Context, matches func(*criv1
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	runtime := criv1.NewRuntimeServiceClient(c.cri)
-	answer, _ := runtime.ListPodSandbox(ctx, &criv1.ListPodSandboxRequest{}) //nolint:errcheck // the next look tries again
-	for _, sandbox := range answer.GetItems() {
+	sandboxes, _ := runtime.ListPodSandbox(ctx, &criv1.ListPodSandboxRequest{}) //nolint:errcheck // The caller retries.
+	for _, sandbox := range sandboxes.GetItems() {
 		if !matches(sandbox) {
 			continue
 		}
-		containers, _ := runtime.ListContainers(ctx, &criv1.ListContainersRequest{Filter: &criv1.ContainerFilter{PodSandboxId: sandbox.Id}}) //nolint:errcheck // likewise
+		containers, _ := runtime.ListContainers(ctx, &criv1.ListContainersRequest{Filter: &criv1.ContainerFilter{PodSandboxId: sandbox.Id}}) //nolint:errcheck // The caller retries.
 		for _, container := range containers.GetContainers() {
 			if container.State == criv1.ContainerState_CONTAINER_EXITED {
-				runtime.RemoveContainer(ctx, &criv1.RemoveContainerRequest{ContainerId: container.Id}) //nolint:errcheck // likewise
+				runtime.RemoveContainer(ctx, &criv1.RemoveContainerRequest{ContainerId: container.Id}) //nolint:errcheck // The caller retries.
 			}
 		}
 	}
 }
 
 // SandboxIP returns the IP address of a sandbox.
-func (c *Client) SandboxIP(ctx context.Context, sandbox string) (string, error) {
+func (c *Client) SandboxIP(ctx context.Context, sandboxID string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	response, err := criv1.NewRuntimeServiceClient(c.cri).PodSandboxStatus(ctx, &criv1.PodSandboxStatusRequest{PodSandboxId: sandbox})
+	response, err := criv1.NewRuntimeServiceClient(c.cri).PodSandboxStatus(ctx, &criv1.PodSandboxStatusRequest{PodSandboxId: sandboxID})
 	if err != nil {
-		return "", fmt.Errorf("ask the container runtime for the Pod's address: %w", err)
+		return "", fmt.Errorf("get the Pod's IP address from the container runtime: %w", err)
 	}
 	ip := response.GetStatus().GetNetwork().GetIp()
 	if ip == "" {
-		return "", errors.New("the container runtime has no address for the Pod")
+		return "", errors.New("the container runtime reported no IP address for the Pod")
 	}
 	return ip, nil
 }
 
-// execMargin is what the runtime may take to stop a command whose time is over.
-const execMargin = 2 * time.Second
+// execGracePeriod is the time allowed for the runtime to kill a command that has timed out.
+const execGracePeriod = 2 * time.Second
 
-func (c *Client) Exec(ctx context.Context, container string, command []string, timeout time.Duration) (int32, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout+execMargin)
+// Exec runs a command in a container and returns its exit code and combined output. It returns context.DeadlineExceeded
+// if the command times out.
+func (c *Client) Exec(ctx context.Context, containerID string, command []string, timeout time.Duration) (int32, string, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout+execGracePeriod)
 	defer cancel()
 	response, err := criv1.NewRuntimeServiceClient(c.cri).ExecSync(ctx, &criv1.ExecSyncRequest{
-		ContainerId: container, Cmd: command, Timeout: int64(timeout / time.Second),
+		ContainerId: containerID, Cmd: command, Timeout: int64(timeout / time.Second),
 	})
 	if status.Code(err) == codes.DeadlineExceeded {
 		return 0, "", context.DeadlineExceeded
 	}
 	if err != nil {
-		return 0, "", fmt.Errorf("have the container runtime run a command: %w", err)
+		return 0, "", fmt.Errorf("execute command in container: %w", err)
 	}
 	return response.GetExitCode(), string(response.GetStdout()) + string(response.GetStderr()), nil
 }

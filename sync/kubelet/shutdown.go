@@ -6,27 +6,32 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// A kubelet with a shutdownGracePeriod ends its Pods when the machine is told to shut down, and refuses new ones, while perch
-// still runs (pkg/kubelet/nodeshutdown). No revision is to blame for that, and the next boot starts them all. If the shutdown
-// is cancelled they stay as they are until the kubelet restarts, or their manifests change.
+// A kubelet with a shutdownGracePeriod terminates its Pods and rejects new ones when the node begins to shut down,
+// while perch is still running (pkg/kubelet/nodeshutdown). This is not the fault of a revision, and the Pods start
+// again at the next boot. If the shutdown is canceled, they stay down until the kubelet restarts or their manifests
+// change.
 
 const (
-	reasonEnded   = "Terminated"   // of a Pod that ran when the shutdown began
-	reasonRefused = "NodeShutdown" // of one that came later
+	// reasonTerminated is the status reason of a Pod that was running when the shutdown began.
+	reasonTerminated = "Terminated"
+	// reasonNodeShutdown is the status reason of a Pod that was rejected during the shutdown.
+	reasonNodeShutdown = "NodeShutdown"
 )
 
-// WrapShutdownError turns a shutdown of one Pod into an error for all: the others may depend on it, and end next.
-func WrapShutdownError(shutdown error) error {
-	return &UnavailableError{Err: fmt.Errorf("no Pod can be judged while the machine shuts down: %w", shutdown)}
+// WrapShutdownError converts the error for one Pod to an UnavailableError for the whole node. Other Pods may depend on
+// that Pod, and are about to be terminated as well.
+func WrapShutdownError(err error) error {
+	return &UnavailableError{Err: fmt.Errorf("cannot check Pod health while the node is shutting down: %w", err)}
 }
 
-// CheckNodeShutdown returns an error if the kubelet has ended or refused a static Pod because the machine shuts down. One of the API
-// server's keeps that status over a boot, so it tells nothing.
+// CheckNodeShutdown returns an error if the kubelet has terminated or rejected a static Pod because the node is
+// shutting down. Pods from the API server are ignored, because they keep that status across a reboot.
 func CheckNodeShutdown(pod *corev1.Pod) error {
-	ended := pod.Status.Phase == corev1.PodFailed && (pod.Status.Reason == reasonEnded || pod.Status.Reason == reasonRefused)
-	if !ended || pod.Annotations[AnnotationConfigSource] == ConfigSourceAPI {
+	hasShutdownReason := pod.Status.Reason == reasonTerminated || pod.Status.Reason == reasonNodeShutdown
+	failedForShutdown := pod.Status.Phase == corev1.PodFailed && hasShutdownReason
+	if !failedForShutdown || pod.Annotations[AnnotationConfigSource] == ConfigSourceAPI {
 		return nil
 	}
-	return fmt.Errorf("the kubelet has ended Pod %s/%s for a shutdown; if the machine stays up, restart the kubelet, which starts it again "+
+	return fmt.Errorf("the kubelet terminated Pod %s/%s for a node shutdown; if the node stays up, restart the kubelet to start the Pod again "+
 		"(systemctl restart kubelet)", pod.Namespace, pod.Name)
 }

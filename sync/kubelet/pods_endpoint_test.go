@@ -41,13 +41,13 @@ func TestAClientCertificateThatIsRotatedIsUsedAtOnce(t *testing.T) {
 
 func TestAnAnswerThatIsTooLongIsCutOff(t *testing.T) {
 	api := podsServer(t, kubelettest.NewAuthority(t), func(w http.ResponseWriter, _ *http.Request) {
-		w.Write(make([]byte, maxMessage+1)) //nolint:errcheck // it is cut off
+		w.Write(make([]byte, maxResponseBytes+1)) //nolint:errcheck // it is cut off
 	})
-	credentials, err := api.credentials("")
+	credentials, err := api.tlsConfig("")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := getPods(t.Context(), credentials, api.URL+"/pods"); err == nil || !strings.Contains(err.Error(), "says more than") {
+	if _, err := getPods(t.Context(), credentials, api.URL+"/pods"); err == nil || !strings.Contains(err.Error(), "exceeds") {
 		t.Errorf("%v", err)
 	}
 }
@@ -65,7 +65,7 @@ func TestWhatTheKubeletAPIMayBe(t *testing.T) {
 		{"another host with one", APIConfig{URL: "https://192.0.2.1:10250", ClientCertificate: "c", ClientKey: "k", CertificateAuthority: "a"}, ""},
 		{"a name that begins like loopback is another host", APIConfig{URL: "https://127.0.0.1.example.org:10250", ClientCertificate: "c", ClientKey: "k"}, "certificate authority"},
 		{"plain HTTP", APIConfig{URL: "http://127.0.0.1:10255", ClientCertificate: "c", ClientKey: "k"}, "not an https:// URL"},
-		{"a certificate without a key", APIConfig{ClientCertificate: "c"}, "go together"},
+		{"a certificate without a key", APIConfig{ClientCertificate: "c"}, "must be set together"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n, err := NewClient(Config{KubeletAPI: c.api, CRI: "unix:///nowhere"})
@@ -100,12 +100,12 @@ func TestTheNodesOwnAddressIsAsLocalAsLoopback(t *testing.T) {
 	for _, address := range own {
 		ip := address.(*net.IPNet).IP.String()
 		api := APIConfig{URL: "https://" + net.JoinHostPort(ip, "10250"), ClientCertificate: "/c", ClientKey: "/c"}
-		if err := api.check(); err != nil {
+		if err := api.validate(); err != nil {
 			t.Error(err)
 		}
 	}
 	for _, host := range []string{"192.0.2.200", "example.com"} {
-		if err := (APIConfig{URL: "https://" + host, ClientCertificate: "/c", ClientKey: "/c"}).check(); err == nil || !strings.Contains(err.Error(), "name a certificate authority") {
+		if err := (APIConfig{URL: "https://" + host, ClientCertificate: "/c", ClientKey: "/c"}).validate(); err == nil || !strings.Contains(err.Error(), "set a certificate authority") {
 			t.Errorf("%s: %v", host, err)
 		}
 	}
