@@ -88,14 +88,14 @@ func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 		}, "ListContainers"},
 		{"what is stuck is stopped", &fakeKubelet{}, &runtime{stopped: make(chan string, 10)}, func(n *Node) error {
 			l := n.newObserver(t.Context())
-			defer l.end()
+			defer l.stop()
 			l.watch.WaitForSync(t.Context())
 			for range 2 {
-				n.unstick(t.Context(), l, Want{Running: set}, stuck)
+				n.handleStuckSandboxes(t.Context(), l, Want{Running: set}, stuck)
 				for id := range l.stuck.ages {
-					l.stuck.ages[id] += stuckMargin + time.Second
+					l.stuck.ages[id] += stuckSandboxDelay + time.Second
 				}
-				l.stuck.began = time.Now()
+				l.stuck.startedAt = time.Now()
 			}
 			return nil
 		}, "StopPodSandbox"},

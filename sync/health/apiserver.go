@@ -16,57 +16,58 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// apiServer returns nil if the API server is ready: the one among the wanted Pods, or the configured one once the whole set is checked.
-func (n *Node) apiServer(ctx context.Context, want Want) error {
-	url, hidden := locate(want.Running)
-	if n.config.APIServer != "" && (want.Whole || hidden != nil) {
-		url, hidden = n.config.APIServer, nil
+// checkAPIServer returns an error if the API server is not ready. It checks the API server among the desired Pods, or
+// the configured one if the desired state is complete or the Pod's address cannot be determined.
+func (n *Node) checkAPIServer(ctx context.Context, desired Want) error {
+	url, locateErr := LocateAPIServer(desired.Running)
+	if n.config.APIServer != "" && (desired.Whole || locateErr != nil) {
+		url, locateErr = n.config.APIServer, nil
 	}
-	if hidden != nil {
-		n.alert("the API server is not asked whether it is ready, and its Pod's own probes decide, since it is not known where it listens: %v; set health.apiServer in the agent's configuration", hidden)
+	if locateErr != nil {
+		n.alert("cannot determine the API server's address, so its readiness is based only on the Pod's probes: %v; set health.apiServer in the agent configuration", locateErr)
 	}
-	return apiServerReady(ctx, url)
+	return checkAPIServerReady(ctx, url)
 }
 
-// apiServerURL is the URL of the API server that this node depends on, or empty if none is known.
-func (n *Node) apiServerURL(set render.Manifests) string {
-	url, _ := locate(set)
+// apiServerURL returns the URL of the API server that this node depends on, or an empty string if it is unknown.
+func (n *Node) apiServerURL(manifests render.Manifests) string {
+	url, _ := LocateAPIServer(manifests)
 	return cmp.Or(n.config.APIServer, url)
 }
 
-// apiServerReady asks an API server whether it is ready. An empty URL counts as ready.
+// checkAPIServerReady returns an error if an API server is not ready. An empty URL counts as ready.
 //
-// 401 and 403 count as ready: the server serves, and where anonymous requests are off nothing more can be learnt without
-// a credential. The Pod's own Ready condition has been checked before this.
-func apiServerReady(ctx context.Context, url string) error {
+// Status 401 and 403 also count as ready: the server is serving, and with anonymous requests disabled, no more
+// information is available without credentials. The Pod's Ready condition is checked separately beforehand.
+func checkAPIServerReady(ctx context.Context, url string) error {
 	if url == "" {
 		return nil
 	}
 	status, body, err := kubelet.GetLocal(ctx, url+"/readyz")
 	if err != nil {
-		return fmt.Errorf("the API server does not answer: %w", err)
+		return fmt.Errorf("the API server is unreachable: %w", err)
 	}
 	switch status {
 	case http.StatusOK, http.StatusUnauthorized, http.StatusForbidden:
 		return nil
 	default:
-		return fmt.Errorf("the API server is not ready: %s/readyz says %d %s", url, status, bytes.TrimSpace(body))
+		return fmt.Errorf("the API server is not ready: %s/readyz returned %d %s", url, status, bytes.TrimSpace(body))
 	}
 }
 
-// APIServerVersion asks the API server of a Pod for its version, such as "v1.37.2". Config.APIServer is not asked, since it may be a load balancer.
-// Anonymous clients may read /version by default (the ClusterRole system:public-info-viewer).
+// APIServerVersion returns the version of the API server in a Pod, such as "v1.37.2". It does not use Config.APIServer,
+// which may be a load balancer. Anonymous clients may read /version by default (ClusterRole system:public-info-viewer).
 func (n *Node) APIServerVersion(ctx context.Context, manifest render.Manifest) (string, error) {
-	url, err := locate(render.Manifests{manifest})
+	url, err := LocateAPIServer(render.Manifests{manifest})
 	if err != nil || url == "" {
 		return "", err
 	}
 	status, body, err := kubelet.GetLocal(ctx, url+"/version")
 	if err != nil {
-		return "", fmt.Errorf("ask the API server for its version: %w", err)
+		return "", fmt.Errorf("get the API server version: %w", err)
 	}
 	if status != http.StatusOK {
-		return "", fmt.Errorf("ask the API server for its version: %s/version returned status %d", url, status)
+		return "", fmt.Errorf("get the API server version: %s/version returned status %d", url, status)
 	}
 	var info version.Info
 	if err := json.Unmarshal(body, &info); err != nil {
@@ -75,24 +76,27 @@ func (n *Node) APIServerVersion(ctx context.Context, manifest render.Manifest) (
 	return info.GitVersion, nil
 }
 
-// locate says where the API server among the Pods listens on this machine; empty if there is none, or if that is hidden.
-func locate(set render.Manifests) (url string, hidden error) {
-	for _, manifest := range set {
-		server, runs := controlplane.Find(manifest.Pod, controlplane.APIServer)
-		if !runs {
+// LocateAPIServer returns the local URL of the API server among the given Pods, or an empty string if there is none. It
+// returns an error if the URL cannot be derived from the manifest.
+func LocateAPIServer(manifests render.Manifests) (string, error) {
+	for _, manifest := range manifests {
+		server, found := controlplane.Find(manifest.Pod, controlplane.APIServer)
+		if !found {
 			continue
 		}
-		host, port := server.Get("bind-address"), server.Get("secure-port")
+		host := server.Get("bind-address")
+		port := server.Get("secure-port")
 		switch {
 		case port == "" && server.Hidden != "":
 			return "", fmt.Errorf("container %q of Pod %s: %s", server.Container.Name, manifest, server.Hidden)
 		case port == "":
-			port = "6443" // kube-apiserver's default
+			// This is the default of kube-apiserver.
+			port = "6443"
 		case !controlplane.IsKnown(port):
-			return "", fmt.Errorf("container %q of Pod %s has --secure-port=%s, which is only known on the node", server.Container.Name, manifest, port)
+			return "", fmt.Errorf("container %q of Pod %s has --secure-port=%s, which cannot be resolved from the manifest", server.Container.Name, manifest, port)
 		}
 		if host != controlplane.NodeIP && !controlplane.IsKnown(host) {
-			return "", fmt.Errorf("container %q of Pod %s has --bind-address=%s, which is only known on the node", server.Container.Name, manifest, host)
+			return "", fmt.Errorf("container %q of Pod %s has --bind-address=%s, which cannot be resolved from the manifest", server.Container.Name, manifest, host)
 		}
 		host = controlplane.Resolve(host, port)
 		if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {

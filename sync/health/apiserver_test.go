@@ -34,7 +34,7 @@ func TestTheAPIServerIsFoundHoweverItIsToldWhereToListen(t *testing.T) {
 		`command: [sh, -c, "exec kube-apiserver --secure-port=8443 $FLAGS"]`:                                                      "https://127.0.0.1:8443",
 		`command: [hyperkube, apiserver, --secure-port=1, --secure-port=8443]`:                                                    "https://127.0.0.1:8443",
 	} {
-		if got, _ := locate(apiServerWith(t, rest)); got != want {
+		if got, _ := LocateAPIServer(apiServerWith(t, rest)); got != want {
 			t.Errorf("%s: got %q, want %q", rest, got, want)
 		}
 	}
@@ -76,7 +76,7 @@ func TestAnAPIServerThatNobodyCanFindIsNotHeldAgainstARevision(t *testing.T) {
 	n := newTestNode(t, nil, &runtime{}, Config{Alert: func(message string) { told = append(told, message) }})
 	set := apiServerWith(t, "command: [sh, -c, exec kube-apiserver $FLAGS]")
 	for range 2 {
-		if err := n.apiServer(t.Context(), Want{Running: set}); err != nil {
+		if err := n.checkAPIServer(t.Context(), Want{Running: set}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -8,96 +8,127 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// evaluator turns a series of observations into a health check result. Time counts only while the node can be observed: a revision is not to blame for a
-// kubelet that restarts or boots slowly.
+const (
+	// minHealthyObservations is the number of consecutive healthy observations that are required regardless of the soak
+	// time, because a single one may be a fluke.
+	minHealthyObservations = 3
+
+	// defaultUnobservedTimeout is how long a health check waits for an unreachable kubelet or container runtime.
+	defaultUnobservedTimeout = 10 * time.Minute
+
+	// maxObservationGap caps the time that is counted between two observations, because the machine may have been
+	// suspended.
+	maxObservationGap = 30 * time.Second
+)
+
+// evaluator turns a series of observations into a health check result. Time counts toward the deadline only while the
+// node can be observed, so that a revision does not fail because the kubelet restarts or boots slowly.
 type evaluator struct {
-	soak     time.Duration
-	deadline time.Duration // of seeing the node unhealthy
-	dark     time.Duration // of seeing nothing
-	relists  time.Duration // how long the kubelet may take to see a file without inotify
+	soak time.Duration
+	// unhealthyTimeout limits observedFor while the node is unhealthy.
+	unhealthyTimeout time.Duration
+	// unobservedTimeout limits unobservedFor.
+	unobservedTimeout time.Duration
+	// relistTimeout is how long the kubelet may take to detect a new file without inotify.
+	relistTimeout time.Duration
 
-	last         time.Time // look
-	seen, blind  time.Duration
-	missingSince time.Duration // of seen; -1 while the kubelet has every Pod
+	lastObservation time.Time
+	observedFor     time.Duration
+	unobservedFor   time.Duration
+	// missingSince is the value of observedFor when a Pod was first missing from the kubelet, or -1 if none is missing.
+	missingSince time.Duration
 	healthyFor   time.Duration
-	healthyLooks int   // how many looks in a row found it healthy
-	restarts     int32 // as they were when the soak began
+	// healthyCount is the number of consecutive healthy observations.
+	healthyCount int
+	// restarts is the total restart count at the beginning of the soak.
+	restarts int32
 }
 
-// minLooks is how many observations in a row have to find the node healthy, however short the soak: one answer may be luck.
-const minLooks = 3
-
-// maxDark is how long a node without a kubelet or a container runtime is waited for.
-const maxDark = 10 * time.Minute
-
-// longestGap bounds the time that counts between two observations: the machine may have been suspended.
-const longestGap = 30 * time.Second
-
-// step is the time that counts between two observations. It is 0 if the clock was set back.
-func step(last, now time.Time) time.Duration {
-	return max(0, min(now.Sub(last), longestGap))
+// elapsedBetween returns the time to count between two observations. It returns 0 if the clock was set back.
+func elapsedBetween(last, now time.Time) time.Duration {
+	return max(0, min(now.Sub(last), maxObservationGap))
 }
 
-func newEvaluator(config Config, want Want, now time.Time) *evaluator {
-	v := &evaluator{soak: config.Soak, deadline: config.Deadline + want.Ending, dark: maxDark, missingSince: -1, last: now}
-	if want.Patience > 0 {
-		v.deadline, v.dark = want.Patience+want.Ending, want.Patience+want.Ending
+func newEvaluator(config Config, desired Want, now time.Time) *evaluator {
+	e := &evaluator{
+		soak:              config.Soak,
+		unhealthyTimeout:  config.Deadline + desired.Ending,
+		unobservedTimeout: defaultUnobservedTimeout,
+		missingSince:      -1,
+		lastObservation:   now,
 	}
-	v.relists = min(2*config.FileCheck+5*time.Second, v.deadline)
-	return v
+	if desired.Patience > 0 {
+		e.unhealthyTimeout = desired.Patience + desired.Ending
+		e.unobservedTimeout = e.unhealthyTimeout
+	}
+	e.relistTimeout = min(2*config.FileCheck+5*time.Second, e.unhealthyTimeout)
+	return e
 }
 
-// judge takes one observation, and returns whether the result is final, and the result.
-func (v *evaluator) judge(restarts int32, unhealthy error, now time.Time) (bool, error) {
-	passed := step(v.last, now)
-	v.last = now
-	if errors.As(unhealthy, new(*kubelet.UnavailableError)) {
-		v.healthyFor, v.healthyLooks = 0, 0
-		v.blind += passed
-		if v.blind >= v.dark {
-			return true, fmt.Errorf("nothing can be learnt about the node for %s: %w", v.dark, unhealthy)
+// evaluate records one observation. If the health check is finished, it returns true and the result.
+func (e *evaluator) evaluate(restarts int32, problem error, now time.Time) (done bool, result error) {
+	elapsed := elapsedBetween(e.lastObservation, now)
+	e.lastObservation = now
+	if errors.As(problem, new(*kubelet.UnavailableError)) {
+		e.resetSoak()
+		e.unobservedFor += elapsed
+		if e.unobservedFor >= e.unobservedTimeout {
+			return true, fmt.Errorf("could not observe the node for %s: %w", e.unobservedTimeout, problem)
 		}
 		return false, nil
 	}
-	v.seen += passed
-	if unhealthy == nil && v.healthyLooks > 0 && restarts != v.restarts {
-		unhealthy = fmt.Errorf("a container restarted within the soak (%d restarts, %d before)", restarts, v.restarts)
+	e.observedFor += elapsed
+	isSoaking := problem == nil && e.healthyCount > 0
+	if isSoaking && restarts != e.restarts {
+		problem = fmt.Errorf("a container restarted during the soak (%d restarts, previously %d)", restarts, e.restarts)
 	}
-	if unhealthy != nil {
-		v.healthyFor, v.healthyLooks = 0, 0
-		return v.giveUp(unhealthy)
+	if problem != nil {
+		e.resetSoak()
+		return e.evaluateUnhealthy(problem)
 	}
-	if v.healthyLooks > 0 {
-		v.healthyFor += passed
+	if isSoaking {
+		e.healthyFor += elapsed
 	} else {
-		v.missingSince, v.restarts = -1, restarts
+		e.missingSince = -1
+		e.restarts = restarts
 	}
-	v.healthyLooks++
-	return v.healthyLooks >= minLooks && v.healthyFor >= v.soak, nil
+	e.healthyCount++
+	return e.healthyCount >= minHealthyObservations && e.healthyFor >= e.soak, nil
 }
 
-// giveUp ends the wait at the deadline, or before it when waiting cannot help.
-func (v *evaluator) giveUp(unhealthy error) (bool, error) {
+func (e *evaluator) resetSoak() {
+	e.healthyFor = 0
+	e.healthyCount = 0
+}
+
+// evaluateUnhealthy fails the health check at the deadline, or earlier if waiting cannot resolve the problem.
+func (e *evaluator) evaluateUnhealthy(problem error) (done bool, result error) {
 	switch {
-	case !errors.As(unhealthy, new(*missingError)):
-		v.missingSince = -1
-	case v.missingSince < 0:
-		v.missingSince = v.seen
+	case !errors.As(problem, new(*podMissingError)):
+		e.missingSince = -1
+	case e.missingSince < 0:
+		e.missingSince = e.observedFor
 	}
 	switch {
-	case errors.As(unhealthy, new(*hopelessError)):
-		return true, &UnhealthyError{Reason: unhealthy.Error()}
-	case v.missingSince >= 0 && v.seen-v.missingSince >= v.relists:
-		return true, &UnhealthyError{Reason: fmt.Sprintf("%v after two of the kubelet's relists (%s): it did not take the manifest; its log says why", unhealthy, v.relists)}
-	case v.seen >= v.deadline:
+	case errors.As(problem, new(*permanentError)):
+		return true, &UnhealthyError{Reason: problem.Error()}
+	case e.missingSince >= 0 && e.observedFor-e.missingSince >= e.relistTimeout:
+		return true, &UnhealthyError{
+			Reason: fmt.Sprintf("%v after two relist periods (%s): the kubelet did not accept the manifest; see the kubelet log", problem, e.relistTimeout),
+		}
+	case e.observedFor >= e.unhealthyTimeout:
 		var waiting *waitingError
-		return true, &UnhealthyError{Reason: fmt.Sprintf("not healthy after %s: %v", v.deadline, unhealthy), Outside: errors.As(unhealthy, &waiting) && waiting.outside}
+		return true, &UnhealthyError{
+			Reason:  fmt.Sprintf("not healthy after %s: %v", e.unhealthyTimeout, problem),
+			Outside: errors.As(problem, &waiting) && waiting.isExternal,
+		}
 	default:
 		return false, nil
 	}
 }
 
-type (
-	hopelessError struct{ error } // waiting does not heal it
-	missingError  struct{ error } // the kubelet does not have the Pod
-)
+// permanentError is a problem that waiting cannot resolve.
+type permanentError struct{ error }
+
+// podMissingError indicates that the kubelet does not list a desired Pod.
+type podMissingError struct{ error }

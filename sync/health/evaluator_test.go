@@ -25,7 +25,7 @@ func TestTheHealthCheckResult(t *testing.T) {
 		{"a restart within the soak begins it anew", "wwwrwwwwww", 9, ""},
 		{"unhealthy until the deadline", strings.Repeat("i", 21), 20, "not healthy after 20s: unhealthy"},
 		{"what cannot heal ends it at once", "ih", 1, "hopeless"},
-		{"a Pod that the kubelet does not take is given up after two relists", strings.Repeat("m", 14), 13, "two of the kubelet's relists (13s)"},
+		{"a Pod that the kubelet does not take is given up after two relists", strings.Repeat("m", 14), 13, "two relist periods (13s)"},
 		{"a Pod that is missing late, after its predecessor took long, is not given up early", strings.Repeat("i", 16) + "mwwwwww", 22, ""},
 		{"time in which nothing can be seen does not count", strings.Repeat("b", 100) + "iiwwwwww", 107, ""},
 		{"not seeing ends a soak", "wwwbwwwwww", 9, ""},
@@ -43,15 +43,15 @@ func TestTheHealthCheckResult(t *testing.T) {
 				case 'i':
 					unhealthy = errors.New("unhealthy")
 				case 'h':
-					unhealthy = &hopelessError{errors.New("hopeless")}
+					unhealthy = &permanentError{errors.New("hopeless")}
 				case 'm':
-					unhealthy = &missingError{errors.New("missing")}
+					unhealthy = &podMissingError{errors.New("missing")}
 				case 'b':
 					unhealthy = &kubelet.UnavailableError{Err: errors.New("no answer")}
 				case 'r':
 					restarts++
 				}
-				if done, err := v.judge(restarts, unhealthy, start.Add(time.Duration(i)*time.Second)); done {
+				if done, err := v.evaluate(restarts, unhealthy, start.Add(time.Duration(i)*time.Second)); done {
 					after, got = i, err
 					break
 				}
@@ -66,14 +66,14 @@ func TestTheHealthCheckResult(t *testing.T) {
 func TestAHealthCheckWithoutAnswersEndsWithoutAResult(t *testing.T) {
 	start := time.Now()
 	v := newEvaluator(Config{Deadline: time.Minute}, Want{}, start)
-	dark := &kubelet.UnavailableError{Err: errors.New("the kubelet does not answer")}
+	dark := &kubelet.UnavailableError{Err: errors.New("the kubelet is unreachable")}
 	at := start
-	for ; at.Before(start.Add(maxDark - time.Second)); at = at.Add(time.Second) {
-		if done, _ := v.judge(0, dark, at); done {
+	for ; at.Before(start.Add(defaultUnobservedTimeout - time.Second)); at = at.Add(time.Second) {
+		if done, _ := v.evaluate(0, dark, at); done {
 			t.Fatal("given up early")
 		}
 	}
-	done, err := v.judge(0, dark, at.Add(time.Second))
+	done, err := v.evaluate(0, dark, at.Add(time.Second))
 	var unhealthy *UnhealthyError
 	if !done || err == nil || errors.As(err, &unhealthy) {
 		t.Errorf("%v, %v: no answer must say nothing about the Pods", done, err)
@@ -84,7 +84,7 @@ func TestAPredecessorMayTakeItsTimeToEnd(t *testing.T) {
 	start := time.Now()
 	v := newEvaluator(Config{Deadline: time.Minute}, Want{Ending: time.Hour}, start)
 	for at := start; at.Before(start.Add(50 * time.Minute)); at = at.Add(time.Second) {
-		if done, err := v.judge(0, errors.New("the old Pod is ending"), at); done {
+		if done, err := v.evaluate(0, errors.New("the old Pod is ending"), at); done {
 			t.Fatal(err)
 		}
 	}
@@ -93,16 +93,16 @@ func TestAPredecessorMayTakeItsTimeToEnd(t *testing.T) {
 func TestAMachineThatWasSuspendedHasSeenNothing(t *testing.T) {
 	start := time.Now()
 	v := newEvaluator(Config{Deadline: time.Minute}, Want{}, start)
-	v.judge(0, errors.New("starting"), start) //nolint:errcheck // the first look
-	if done, err := v.judge(0, errors.New("starting"), start.Add(time.Hour)); done {
+	v.evaluate(0, errors.New("starting"), start) //nolint:errcheck // the first look
+	if done, err := v.evaluate(0, errors.New("starting"), start.Add(time.Hour)); done {
 		t.Error(err)
 	}
 }
 
 func TestOneLuckyAnswerIsNoResult(t *testing.T) {
 	v := newEvaluator(Config{Deadline: time.Minute}, Want{}, time.Now())
-	for look := 1; look <= minLooks; look++ {
-		if done, _ := v.judge(0, nil, time.Now()); done != (look == minLooks) {
+	for look := 1; look <= minHealthyObservations; look++ {
+		if done, _ := v.evaluate(0, nil, time.Now()); done != (look == minHealthyObservations) {
 			t.Errorf("done after %d looks: %v", look, done)
 		}
 	}
@@ -126,7 +126,7 @@ func TestAClockThatIsTurnedProvesNothing(t *testing.T) {
 			v := newEvaluator(Config{Deadline: time.Minute, Soak: 40 * time.Second}, Want{}, start)
 			at := -1
 			for i, turn := range c.turns {
-				if done, _ := v.judge(0, c.unhealthy, start.Add(turn)); done {
+				if done, _ := v.evaluate(0, c.unhealthy, start.Add(turn)); done {
 					at = i
 					break
 				}

@@ -2,13 +2,14 @@ package health
 
 import "github.com/perch-gitops/perch/sync/kubelet"
 
-// Evidence describes the weakest source that any Pod was judged by in the last observation. It is empty before the first successful one.
+// Evidence describes the least reliable source of Pod status that the last observation used. It is empty until the
+// first successful observation.
 func (n *Node) Evidence() string {
-	return kubelet.Source(n.rested.Load()).String()
+	return kubelet.Source(n.evidence.Load()).String()
 }
 
-func (n *Node) restsOn(weakest kubelet.Source) {
+func (n *Node) recordEvidence(weakest kubelet.Source) {
 	if weakest != 0 {
-		n.rested.Store(int32(weakest))
+		n.evidence.Store(int32(weakest))
 	}
 }

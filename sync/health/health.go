@@ -1,8 +1,9 @@
-// Package health says why this node is not running these Pods, or nil.
+// Package health checks whether a node is running a set of static Pods.
 //
-// The result does not depend on the API server. It comes from the kubelet's healthz, the kubelet's list of Pods, and the container runtime's sandboxes.
-// If the kubelet shows no Pods, the runtime's containers and the Pods' own probes are used instead. If the node runs an API server, that has to be ready
-// too. A Pod counts only if it has the perch/digest and perch/attempt of its manifest, so an old Pod is never mistaken for the new one.
+// The checks work without the API server. They use the kubelet's healthz endpoint, the kubelet's list of Pods, and the
+// container runtime's sandboxes. If the kubelet does not expose its Pods, they fall back to the runtime's containers
+// and run the Pods' probes directly. If the node runs an API server, it must be ready too. A Pod counts only if its
+// perch/digest and perch/attempt annotations match its manifest, so an old Pod is never mistaken for a new one.
 package health
 
 import (
@@ -18,70 +19,97 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// Want is what a node should run.
+// DesiredState is the state that a health check waits for.
 type Want struct {
-	Running render.Manifests // as they are in place, with their stamps
-	Gone    render.Manifests // as they were in place: no sandbox of these may be left
-	Whole   bool             // these are all that the node should run: its configured API server has to be ready too
+	// Running holds the installed manifests, including their stamps, whose Pods must be healthy.
+	Running render.Manifests
+	// Removed holds previously installed manifests whose Pods must have no sandbox left.
+	Gone render.Manifests
+	// IsComplete is true if Running holds all of the node's Pods. The configured API server must then be ready too.
+	Whole bool
 
-	Ending   time.Duration // how long predecessors may take to end: added to the deadline
-	Patience time.Duration // how long to wait for the Pods to get healthy; 0: the configured deadline
+	// TerminationTimeout is how long old Pods may take to terminate. It is added to the deadline.
+	Ending time.Duration
+	// Timeout is how long to wait for the Pods to become healthy. It defaults to Config.Deadline.
+	Patience time.Duration
 }
 
-// UnhealthyError is Wait's error if the node could be observed, and does not run what it should. Any other error says nothing about the Pods.
+// UnhealthyError is returned by Wait if the node was observed and did not reach the desired state. Other errors from
+// Wait imply nothing about the Pods.
 type UnhealthyError struct {
-	Reason  string
-	Outside bool // the cause is outside the revision: a registry is down, or the disk is full
+	Reason string
+	// IsExternal is true if the cause is unrelated to the revision, such as a registry outage or a full disk.
+	Outside bool
 }
 
-func (v *UnhealthyError) Error() string { return v.Reason }
+func (e *UnhealthyError) Error() string { return e.Reason }
 
-// Config says where a node's evidence is, and how long to wait for it.
+// Config holds the endpoints and timeouts for health checks.
 type Config struct {
-	NodeName     string            // the kubelet's; part of a static Pod's name
-	NodeIP       string            // the kubelet's: where it sends the probes of Pods on the host's network; empty: 127.0.0.1
-	Healthz      string            // the kubelet's, a URL
-	PodsAPI      string            // path of the kubelet's pods-api.sock
-	KubeletAPI   kubelet.APIConfig // asked where there is no Pods API, before Kubernetes 1.37; zero: it is not asked
-	StaticPodURL string            // the kubelet's; empty: it has none
-	CRI          string            // the container runtime's endpoint, unix:///…
-	APIServer    string            // URL of an API server to ask; empty: the one among the Pods, if there is one
-	Deadline     time.Duration     // for the Pods to get healthy, of observed time
-	Soak         time.Duration     // for the Pods to stay healthy, with no restart
-	FileCheck    time.Duration     // the kubelet's fileCheckFrequency: how often it lists the folder again
+	// NodeName is the kubelet's node name, which is part of every static Pod's name.
+	NodeName string
+	// NodeIP is the address to which the kubelet sends the probes of host network Pods. It defaults to 127.0.0.1.
+	NodeIP string
+	// Healthz is the URL of the kubelet's healthz endpoint.
+	Healthz string
+	// PodsAPI is the path of the kubelet's pods-api.sock.
+	PodsAPI string
+	// KubeletAPI configures the /pods endpoint, the fallback before Kubernetes 1.37. The zero value disables it.
+	KubeletAPI kubelet.APIConfig
+	// StaticPodURL is the kubelet's staticPodURL, if it has one.
+	StaticPodURL string
+	// CRI is the endpoint of the container runtime, such as unix:///run/containerd/containerd.sock.
+	CRI string
+	// APIServer is the URL of the API server to check. It defaults to the API server among the Pods, if any.
+	APIServer string
+	// Deadline is how long the Pods may take to become healthy. It counts only while the node can be observed.
+	Deadline time.Duration
+	// Soak is how long the Pods must stay healthy without a restart.
+	Soak time.Duration
+	// FileCheckFrequency is the interval at which the kubelet relists the manifest directory.
+	FileCheck time.Duration
 
-	Alert     func(message string) // reports problems that need a person, each once; may be nil
-	StopStuck bool                 // stop an old sandbox that the kubelet has lost track of, instead of only reporting it
-	Memory    string               // a file that remembers which kubelet has reached its API server; empty: forgotten at exit
+	// Alert is called once for each problem that needs an operator. It may be nil.
+	Alert func(message string)
+	// StopStuck enables stopping old sandboxes that the kubelet has lost track of. Otherwise they are only reported.
+	StopStuck bool
+	// KubeletStateFile is the file that records which kubelet process has reached its API server. If it is empty, that
+	// information is not persisted.
+	Memory string
 
-	// Alive, if not nil, feeds the watchdog. It is called in each round of each loop, and before each step that has a timeout. So at most kubelet.StopSandboxTimeout
-	// and a second lie between two calls. Background work must not call it: a Report, a meter, the watch or the probes would hide a loop that hangs.
+	// Heartbeat feeds the watchdog, and may be nil. It is called in every loop iteration and before every step with a
+	// timeout, so calls are at most kubelet.StopSandboxTimeout plus one second apart. Background work (reports,
+	// downtime measurement, the watch and probes) must not call it, because that would mask a hung loop.
 	Alive func()
 }
 
-// Node asks one node. Close it after use.
+// Node checks the health of the local node. It must be closed after use.
 type Node struct {
 	config Config
 	limits limits
 	client *kubelet.Client
 
-	// kubeconfig finds the file that says which API server the kubelet uses; empty: there is none. A test has one of its own.
-	kubeconfig func() string
+	// kubeconfigPath returns the path of the kubelet's kubeconfig, or an empty string. Tests replace it.
+	kubeconfigPath func() string
 
-	nodeName atomic.Value // a string: the node's name in the kubelet's Pods, which overrides the configured one
-	rested   atomic.Int32 // an evidence
-	alerted  sync.Map     // by message, without its digits
+	// nodeName holds the node name from the kubelet's Pods as a string. It overrides the configured name.
+	nodeName atomic.Value
+	// evidence holds the kubelet.Source that Evidence describes.
+	evidence atomic.Int32
+	// alerted is the set of alert messages that have been sent, with their digits removed.
+	alerted sync.Map
 
-	mutex  sync.Mutex // guards what has been learnt over time
-	memory memory
+	// mutex guards contact.
+	mutex   sync.Mutex
+	contact apiServerContact
 }
 
-// New prepares the connections; nothing is asked yet, and neither socket has to exist.
+// New returns a Node. It connects lazily, so the sockets need not exist yet.
 func New(config Config) (*Node, error) {
 	if config.Alive == nil {
 		config.Alive = func() {}
 	}
-	n := &Node{config: config, limits: usual}
+	n := &Node{config: config, limits: defaultLimits}
 	client, err := kubelet.NewClient(kubelet.Config{
 		NodeName:   config.NodeName,
 		Healthz:    config.Healthz,
@@ -94,113 +122,121 @@ func New(config Config) (*Node, error) {
 		return nil, err
 	}
 	n.client = client
-	n.kubeconfig = client.KubeconfigPath
+	n.kubeconfigPath = client.KubeconfigPath
 	return n, nil
 }
 
-// Close ends the connections.
+// Close closes the connections to the kubelet and the container runtime.
 func (n *Node) Close() error { return n.client.Close() }
 
-// Runtime is the connection to the container runtime, for other packages. It ends with Close.
+// RuntimeConn returns the connection to the container runtime. It is valid until Close is called.
 func (n *Node) Runtime() *grpc.ClientConn { return n.client.RuntimeConn() }
 
 // KubeletVersion returns the version of the running kubelet, such as v1.37.2.
 func (n *Node) KubeletVersion(ctx context.Context) (string, error) { return n.client.Version(ctx) }
 
-// ErrInitialising means that the kubelet has not reached its API server since it started.
+// ErrKubeletInitializing indicates that the kubelet has not reached its API server since it started. In that state it
+// starts new Pods but does not terminate old ones.
 var ErrInitialising = kubelet.ErrInitializing
 
-// Answers returns nil if a health check is possible. Otherwise no change is begun, since neither it nor its rollback could be verified. ErrInitialising
-// means that the kubelet has not reached its API server since it started, or that an older kubelet may not have: it then starts new Pods, but stops no
-// old ones. ErrOtherName means that the kubelet has another name for this node. A shutdown of the machine is an error too.
+// CheckReachable returns an error if a health check is not possible. No change should start in that case, because
+// neither the change nor its rollback could be verified.
 //
-// The manifests in place say where the API server is, if Config.APIServer does not.
-func (n *Node) Answers(ctx context.Context, inPlace render.Manifests) error {
-	return n.waitsForSources(n.answers(ctx, inPlace))
+// It returns ErrKubeletInitializing if the kubelet has not reached its API server since it started, or if that cannot
+// be established for a kubelet without a Pods API. It returns ErrNodeNameMismatch if the kubelet uses a different node
+// name, and also fails while the node is shutting down.
+//
+// If Config.APIServer is empty, the API server's address is derived from the installed manifests.
+func (n *Node) Answers(ctx context.Context, installed render.Manifests) error {
+	return n.addStaticPodURLHint(n.checkReachable(ctx, installed))
 }
 
-func (n *Node) answers(ctx context.Context, inPlace render.Manifests) error {
+func (n *Node) checkReachable(ctx context.Context, installed render.Manifests) error {
 	n.config.Alive()
 	if err := n.client.CheckHealthz(ctx); err != nil {
 		return err
 	}
-	pods, older, answer := n.client.DiscoverPods(ctx)
-	if older {
-		answer = nil // its /pods may say nothing while the API server is away
+	pods, isLegacy, podsErr := n.client.DiscoverPods(ctx)
+	if isLegacy {
+		// The /pods endpoint may not respond while the API server is down.
+		podsErr = nil
 	}
-	if answer != nil && !kubelet.IsInitializing(answer) {
-		return fmt.Errorf("%w (%s)", kubelet.WrapPodsAPIError(answer), n.config.PodsAPI)
+	if podsErr != nil && !kubelet.IsInitializing(podsErr) {
+		return fmt.Errorf("%w (%s)", kubelet.WrapPodsAPIError(podsErr), n.config.PodsAPI)
 	}
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return err
 	}
-	if err := n.sameName(pods, sandboxes); err != nil {
+	if err := n.checkNodeName(pods, sandboxes); err != nil {
 		return err
 	}
-	if answer != nil {
-		return fmt.Errorf("%w (%s)", kubelet.WrapPodsAPIError(answer), n.config.PodsAPI)
+	if podsErr != nil {
+		return fmt.Errorf("%w (%s)", kubelet.WrapPodsAPIError(podsErr), n.config.PodsAPI)
 	}
 	for _, pod := range pods {
 		if err := kubelet.CheckNodeShutdown(pod); err != nil {
 			return kubelet.WrapShutdownError(err)
 		}
 	}
-	if older {
-		return n.initialising(apiServerReady(ctx, n.apiServerURL(inPlace)))
+	if isLegacy {
+		return n.checkInitialized(checkAPIServerReady(ctx, n.apiServerURL(installed)))
 	}
 	return nil
 }
 
-// Wait returns nil once the wanted Pods have been healthy, without a restart, for the soak time. It returns an UnhealthyError at the deadline, or at
-// once if waiting cannot help. Other errors mean that the node could not be observed for a long time, or that the context has ended.
-func (n *Node) Wait(ctx context.Context, want Want) error {
-	l := n.newObserver(ctx)
-	defer l.end()
-	evaluator := newEvaluator(n.config, want, time.Now())
+// Wait returns nil once the desired Pods have been healthy, without a restart, for the soak time. It returns an
+// UnhealthyError at the deadline, or earlier if waiting cannot help. Any other error means that the node could not be
+// observed for too long or that the context was canceled.
+func (n *Node) Wait(ctx context.Context, desired Want) error {
+	o := n.newObserver(ctx)
+	defer o.stop()
+	evaluator := newEvaluator(n.config, desired, time.Now())
 	for {
-		restarts, unhealthy := n.look(ctx, want, l)
+		restarts, problem := n.observe(ctx, desired, o)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if done, err := evaluator.judge(restarts, unhealthy, time.Now()); done {
+		if done, err := evaluator.evaluate(restarts, problem, time.Now()); done {
 			return err
 		}
-		if !l.watch.WaitForChange(ctx) {
+		if !o.watch.WaitForChange(ctx) {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// look gathers all evidence once, the strongest first. It returns how often the wanted Pods' containers have restarted,
-// and what is wrong.
-func (n *Node) look(ctx context.Context, want Want, l *observer) (int32, error) {
-	l.alive()
+// observe checks the node once, starting with the most reliable source. It returns the total restart count of the
+// desired Pods and the first problem found.
+func (n *Node) observe(ctx context.Context, desired Want, o *observer) (int32, error) {
+	o.heartbeat()
 	if err := n.client.CheckHealthz(ctx); err != nil {
 		return 0, err
 	}
-	healthy, unhealthy := n.running(ctx, l, want.Running)
-	l.alive()
-	sandboxes, err := n.client.ListReadySandboxes(ctx) // after the Pods, so that the sandboxes are not the older answer
+	healthy, problem := n.checkPods(ctx, o, desired.Running)
+	o.heartbeat()
+	// List the sandboxes after the Pods, so that they are at least as recent as the Pod status.
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err == nil {
-		n.unstick(ctx, l, want, sandboxes)
+		n.handleStuckSandboxes(ctx, o, desired, sandboxes)
 	}
-	l.alive()
-	if err := l.watch.ShutdownError(); err != nil { // after the Pods: what was wrong with them may have come of it
+	o.heartbeat()
+	// Check for a shutdown after the Pods, because it may be the cause of their problems.
+	if err := o.watch.ShutdownError(); err != nil {
 		return 0, err
 	}
-	if unhealthy != nil {
-		return 0, unhealthy
+	if problem != nil {
+		return 0, problem
 	}
 	if err != nil {
 		return 0, err
 	}
-	if err := n.onlyThese(healthy, want.Gone, sandboxes); err != nil {
+	if err := n.checkSandboxes(healthy, desired.Gone, sandboxes); err != nil {
 		return 0, err
 	}
 	var restarts int32
 	for _, pod := range healthy {
 		restarts += pod.restarts
 	}
-	return restarts, n.apiServer(ctx, want)
+	return restarts, n.checkAPIServer(ctx, desired)
 }

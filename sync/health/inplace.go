@@ -17,94 +17,108 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// If a manifest has the UID of a running Pod, the kubelet updates that Pod: it replaces the containers whose image has changed. The sandbox keeps its
-// old annotations. The kubelet's Pod has the new ones at once, while the old containers still run. So neither shows whether the update is done; only the
-// containers' images do.
+// If a manifest has the UID of a running Pod, the kubelet updates that Pod in place by replacing the containers whose
+// image has changed. The sandbox keeps its old annotations, and the kubelet's Pod gets the new ones immediately, while
+// the old containers are still running. Only the containers' images show whether the update is complete.
 
-// hosts reports whether a sandbox is that of a manifest's Pod.
-func hosts(sandbox *criv1.PodSandbox, manifest render.Manifest) bool {
+// isSandboxOf reports whether a sandbox belongs to the Pod of a manifest.
+func isSandboxOf(sandbox *criv1.PodSandbox, manifest render.Manifest) bool {
 	if uid := manifest.Stamp.UID; uid != "" {
 		return sandbox.Labels[kubelet.LabelPodUID] == uid
 	}
 	return manifest.Stamp.IsOn(sandbox.Annotations)
 }
 
-// isPodOf reports whether the kubelet has made a Pod of a manifest, as it is in place.
+// isPodOf reports whether the kubelet created a Pod from exactly this installed manifest.
 func isPodOf(pod *corev1.Pod, manifest render.Manifest) bool {
 	uid := manifest.Stamp.UID
 	return manifest.Stamp.IsOn(pod.Annotations) && (uid == "" || string(pod.UID) == uid)
 }
 
-// imageOf is the image that a container was created for, as the Pod names it; empty if the runtime does not say.
-func imageOf(container *criv1.Container) string { return container.GetImage().GetUserSpecifiedImage() }
+// isOnlyPodOf reports whether pods consists of exactly one Pod, which was created from the manifest.
+func isOnlyPodOf(pods []*corev1.Pod, manifest render.Manifest) bool {
+	return len(pods) == 1 && isPodOf(pods[0], manifest)
+}
 
-// podProblem says why the kubelet's Pod of a manifest is not healthy with that content, or nil.
-func (n *Node) podProblem(ctx context.Context, tracker *restartTracker, manifest render.Manifest, pod *corev1.Pod) error {
+// containerImage returns a container's image as specified in the Pod, or an empty string if the runtime does not report
+// it.
+func containerImage(container *criv1.Container) string {
+	return container.GetImage().GetUserSpecifiedImage()
+}
+
+// checkKubeletPod returns an error if a Pod's status is unhealthy or its in-place update is incomplete.
+func (n *Node) checkKubeletPod(ctx context.Context, tracker *restartTracker, manifest render.Manifest, pod *corev1.Pod) error {
 	if manifest.Stamp.UID == "" {
-		return n.problem(pod, tracker)
+		return n.checkPodStatus(pod, tracker)
 	}
 	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{LabelSelector: map[string]string{kubelet.LabelPodUID: string(pod.UID)}})
 	if err != nil {
 		return err
 	}
-	var old error
+	var updateErr error
 	for _, spec := range controlplane.LongRunning(manifest.Pod.Spec) {
 		container := containers[spec.Name]
-		err := tracker.notUpdated(manifest, spec, container)
+		err := tracker.checkImageUpdated(manifest, spec, container)
 		switch {
 		case container == nil:
-			err = fmt.Errorf("pod %s: container %s is not created yet", manifest, spec.Name)
-		case err == nil && !isKnown(pod, spec.Name, container.Id):
-			err = fmt.Errorf("pod %s: the kubelet does not know yet how its newest container %s is", manifest, spec.Name)
+			err = fmt.Errorf("pod %s: container %s has not been created yet", manifest, spec.Name)
+		case err == nil && !hasStatusForContainer(pod, spec.Name, container.Id):
+			err = fmt.Errorf("pod %s: the kubelet has not reported the status of the new container %s yet", manifest, spec.Name)
 		}
-		old = cmp.Or(old, err)
+		updateErr = cmp.Or(updateErr, err)
 	}
-	problem := n.problem(pod, tracker)
-	if old == nil || errors.As(problem, new(*hopelessError)) || errors.As(problem, new(*waitingError)) { // the latter two are about the new container
+	problem := n.checkPodStatus(pod, tracker)
+	concernsNewContainer := errors.As(problem, new(*permanentError)) || errors.As(problem, new(*waitingError))
+	if updateErr == nil || concernsNewContainer {
 		return problem
 	}
-	return old
+	return updateErr
 }
 
-// isKnown reports whether what the kubelet says of a container is about the one with this ID, and not about the one before it.
-func isKnown(pod *corev1.Pod, name, id string) bool {
+// hasStatusForContainer reports whether the Pod's status for the named container refers to the given container ID
+// rather than to its predecessor.
+func hasStatusForContainer(pod *corev1.Pod, name, id string) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(s corev1.ContainerStatus) bool {
-		_, known, _ := strings.Cut(s.ContainerID, "://")
-		return s.Name == name && known == id
+		_, statusID, _ := strings.Cut(s.ContainerID, "://")
+		return s.Name == name && statusID == id
 	})
 }
 
-// notUpdated returns an error if a container still has its old image. The restart that the update causes does not count as a crash.
-func (w *restartTracker) notUpdated(manifest render.Manifest, spec corev1.Container, container *criv1.Container) error {
+// checkImageUpdated returns an error if a container still has its old image. It adjusts the baseline so that the
+// restart caused by the update does not count as a crash.
+func (t *restartTracker) checkImageUpdated(manifest render.Manifest, spec corev1.Container, container *criv1.Container) error {
 	uid := manifest.Stamp.UID
-	if uid == "" || container == nil || imageOf(container) == spec.Image {
+	canBeUpdated := uid != "" && container != nil
+	if !canBeUpdated || containerImage(container) == spec.Image {
 		return nil
 	}
-	w.baseline[uid+"/"+spec.Name] = kubelet.RestartCount(container) + 1
-	return fmt.Errorf("pod %s: container %s was created for image %s, and the kubelet has not created one for %s yet", manifest, spec.Name, imageOf(container), spec.Image)
+	t.baseline[uid+"/"+spec.Name] = kubelet.RestartCount(container) + 1
+	return fmt.Errorf("pod %s: container %s still uses image %s; the kubelet has not recreated it with image %s yet", manifest, spec.Name, containerImage(container), spec.Image)
 }
 
-// runningDigest is the perch/digest of what runs in a manifest's newest sandbox; empty if it has none, or if that is not known.
+// runningDigest returns the perch/digest of the Pod that is running in a sandbox, or an empty string if the Pod has
+// none or it cannot be determined.
 func (n *Node) runningDigest(ctx context.Context, manifest render.Manifest, sandbox *criv1.PodSandbox) string {
-	if manifest.Stamp.UID == "" || !hosts(sandbox, manifest) {
-		return digestOf(sandbox.Annotations)
+	if manifest.Stamp.UID == "" || !isSandboxOf(sandbox, manifest) {
+		return sanitizedDigest(sandbox.Annotations)
 	}
 	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
 	for _, spec := range controlplane.LongRunning(manifest.Pod.Spec) {
-		if err != nil || imageOf(containers[spec.Name]) != spec.Image {
-			return "" // of an earlier update, if it was one
+		if err != nil || containerImage(containers[spec.Name]) != spec.Image {
+			// The containers may be from any earlier in-place update, whose digest is unknown.
+			return ""
 		}
 	}
-	return digestOf(map[string]string{render.DigestAnnotation: manifest.Stamp.Digest})
+	return sanitizedDigest(map[string]string{render.DigestAnnotation: manifest.Stamp.Digest})
 }
 
-// UpdatableUID returns the UID of a manifest's running Pod, if the kubelet would update it in place and the result could be verified. Else it returns
-// why not.
+// UpdatableUID returns the UID of a manifest's running Pod if the kubelet would update it in place and the result could
+// be verified. Otherwise it returns an error with the reason.
 //
-// The kubelet drops an update of a Pod that it has not admitted. And during an earlier update, a terminating container may have the image that is wanted
-// again, and would be mistaken for the new one.
-func (n *Node) UpdatableUID(ctx context.Context, inPlace render.Manifest) (string, error) {
-	uid, err := n.runningUID(ctx, inPlace)
+// The kubelet ignores updates to a Pod that it has not admitted. And while an earlier update is in progress, a
+// terminating container may already have the desired image and be mistaken for the new container.
+func (n *Node) UpdatableUID(ctx context.Context, installed render.Manifest) (string, error) {
+	uid, err := n.runningUID(ctx, installed)
 	if err != nil {
 		return "", err
 	}
@@ -113,52 +127,56 @@ func (n *Node) UpdatableUID(ctx context.Context, inPlace render.Manifest) (strin
 	if err != nil {
 		return "", err
 	}
-	own := n.of(inPlace, sandboxes)
-	if len(own) != 1 || !hosts(own[0], inPlace) || uid != "" && own[0].Labels[kubelet.LabelPodUID] != string(uid) {
-		return "", fmt.Errorf("pod %s does not have one sandbox, its own, but %d", inPlace, len(own))
+	podSandboxes := n.filterSandboxes(installed, sandboxes)
+	hasOnlyOwnSandbox := len(podSandboxes) == 1 && isSandboxOf(podSandboxes[0], installed)
+	matchesKubelet := hasOnlyOwnSandbox && (uid == "" || podSandboxes[0].Labels[kubelet.LabelPodUID] == string(uid))
+	if !matchesKubelet {
+		return "", fmt.Errorf("pod %s: expected a single sandbox that matches the installed manifest, found %d sandboxes", installed, len(podSandboxes))
 	}
 	n.config.Alive()
-	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: own[0].Id})
+	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: podSandboxes[0].Id})
 	if err != nil {
 		return "", err
 	}
-	for _, spec := range controlplane.LongRunning(inPlace.Pod.Spec) {
+	for _, spec := range controlplane.LongRunning(installed.Pod.Spec) {
 		container := containers[spec.Name]
-		switch image := imageOf(container); {
+		switch image := containerImage(container); {
 		case container == nil:
-			return "", fmt.Errorf("pod %s: container %s is not created yet", inPlace, spec.Name)
+			return "", fmt.Errorf("pod %s: container %s has not been created yet", installed, spec.Name)
 		case image == "":
-			return "", fmt.Errorf("pod %s: the container runtime does not say for which image container %s was created", inPlace, spec.Name)
+			return "", fmt.Errorf("pod %s: the container runtime does not report the image of container %s", installed, spec.Name)
 		case image != spec.Image && container.State != criv1.ContainerState_CONTAINER_EXITED:
-			return "", fmt.Errorf("pod %s: container %s has image %s still, from before an earlier update", inPlace, spec.Name, image)
+			return "", fmt.Errorf("pod %s: container %s still uses image %s from before an earlier update", installed, spec.Name, image)
 		}
 	}
-	return own[0].Labels[kubelet.LabelPodUID], nil
+	return podSandboxes[0].Labels[kubelet.LabelPodUID], nil
 }
 
-// runningUID returns the Pod's UID according to the kubelet; empty if the kubelet shows no Pods.
-func (n *Node) runningUID(ctx context.Context, inPlace render.Manifest) (types.UID, error) {
+// runningUID returns the Pod's UID according to the kubelet, or an empty string if the kubelet does not expose its
+// Pods.
+func (n *Node) runningUID(ctx context.Context, installed render.Manifest) (types.UID, error) {
 	watch := n.client.WatchPods(ctx)
 	defer watch.Stop()
 	n.config.Alive()
-	seeing, cancel := context.WithTimeout(ctx, n.limits.sight)
+	syncCtx, cancel := context.WithTimeout(ctx, n.limits.syncTimeout)
 	defer cancel()
-	switch source := watch.WaitForSync(seeing); {
+	switch source := watch.WaitForSync(syncCtx); {
 	case source == 0:
-		return "", fmt.Errorf("pod %s: the kubelet does not show its Pods", inPlace)
+		return "", fmt.Errorf("pod %s: timed out waiting for the kubelet's list of Pods", installed)
 	case watch.IsInitializing():
 		return "", ErrInitialising
 	case source == kubelet.SourceRuntime:
 		return "", nil
 	}
-	pods, err := watch.PodsByName(inPlace.Namespace, n.fullName(inPlace))
+	pods, err := watch.PodsByName(installed.Namespace, n.staticPodName(installed))
 	switch {
 	case err != nil:
 		return "", err
-	case len(pods) != 1 || !isPodOf(pods[0], inPlace):
-		return "", fmt.Errorf("pod %s: the kubelet has %d Pods of that name, and not just the one in place", inPlace, len(pods))
-	case pods[0].Status.Phase != corev1.PodRunning && !kubelet.IsStatusMissing(pods[0]): // a forgotten Pod was admitted if it has a sandbox, which the caller checks
-		return "", fmt.Errorf("pod %s is %s", inPlace, pods[0].Status.Phase)
+	case !isOnlyPodOf(pods, installed):
+		return "", fmt.Errorf("pod %s: expected a single Pod that matches the installed manifest, but the kubelet has %d with that name", installed, len(pods))
+	case pods[0].Status.Phase != corev1.PodRunning && !kubelet.IsStatusMissing(pods[0]):
+		// A Pod without a status is exempt: it was admitted if it has a sandbox, which the caller checks.
+		return "", fmt.Errorf("pod %s is %s", installed, pods[0].Status.Phase)
 	}
 	return pods[0].UID, nil
 }

@@ -48,20 +48,20 @@ func TestOnlyANewContainerProvesAnUpdate(t *testing.T) {
 		containers []*criv1.Container
 		want       string // part of what is wrong; empty: nothing
 	}{
-		{"the old one runs, and the Pod with the new annotations is Ready", statusOf("c1", true, corev1.ContainerState{}), []*criv1.Container{containerOf("c1", "old", runs)}, "was created for image old"},
+		{"the old one runs, and the Pod with the new annotations is Ready", statusOf("c1", true, corev1.ContainerState{}), []*criv1.Container{containerOf("c1", "old", runs)}, "still uses image old"},
 		{"the new one runs, and the kubelet still speaks of the old one", statusOf("c1", true, corev1.ContainerState{}),
-			[]*criv1.Container{containerOf("c1", "old", ended), containerOf("c2", "e", runs)}, "does not know yet how its newest container"},
+			[]*criv1.Container{containerOf("c1", "old", ended), containerOf("c2", "e", runs)}, "has not reported the status of the new container"},
 		{"the new one runs and is not ready", statusOf("c2", false, corev1.ContainerState{}), []*criv1.Container{containerOf("c1", "old", ended), containerOf("c2", "e", runs)}, "not Ready"},
 		{"the new one runs and is ready", statusOf("c2", true, corev1.ContainerState{}), []*criv1.Container{containerOf("c2", "e", runs), containerOf("c1", "old", ended)}, ""},
 		{"the old image runs again, after an update back", statusOf("c3", true, corev1.ContainerState{}),
 			[]*criv1.Container{containerOf("c1", "e", ended), containerOf("c2", "bad", ended), containerOf("c3", "e", runs)}, ""},
 		{"the bad one is still the newest, after an update back", statusOf("c2", true, corev1.ContainerState{}),
-			[]*criv1.Container{containerOf("c1", "e", ended), containerOf("c2", "bad", runs)}, "was created for image bad"},
+			[]*criv1.Container{containerOf("c1", "e", ended), containerOf("c2", "bad", runs)}, "still uses image bad"},
 		{"the new image cannot be pulled", statusOf("c1", false, waits("ErrImagePull", "no such image")), []*criv1.Container{containerOf("c1", "old", ended)}, "no such image"},
-		{"there is no container, as after a boot", statusOf("", false, corev1.ContainerState{}), nil, "not created yet"},
-		{"by the runtime: the old one runs", nil, []*criv1.Container{containerOf("c1", "old", runs)}, "was created for image old"},
-		{"by the runtime: the old one has ended", nil, []*criv1.Container{containerOf("c1", "old", ended)}, "was created for image old"},
-		{"by the runtime: the new one has ended", nil, []*criv1.Container{containerOf("c1", "old", ended), containerOf("c2", "e", ended)}, "does not run"},
+		{"there is no container, as after a boot", statusOf("", false, corev1.ContainerState{}), nil, "has not been created yet"},
+		{"by the runtime: the old one runs", nil, []*criv1.Container{containerOf("c1", "old", runs)}, "still uses image old"},
+		{"by the runtime: the old one has ended", nil, []*criv1.Container{containerOf("c1", "old", ended)}, "still uses image old"},
+		{"by the runtime: the new one has ended", nil, []*criv1.Container{containerOf("c1", "old", ended), containerOf("c2", "e", ended)}, "is not running"},
 		{"by the runtime: the new one runs", nil, []*criv1.Container{containerOf("c1", "old", ended), containerOf("c2", "e", runs)}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -74,15 +74,15 @@ func TestOnlyANewContainerProvesAnUpdate(t *testing.T) {
 			n := newTestNode(t, k, &runtime{containers: c.containers, sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}},
 				Config{Alert: func(message string) { told = append(told, message) }})
 			l := n.newObserver(t.Context())
-			defer l.end()
+			defer l.stop()
 			l.watch.WaitForSync(t.Context())
 			for range 2 {
-				_, err := n.look(t.Context(), Want{Running: updated(t, "")}, l)
+				_, err := n.observe(t.Context(), Want{Running: updated(t, "")}, l)
 				if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 					t.Errorf("%v, want %q", err, c.want)
 				}
 				for id := range l.stuck.ages {
-					l.stuck.ages[id] += stuckMargin + time.Hour
+					l.stuck.ages[id] += stuckSandboxDelay + time.Hour
 				}
 			}
 			if len(l.stuck.ages) > 0 || len(told) > 0 {
@@ -96,15 +96,15 @@ func TestTheRestartOfAnUpdateIsNoCrash(t *testing.T) {
 	manifest := updated(t, "")[0]
 	spec := manifest.Pod.Spec.Containers[0]
 	watch := &restartTracker{baseline: map[string]int32{}}
-	if watch.restarts("u1", "etcd", 1) != 0 || watch.notUpdated(manifest, spec, containerOf("c1", "old", runs)) == nil {
+	if watch.countRestarts("u1", "etcd", 1) != 0 || watch.checkImageUpdated(manifest, spec, containerOf("c1", "old", runs)) == nil {
 		t.Fatal("an old container is called new")
 	}
 	for i, name := range []string{"c2", "c3", "c4"} { // the new one, and its crashes
 		container := containerOf(name, "e", ended)
-		if err := watch.notUpdated(manifest, spec, container); err != nil {
+		if err := watch.checkImageUpdated(manifest, spec, container); err != nil {
 			t.Fatal(err)
 		}
-		if got := watch.restarts("u1", "etcd", kubelet.RestartCount(container)); got != i {
+		if got := watch.countRestarts("u1", "etcd", kubelet.RestartCount(container)); got != i {
 			t.Errorf("%s: %d restarts, want %d", name, got, i)
 		}
 	}
@@ -134,21 +134,21 @@ func TestWhichPodTheKubeletWouldUpdate(t *testing.T) {
 		{name: "one whose new image cannot be had", uid: "u1", pods: running("u1", "d2", "2", corev1.PodRunning), sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")},
 			containers: []*criv1.Container{containerOf("c1", "old", ended)}, want: "u1"},
 		{name: "one whose old container may still be ending", uid: "u1", pods: running("u1", "d2", "2", corev1.PodRunning), sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")},
-			containers: []*criv1.Container{containerOf("c1", "old", runs)}, want: "has image old still"},
+			containers: []*criv1.Container{containerOf("c1", "old", runs)}, want: "still uses image old from before an earlier update"},
 		{name: "one that the kubelet has refused", pods: running("u1", "d2", "2", corev1.PodFailed), want: "is Failed"},
-		{name: "another content runs", pods: running("u0", "d1", "1", corev1.PodRunning), want: "not just the one in place"},
-		{name: "none", want: "0 Pods of that name"},
-		{name: "it has no sandbox", pods: running("u1", "d2", "2", corev1.PodRunning), want: "one sandbox"},
-		{name: "there is another sandbox beside it", pods: running("u1", "d2", "2", corev1.PodRunning), sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d2", "2"), sandboxOf("u0", "d1", "1")}, want: "one sandbox"},
-		{name: "it has no container yet", pods: running("u1", "d2", "2", corev1.PodRunning), sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d2", "2")}, want: "not created yet"},
+		{name: "another content runs", pods: running("u0", "d1", "1", corev1.PodRunning), want: "but the kubelet has 1 with that name"},
+		{name: "none", want: "has 0 with that name"},
+		{name: "it has no sandbox", pods: running("u1", "d2", "2", corev1.PodRunning), want: "expected a single sandbox"},
+		{name: "there is another sandbox beside it", pods: running("u1", "d2", "2", corev1.PodRunning), sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d2", "2"), sandboxOf("u0", "d1", "1")}, want: "expected a single sandbox"},
+		{name: "it has no container yet", pods: running("u1", "d2", "2", corev1.PodRunning), sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d2", "2")}, want: "has not been created yet"},
 		{name: "the runtime does not tell images", pods: running("u1", "d2", "2", corev1.PodRunning), sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d2", "2")},
-			containers: []*criv1.Container{containerOf("c1", "", runs)}, want: "does not say for which image"},
+			containers: []*criv1.Container{containerOf("c1", "", runs)}, want: "does not report the image"},
 		{name: "the kubelet has not reached its API server", shut: true, want: "has not reached its API server"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			n := newTestNode(t, &fakeKubelet{pods: c.pods, shut: c.shut}, &runtime{sandboxes: c.sandboxes, containers: c.containers}, Config{})
-			n.limits.sight = long
+			n.limits.syncTimeout = long
 			inPlace := wanted(t, "")[0]
 			inPlace.Stamp.UID = c.uid
 			uid, err := n.UpdatableUID(t.Context(), inPlace)

@@ -7,12 +7,13 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// kubeletsAPIServer returns nil if the API server in the kubelet's kubeconfig is ready, or is not known. That is usually a load balancer, not this
-// node's API server. No credential is sent, and only the status code is used.
-func (n *Node) kubeletsAPIServer(ctx context.Context) error {
-	data, err := os.ReadFile(n.kubeconfig())
+// checkKubeletAPIServer returns an error if the API server in the kubelet's kubeconfig is known and not ready. That
+// address is usually a load balancer rather than this node's API server. The request carries no credentials, and only
+// the status code is used.
+func (n *Node) checkKubeletAPIServer(ctx context.Context) error {
+	data, err := os.ReadFile(n.kubeconfigPath())
 	if err != nil {
-		return nil //nolint:nilerr // a kubelet without one has no API server
+		return nil //nolint:nilerr // A kubelet without a kubeconfig has no API server.
 	}
-	return apiServerReady(ctx, kubelet.ServerFromKubeconfig(data))
+	return checkAPIServerReady(ctx, kubelet.ServerFromKubeconfig(data))
 }

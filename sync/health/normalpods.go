@@ -14,72 +14,85 @@ import (
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
-// NormalPods returns the state of the Pods that a stand-in stands in for. Replaced means that another Pod runs in their place; their ended containers
-// are then removed. The kubelet and its API server are asked only if the container runtime's answer is not enough.
-func (n *Node) NormalPods(ctx context.Context, rule standin.Rule, replaced bool) (standin.Facts, error) {
-	containers, err := n.normalContainers(ctx, rule)
+// InspectNormalPods returns the state of the normal Pods that a stand-in covers. If isReplaced is true, another Pod is
+// running in their place, and their exited containers may be removed. The kubelet and its API server are queried only
+// if the container runtime does not provide enough information.
+func (n *Node) NormalPods(ctx context.Context, rule standin.Rule, isReplaced bool) (standin.Facts, error) {
+	containers, err := n.listNormalContainers(ctx, rule)
 	if err != nil {
 		return standin.Facts{}, err
 	}
 	facts := standin.Facts{Kept: slices.ContainsFunc(containers, func(c *criv1.Container) bool { return c.State == criv1.ContainerState_CONTAINER_RUNNING })}
-	if facts.Shares, err = n.sharedFolder(ctx, rule, containers); err != nil {
+	if facts.Shares, err = n.findSharedDirectory(ctx, rule, containers); err != nil {
 		return standin.Facts{}, err
 	}
-	if facts.Kept && !(replaced && rule.UntilReady) {
+	needsReadiness := isReplaced && rule.UntilReady
+	if facts.Kept && !needsReadiness {
 		return facts, nil
 	}
-	pods, knows, err := n.podsOfKubelet(ctx)
+	pods, hasAPIPods, err := n.listKubeletPods(ctx)
 	if err != nil {
 		return standin.Facts{}, err
 	}
-	if facts.Kept = facts.Kept || len(containers) > 0 && knows; facts.Kept {
+	willRestart := len(containers) > 0 && hasAPIPods
+	facts.Kept = facts.Kept || willRestart
+	if facts.Kept {
 		facts.Ready = slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
-			_, mirror := pod.Annotations[kubelet.AnnotationMirror]
-			return !mirror && pod.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceAPI && rule.Selects(pod.Namespace, pod.Labels) && isReady(pod)
+			return isNormalPod(pod, rule) && isReady(pod)
 		})
 		return facts, nil
 	}
-	if replaced && !knows {
-		n.removeEnded(ctx, rule)
+	if isReplaced && !hasAPIPods {
+		n.removeExitedContainers(ctx, rule)
 	}
-	waitsForAPIServer := !knows && n.config.StaticPodURL == "" // else it may wait for that one
-	facts.Away = waitsForAPIServer || n.kubeletsAPIServer(ctx) != nil
+	// A kubelet with a staticPodURL may be waiting for that URL instead.
+	waitsForAPIServer := !hasAPIPods && n.config.StaticPodURL == ""
+	facts.Away = waitsForAPIServer || n.checkKubeletAPIServer(ctx) != nil
 	return facts, nil
 }
 
-// normalContainers returns the containers of Pods that came from the API server, of sandboxes that are ready: those from before a boot are not.
-func (n *Node) normalContainers(ctx context.Context, rule standin.Rule) ([]*criv1.Container, error) {
+// listNormalContainers returns the containers of the normal Pods that a rule selects. It considers only ready
+// sandboxes, which excludes those from before the last boot.
+func (n *Node) listNormalContainers(ctx context.Context, rule standin.Rule) ([]*criv1.Container, error) {
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var all []*criv1.Container
+	var normalContainers []*criv1.Container
 	for _, sandbox := range sandboxes {
-		if !isNormal(sandbox, rule) {
+		if !isNormalPodSandbox(sandbox, rule) {
 			continue
 		}
 		containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
 		if err != nil {
 			return nil, err
 		}
-		all = slices.AppendSeq(all, maps.Values(containers))
+		normalContainers = slices.AppendSeq(normalContainers, maps.Values(containers))
 	}
-	return all, nil
+	return normalContainers, nil
 }
 
-func isNormal(sandbox *criv1.PodSandbox, rule standin.Rule) bool {
+func isNormalPod(pod *corev1.Pod, rule standin.Rule) bool {
+	_, isMirror := pod.Annotations[kubelet.AnnotationMirror]
+	isFromAPIServer := !isMirror && pod.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceAPI
+	return isFromAPIServer && rule.Selects(pod.Namespace, pod.Labels)
+}
+
+func isNormalPodSandbox(sandbox *criv1.PodSandbox, rule standin.Rule) bool {
 	return sandbox.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceAPI && rule.Selects(sandbox.Labels[kubelet.LabelPodNamespace], sandbox.Labels)
 }
 
-// removeEnded removes the containers of normal Pods that ended in a power cut. While one exists, the kubelet counts each failed start as a crash
-// (pkg/kubelet/kuberuntime/kuberuntime_manager.go, doBackOff), and the first starts fail until it has read all Services. After the one crash that the
-// stand-in's port causes, it would then back off for up to five minutes.
-func (n *Node) removeEnded(ctx context.Context, rule standin.Rule) {
-	n.client.RemoveExitedContainers(ctx, func(sandbox *criv1.PodSandbox) bool { return isNormal(sandbox, rule) })
+// removeExitedContainers removes the containers of normal Pods that exited in a power failure. While such a container
+// exists, the kubelet counts each failed start as a crash (pkg/kubelet/kuberuntime/kuberuntime_manager.go, doBackOff),
+// and the first starts fail until it has read all Services. After the one crash caused by the port conflict with the
+// stand-in, it would then back off for up to five minutes.
+func (n *Node) removeExitedContainers(ctx context.Context, rule standin.Rule) {
+	n.client.RemoveExitedContainers(ctx, func(sandbox *criv1.PodSandbox) bool { return isNormalPodSandbox(sandbox, rule) })
 }
 
-// sharedFolder returns a folder of the node that both the stand-in and one of these containers write to; empty if there is none.
-func (n *Node) sharedFolder(ctx context.Context, rule standin.Rule, containers []*criv1.Container) (string, error) {
+// findSharedDirectory returns a host directory that both the stand-in and one of the containers write to, or an empty
+// string if there is none.
+func (n *Node) findSharedDirectory(ctx context.Context, rule standin.Rule, containers []*criv1.Container) (string, error) {
 	if len(rule.Folders) == 0 {
 		return "", nil
 	}
@@ -88,36 +101,37 @@ func (n *Node) sharedFolder(ctx context.Context, rule standin.Rule, containers [
 	for _, container := range containers {
 		mounts, err := n.client.ContainerMounts(ctx, container.Id)
 		if err != nil {
-			return "", &kubelet.UnavailableError{Err: fmt.Errorf("the container runtime does not say what a container of Pods with %s mounts: %w", rule.Selector, err)}
+			return "", &kubelet.UnavailableError{Err: fmt.Errorf("get the container mounts of Pods matching %s: %w", rule.Selector, err)}
 		}
 		for _, mount := range mounts {
-			if folder := path.Clean(mount.HostPath); !mount.Readonly && slices.Contains(rule.Folders, folder) {
-				return folder, nil
+			if dir := path.Clean(mount.HostPath); !mount.Readonly && slices.Contains(rule.Folders, dir) {
+				return dir, nil
 			}
 		}
 	}
 	return "", nil
 }
 
-// podsOfKubelet returns the Pods that the kubelet shows. It knows none of the API server's until it has reached that since it started: their containers
-// may run on from before, but it does not start them again.
-func (n *Node) podsOfKubelet(ctx context.Context) (pods []*corev1.Pod, knows bool, err error) {
-	pods, older, answer := n.client.DiscoverPods(ctx)
+// listKubeletPods returns the kubelet's Pods, and whether the kubelet has received Pods from its API server since it
+// started. Until it has, their containers may still be running, but the kubelet does not restart them.
+func (n *Node) listKubeletPods(ctx context.Context) (pods []*corev1.Pod, hasAPIPods bool, err error) {
+	pods, isLegacy, podsErr := n.client.DiscoverPods(ctx)
 	switch {
-	case older: // and where its /pods says nothing, no Pod is known to be Ready
+	case isLegacy:
+		// If /pods is unavailable, the list is empty and no Pod counts as Ready.
 		if err := n.client.CheckHealthz(ctx); err != nil {
 			return nil, false, err
 		}
-		return pods, n.initialising(n.kubeletsAPIServer(ctx)) == nil, nil
-	case answer == nil:
+		return pods, n.checkInitialized(n.checkKubeletAPIServer(ctx)) == nil, nil
+	case podsErr == nil:
 		return pods, true, nil
-	case kubelet.IsInitializing(answer):
+	case kubelet.IsInitializing(podsErr):
 		return nil, false, nil
 	}
-	return nil, false, kubelet.WrapPodsAPIError(answer)
+	return nil, false, kubelet.WrapPodsAPIError(podsErr)
 }
 
-// Pods returns all Pods that the kubelet shows, including those from the API server.
+// Pods returns all Pods that the kubelet lists, including those from the API server.
 func (n *Node) Pods(ctx context.Context) ([]*corev1.Pod, error) {
 	pods, _, err := n.client.DiscoverPods(ctx)
 	return pods, err

@@ -71,7 +71,7 @@ func TestWhatANodeHasOfNormalPods(t *testing.T) {
 			server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(cmp.Or(c.apiServer, 500)) }))
 			defer server.Close()
 			n := newTestNode(t, &c.kubelet, &c.runtime, Config{StaticPodURL: c.url})
-			n.kubeconfig = func() string { return kubeconfigFor(t, server.URL) }
+			n.kubeconfigPath = func() string { return kubeconfigFor(t, server.URL) }
 			selector, err := labels.Parse("app=a")
 			if err != nil {
 				t.Fatal(err)

@@ -10,36 +10,49 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// observer is the state that one health check keeps between observations.
+// observer holds the state of one health check between observations.
 type observer struct {
 	watch   *kubelet.PodWatch
 	prober  *probe.Prober
-	stuck   stuck
+	stuck   stuckTracker
 	tracker *restartTracker
-	alive   func() // see Config.Alive
+	// heartbeat feeds the watchdog; see Config.Heartbeat.
+	heartbeat func()
 
-	rested       kubelet.Source // the weakest of this look
-	apiServer    func() error   // nil if the node's API server is ready, or none is known; asked at most once in a look, as the next
-	initialising func() error
+	// weakestSource is the least reliable source used in the current observation.
+	weakestSource kubelet.Source
+	// checkAPIServer returns an error if the node's API server is known and not ready. The result is cached for the
+	// current observation.
+	checkAPIServer func() error
+	// checkInitialized returns an error if the kubelet may still be initializing. The result is cached for the current
+	// observation.
+	checkInitialized func() error
 }
 
 func (n *Node) newObserver(ctx context.Context) *observer {
-	return &observer{watch: n.client.WatchPods(ctx), prober: probe.New(ctx), tracker: &restartTracker{baseline: map[string]int32{}}, stuck: newStuck(time.Now()), alive: n.config.Alive}
+	return &observer{
+		watch:     n.client.WatchPods(ctx),
+		prober:    probe.New(ctx),
+		stuck:     newStuckTracker(time.Now()),
+		tracker:   &restartTracker{baseline: map[string]int32{}},
+		heartbeat: n.config.Alive,
+	}
 }
 
-// end stops what goes on in the background, and waits for it.
-func (l *observer) end() {
-	l.watch.Stop()
-	l.prober.Stop()
+// stop stops the watch and the probes, and waits for them to exit.
+func (o *observer) stop() {
+	o.watch.Stop()
+	o.prober.Stop()
 }
 
-func (l *observer) begin(ctx context.Context, n *Node, set render.Manifests) {
-	l.rested = l.watch.Source()
-	l.apiServer = sync.OnceValue(func() error { return apiServerReady(ctx, n.apiServerURL(set)) })
-	l.initialising = sync.OnceValue(func() error {
-		if l.watch.IsInitializing() {
-			return n.waitsForSources(ErrInitialising)
+// beginObservation resets the state that applies to a single observation.
+func (o *observer) beginObservation(ctx context.Context, n *Node, manifests render.Manifests) {
+	o.weakestSource = o.watch.Source()
+	o.checkAPIServer = sync.OnceValue(func() error { return checkAPIServerReady(ctx, n.apiServerURL(manifests)) })
+	o.checkInitialized = sync.OnceValue(func() error {
+		if o.watch.IsInitializing() {
+			return n.addStaticPodURLHint(ErrInitialising)
 		}
-		return n.waitsForSources(n.initialising(l.apiServer()))
+		return n.addStaticPodURLHint(n.checkInitialized(o.checkAPIServer()))
 	})
 }

@@ -14,169 +14,216 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// Report is a snapshot of a node, for people. It is no health check result, which needs a soak.
+// Report is a snapshot of a node for display. It is not a health check result, which requires a soak.
 type Report struct {
-	Kubelet   Witness     `json:"kubelet"`             // its healthz
-	Runtime   Witness     `json:"runtime"`             // the container runtime
-	APIServer *Witness    `json:"apiServer,omitempty"` // nil: none is known
-	Evidence  string      `json:"evidence,omitempty"`  // the weakest that any Pod was judged by; empty: nothing could be learnt
-	Pods      []PodReport `json:"pods"`                // one a manifest, in their order
-
-	StaticPodURL *URLReport `json:"staticPodURL,omitempty"` // nil: the kubelet has none
+	// Kubelet is the status of the kubelet's healthz endpoint.
+	Kubelet Witness `json:"kubelet"`
+	// Runtime is the status of the container runtime.
+	Runtime Witness `json:"runtime"`
+	// APIServer is the status of the API server. It is nil if no API server is known.
+	APIServer *Witness `json:"apiServer,omitempty"`
+	// Evidence describes the least reliable source used for any Pod. It is empty if no source was available.
+	Evidence string `json:"evidence,omitempty"`
+	// Pods has one entry per manifest, in the order of the manifests.
+	Pods []PodReport `json:"pods"`
+	// StaticPodURL is nil if the kubelet has no staticPodURL.
+	StaticPodURL *URLReport `json:"staticPodURL,omitempty"`
 }
 
-// Witness is a service that was asked, and its answer.
+// EndpointStatus is the result of checking one endpoint.
 type Witness struct {
 	Address string `json:"address"`
 	Healthy bool   `json:"well"`
-	Why     string `json:"why,omitempty"` // not, in one line
+	// Reason explains in one line why the endpoint is not healthy.
+	Why string `json:"why,omitempty"`
 }
 
-// PodReport is what runs of one manifest.
+// PodReport describes the Pod that is running for one manifest.
 type PodReport struct {
-	File     string    `json:"file"`
-	Pod      string    `json:"pod"` // namespace/name, without the node's name
-	Wave     int       `json:"wave"`
-	Owned    bool      `json:"owned"`              // perch has written this manifest, and a Pod of it says so
-	Wanted   string    `json:"wanted"`             // the digest of what is in place
-	Running  string    `json:"running,omitempty"`  // perch/digest of what runs; empty: it has none, nothing runs, or that is not known
-	UID      string    `json:"uid,omitempty"`      // of what runs; empty: nothing does, or that is not known
-	Ready    bool      `json:"ready"`              // what is in place runs, alone, and is healthy
-	Known    bool      `json:"known"`              // that it is ready or not; else Why says what could not be learnt
-	Why      string    `json:"why,omitempty"`      // it is not ready, in one line
-	Since    time.Time `json:"since,omitzero"`     // when that which runs was started; restarts of its containers do not count
-	Restarts int32     `json:"restarts"`           // of its containers, in all
-	Evidence string    `json:"evidence,omitempty"` // what it was judged by
-	Note     string    `json:"note,omitempty"`     // what a comparison of the digests does not say
+	File string `json:"file"`
+	// Pod is the namespace/name of the Pod, without the node name suffix.
+	Pod  string `json:"pod"`
+	Wave int    `json:"wave"`
+	// Owned is true if perch wrote the manifest, so that its Pod carries perch's annotations.
+	Owned bool `json:"owned"`
+	// DesiredDigest is the digest of the installed manifest.
+	Wanted string `json:"wanted"`
+	// RunningDigest is the perch/digest of the running Pod. It is empty if the Pod has none, no Pod is running, or the
+	// digest is unknown.
+	Running string `json:"running,omitempty"`
+	// UID is the UID of the running Pod. It is empty if no Pod is running or the UID is unknown.
+	UID string `json:"uid,omitempty"`
+	// Ready is true if the installed manifest's Pod is healthy and no other version of it is running.
+	Ready bool `json:"ready"`
+	// Known is false if readiness could not be determined.
+	Known bool `json:"known"`
+	// Reason explains in one line why the Pod is not ready, or why its readiness is unknown.
+	Why string `json:"why,omitempty"`
+	// Since is when the running Pod started. Container restarts do not affect it.
+	Since time.Time `json:"since,omitzero"`
+	// Restarts is the total restart count of the Pod's containers.
+	Restarts int32 `json:"restarts"`
+	// Evidence describes the source of the Pod's status.
+	Evidence string `json:"evidence,omitempty"`
+	// Note holds caveats that are not apparent from comparing the digests.
+	Note string `json:"note,omitempty"`
 }
 
-// limits are the timeouts and thresholds of health checks.
+// limits holds the timeouts and thresholds of health checks.
 type limits struct {
-	crashes int // that are seen of a container, until its Pod is given up
+	// maxCrashes is the number of observed crashes of a container at which its Pod fails permanently.
+	maxCrashes int
 
-	sight     time.Duration // for the kubelet to show its Pods; longer than a poll, so that the runtime is tried next
-	unhealthy time.Duration // a look before a change, for all to be healthy
-	meter     time.Duration // one question of a meter
-
-	report time.Duration // all of a report
-	ask    time.Duration // in it, one question or look
+	// syncTimeout limits the wait for the kubelet's list of Pods. It is longer than the poll timeout, so that there is
+	// time to fall back to the container runtime.
+	syncTimeout time.Duration
+	// baselineTimeout limits how long UnhealthyPods waits for all Pods to be healthy.
+	baselineTimeout time.Duration
+	// meterTimeout limits one probe of the downtime measurement.
+	meterTimeout time.Duration
+	// reportTimeout limits a whole report.
+	reportTimeout time.Duration
+	// reportStepTimeout limits one request or snapshot within a report.
+	reportStepTimeout time.Duration
 }
 
-var usual = limits{crashes: 3, sight: kubelet.DefaultPollTimeout + time.Second/4, unhealthy: unhealthyTime, meter: meterTimeout, report: 3 * time.Second, ask: 3 * time.Second / 2}
+var defaultLimits = limits{
+	maxCrashes:        3,
+	syncTimeout:       kubelet.DefaultPollTimeout + 250*time.Millisecond,
+	baselineTimeout:   defaultBaselineTimeout,
+	meterTimeout:      defaultMeterTimeout,
+	reportTimeout:     3 * time.Second,
+	reportStepTimeout: 1500 * time.Millisecond,
+}
 
-// Report says what this node runs of a set right now. It takes 3 s at most, even if the kubelet, the runtime or the API server hang, and usually far
-// less. What cannot be learnt is noted for each Pod; the only error is the context's.
+// Report returns the current state of the given Pods. It takes at most 3 seconds, even if the kubelet, the runtime or
+// the API server hangs, and usually much less. Failures are recorded in the report; an error is returned only if the
+// context is canceled.
 //
-// It does not disturb a Wait in progress, or change Evidence.
-func (n *Node) Report(ctx context.Context, set render.Manifests) (Report, error) {
-	bounded, cancel := context.WithTimeout(ctx, n.limits.report)
+// Report does not interfere with a concurrent Wait and does not change Evidence.
+func (n *Node) Report(ctx context.Context, manifests render.Manifests) (Report, error) {
+	reportCtx, cancel := context.WithTimeout(ctx, n.limits.reportTimeout)
 	defer cancel()
-	l := n.newObserver(ctx) // not bounded: what the kubelet has shown is good to the end
-	defer l.end()
-	l.alive, l.prober.Hasty = func() {}, true
-	asking, asked := context.WithTimeout(bounded, n.limits.ask)
-	defer asked()
-	l.begin(asking, n, set)
-	healthzErr := n.askKubelet(bounded, asking, l)
-	now := n.glance(bounded, l, set, healthzErr)
-	for now.unsure && wait.For(bounded, n.limits.ask/10) {
-		next := n.glance(bounded, l, set, healthzErr)
-		// Else the round was cut short. A server's own timeout may arrive just before the context's.
-		if over, _ := bounded.Deadline(); bounded.Err() == nil && time.Now().Before(over) {
-			now = next
+	// The observer does not use the report's timeout, so that the cached Pods stay valid until the end.
+	o := n.newObserver(ctx)
+	defer o.stop()
+	o.heartbeat = func() {}
+	o.prober.FastMode = true
+	stepCtx, cancelStep := context.WithTimeout(reportCtx, n.limits.reportStepTimeout)
+	defer cancelStep()
+	o.beginObservation(stepCtx, n, manifests)
+	healthzErr := n.waitForKubelet(reportCtx, stepCtx, o)
+	current := n.takeSnapshot(reportCtx, o, manifests, healthzErr)
+	for current.hasPendingProbe && wait.For(reportCtx, n.limits.reportStepTimeout/10) {
+		next := n.takeSnapshot(reportCtx, o, manifests, healthzErr)
+		// Discard a snapshot that was cut short. The deadline is compared as well, because a server-side timeout may
+		// arrive just before the context expires.
+		if deadline, _ := reportCtx.Deadline(); reportCtx.Err() == nil && time.Now().Before(deadline) {
+			current = next
 		}
 	}
 	if ctx.Err() != nil {
 		return Report{}, context.Cause(ctx)
 	}
 	report := Report{
-		Kubelet: witness(n.config.Healthz, healthzErr), Runtime: witness(n.config.CRI, now.runtime),
-		Evidence: now.weakest.String(), Pods: now.pods,
+		Kubelet:  newEndpointStatus(n.config.Healthz, healthzErr),
+		Runtime:  newEndpointStatus(n.config.CRI, current.runtimeErr),
+		Evidence: current.weakestSource.String(),
+		Pods:     current.pods,
 	}
-	if url := n.apiServerURL(set); url != "" {
-		report.APIServer = new(witness(url, l.apiServer()))
+	if url := n.apiServerURL(manifests); url != "" {
+		report.APIServer = new(newEndpointStatus(url, o.checkAPIServer()))
 	}
-	report.StaticPodURL = n.reportURL(bounded)
+	report.StaticPodURL = n.reportStaticPodURL(reportCtx)
 	return report, nil
 }
 
-// askKubelet waits until it is known what Pods can be judged by, and has the API server asked meanwhile. It returns what the
-// kubelet's healthz said; a kubelet that does not answer is not waited for.
-func (n *Node) askKubelet(bounded, asking context.Context, l *observer) error {
-	seeing, cancel := context.WithTimeout(bounded, n.limits.sight)
+// waitForKubelet waits until the source of Pod status is known, and checks the API server concurrently. It returns the
+// result of the kubelet's healthz check, and stops waiting if that check fails.
+func (n *Node) waitForKubelet(reportCtx, stepCtx context.Context, o *observer) error {
+	syncCtx, cancel := context.WithTimeout(reportCtx, n.limits.syncTimeout)
 	defer cancel()
 	var healthzErr error
-	var goes sync.WaitGroup
-	goes.Go(func() {
-		if healthzErr = n.client.CheckHealthz(asking); healthzErr != nil {
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if healthzErr = n.client.CheckHealthz(stepCtx); healthzErr != nil {
 			cancel()
 		}
 	})
-	goes.Go(func() { l.apiServer() }) //nolint:errcheck // it is remembered
-	l.watch.WaitForSync(seeing)
-	goes.Wait()
+	wg.Go(func() { o.checkAPIServer() }) //nolint:errcheck // The observer caches the result.
+	o.watch.WaitForSync(syncCtx)
+	wg.Wait()
 	return healthzErr
 }
 
+// snapshot is the result of checking every Pod once.
 type snapshot struct {
-	pods    []PodReport
-	runtime error          // nil: it answers
-	weakest kubelet.Source // of any Pod
-	unsure  bool           // a probe has no result yet
+	pods []PodReport
+	// runtimeErr is nil if the container runtime responded.
+	runtimeErr error
+	// weakestSource is the least reliable source used for any Pod.
+	weakestSource kubelet.Source
+	// hasPendingProbe is true if a probe has no result yet.
+	hasPendingProbe bool
 }
 
-// glance looks at each Pod once, by the best evidence there is.
-func (n *Node) glance(ctx context.Context, l *observer, set render.Manifests, healthzErr error) snapshot {
-	ctx, cancel := context.WithTimeout(ctx, n.limits.ask)
+// takeSnapshot checks each Pod once, using the most reliable source available.
+func (n *Node) takeSnapshot(ctx context.Context, o *observer, manifests render.Manifests, healthzErr error) snapshot {
+	ctx, cancel := context.WithTimeout(ctx, n.limits.reportStepTimeout)
 	defer cancel()
-	now := snapshot{pods: []PodReport{}}
-	pods, unhealthy, by := make([]running, len(set)), make([]error, len(set)), make([]kubelet.Source, len(set))
-	for i, manifest := range set {
-		if unhealthy[i] = healthzErr; healthzErr == nil {
-			by[i] = l.watch.Source()
-			pods[i], unhealthy[i] = n.runs(ctx, l, manifest)
+	result := snapshot{pods: []PodReport{}}
+	pods := make([]runningPod, len(manifests))
+	problems := make([]error, len(manifests))
+	sources := make([]kubelet.Source, len(manifests))
+	for i, manifest := range manifests {
+		problems[i] = healthzErr
+		if healthzErr == nil {
+			sources[i] = o.watch.Source()
+			pods[i], problems[i] = n.checkPod(ctx, o, manifest)
 		}
 	}
-	sandboxes, err := n.client.ListReadySandboxes(ctx) // after the Pods: see look
-	now.runtime = err
-	for i, manifest := range set {
-		unhealthy[i] = cmp.Or(unhealthy[i], err)
-		if unhealthy[i] == nil {
-			unhealthy[i] = n.wholly(l, pods[i], sandboxes)
+	// List the sandboxes after the Pods, so that they are at least as recent as the Pod status.
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
+	result.runtimeErr = err
+	for i, manifest := range manifests {
+		problems[i] = cmp.Or(problems[i], err)
+		if problems[i] == nil {
+			problems[i] = n.checkSandboxAndAPIServer(o, pods[i], sandboxes)
 		}
-		report := n.whatRuns(ctx, l, manifest, sandboxes, err)
-		report.judge(manifest, unhealthy[i], by[i])
-		now.pods = append(now.pods, report)
-		now.weakest = max(now.weakest, by[i])
-		now.unsure = now.unsure || errors.Is(unhealthy[i], probe.ErrNoResult)
+		report := n.newPodReport(ctx, o, manifest, sandboxes, err)
+		report.setReadiness(manifest, problems[i], sources[i])
+		result.pods = append(result.pods, report)
+		result.weakestSource = max(result.weakestSource, sources[i])
+		result.hasPendingProbe = result.hasPendingProbe || errors.Is(problems[i], probe.ErrNoResult)
 	}
-	return now
+	return result
 }
 
-// judge writes down whether a Pod is ready, and what that rests on.
-func (p *PodReport) judge(manifest render.Manifest, unhealthy error, by kubelet.Source) {
-	p.Ready = unhealthy == nil
-	p.Known = !errors.As(unhealthy, new(*kubelet.UnavailableError)) && !errors.Is(unhealthy, probe.ErrNoResult)
-	p.Why, p.Evidence = oneLine(unhealthy), by.String()
+// setReadiness records whether the Pod is ready and which source that is based on.
+func (p *PodReport) setReadiness(manifest render.Manifest, problem error, source kubelet.Source) {
+	p.Ready = problem == nil
+	p.Known = !errors.As(problem, new(*kubelet.UnavailableError)) && !errors.Is(problem, probe.ErrNoResult)
+	p.Why = summarizeError(problem)
+	p.Evidence = source.String()
 	switch {
 	case p.Owned && manifest.Stamp.Digest != manifest.Digest:
-		p.Note = "edited since perch wrote it: the perch/digest that it still has is not that of its content"
+		p.Note = "edited since perch wrote it: its perch/digest does not match its content"
 	case p.Owned:
-	case p.Ready && by == kubelet.SourceRuntime:
-		p.Note = "not perch's yet: without a perch/digest all that is known is that a Pod of this name runs that has none either"
+	case p.Ready && source == kubelet.SourceRuntime:
+		p.Note = "not yet written by perch: without a perch/digest, the running Pod is matched by name only"
 	case p.Ready:
-		p.Note = "not perch's yet: without a perch/digest all that is known is that what runs is, by its UID, what the kubelet has read last"
+		p.Note = "not yet written by perch: without a perch/digest, the running Pod is matched by its UID to the manifest that the kubelet last read"
 	default:
-		p.Note = "not perch's yet: it has no perch/digest to compare what runs with"
+		p.Note = "not yet written by perch: it has no perch/digest to compare with the running Pod"
 	}
 }
 
-func witness(address string, err error) Witness {
-	return Witness{Address: address, Healthy: err == nil, Why: oneLine(err)}
+func newEndpointStatus(address string, err error) Witness {
+	return Witness{Address: address, Healthy: err == nil, Why: summarizeError(err)}
 }
 
-// oneLine is an error for a table: what Pods and servers say of themselves may be long, and may be anything.
-func oneLine(err error) string {
+// summarizeError formats an error for a table cell. Messages from Pods and servers are untrusted and may be long.
+func summarizeError(err error) string {
 	if err == nil {
 		return ""
 	}

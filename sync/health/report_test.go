@@ -36,7 +36,7 @@ func hung(t *testing.T) string {
 }
 
 // slow are the limits of a report in which somebody hangs, wide enough for those who do not. Where nobody hangs none counts.
-var slow = limits{report: 6 * time.Second, sight: 4 * time.Second, ask: 4 * time.Second}
+var slow = limits{reportTimeout: 6 * time.Second, syncTimeout: 4 * time.Second, reportStepTimeout: 4 * time.Second}
 
 func TestWhatRunsNow(t *testing.T) {
 	t.Parallel()
@@ -88,14 +88,14 @@ func TestWhatRunsNow(t *testing.T) {
 		leaves    time.Duration // to a runtime that hangs, of the time for all; 0: what one question has
 	}{
 		{name: "what is wanted", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, want: runs, prompt: true},
-		{name: "nothing", kubelet: &fakeKubelet{}, want: PodReport{Owned: true, Wanted: "d2", Known: true, Why: "the kubelet does not have it", Evidence: kubelet.SourcePodsAPI.String()}, prompt: true},
+		{name: "nothing", kubelet: &fakeKubelet{}, want: PodReport{Owned: true, Wanted: "d2", Known: true, Why: "is unknown to the kubelet", Evidence: kubelet.SourcePodsAPI.String()}, prompt: true},
 		{name: "what was there before", kubelet: &fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
-			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "still has an earlier content", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
+			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "still has the previous version", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
 		{name: "what was there before, and what is wanted waits", kubelet: &fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}, hidden: []*corev1.Pod{waiting}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
-			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "waits for its predecessor to end", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
+			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "is waiting for its predecessor to terminate", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
 		{name: "both", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own, before}}, prompt: true,
-			want: with(func(p *PodReport) { p.Ready, p.Why = false, "1 of an earlier one" })},
+			want: with(func(p *PodReport) { p.Ready, p.Why = false, "1 from a previous version" })},
 		{name: "it crashes, and its words are tamed", kubelet: &fakeKubelet{pods: []*corev1.Pod{crashing}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, prompt: true,
 			want: with(func(p *PodReport) {
 				p.Ready, p.Restarts, p.Why = false, 7, "restarted 7 times: Error, exit code 1: flag[31m not known"
@@ -107,10 +107,10 @@ func TestWhatRunsNow(t *testing.T) {
 			want: PodReport{Wanted: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Note: "by its UID"}},
 		{name: "found in place, and what runs has another UID", set: found, kubelet: &fakeKubelet{pods: []*corev1.Pod{named(podOf("u3", "", "", true), "found")}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("found", "u0", "", ""), sandboxTime)}}, prompt: true,
-			want: PodReport{Wanted: "f", UID: "u0", Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Why: "0 sandboxes of its own", Note: "no perch/digest to compare"}},
+			want: PodReport{Wanted: "f", UID: "u0", Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Why: "0 current sandboxes", Note: "no perch/digest to compare"}},
 		{name: "found in place, by the runtime", set: found, runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("found", "u3", "", ""), sandboxTime)},
 			containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "main"}}}}, prompt: true,
-			want: PodReport{Wanted: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: kubelet.SourceRuntime.String(), Note: "a Pod of this name runs"}},
+			want: PodReport{Wanted: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: kubelet.SourceRuntime.String(), Note: "matched by name only"}},
 		{name: "by /pods", pods: kubelettest.PodList(ready), runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, want: with(func(p *PodReport) { p.Evidence = kubelet.SourcePodsEndpoint.String() }), prompt: true},
 		{name: "by the runtime", runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, prompt: true,
 			want: with(func(p *PodReport) { p.Evidence, p.Restarts = kubelet.SourceRuntime.String(), 2 })},
@@ -132,10 +132,10 @@ func TestWhatRunsNow(t *testing.T) {
 			})},
 		{name: "no kubelet", kubelet: &fakeKubelet{hangs: true}, healthz: "http://127.0.0.1:1/healthz", runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, witnesses: "kubelet", prompt: true,
 			want: with(func(p *PodReport) {
-				p.Ready, p.Known, p.Restarts, p.Evidence, p.Why = false, false, 2, "", "the kubelet does not answer"
+				p.Ready, p.Known, p.Restarts, p.Evidence, p.Why = false, false, 2, "", "the kubelet is unreachable"
 			})},
 		{name: "a kubelet that hangs, and all else", kubelet: &fakeKubelet{hangs: true}, healthz: "hung", runtime: runtime{dead: true}, apiServer: "hung", witnesses: "kubelet runtime API server",
-			leaves: slow.report - slow.ask, want: PodReport{Owned: true, Wanted: "d2", Why: "the kubelet does not answer"}},
+			leaves: slow.reportTimeout - slow.reportStepTimeout, want: PodReport{Owned: true, Wanted: "d2", Why: "the kubelet is unreachable"}},
 		{name: "a kubelet that does not send its Pods", kubelet: &fakeKubelet{hangs: true}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
 			want: with(func(p *PodReport) {
 				p.Ready, p.Known, p.Restarts, p.Evidence, p.Why = false, false, 0, "", "has not sent its Pods yet"
@@ -144,10 +144,10 @@ func TestWhatRunsNow(t *testing.T) {
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, want: with(func(p *PodReport) { p.Evidence, p.Restarts = kubelet.SourceRuntime.String(), 2 })},
 		{name: "a runtime that hangs", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{dead: true}, witnesses: "runtime",
 			want: with(func(p *PodReport) {
-				p.Ready, p.Known, p.Since, p.Why = false, false, podTime, "the container runtime does not answer"
+				p.Ready, p.Known, p.Since, p.Why = false, false, podTime, "the container runtime is unreachable"
 			})},
 		{name: "a runtime that hangs, and only it can be asked", runtime: runtime{dead: true}, witnesses: "runtime",
-			want: PodReport{Owned: true, Wanted: "d2", Why: "the container runtime does not answer", Evidence: kubelet.SourceRuntime.String()}},
+			want: PodReport{Owned: true, Wanted: "d2", Why: "the container runtime is unreachable", Evidence: kubelet.SourceRuntime.String()}},
 		{name: "the API server's Pod, which is not ready by its own account", set: server, kubelet: &fakeKubelet{pods: []*corev1.Pod{named(podOf("u4", "", "", true), "kube-apiserver")}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("kube-apiserver", "u4", "", ""), sandboxTime)}}, apiServer: unhealthy, witnesses: "API server", prompt: true,
 			want: PodReport{Wanted: "s", UID: "u4", Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Why: "API server is not ready", Note: "no perch/digest"}},
@@ -171,7 +171,7 @@ func TestWhatRunsNow(t *testing.T) {
 				c.set = etcd
 			}
 			if c.leaves == 0 {
-				c.leaves = slow.ask
+				c.leaves = slow.reportStepTimeout
 			}
 			c.runtime.left = func(left time.Duration) {
 				if left > c.leaves {
@@ -180,9 +180,9 @@ func TestWhatRunsNow(t *testing.T) {
 			}
 			n := newTestNode(t, c.kubelet, &c.runtime, config)
 			n.client.PollTimeout = kubelet.DefaultPollTimeout
-			if n.limits.report, n.limits.sight, n.limits.ask = slow.report, slow.sight, slow.ask; c.prompt {
+			if n.limits.reportTimeout, n.limits.syncTimeout, n.limits.reportStepTimeout = slow.reportTimeout, slow.syncTimeout, slow.reportStepTimeout; c.prompt {
 				n.client.PollTimeout = 2 * long
-				n.limits = limits{crashes: 3, report: 2 * long, sight: 2 * long, ask: 15 * time.Second}
+				n.limits = limits{maxCrashes: 3, reportTimeout: 2 * long, syncTimeout: 2 * long, reportStepTimeout: 15 * time.Second}
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), long)
 			defer cancel()
@@ -249,7 +249,7 @@ func TestALookThatIsBrokenOffSpoilsNoReport(t *testing.T) {
 			}
 		}}
 	n := newTestNode(t, nil, r, Config{})
-	n.limits.report, n.limits.ask = slow.report, slow.report
+	n.limits.reportTimeout, n.limits.reportStepTimeout = slow.reportTimeout, slow.reportTimeout
 	report, err := n.Report(t.Context(), wanted(t, `, "readinessProbe": {"initialDelaySeconds": 3600, "tcpSocket": {"port": 1}}`))
 	close(over)
 	if err != nil || !strings.Contains(report.Pods[0].Why, "no result yet") || report.Pods[0].Running != "d2" {

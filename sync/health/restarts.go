@@ -2,19 +2,21 @@ package health
 
 import "k8s.io/apimachinery/pkg/types"
 
-// restartTracker counts the restarts of containers during one health check.
+// restartTracker counts container restarts during one health check.
 type restartTracker struct {
-	baseline map[string]int32 // restarts of a container when it was first seen, or last forgiven
-	forgives bool             // no restart that is seen now counts
+	// baseline holds each container's restart count when it was first seen or when its restarts were last ignored. The
+	// key is the Pod UID and the container name.
+	baseline map[string]int32
+	// ignoreRestarts makes countRestarts move the baseline instead of counting.
+	ignoreRestarts bool
 }
 
-// restarts returns how often a container has been restarted since this watch first saw it, or last forgave it. Its whole count says little:
-// the controller manager and the scheduler restart whenever the API server is away, and keep that count for life.
-func (w *restartTracker) restarts(pod types.UID, container string, count int32) int {
-	key := string(pod) + "/" + container
-	first, seen := w.baseline[key]
-	if !seen || w.forgives {
-		w.baseline[key], first = count, count
+// countRestarts returns how often a container has restarted since its baseline. The absolute count is of little use:
+// the controller manager and the scheduler restart whenever the API server is down, and their counts are never reset.
+func (t *restartTracker) countRestarts(podUID types.UID, container string, count int32) int {
+	key := string(podUID) + "/" + container
+	if _, ok := t.baseline[key]; !ok || t.ignoreRestarts {
+		t.baseline[key] = count
 	}
-	return int(count - first)
+	return int(count - t.baseline[key])
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// alone returns nil if a Pod has one ready sandbox, its own. The kubelet drops an old Pod from its lists at once while the
-// old containers may still run, and may still hold a port or a file.
-func (n *Node) alone(pod running, sandboxes []*criv1.PodSandbox) error {
-	own, others := 0, 0
-	for _, sandbox := range n.of(pod.manifest, sandboxes) {
+// checkSingleSandbox returns an error unless a Pod's own sandbox is the only ready one with its name. The kubelet drops
+// an old Pod from its lists immediately, although the old containers may still be running and holding a port or a file.
+func (n *Node) checkSingleSandbox(pod runningPod, sandboxes []*criv1.PodSandbox) error {
+	var own, others int
+	for _, sandbox := range n.filterSandboxes(pod.manifest, sandboxes) {
 		if sandbox.Labels[kubelet.LabelPodUID] == string(pod.uid) {
 			own++
 		} else {
@@ -21,30 +21,31 @@ func (n *Node) alone(pod running, sandboxes []*criv1.PodSandbox) error {
 		}
 	}
 	if own != 1 || others != 0 {
-		return fmt.Errorf("pod %s has %d sandboxes of its own and %d of an earlier one", pod.manifest, own, others)
+		return fmt.Errorf("pod %s has %d current sandboxes and %d from a previous version", pod.manifest, own, others)
 	}
 	return nil
 }
 
-// onlyThese returns nil if each Pod is alone, and each removed Pod has no sandbox.
-func (n *Node) onlyThese(healthy []running, gone render.Manifests, sandboxes []*criv1.PodSandbox) error {
+// checkSandboxes returns an error unless each healthy Pod has only its own sandbox and each removed Pod has none.
+func (n *Node) checkSandboxes(healthy []runningPod, removed render.Manifests, sandboxes []*criv1.PodSandbox) error {
 	for _, pod := range healthy {
-		if err := n.alone(pod, sandboxes); err != nil {
+		if err := n.checkSingleSandbox(pod, sandboxes); err != nil {
 			return err
 		}
 	}
-	for _, manifest := range gone {
-		if left := len(n.of(manifest, sandboxes)); left > 0 {
-			return fmt.Errorf("pod %s is removed but still has %d sandboxes", manifest, left)
+	for _, manifest := range removed {
+		if remaining := len(n.filterSandboxes(manifest, sandboxes)); remaining > 0 {
+			return fmt.Errorf("pod %s was removed but still has %d sandboxes", manifest, remaining)
 		}
 	}
 	return nil
 }
 
-func (n *Node) of(manifest render.Manifest, sandboxes []*criv1.PodSandbox) []*criv1.PodSandbox {
+// filterSandboxes returns the sandboxes with the namespace and name of a manifest's Pod, regardless of its version.
+func (n *Node) filterSandboxes(manifest render.Manifest, sandboxes []*criv1.PodSandbox) []*criv1.PodSandbox {
 	var found []*criv1.PodSandbox
 	for _, sandbox := range sandboxes {
-		if sandbox.Labels[kubelet.LabelPodNamespace] == manifest.Namespace && sandbox.Labels[kubelet.LabelPodName] == n.fullName(manifest) {
+		if sandbox.Labels[kubelet.LabelPodNamespace] == manifest.Namespace && sandbox.Labels[kubelet.LabelPodName] == n.staticPodName(manifest) {
 			found = append(found, sandbox)
 		}
 	}

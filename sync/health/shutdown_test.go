@@ -63,20 +63,20 @@ func TestAShutdownIsHeldAgainstNobody(t *testing.T) {
 				k.events <- event
 			}
 			n := newTestNode(t, k, &runtime{}, Config{Deadline: time.Nanosecond})
-			n.limits.crashes = 1
+			n.limits.maxCrashes = 1
 			began := time.Now()
 			err := n.Wait(t.Context(), Want{Running: c.set, Patience: 2 * time.Second})
 			var unhealthy *UnhealthyError
-			if err == nil || errors.As(err, &unhealthy) || !strings.Contains(err.Error(), "while the machine shuts down") {
+			if err == nil || errors.As(err, &unhealthy) || !strings.Contains(err.Error(), "while the node is shutting down") {
 				t.Errorf("%T: %v", err, err)
 			}
 			if took := time.Since(began); took < 2*time.Second {
 				t.Errorf("that the machine goes down was waited for for %s", took)
 			}
-			if err := n.Answers(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "while the machine shuts down") {
+			if err := n.Answers(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "while the node is shutting down") {
 				t.Errorf("a change may begin: %v", err)
 			}
-			n.limits.unhealthy = time.Second
+			n.limits.baselineTimeout = time.Second
 			if unhealthy, err := n.UnhealthyPods(t.Context(), c.set); err == nil {
 				t.Errorf("how the Pods were before a change: %v", unhealthy)
 			}

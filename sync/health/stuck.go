@@ -14,129 +14,138 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// stuckMargin is how long an earlier sandbox may outlive the grace of its Pod before a person is told.
-const stuckMargin = 30 * time.Second
+// stuckSandboxDelay is how long an old sandbox may outlive its Pod's grace period before it is reported as stuck.
+const stuckSandboxDelay = 30 * time.Second
 
-// stuck watches earlier sandboxes that do not end. The kubelet can lose sight of one; it then stays, with the ports and
-// files that it holds, and only the container runtime can stop it.
-type stuck struct {
-	began time.Time
-	last  time.Time
-	ages  map[string]time.Duration // of seeing it, by sandbox
+// stuckTracker detects old sandboxes that do not terminate. If the kubelet loses track of a sandbox, it keeps running
+// and holding its ports and files, and can be stopped only through the container runtime.
+type stuckTracker struct {
+	startedAt       time.Time
+	lastObservation time.Time
+	// ages maps the ID of each old sandbox to how long it has been observed.
+	ages map[string]time.Duration
 }
 
-func newStuck(now time.Time) stuck {
-	return stuck{began: now, last: now}
+func newStuckTracker(now time.Time) stuckTracker {
+	return stuckTracker{startedAt: now, lastObservation: now}
 }
 
-// earlier is a sandbox that should make way.
-type earlier struct {
+// oldSandbox is a sandbox that is expected to terminate.
+type oldSandbox struct {
 	manifest render.Manifest
 	sandbox  *criv1.PodSandbox
-	removed  bool // its Pod is to be gone, and not to be replaced
+	// removed is true if the Pod was removed rather than replaced.
+	removed bool
 }
 
-// unwanted returns the sandboxes of wanted Pods' names that are not those Pods' own, and all of Pods that are to be gone.
-func (n *Node) unwanted(want Want, sandboxes []*criv1.PodSandbox) []earlier {
-	var found []earlier
-	for _, manifest := range want.Running {
-		for _, sandbox := range n.of(manifest, sandboxes) {
-			if !hosts(sandbox, manifest) {
-				found = append(found, earlier{manifest, sandbox, false})
+// findOldSandboxes returns the sandboxes of previous versions of the desired Pods and all sandboxes of removed Pods.
+func (n *Node) findOldSandboxes(desired Want, sandboxes []*criv1.PodSandbox) []oldSandbox {
+	var found []oldSandbox
+	for _, manifest := range desired.Running {
+		for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
+			if !isSandboxOf(sandbox, manifest) {
+				found = append(found, oldSandbox{manifest: manifest, sandbox: sandbox})
 			}
 		}
 	}
-	for _, manifest := range want.Gone {
-		if slices.ContainsFunc(want.Running, func(m render.Manifest) bool { return m.String() == manifest.String() }) {
-			continue // under another file's name: what was said above holds
+	for _, manifest := range desired.Gone {
+		if slices.ContainsFunc(desired.Running, func(m render.Manifest) bool { return m.String() == manifest.String() }) {
+			// The Pod has moved to another file and was handled by the previous loop.
+			continue
 		}
-		for _, sandbox := range n.of(manifest, sandboxes) {
-			found = append(found, earlier{manifest, sandbox, true})
+		for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
+			found = append(found, oldSandbox{manifest: manifest, sandbox: sandbox, removed: true})
 		}
 	}
 	return found
 }
 
-// see takes one look and returns the sandboxes that are stuck. Time counts as it does in an evaluator.
-func (s *stuck) see(found []earlier, patience time.Duration, now time.Time) []earlier {
-	passed := step(s.last, now)
-	s.last = now
+// update records one observation and returns the sandboxes that have been observed for longer than timeout.
+func (s *stuckTracker) update(sandboxes []oldSandbox, timeout time.Duration, now time.Time) []oldSandbox {
+	elapsed := elapsedBetween(s.lastObservation, now)
+	s.lastObservation = now
 	ages := map[string]time.Duration{}
-	var old []earlier
-	for _, e := range found {
-		id := e.sandbox.Id
-		if age, known := s.ages[id]; known {
-			ages[id] = age + passed
+	var stuck []oldSandbox
+	for _, old := range sandboxes {
+		id := old.sandbox.Id
+		if age, ok := s.ages[id]; ok {
+			ages[id] = age + elapsed
 		} else {
 			ages[id] = 0
 		}
-		if ages[id] > patience {
-			old = append(old, e)
+		if ages[id] > timeout {
+			stuck = append(stuck, old)
 		}
 	}
-	s.ages = ages // one that has ended and comes again begins anew
-	return old
+	// Replacing the map resets the age of a sandbox that disappears and reappears.
+	s.ages = ages
+	return stuck
 }
 
-func (e earlier) story(age time.Duration, stops bool) string {
-	what := "an earlier sandbox " + e.sandbox.Id + " still runs %d s after it should have begun to end"
-	if e.removed {
-		what = "it was removed, but its sandbox " + e.sandbox.Id + " still runs %d s after that"
+// describe returns the alert message for a stuck sandbox. It includes the remedy unless perch stops the sandbox itself.
+func (s oldSandbox) describe(age time.Duration, willStop bool) string {
+	id := s.sandbox.Id
+	seconds := int(age.Seconds())
+	problem := fmt.Sprintf("old sandbox %s is still running %d s after it should have started terminating", id, seconds)
+	if s.removed {
+		problem = fmt.Sprintf("sandbox %s is still running %d s after the Pod was removed", id, seconds)
 	}
-	remedy := "; stop it with: crictl stopp " + e.sandbox.Id + ", or set runtime.stopStuck: true"
-	if stops {
-		remedy = ""
+	message := fmt.Sprintf("pod %s: %s; its containers still hold their ports and files", s.manifest, problem)
+	if willStop {
+		return message
 	}
-	return fmt.Sprintf("pod %s: "+what+"; its containers hold what they hold%s", e.manifest, int(age.Seconds()), remedy)
+	return message + "; stop it with: crictl stopp " + id + ", or set runtime.stopStuck: true"
 }
 
-// unstick reports stuck sandboxes, and stops them if that is configured. It tries again in each round, since an obstacle such as a restart of the
-// kubelet may have ended.
-func (n *Node) unstick(ctx context.Context, l *observer, want Want, sandboxes []*criv1.PodSandbox) {
-	for _, e := range l.stuck.see(n.unwanted(want, sandboxes), want.Ending+stuckMargin, time.Now()) {
-		id := e.sandbox.Id
-		n.alert("%s", e.story(l.stuck.ages[id], n.config.StopStuck))
+// handleStuckSandboxes reports stuck sandboxes, and stops them if Config.StopStuck is set. It retries on every
+// observation, because the obstacle may be temporary, such as a kubelet restart.
+func (n *Node) handleStuckSandboxes(ctx context.Context, o *observer, desired Want, sandboxes []*criv1.PodSandbox) {
+	for _, old := range o.stuck.update(n.findOldSandboxes(desired, sandboxes), desired.Ending+stuckSandboxDelay, time.Now()) {
+		id := old.sandbox.Id
+		n.alert("%s", old.describe(o.stuck.ages[id], n.config.StopStuck))
 		if !n.config.StopStuck {
 			continue
 		}
-		l.alive()
-		err := n.mayStop(ctx, l, e, sandboxes)
-		l.alive()
+		o.heartbeat()
+		err := n.checkSafeToStop(ctx, o, old, sandboxes)
+		o.heartbeat()
 		if err != nil {
-			n.alert("pod %s: sandbox %s is not stopped: %v; see: crictl inspectp %s", e.manifest, id, err, id)
+			n.alert("pod %s: not stopping sandbox %s: %v; inspect it with: crictl inspectp %s", old.manifest, id, err, id)
 		} else if err := n.client.StopSandbox(ctx, id); err != nil {
-			n.alert("pod %s: sandbox %s could not be stopped: %v; stop it with: crictl stopp %s", e.manifest, id, err, id)
+			n.alert("pod %s: failed to stop sandbox %s: %v; stop it with: crictl stopp %s", old.manifest, id, err, id)
 		} else {
-			n.alert("pod %s: sandbox %s was stopped, as runtime.stopStuck says", e.manifest, id)
+			n.alert("pod %s: stopped sandbox %s because runtime.stopStuck is enabled", old.manifest, id)
 		}
 	}
 }
 
-// mayStop returns why a stuck sandbox must not be stopped, or nil. One that was created after this wait began is not an old one. One that the kubelet
-// still wants is not stuck: the kubelet has not taken the change and would start it again, and it may be the only healthy Pod.
-func (n *Node) mayStop(ctx context.Context, l *observer, e earlier, sandboxes []*criv1.PodSandbox) error {
-	if time.Unix(0, e.sandbox.CreatedAt).After(l.stuck.began) {
-		return errors.New("it was created after this change began")
+// checkSafeToStop returns an error if a stuck sandbox must not be stopped. A sandbox that was created after the health
+// check started is not an old one. A sandbox whose Pod the kubelet still lists is not stuck either: the kubelet has not
+// picked up the change and would restart it, and it may be the only healthy Pod.
+func (n *Node) checkSafeToStop(ctx context.Context, o *observer, old oldSandbox, sandboxes []*criv1.PodSandbox) error {
+	if time.Unix(0, old.sandbox.CreatedAt).After(o.stuck.startedAt) {
+		return errors.New("it was created after this change started")
 	}
 	var pods []*corev1.Pod
 	var err error
-	switch l.watch.Source() {
+	switch o.watch.Source() {
 	case kubelet.SourcePodsAPI:
 		pods, err = n.client.ListPods(ctx)
 	case kubelet.SourcePodsEndpoint:
-		pods, err = l.watch.PodsByName(e.manifest.Namespace, n.fullName(e.manifest))
+		pods, err = o.watch.PodsByName(old.manifest.Namespace, n.staticPodName(old.manifest))
 	default:
-		// The kubelet starts a Pod only when it knows of no earlier one of that name. So if the successor runs, it has lost sight of this one.
-		if !e.removed && slices.ContainsFunc(n.of(e.manifest, sandboxes), func(s *criv1.PodSandbox) bool { return hosts(s, e.manifest) }) {
+		// The kubelet starts a Pod only if it tracks no earlier Pod with that name. A running successor therefore
+		// proves that it has lost track of this sandbox.
+		if !old.removed && slices.ContainsFunc(n.filterSandboxes(old.manifest, sandboxes), func(s *criv1.PodSandbox) bool { return isSandboxOf(s, old.manifest) }) {
 			return nil
 		}
-		return errors.New("the kubelet cannot be asked whether it still has its Pod")
+		return errors.New("cannot determine whether the kubelet still has its Pod")
 	}
 	if err != nil {
 		return err
 	}
 	for _, pod := range pods {
-		if string(pod.UID) == e.sandbox.Labels[kubelet.LabelPodUID] {
+		if string(pod.UID) == old.sandbox.Labels[kubelet.LabelPodUID] {
 			return errors.New("the kubelet still has its Pod")
 		}
 	}

@@ -33,28 +33,28 @@ func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
 		told    []string // parts of what is told
 	}{
 		{name: "an earlier one, and nobody has said that it may be stopped", sandbox: sandboxOf("old", "d1", "1"), want: Want{Running: wanted(t, "")},
-			told: []string{"still runs 31 s after it should have begun to end; its containers hold what they hold; stop it with: crictl stopp old, or set runtime.stopStuck: true"}},
+			told: []string{"is still running 31 s after it should have started terminating; its containers still hold their ports and files; stop it with: crictl stopp old, or set runtime.stopStuck: true"}},
 		{name: "an earlier one", sandbox: sandboxOf("old", "d1", "1"), want: Want{Running: wanted(t, "")}, stop: true,
-			stopped: []string{"old"}, told: []string{"an earlier sandbox old still runs", "sandbox old was stopped"}},
+			stopped: []string{"old"}, told: []string{"old sandbox old is still running", "stopped sandbox old"}},
 		{name: "an earlier attempt at the same content", sandbox: sandboxOf("old", "d2", "1"), want: Want{Running: wanted(t, "")}, stop: true,
-			stopped: []string{"old"}, told: []string{"still runs", "was stopped"}},
+			stopped: []string{"old"}, told: []string{"is still running", "stopped sandbox"}},
 		{name: "one from before perch", sandbox: sandboxOf("old", "", ""), want: Want{Running: wanted(t, "")}, stop: true,
-			stopped: []string{"old"}, told: []string{"still runs", "was stopped"}},
+			stopped: []string{"old"}, told: []string{"is still running", "stopped sandbox"}},
 		{name: "the wanted one, whatever its UID", sandbox: sandboxOf("any", "d2", "2"), want: Want{Running: wanted(t, "")}, stop: true},
 		{name: "one whose Pod the kubelet still has", sandbox: sandboxOf("old", "d1", "1"), kubelet: []*corev1.Pod{podOf("old", "d1", "1", true)},
-			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"still runs", "is not stopped: the kubelet still has its Pod"}},
+			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"is still running", "not stopping sandbox old: the kubelet still has its Pod"}},
 		{name: "an older kubelet does not list it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourcePodsEndpoint, want: Want{Running: wanted(t, "")}, stop: true,
-			stopped: []string{"old"}, told: []string{"still runs", "was stopped"}},
+			stopped: []string{"old"}, told: []string{"is still running", "stopped sandbox"}},
 		{name: "an older kubelet lists it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourcePodsEndpoint, kubelet: []*corev1.Pod{podOf("old", "d1", "1", true)},
-			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"still runs", "is not stopped: the kubelet still has its Pod"}},
+			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"is still running", "not stopping sandbox old: the kubelet still has its Pod"}},
 		{name: "nobody knows whether the kubelet has it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourceRuntime,
-			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"still runs", "is not stopped: the kubelet cannot be asked"}},
+			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"is still running", "not stopping sandbox old: cannot determine whether"}},
 		{name: "its successor runs beside it", sandbox: sandboxOf("old", "d1", "1"), beside: []*criv1.PodSandbox{sandboxOf("new", "d2", "2")}, source: kubelet.SourceRuntime,
-			want: Want{Running: wanted(t, "")}, stop: true, stopped: []string{"old"}, told: []string{"still runs", "was stopped"}},
+			want: Want{Running: wanted(t, "")}, stop: true, stopped: []string{"old"}, told: []string{"is still running", "stopped sandbox"}},
 		{name: "one that came after the change began", sandbox: late, want: Want{Running: wanted(t, "")}, stop: true,
-			told: []string{"still runs", "is not stopped: it was created after"}},
+			told: []string{"is still running", "not stopping sandbox late: it was created after"}},
 		{name: "one of a Pod that was removed", sandbox: sandboxOfGone, want: Want{Gone: gone}, stop: true,
-			stopped: []string{"gone"}, told: []string{"it was removed, but its sandbox gone still runs", "was stopped"}},
+			stopped: []string{"gone"}, told: []string{"sandbox gone is still running 31 s after the Pod was removed", "stopped sandbox"}},
 		{name: "one of a Pod that was removed and is wanted again", sandbox: sandboxOf("any", "d2", "2"), want: Want{Running: wanted(t, ""), Gone: wanted(t, "")}, stop: true},
 		{name: "one of a Pod that nobody speaks of", sandbox: sandboxOf("any", "d1", "1"), want: Want{Gone: gone}, stop: true},
 	} {
@@ -62,13 +62,13 @@ func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
 			r := &runtime{stopped: make(chan string, 10)}
 			var told []string
 			n := newTestNode(t, &fakeKubelet{pods: c.kubelet}, r, Config{StopStuck: c.stop, Alert: func(message string) { told = append(told, message) }})
-			l := &observer{alive: n.config.Alive, stuck: newStuck(began), watch: watchOf(t, max(c.source, kubelet.SourcePodsAPI), c.kubelet...)}
+			l := &observer{heartbeat: n.config.Alive, stuck: newStuckTracker(began), watch: watchOf(t, max(c.source, kubelet.SourcePodsAPI), c.kubelet...)}
 			for range 3 {
-				if n.unstick(t.Context(), l, c.want, append(c.beside, c.sandbox)); len(r.stopped) > 0 {
+				if n.handleStuckSandboxes(t.Context(), l, c.want, append(c.beside, c.sandbox)); len(r.stopped) > 0 {
 					break // it has ended
 				}
 				for id := range l.stuck.ages {
-					l.stuck.ages[id] += stuckMargin + time.Second // has been seen for that much longer
+					l.stuck.ages[id] += stuckSandboxDelay + time.Second // has been seen for that much longer
 				}
 			}
 			close(r.stopped)
@@ -90,13 +90,13 @@ func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
 func TestASandboxIsStoppedAsSoonAsTheKubeletLetsGoOfIt(t *testing.T) {
 	r := &runtime{stopped: make(chan string, 10)}
 	n := newTestNode(t, nil, r, Config{StopStuck: true})
-	l := &observer{alive: n.config.Alive, stuck: newStuck(time.Now()), watch: watchOf(t, kubelet.SourcePodsEndpoint)}
+	l := &observer{heartbeat: n.config.Alive, stuck: newStuckTracker(time.Now()), watch: watchOf(t, kubelet.SourcePodsEndpoint)}
 	look := func() int {
-		n.unstick(t.Context(), l, Want{Running: wanted(t, "")}, []*criv1.PodSandbox{sandboxOf("old", "d1", "1")})
+		n.handleStuckSandboxes(t.Context(), l, Want{Running: wanted(t, "")}, []*criv1.PodSandbox{sandboxOf("old", "d1", "1")})
 		return len(r.stopped)
 	}
 	look()
-	l.stuck.ages["old"] += stuckMargin + time.Second
+	l.stuck.ages["old"] += stuckSandboxDelay + time.Second
 	l.watch = watchOf(t, kubelet.SourcePodsEndpoint, podOf("old", "d1", "1", true))
 	if look() > 0 {
 		t.Error("the kubelet still had its Pod")
@@ -131,14 +131,14 @@ func TestWhenASandboxIsStuck(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			now := time.Now()
-			s := newStuck(now)
+			s := newStuckTracker(now)
 			var at []int
 			for i, letter := range c.story {
-				var found []earlier
+				var found []oldSandbox
 				if letter == 'o' {
-					found = []earlier{{manifest: render.Manifest{}, sandbox: sandboxOf("old", "", "")}}
+					found = []oldSandbox{{manifest: render.Manifest{}, sandbox: sandboxOf("old", "", "")}}
 				}
-				if len(s.see(found, c.ending+stuckMargin, now)) > 0 {
+				if len(s.update(found, c.ending+stuckSandboxDelay, now)) > 0 {
 					at = append(at, i)
 				}
 				now = now.Add(10 * time.Second)
@@ -152,10 +152,10 @@ func TestWhenASandboxIsStuck(t *testing.T) {
 
 func TestATurnOfTheClockMakesNothingStuck(t *testing.T) {
 	now := time.Now().Round(0) // without a monotonic reading
-	s := newStuck(now)
-	found := []earlier{{sandbox: sandboxOf("old", "", "")}}
+	s := newStuckTracker(now)
+	found := []oldSandbox{{sandbox: sandboxOf("old", "", "")}}
 	for _, turn := range []time.Duration{0, time.Hour, 0} {
-		if len(s.see(found, stuckMargin, now.Add(turn))) > 0 {
+		if len(s.update(found, stuckSandboxDelay, now.Add(turn))) > 0 {
 			t.Error("stuck")
 		}
 	}

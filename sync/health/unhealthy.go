@@ -12,24 +12,26 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// unhealthyTime is how long a node is looked at before a change.
-const unhealthyTime = 5 * time.Second
+// defaultBaselineTimeout limits the health check that precedes a change.
+const defaultBaselineTimeout = 5 * time.Second
 
-// UnhealthyPods returns what is wrong with a node before a change: by manifest file why that Pod is unhealthy, empty if all are. It
-// looks for up to 5 s, and returns as soon as all are healthy. An error says that nothing could be learnt.
-func (n *Node) UnhealthyPods(ctx context.Context, set render.Manifests) (map[string]string, error) {
-	l := n.newObserver(ctx)
-	defer l.end()
-	l.prober.Hasty = true
-	looking, over := context.WithTimeout(ctx, n.limits.unhealthy)
-	defer over()
+// UnhealthyPods returns the reason for each unhealthy Pod, keyed by manifest file. It is used to record the node's
+// health before a change. It waits up to 5 seconds and returns as soon as all Pods are healthy. An error means that the
+// node could not be observed.
+func (n *Node) UnhealthyPods(ctx context.Context, manifests render.Manifests) (map[string]string, error) {
+	o := n.newObserver(ctx)
+	defer o.stop()
+	o.prober.FastMode = true
+	waitCtx, cancel := context.WithTimeout(ctx, n.limits.baselineTimeout)
+	defer cancel()
 	var last map[string]string
 	for {
-		unhealthy, err := n.unhealthyNow(ctx, l, set)
+		unhealthy, err := n.findUnhealthyPods(ctx, o, manifests)
 		if err == nil {
 			last = unhealthy
 		}
-		if err == nil && len(unhealthy) == 0 || !l.watch.WaitForChange(looking) {
+		allHealthy := err == nil && len(unhealthy) == 0
+		if allHealthy || !o.watch.WaitForChange(waitCtx) {
 			switch {
 			case ctx.Err() != nil:
 				return nil, context.Cause(ctx)
@@ -41,18 +43,19 @@ func (n *Node) UnhealthyPods(ctx context.Context, set render.Manifests) (map[str
 	}
 }
 
-// unhealthyNow takes one look. A Pod that cannot be seen does not count as unhealthy.
-func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifests) (map[string]string, error) {
-	l.alive()
+// findUnhealthyPods checks each Pod once. If a Pod cannot be observed, it returns an error instead of reporting the Pod
+// as unhealthy.
+func (n *Node) findUnhealthyPods(ctx context.Context, o *observer, manifests render.Manifests) (map[string]string, error) {
+	o.heartbeat()
 	if err := n.client.CheckHealthz(ctx); err != nil {
 		return nil, err
 	}
-	l.begin(ctx, n, set)
-	defer func() { n.restsOn(l.rested) }()
+	o.beginObservation(ctx, n, manifests)
+	defer func() { n.recordEvidence(o.weakestSource) }()
 	unhealthy := map[string]string{}
-	var healthy []running
-	for _, manifest := range set {
-		switch pod, err := n.runs(ctx, l, manifest); {
+	var healthy []runningPod
+	for _, manifest := range manifests {
+		switch pod, err := n.checkPod(ctx, o, manifest); {
 		case errors.As(err, new(*kubelet.UnavailableError)):
 			return nil, err
 		case err != nil:
@@ -61,29 +64,30 @@ func (n *Node) unhealthyNow(ctx context.Context, l *observer, set render.Manifes
 			healthy = append(healthy, pod)
 		}
 	}
-	if err := l.watch.ShutdownError(); err != nil {
+	if err := o.watch.ShutdownError(); err != nil {
 		return nil, err
 	}
-	l.alive()
+	o.heartbeat()
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, pod := range healthy {
-		if err := n.wholly(l, pod, sandboxes); err != nil {
+		if err := n.checkSandboxAndAPIServer(o, pod, sandboxes); err != nil {
 			unhealthy[pod.manifest.File] = err.Error()
 		}
 	}
 	return unhealthy, nil
 }
 
-// wholly returns nil if a healthy Pod has no other sandbox and, if it is an API server, that is ready.
-func (n *Node) wholly(l *observer, pod running, sandboxes []*criv1.PodSandbox) error {
-	if err := n.alone(pod, sandboxes); err != nil {
+// checkSandboxAndAPIServer returns an error if an otherwise healthy Pod has additional sandboxes, or if it runs an API
+// server that is not ready.
+func (n *Node) checkSandboxAndAPIServer(o *observer, pod runningPod, sandboxes []*criv1.PodSandbox) error {
+	if err := n.checkSingleSandbox(pod, sandboxes); err != nil {
 		return err
 	}
 	if controlplane.Runs(pod.manifest.Pod, controlplane.APIServer) {
-		return l.apiServer()
+		return o.checkAPIServer()
 	}
 	return nil
 }

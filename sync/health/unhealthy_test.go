@@ -57,11 +57,11 @@ func TestWhatIsWrongBeforeAChange(t *testing.T) {
 		{name: "no Pod at all"},
 		{name: "one is not Ready, and one that was found in place is not there, but another of its name", set: render.Manifests{etcd, found},
 			pods: []*corev1.Pod{podOf("u2", "d2", "2", false), named(podOf("u3", "d1", "1", true), "found")}, sandboxes: []*criv1.PodSandbox{etcdSandbox, foundSandbox},
-			want: map[string]string{"etcd.yaml": "not Ready", "found.yaml": "earlier content"}},
+			want: map[string]string{"etcd.yaml": "not Ready", "found.yaml": "previous version"}},
 		{name: "the API server is ready", set: render.Manifests{server}, pods: []*corev1.Pod{serverPod}, sandboxes: []*criv1.PodSandbox{serverSandbox}, apiServer: well},
 		{name: "one has a sandbox too many, and the API server is not ready", set: render.Manifests{etcd, server}, pods: []*corev1.Pod{etcdPod, serverPod},
 			sandboxes: []*criv1.PodSandbox{etcdSandbox, sandboxOf("u1", "d1", "1"), serverSandbox}, apiServer: unhealthy,
-			want: map[string]string{"etcd.yaml": "1 of an earlier one", "kube-apiserver.yaml": "API server is not ready"}},
+			want: map[string]string{"etcd.yaml": "1 from a previous version", "kube-apiserver.yaml": "API server is not ready"}},
 		{name: "an API server elsewhere is no fault of this node's Pods", set: render.Manifests{etcd}, pods: []*corev1.Pod{etcdPod},
 			sandboxes: []*criv1.PodSandbox{etcdSandbox}, apiServer: unhealthy},
 	} {
@@ -69,7 +69,7 @@ func TestWhatIsWrongBeforeAChange(t *testing.T) {
 			t.Parallel()
 			n := newTestNode(t, &fakeKubelet{pods: c.pods}, &runtime{sandboxes: c.sandboxes}, Config{APIServer: c.apiServer})
 			if len(c.want) == 0 {
-				n.limits.unhealthy = 2 * long // which is not waited for where all is healthy
+				n.limits.baselineTimeout = 2 * long // which is not waited for where all is healthy
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), long)
 			defer cancel()
@@ -84,7 +84,7 @@ func TestWhatIsWrongBeforeAChange(t *testing.T) {
 					t.Errorf("%s: %q, want %q", file, unhealthy[file], part)
 				}
 			}
-			if len(c.want) > 0 && took < unhealthyTime {
+			if len(c.want) > 0 && took < defaultBaselineTimeout {
 				t.Errorf("they had %s to become healthy", took)
 			}
 		})
@@ -99,8 +99,8 @@ func TestWhatCannotBeSeenIsNoIllness(t *testing.T) {
 		healthz string
 		want    string
 	}{
-		{name: "no kubelet", healthz: "http://127.0.0.1:1/healthz", want: "the kubelet does not answer"},
-		{name: "a kubelet that does not show its Pods", kubelet: fakeKubelet{silent: true}, want: "Pods API does not answer"},
+		{name: "no kubelet", healthz: "http://127.0.0.1:1/healthz", want: "the kubelet is unreachable"},
+		{name: "a kubelet that does not show its Pods", kubelet: fakeKubelet{silent: true}, want: "Pods API is unreachable"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -116,7 +116,7 @@ func TestAContainerThatIsProbedSlowlyIsHealthyBeforeAChangeAtTheFirstSuccess(t *
 	r := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, executed: make(chan []string, 10),
 		containers: []*criv1.Container{{Id: "c", State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}}}
 	n := newTestNode(t, nil, r, Config{})
-	n.limits.unhealthy = long
+	n.limits.baselineTimeout = long
 	unhealthy, err := n.UnhealthyPods(t.Context(), wanted(t, `, "readinessProbe": {"exec": {"command": ["check"]}, "successThreshold": 5}`))
 	if err != nil || len(unhealthy) > 0 {
 		t.Errorf("%v, %v", unhealthy, err)

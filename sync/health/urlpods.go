@@ -13,69 +13,77 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// A kubelet with a staticPodURL runs the Pods that it finds there beside those of its folder (pkg/kubelet/config/http.go). Of two with one
-// name it runs the one that came first, and the other waits. Until the URL has answered once the kubelet ends no Pod at all.
+// A kubelet with a staticPodURL runs the Pods from that URL in addition to those in the manifest directory
+// (pkg/kubelet/config/http.go). If two Pods have the same name, the first one runs and the other waits. The kubelet
+// does not terminate any Pod until the URL has responded once.
 
-// FromURL returns those of a set that the kubelet has from its staticPodURL, too.
-func (n *Node) FromURL(ctx context.Context, set render.Manifests) (render.Manifests, error) {
+// FindURLConflicts returns the manifests whose Pods are also defined by the kubelet's staticPodURL.
+func (n *Node) FromURL(ctx context.Context, manifests render.Manifests) (render.Manifests, error) {
 	if n.config.StaticPodURL == "" {
 		return nil, nil
 	}
-	fromURL, _, err := n.podsFromURL(ctx)
+	fromURL, _, err := n.listURLPods(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return !fromURL[m.Namespace+"/"+n.fullName(m)] }), nil
+	return slices.DeleteFunc(slices.Clone(manifests), func(m render.Manifest) bool { return !fromURL[m.Namespace+"/"+n.staticPodName(m)] }), nil
 }
 
-// podsFromURL returns the Pods that the kubelet has from its staticPodURL, by namespace and name. Heard says that the URL has answered the kubelet since that
-// started.
-func (n *Node) podsFromURL(ctx context.Context) (fromURL map[string]bool, heard bool, err error) {
+// listURLPods returns the namespace/name of each Pod that the kubelet got from its staticPodURL, and whether the URL is
+// known to have responded since the kubelet started.
+func (n *Node) listURLPods(ctx context.Context) (fromURL map[string]bool, hasResponded bool, err error) {
 	fromURL = map[string]bool{}
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return nil, false, err
 	}
-	for _, s := range sandboxes { // which have the Pod's annotations, and tell of a kubelet that shows no Pods
+	// Sandboxes carry the Pod's annotations and are available even if the kubelet does not expose its Pods.
+	for _, s := range sandboxes {
 		if s.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceURL {
 			fromURL[s.Labels[kubelet.LabelPodNamespace]+"/"+s.Labels[kubelet.LabelPodName]] = true
 		}
 	}
 	pods, err := n.client.ListPods(ctx)
-	heard = err == nil // its Pods API is shut before that
+	// The Pods API rejects requests until the URL has responded.
+	hasResponded = err == nil
 	if err != nil {
 		pods, _ = n.client.PollPods(ctx)
 	}
-	for _, pod := range pods { // those that wait, too
+	// Unlike the sandboxes, this list includes Pods that have not started.
+	for _, pod := range pods {
 		if pod.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceURL {
-			fromURL[pod.Namespace+"/"+pod.Name], heard = true, true
+			fromURL[pod.Namespace+"/"+pod.Name] = true
+			hasResponded = true
 		}
 	}
-	return fromURL, heard, nil
+	return fromURL, hasResponded, nil
 }
 
-// URLReport is what the kubelet has from its staticPodURL.
+// URLReport describes the kubelet's staticPodURL. The endpoint counts as healthy if it has responded since the kubelet
+// started.
 type URLReport struct {
-	Witness          // Healthy: it has answered the kubelet since that started
-	Pods    []string `json:"pods"` // namespace/name, with the node's name
+	Witness
+	// Pods holds the namespace/name of each Pod from the URL, including the node name suffix.
+	Pods []string `json:"pods"`
 }
 
-// reportURL returns nil if the kubelet has no staticPodURL. perch does not request the URL itself: what counts is whether it has answered the kubelet.
-func (n *Node) reportURL(ctx context.Context) *URLReport {
+// reportStaticPodURL returns the state of the kubelet's staticPodURL, or nil if there is none. It does not request the
+// URL, because only the kubelet's own requests matter.
+func (n *Node) reportStaticPodURL(ctx context.Context) *URLReport {
 	if n.config.StaticPodURL == "" {
 		return nil
 	}
-	fromURL, heard, err := n.podsFromURL(ctx)
-	if err == nil && !heard {
-		err = errors.New("it is not known to have answered since the kubelet started; until it has, the kubelet ends no Pod")
+	fromURL, hasResponded, err := n.listURLPods(ctx)
+	if err == nil && !hasResponded {
+		err = errors.New("no response has been observed since the kubelet started; the kubelet does not terminate Pods until the URL responds")
 	}
 	pods := slices.AppendSeq([]string{}, maps.Keys(fromURL))
 	slices.Sort(pods)
-	return &URLReport{witness(withoutSecrets(n.config.StaticPodURL), err), pods}
+	return &URLReport{newEndpointStatus(redactURL(n.config.StaticPodURL), err), pods}
 }
 
-// withoutSecrets is a URL as people may see it; empty if it is none.
-func withoutSecrets(address string) string {
+// redactURL removes the credentials, query and fragment from a URL. It returns an empty string if the URL is invalid.
+func redactURL(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
 		return ""
@@ -83,11 +91,12 @@ func withoutSecrets(address string) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 }
 
-// waitsForSources names the staticPodURL beside the API server where the kubelet may be waiting for either.
-func (n *Node) waitsForSources(err error) error {
+// addStaticPodURLHint extends ErrKubeletInitializing with the staticPodURL, if there is one, because the kubelet may be
+// waiting for either source.
+func (n *Node) addStaticPodURLHint(err error) error {
 	if n.config.StaticPodURL == "" || !errors.Is(err, ErrInitialising) {
 		return err
 	}
-	at := strings.TrimSpace("its staticPodURL " + withoutSecrets(n.config.StaticPodURL))
-	return fmt.Errorf("%w, or %s has not answered it, for which it waits as well (see that it answers, or take it out of the kubelet's configuration)", err, at)
+	description := strings.TrimSpace("its staticPodURL " + redactURL(n.config.StaticPodURL))
+	return fmt.Errorf("%w, or %s has not responded (make sure that the URL is reachable, or remove it from the kubelet configuration)", err, description)
 }

@@ -8,12 +8,12 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// Volumes returns the digests of the folders that sandboxes may mount in place of ConfigMaps, in whatever state they are: containers may start
-// again in one that is ready, and may still be ending in one that is not.
+// VolumesInUse returns the digests of the volumes that any sandbox may have mounted. It includes sandboxes in every
+// state: containers may restart in a ready sandbox, and may still be terminating in one that is not ready.
 func (n *Node) Volumes(ctx context.Context) (digests []string, err error) {
 	sandboxes, err := n.client.ListAllSandboxes(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("ask the container runtime which folders are in use: %w", err)
+		return nil, fmt.Errorf("list sandboxes to find the volumes in use: %w", err)
 	}
 	for _, sandbox := range sandboxes {
 		digests = append(digests, strings.Fields(sandbox.GetAnnotations()[configmap.Annotation])...)

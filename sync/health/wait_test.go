@@ -206,7 +206,7 @@ func newTestNode(t *testing.T, k *fakeKubelet, r *runtime, config Config) *Node 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Close() }) //nolint:errcheck // the test is over
-	n.client.PollTimeout, n.limits.meter = long, long
+	n.client.PollTimeout, n.limits.meterTimeout = long, long
 	return n
 }
 
@@ -268,24 +268,24 @@ func TestWait(t *testing.T) {
 		{name: "the wanted Pod runs, alone", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}},
 		{name: "the Pod before it runs", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}},
-			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}}, want: "still has an earlier content"},
+			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}}, want: "still has the previous version"},
 		{name: "the same content from before runs, which may be about to end", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d2", "1", true)}},
-			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d2", "1")}}, want: "still has an earlier content"},
+			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d2", "1")}}, want: "still has the previous version"},
 		{name: "it waits for its predecessor", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}, hidden: []*corev1.Pod{podOf("u2", "d2", "2", false)}},
-			want: "waits for its predecessor to end"},
-		{name: "the kubelet does not have it", config: Config{Deadline: 8 * time.Second}, want: "did not take the manifest"},
+			want: "is waiting for its predecessor to terminate"},
+		{name: "the kubelet does not have it", config: Config{Deadline: 8 * time.Second}, want: "did not accept the manifest"},
 		{name: "it is not Ready", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, want: "not Ready"},
 		{name: "its predecessor's sandbox is still there", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
-			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2"), sandboxOf("u1", "d1", "1")}}, want: "1 of an earlier one"},
-		{name: "it has no sandbox", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, want: "0 sandboxes of its own"},
+			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2"), sandboxOf("u1", "d1", "1")}}, want: "1 from a previous version"},
+		{name: "it has no sandbox", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, want: "0 current sandboxes"},
 		{name: "the configured API server does not answer", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, whole: true,
-			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, config: Config{APIServer: "https://127.0.0.1:1"}, want: "API server does not answer"},
+			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, config: Config{APIServer: "https://127.0.0.1:1"}, want: "API server is unreachable"},
 		{name: "the configured API server is not asked before all Pods are there", kubelet: fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, config: Config{APIServer: "https://127.0.0.1:1"}},
 		{name: "by the runtime: it runs", kubelet: fakeKubelet{shut: true},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: running}},
 		{name: "by the runtime: its container does not run", kubelet: fakeKubelet{shut: true},
-			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, want: "not created yet"},
+			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, want: "has not been created yet"},
 		{name: "by the runtime: its probe fails", kubelet: fakeKubelet{shut: true}, probe: `, "readinessProbe": {"tcpSocket": {"host": "127.0.0.1", "port": 1}}`,
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: running}, config: Config{Deadline: 8 * time.Second}, want: "connection refused"},
 		{name: "by the runtime: its predecessor stays, since this kubelet ends none", kubelet: fakeKubelet{shut: true},
@@ -316,7 +316,7 @@ func TestARemovedPodIsGoneOnlyWithItsSandbox(t *testing.T) {
 	r := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}}
 	n := newTestNode(t, &fakeKubelet{}, r, Config{Deadline: 2 * time.Second})
 	err := n.Wait(t.Context(), Want{Gone: wanted(t, "")})
-	if err == nil || !strings.Contains(err.Error(), "is removed but still has 1 sandboxes") {
+	if err == nil || !strings.Contains(err.Error(), "was removed but still has 1 sandboxes") {
 		t.Errorf("%v", err)
 	}
 	r.sandboxes, n.config.Deadline = nil, long
@@ -328,7 +328,7 @@ func TestARemovedPodIsGoneOnlyWithItsSandbox(t *testing.T) {
 func TestWithoutWitnessesNothingIsBegunAndNobodyIsBlamed(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t, &fakeKubelet{}, &runtime{}, Config{Healthz: "http://127.0.0.1:1/healthz", Deadline: time.Minute})
-	if err := n.Answers(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "the kubelet does not answer") {
+	if err := n.Answers(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "the kubelet is unreachable") {
 		t.Errorf("%v", err)
 	}
 	err := n.Wait(t.Context(), Want{Running: wanted(t, ""), Patience: 2 * time.Second})

@@ -13,47 +13,53 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// waitingError says why the kubelet could not start a container. It goes on trying, so this may heal by itself.
+// waitingError explains why the kubelet could not start a container. The kubelet keeps retrying, so the problem may be
+// transient.
 type waitingError struct {
 	error
-	outside bool // the cause is outside of the revision
+	// isExternal is true if the cause is unrelated to the revision.
+	isExternal bool
 }
 
-// waitsFor says why the kubelet could not start a container, or nil. It tries again after every such error, a failed pull among
-// them (pkg/kubelet/images/image_manager.go, pullImage). What it can never start is a name that is none, an image that is not on
-// the node and must not be pulled, or one that runs as root where that is forbidden.
-func waitsFor(pod string, container corev1.ContainerStatus) error {
+// checkWaitingState returns an error if the kubelet failed to start a container. The kubelet retries after every such
+// failure, including a failed pull (pkg/kubelet/images/image_manager.go, pullImage). The error is permanent only for an
+// invalid image name, a missing image that must not be pulled, or a violation of runAsNonRoot.
+func checkWaitingState(podName string, container corev1.ContainerStatus) error {
 	waiting := container.State.Waiting
 	if waiting == nil {
 		return nil
 	}
-	text := fmt.Errorf("pod %s, container %s: %s: %s", pod, container.Name, waiting.Reason, waiting.Message)
+	err := fmt.Errorf("pod %s, container %s: %s: %s", podName, container.Name, waiting.Reason, waiting.Message)
 	switch waiting.Reason {
-	case "", "ContainerCreating", "PodInitializing", "CrashLoopBackOff": // it is being started, or has run
+	case "", "ContainerCreating", "PodInitializing", "CrashLoopBackOff":
+		// The container is starting or has already run.
 		return nil
 	case "InvalidImageName", "ErrImageNeverPull":
-		return &hopelessError{text}
+		return &permanentError{err}
 	case "CreateContainerConfigError":
-		if asRoot.MatchString(waiting.Message) {
-			return &hopelessError{text}
+		if runAsRootPattern.MatchString(waiting.Message) {
+			return &permanentError{err}
 		}
 	}
-	said := strings.ReplaceAll(waiting.Reason+": "+waiting.Message, container.Image, "") // whose name may be any word
-	return &waitingError{text, outages.MatchString(said)}
+	// Remove the image name, which could match the pattern by accident.
+	message := strings.ReplaceAll(waiting.Reason+": "+waiting.Message, container.Image, "")
+	return &waitingError{err, outagePattern.MatchString(message)}
 }
 
-// asRoot is what the kubelet says of a container that must not run as root, and would (pkg/kubelet/kuberuntime/security_context_others.go).
-var asRoot = regexp.MustCompile(`^container has runAsNonRoot and |^container's runAsUser breaks non-root policy`)
+// runAsRootPattern matches the kubelet's messages for a container that violates runAsNonRoot
+// (pkg/kubelet/kuberuntime/security_context_others.go).
+var runAsRootPattern = regexp.MustCompile(`^container has runAsNonRoot and |^container's runAsUser breaks non-root policy`)
 
-// outages are the words of runtimes for a registry that is down or out of reach, and for a full disk. The CRI has no code for most of
-// them. Whatever else keeps an image away, such as a tag that does not exist, is held against the revision that names it.
-var outages = regexp.MustCompile(`(?i)\b(5\d\d|429) [a-z]|: (5\d\d|429)\b|status:? (5\d\d|429)\b|too ?many ?requests|RegistryUnavailable|service unavailable|` +
+// outagePattern matches runtime errors for an unavailable registry or a full disk. The CRI has no error code for most
+// of these. Any other pull failure, such as a nonexistent tag, is attributed to the revision.
+var outagePattern = regexp.MustCompile(`(?i)\b(5\d\d|429) [a-z]|: (5\d\d|429)\b|status:? (5\d\d|429)\b|too ?many ?requests|RegistryUnavailable|service unavailable|` +
 	`time(d )?-?out|deadline exceeded|connection refused|connection reset|broken pipe|\bEOF\b|no route to host|network is unreachable|` +
 	`no such host|server misbehaving|name resolution|x509: |tls: |no space left on device`)
 
-// withoutImage names an image of a Pod that is not on the node: the container runtime does not say why a container is not there yet.
-// It is empty if all are, or if that cannot be learnt.
-func (n *Node) withoutImage(ctx context.Context, manifest render.Manifest) string {
+// describeMissingImage returns an error message suffix that names a missing image of a Pod, because the container
+// runtime does not report why a container has not been created. It returns an empty string if all images are present or
+// the check fails.
+func (n *Node) describeMissingImage(ctx context.Context, manifest render.Manifest) string {
 	ctx, cancel := context.WithTimeout(ctx, kubelet.RequestTimeout)
 	defer cancel()
 	spec := manifest.Pod.Spec
@@ -63,7 +69,7 @@ func (n *Node) withoutImage(ctx context.Context, manifest render.Manifest) strin
 			return ""
 		}
 		if !isPresent {
-			return fmt.Sprintf(": image %s of container %s is not on this node; the kubelet is pulling it, or cannot (see its log)", container.Image, container.Name)
+			return fmt.Sprintf(": image %s of container %s is not on this node; the kubelet is still pulling it or the pull failed (see the kubelet log)", container.Image, container.Name)
 		}
 	}
 	return ""

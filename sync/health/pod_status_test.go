@@ -54,10 +54,10 @@ func TestWhatAKubeletsPodSaysAboutItself(t *testing.T) {
 		{"crashes of earlier days do not count", waiting("CrashLoopBackOff", 9), "is Pending", false, 8},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := &Node{limits: usual}
+			n := &Node{limits: defaultLimits}
 			watch := &restartTracker{baseline: map[string]int32{"/main": c.before}}
-			err := n.problem(&corev1.Pod{Status: c.status}, watch)
-			var hopeless *hopelessError
+			err := n.checkPodStatus(&corev1.Pod{Status: c.status}, watch)
+			var hopeless *permanentError
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) || errors.As(err, &hopeless) != c.hopeless {
 				t.Errorf("%v, hopeless %v", err, errors.As(err, &hopeless))
 			}
@@ -74,8 +74,8 @@ func TestAPodThatCrashesForWantOfAnotherIsNotBlamed(t *testing.T) {
 		}
 		set = append(set, m)
 	}
-	n := &Node{config: Config{NodeName: "n"}, limits: usual}
-	l := &observer{alive: func() {}, tracker: &restartTracker{baseline: map[string]int32{}}}
+	n := &Node{config: Config{NodeName: "n"}, limits: defaultLimits}
+	l := &observer{heartbeat: func() {}, tracker: &restartTracker{baseline: map[string]int32{}}}
 	for _, look := range []struct {
 		server   bool // is ready
 		crashes  int32
@@ -87,8 +87,8 @@ func TestAPodThatCrashesForWantOfAnotherIsNotBlamed(t *testing.T) {
 		controller.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "main", RestartCount: look.crashes,
 			State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}}}
 		l.watch = watchOf(t, kubelet.SourcePodsAPI, server, controller)
-		_, err := n.running(t.Context(), l, set)
-		if err == nil || errors.As(err, new(*hopelessError)) != look.hopeless || !look.server && !strings.Contains(err.Error(), "server") {
+		_, err := n.checkPods(t.Context(), l, set)
+		if err == nil || errors.As(err, new(*permanentError)) != look.hopeless || !look.server && !strings.Contains(err.Error(), "server") {
 			t.Errorf("%+v: %v", look, err)
 		}
 	}
@@ -108,7 +108,7 @@ func TestWhereTheAPIServerListens(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, _ := locate(render.Manifests{m}); got != c.want {
+			if got, _ := LocateAPIServer(render.Manifests{m}); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})

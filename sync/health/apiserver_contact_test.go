@@ -41,7 +41,7 @@ func TestAnOlderKubeletMayWaitForItsAPIServer(t *testing.T) {
 	if _, err := os.Stat(memory); err == nil {
 		t.Error("a moment proves it")
 	}
-	n.memory.since = n.memory.since.Add(-provingTime)
+	n.contact.readySince = n.contact.readySince.Add(-minAPIServerUptime)
 	n.Notice(t.Context(), nil)
 	info, err := os.Stat(memory)
 	if err != nil || info.Mode().Perm() != 0o600 {
@@ -62,8 +62,8 @@ func TestAnOlderKubeletMayWaitForItsAPIServer(t *testing.T) {
 	}
 
 	n = node()
-	n.isProven(kubelet.Process{}) // reads the file
-	n.memory.proven.Started--
+	n.hasReachedAPIServer(kubelet.Process{}) // reads the file
+	n.contact.connected.StartTime--
 	if err := n.Answers(t.Context(), nil); !errors.Is(err, ErrInitialising) {
 		t.Errorf("another kubelet has reached it, not this one: %v", err)
 	}
@@ -75,7 +75,7 @@ func TestAKubeletWithoutAnAPIServerWaitsForNone(t *testing.T) {
 		t.Error(err)
 	}
 	n.Notice(t.Context(), wanted(t, ""))
-	if n.memory.watching != (kubelet.Process{}) {
+	if n.contact.candidate != (kubelet.Process{}) {
 		t.Error("that nothing answered counts for it")
 	}
 }
@@ -113,7 +113,7 @@ func TestHowAKubeletIsProven(t *testing.T) {
 				if letter == 'r' {
 					life.PID++
 				}
-				proven = n.note(life, letter != 'n', now)
+				proven = n.recordAPIServerProbe(life, letter != 'n', now)
 				now = now.Add(20 * time.Second)
 			}
 			if proven != c.want {

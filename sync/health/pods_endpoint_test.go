@@ -60,18 +60,18 @@ func TestAnOlderKubelet(t *testing.T) {
 	}{
 		{name: "the wanted Pod runs", pods: kubelettest.PodList(podOf("u2", "d2", "2", true)), runtime: runtime{sandboxes: sandbox}, evidence: kubelet.SourcePodsEndpoint},
 		{name: "the Pod before it runs", pods: kubelettest.PodList(podOf("u1", "d1", "1", true)), runtime: runtime{sandboxes: sandbox},
-			want: "still has an earlier content", evidence: kubelet.SourcePodsEndpoint},
+			want: "still has the previous version", evidence: kubelet.SourcePodsEndpoint},
 		{name: "the same content of an earlier attempt runs", pods: kubelettest.PodList(podOf("u1", "d2", "1", true)), runtime: runtime{sandboxes: sandbox},
-			want: "still has an earlier content", evidence: kubelet.SourcePodsEndpoint},
+			want: "still has the previous version", evidence: kubelet.SourcePodsEndpoint},
 		{name: "it waits for its predecessor", pods: kubelettest.PodList(pending), want: "is Pending", evidence: kubelet.SourcePodsEndpoint},
 		{name: "its predecessor's sandbox is still there", pods: kubelettest.PodList(podOf("u2", "d2", "2", true)),
-			runtime: runtime{sandboxes: append(sandbox, sandboxOf("u1", "d1", "1"))}, want: "1 of an earlier one", evidence: kubelet.SourcePodsEndpoint},
-		{name: "it has no sandbox", pods: kubelettest.PodList(podOf("u2", "d2", "2", true)), want: "0 sandboxes of its own", evidence: kubelet.SourcePodsEndpoint},
-		{name: "the kubelet rejects the file", pods: kubelettest.PodList(), deadline: 6 * time.Second, want: "did not take the manifest", evidence: kubelet.SourcePodsEndpoint},
+			runtime: runtime{sandboxes: append(sandbox, sandboxOf("u1", "d1", "1"))}, want: "1 from a previous version", evidence: kubelet.SourcePodsEndpoint},
+		{name: "it has no sandbox", pods: kubelettest.PodList(podOf("u2", "d2", "2", true)), want: "0 current sandboxes", evidence: kubelet.SourcePodsEndpoint},
+		{name: "the kubelet rejects the file", pods: kubelettest.PodList(), deadline: 6 * time.Second, want: "did not accept the manifest", evidence: kubelet.SourcePodsEndpoint},
 		{name: "what its API server believes is no evidence", pods: kubelettest.PodList(mirrorOf(podOf("u2", "d2", "2", true))), deadline: 6 * time.Second,
-			runtime: runtime{sandboxes: sandbox}, want: "did not take the manifest", evidence: kubelet.SourcePodsEndpoint},
+			runtime: runtime{sandboxes: sandbox}, want: "did not accept the manifest", evidence: kubelet.SourcePodsEndpoint},
 		{name: "403: the runtime has to do", pods: refuse(http.StatusForbidden), runtime: runtime{sandboxes: sandbox, containers: running}, evidence: kubelet.SourceRuntime},
-		{name: "500: the runtime has to do", pods: refuse(http.StatusInternalServerError), runtime: runtime{sandboxes: sandbox}, want: "not created yet", evidence: kubelet.SourceRuntime},
+		{name: "500: the runtime has to do", pods: refuse(http.StatusInternalServerError), runtime: runtime{sandboxes: sandbox}, want: "has not been created yet", evidence: kubelet.SourceRuntime},
 		{name: "it hangs: the runtime has to do", pods: hang, hangs: true, runtime: runtime{sandboxes: sandbox, containers: running}, evidence: kubelet.SourceRuntime},
 		{name: "another answer is no list of no Pods", pods: func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("{}")) }, //nolint:errcheck // the test sees it
 			runtime: runtime{sandboxes: sandbox, containers: running}, evidence: kubelet.SourceRuntime},
@@ -81,7 +81,7 @@ func TestAnOlderKubelet(t *testing.T) {
 		{name: "no certificate, and it has not started", deadline: 8 * time.Second, runtime: runtime{sandboxes: sandbox, containers: running},
 			probe: `, "startupProbe": {"tcpSocket": {"host": "127.0.0.1", "port": 1}}`, want: "startup probe has failed", evidence: kubelet.SourceRuntime},
 		{name: "no certificate, and an earlier attempt runs", runtime: runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d2", "1")}, containers: running},
-			want: "an earlier content of it still runs", evidence: kubelet.SourceRuntime},
+			want: "the previous version is still running", evidence: kubelet.SourceRuntime},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -10,27 +10,28 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Interrupt kills the running containers of a Pod through the container runtime; the kubelet starts them again at once.
+// KillContainers kills the running containers of a Pod through the container runtime. The kubelet restarts them
+// immediately.
 func (n *Node) Interrupt(ctx context.Context, manifest render.Manifest) error {
 	n.config.Alive()
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return err
 	}
-	var failed []error
-	for _, sandbox := range n.of(manifest, sandboxes) {
+	var errs []error
+	for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
 		n.config.Alive()
 		containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
-		failed = append(failed, err)
+		errs = append(errs, err)
 		for _, container := range containers {
 			if container.State == criv1.ContainerState_CONTAINER_RUNNING {
 				n.config.Alive()
-				failed = append(failed, n.client.KillContainer(ctx, container.Id))
+				errs = append(errs, n.client.KillContainer(ctx, container.Id))
 			}
 		}
 	}
-	if err := errors.Join(failed...); err != nil {
-		return fmt.Errorf("interrupt Pod %s: %w", manifest, err)
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("kill the containers of Pod %s: %w", manifest, err)
 	}
 	return nil
 }

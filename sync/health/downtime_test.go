@@ -45,7 +45,7 @@ func TestHowLongAnAPIServerWasAway(t *testing.T) {
 					if letter == 'h' {
 						select {
 						case <-ctx.Done():
-						case <-time.After(meterTimeout):
+						case <-time.After(defaultMeterTimeout):
 						}
 					}
 					return letter == 'w'
@@ -105,12 +105,12 @@ func TestAMeterThatIsStoppedDoesNotWaitForAnAnswer(t *testing.T) {
 
 func TestAMachineThatWasSuspendedHasMissedNoAPIServer(t *testing.T) {
 	start := time.Now()
-	m := meter{last: start}
-	m.note(true, start)
-	m.note(false, start.Add(time.Second))
-	m.note(true, start.Add(time.Hour))
-	if want := (Away{Known: true, Total: longestGap, Longest: longestGap}); m.sum != want {
-		t.Errorf("%+v", m.sum)
+	m := downtimeMeter{lastProbe: start}
+	m.recordProbe(true, start)
+	m.recordProbe(false, start.Add(time.Second))
+	m.recordProbe(true, start.Add(time.Hour))
+	if want := (Away{Known: true, Total: maxObservationGap, Longest: maxObservationGap}); m.downtime != want {
+		t.Errorf("%+v", m.downtime)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestAnAPIServerThatHangsIsAskedAgain(t *testing.T) {
 	}))
 	defer server.Close()
 	n := newTestNode(t, nil, &runtime{}, Config{APIServer: server.URL})
-	n.limits.meter = meterTimeout
+	n.limits.meterTimeout = defaultMeterTimeout
 	stop := n.MeterAPIServer(t.Context(), true, nil)
 	seen.again(t, 4)
 	if away := stop(); !away.Still {
@@ -239,7 +239,7 @@ func BenchmarkAQuestionToAnAPIServer(b *testing.B) {
 	}
 	began := cpu()
 	for b.Loop() {
-		if err := apiServerReady(b.Context(), server.URL); err != nil {
+		if err := checkAPIServerReady(b.Context(), server.URL); err != nil {
 			b.Fatal(err)
 		}
 	}

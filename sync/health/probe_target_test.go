@@ -19,7 +19,7 @@ func TestWhereAPodsProbesGo(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := newTestNode(t, nil, &runtime{ip: c.podIP}, Config{NodeIP: c.nodeIP})
-			got, err := n.addressOf(t.Context(), &corev1.Pod{Spec: corev1.PodSpec{HostNetwork: c.hostNetwork}}, "s")
+			got, err := n.probeAddress(t.Context(), &corev1.Pod{Spec: corev1.PodSpec{HostNetwork: c.hostNetwork}}, "s")
 			if got != c.want || (err == nil) != (c.want != "") {
 				t.Errorf("%q, %v, want %q", got, err, c.want)
 			}

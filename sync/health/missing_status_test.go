@@ -28,16 +28,16 @@ func TestAPodThatTheKubeletHasForgottenIsJudgedByItsContainers(t *testing.T) {
 		want      string // part of what is wrong; empty: nothing
 	}{
 		{"it runs", sandbox, container, ""},
-		{"its container has ended", sandbox, crashed, "does not run"},
+		{"its container has ended", sandbox, crashed, "is not running"},
 		{"it has not begun yet", nil, nil, "is Pending"},
 		{"it waits for the one before", []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}, container, "is Pending"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{forgottenPod()}}, &runtime{sandboxes: c.sandboxes, containers: []*criv1.Container{c.container}[:len(c.sandboxes)]}, Config{})
-			n.limits.unhealthy, n.limits.sight = time.Second, long
+			n.limits.baselineTimeout, n.limits.syncTimeout = time.Second, long
 			if c.want == "" {
-				n.limits.unhealthy = long
+				n.limits.baselineTimeout = long
 			}
 			set := wanted(t, "")
 			unhealthy, err := n.UnhealthyPods(t.Context(), set)

@@ -1,0 +1,125 @@
+package health
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
+)
+
+// A kubelet that starts while its API server is down starts new Pods, but does not terminate any until it has reached
+// the API server. Since Kubernetes 1.37, the Pods API reports this state. For older kubelets, perch records whether the
+// API server has been ready, during the kubelet's lifetime, for longer than the kubelet's retry interval.
+
+// minAPIServerUptime is how long an API server must be ready before the kubelet is assumed to have reached it. It
+// covers the maximum backoff of client-go's reflector (tools/cache/reflector.go: 30 seconds, doubled by jitter).
+const minAPIServerUptime = time.Minute
+
+// apiServerContact tracks whether the kubelet has reached its API server.
+type apiServerContact struct {
+	// loaded is true once the state file has been read.
+	loaded bool
+	// connected is the process that is known to have reached its API server, or the zero value.
+	connected kubelet.Process
+	// saved is true if connected has been written to the state file.
+	saved bool
+	// candidate is the process that is currently being observed.
+	candidate kubelet.Process
+	// readySince is when the API server became continuously ready during the candidate's lifetime.
+	readySince time.Time
+}
+
+// contactRecord is the format of the kubelet state file.
+type contactRecord struct {
+	kubelet.Process
+	Connected bool `json:"proven"`
+}
+
+// ObserveKubelet records whether the kubelet has reached its API server since it started. It must be called on every
+// poll, because older kubelets do not report this, and it cannot be determined once the API server is down.
+func (n *Node) Notice(ctx context.Context, installed render.Manifests) {
+	n.config.Alive()
+	if !n.client.IsPodsAPISocketAbsent(ctx) {
+		// A kubelet with a Pods API reports this itself.
+		return
+	}
+	process, err := n.client.FindProcess()
+	if err != nil {
+		return
+	}
+	if !n.hasReachedAPIServer(process) {
+		url := n.apiServerURL(installed)
+		isReady := url != "" && checkAPIServerReady(ctx, url) == nil
+		if !n.recordAPIServerProbe(process, isReady, time.Now()) {
+			return
+		}
+	}
+	if err := n.saveContact(process); err != nil {
+		n.alert("failed to save the kubelet state file: %v", err)
+	}
+}
+
+// recordAPIServerProbe records one probe result and reports whether the process is now assumed to have reached its API
+// server.
+func (n *Node) recordAPIServerProbe(process kubelet.Process, isReady bool, now time.Time) bool {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	contact := &n.contact
+	switch {
+	case !isReady:
+		contact.candidate = kubelet.Process{}
+	case contact.candidate != process:
+		contact.candidate = process
+		contact.readySince = now
+	case now.Sub(contact.readySince) >= minAPIServerUptime:
+		contact.connected = process
+		contact.saved = false
+	}
+	return contact.connected == process
+}
+
+// hasReachedAPIServer reports whether a kubelet process is known to have reached its API server.
+func (n *Node) hasReachedAPIServer(process kubelet.Process) bool {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if !n.contact.loaded && n.config.Memory != "" {
+		var stored contactRecord
+		data, err := os.ReadFile(n.config.Memory)
+		isValid := err == nil && json.Unmarshal(data, &stored) == nil
+		if isValid && stored.Connected {
+			n.contact.connected = stored.Process
+			n.contact.saved = true
+		}
+	}
+	n.contact.loaded = true
+	return n.contact.connected == process
+}
+
+// saveContact writes the state file unless it is up to date. The file is meaningful only until the next boot.
+func (n *Node) saveContact(process kubelet.Process) error {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.config.Memory == "" || n.contact.saved {
+		return nil
+	}
+	err := durable.WriteAdvisory(n.config.Memory, contactRecord{Process: process, Connected: true})
+	n.contact.saved = err == nil
+	return err
+}
+
+// checkInitialized returns ErrKubeletInitializing if a kubelet without a Pods API may still be waiting for its API
+// server. That is the case if the readiness check failed with apiServerErr and the kubelet is not known to have reached
+// the API server earlier.
+func (n *Node) checkInitialized(apiServerErr error) error {
+	if apiServerErr == nil {
+		return nil
+	}
+	if process, err := n.client.FindProcess(); err == nil && n.hasReachedAPIServer(process) {
+		return nil
+	}
+	return ErrInitialising
+}
