@@ -11,16 +11,19 @@ import (
 	"k8s.io/kubernetes/pkg/util/parsers"
 )
 
-// credentials are what the node's files have for an image, the most specific first, or one that is nil. The files are read for
-// each pull, so that a fix is seen with the next try. The kubelet keeps what it read for five minutes.
+// lookupCredentials returns the node's credentials for an image, most specific first, or a single nil entry if there
+// are none. The files are read for every pull, so that a fix takes effect on the next attempt; the kubelet caches them
+// for five minutes.
 //
-// The files and their order are the kubelet's (pkg/credentialprovider/config.go), with / for its working folder, which is
-// systemd's for services: perch once may be called from anywhere, and must not take a config.json of there for the node's.
-func (p *Puller) credentials(image image) []*criv1.AuthConfig {
-	repository, _, _, _ := parsers.ParseImageName(image.name) // which imagesOf has parsed
+// The files and their order are the same as the kubelet's (pkg/credentialprovider/config.go), with / as the working
+// directory, which is the default for systemd services. `perch once` may run in any directory and must not pick up an
+// unrelated config.json there.
+func (p *Puller) lookupCredentials(image image) []*criv1.AuthConfig {
+	// The name was validated by collectImages.
+	repository, _, _, _ := parsers.ParseImageName(image.name)
 	keyring := &credentialprovider.BasicDockerKeyring{}
-	config := p.dockerConfig()
-	maps.DeleteFunc(config, isNoRegistry)
+	config := p.readDockerConfig()
+	maps.DeleteFunc(config, isInvalidRegistry)
 	keyring.Add(nil, config)
 	found, _ := keyring.Lookup(repository)
 	if len(found) == 0 {
@@ -36,20 +39,22 @@ func (p *Puller) credentials(image image) []*criv1.AuthConfig {
 	return auths
 }
 
-// dockerConfig is the first file that can be read: the kubelet does not join them, and says nothing about one that it cannot read.
-func (p *Puller) dockerConfig() credentialprovider.DockerConfig {
-	if config, err := credentialprovider.ReadDockerConfigJSONFile(p.searched(credentialprovider.DefaultDockerConfigJSONPaths())); err == nil {
+// readDockerConfig returns the first readable Docker configuration. Like the kubelet, it does not merge files and
+// silently skips unreadable ones.
+func (p *Puller) readDockerConfig() credentialprovider.DockerConfig {
+	if config, err := credentialprovider.ReadDockerConfigJSONFile(p.searchPaths(credentialprovider.DefaultDockerConfigJSONPaths())); err == nil {
 		return config
 	}
-	config, err := credentialprovider.ReadDockercfgFile(p.searched(credentialprovider.DefaultDockercfgPaths()))
+	config, err := credentialprovider.ReadDockercfgFile(p.searchPaths(credentialprovider.DefaultDockercfgPaths()))
 	if err != nil {
 		return nil
 	}
 	return config
 }
 
-// isNoRegistry is for entries that Kubernetes would ignore, too, but not without writing them to stderr, with what they hold.
-func isNoRegistry(registry string, _ credentialprovider.DockerConfigEntry) bool {
+// isInvalidRegistry reports whether an entry's registry is not a valid URL. Kubernetes ignores such entries too, but
+// logs them to stderr, including their contents.
+func isInvalidRegistry(registry string, _ credentialprovider.DockerConfigEntry) bool {
 	if !strings.HasPrefix(registry, "https://") && !strings.HasPrefix(registry, "http://") {
 		registry = "https://" + registry
 	}
@@ -57,14 +62,15 @@ func isNoRegistry(registry string, _ credentialprovider.DockerConfigEntry) bool 
 	return err != nil
 }
 
-// searched puts the kubelet's two own folders in the place of this process's. The preferred path of Kubernetes' package would be
-// the same for all of a process.
-func (p *Puller) searched(paths []string) []string {
+// searchPaths replaces the first two default search paths with the kubelet's root and working directories. It avoids
+// the credentialprovider package's preferred path, which is global to the process.
+func (p *Puller) searchPaths(paths []string) []string {
 	return append([]string{p.kubeletRoot, "/"}, paths[2:]...)
 }
 
-// secretsOf is what no error may contain. What is shorter than four letters cannot be told from other text.
-func secretsOf(auth *criv1.AuthConfig) (secrets []string) {
+// secretValues returns the strings that must be redacted from errors. Values shorter than four bytes are skipped,
+// because they cannot be distinguished from other text.
+func secretValues(auth *criv1.AuthConfig) (secrets []string) {
 	if auth == nil {
 		return nil
 	}

@@ -44,10 +44,10 @@ func TestTheNodesCredentialsAreTriedAsTheKubeletWould(t *testing.T) {
 		{name: "a short name is docker.io's", file: "config.json", config: `{"auths": {"https://index.docker.io/v1/": {"username": "u", "password": "right"}}}`, image: "e:1", knows: "right", pulls: 1},
 		{name: "the old file", file: ".dockercfg", config: `{"r.test": {"username": "u", "password": "right"}}`, image: "r.test/e:1", knows: "right", pulls: 1},
 		{name: "never without those that are there", file: "config.json", config: `{"auths": {"r.test": {"username": "u", "password": "wrong"}}}`, image: "r.test/e:1", pulls: 1,
-			want: refusal + ": …" + noPlugins},
-		{name: "all are wrong, and both say so alike", file: "config.json", image: "r.test/a/e:1", knows: "right", pulls: 2, want: refusal + ": …" + noPlugins,
+			want: refusal + ": …" + credentialProviderHint},
+		{name: "all are wrong, and both say so alike", file: "config.json", image: "r.test/a/e:1", knows: "right", pulls: 2, want: refusal + ": …" + credentialProviderHint,
 			config: `{"auths": {"r.test": {"username": "u", "password": "general"}, "r.test/a": {"username": "u", "password": "special"}}}`},
-		{name: "a file that is no JSON", file: "config.json", config: `{`, image: "r.test/e:1", knows: "right", pulls: 1, want: refusal + ":" + noPlugins},
+		{name: "a file that is no JSON", file: "config.json", config: `{`, image: "r.test/e:1", knows: "right", pulls: 1, want: refusal + ":" + credentialProviderHint},
 		{name: "an entry that is no registry", file: "config.json", config: `{"auths": {"https://u:p@r.test:x": {}, "r.test": {"username": "u", "password": "right"}}}`,
 			image: "r.test/e:1", knows: "right", pulls: 1},
 	} {

@@ -1,9 +1,9 @@
-// Package images has the images of Pods on this node before anything is changed.
+// Package images pre-pulls container images.
 //
-// A Pod is replaced by ending the one that runs. If the new one's image cannot be had, or takes minutes, that is an outage
-// for nothing. So the container runtime is asked to pull while the old Pod still runs, under the kubelet's own rules
-// (pkg/kubelet/images/image_manager.go, Kubernetes v1.37): what the kubelet would find on the node is left alone, what it
-// would pull is pulled, with the credentials that it would use.
+// Replacing a Pod terminates the running one first. If the new image is unavailable or takes minutes to pull, the
+// result is an avoidable outage. This package therefore pulls through the container runtime while the old Pod is still
+// running. It follows the kubelet's rules (pkg/kubelet/images/image_manager.go, Kubernetes v1.37): it pulls only the
+// images that the kubelet would pull, with the credentials that the kubelet would use.
 package images
 
 import (
@@ -21,102 +21,113 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// pulledFor is how long a pull counts for an image that the kubelet would pull each time: a waiting revision is checked every few seconds. It is short,
-// since the registry may be down by the time the kubelet pulls.
-const pulledFor = time.Minute
+// recentPullTTL is how long a successful pull is reused for an image that the kubelet would pull every time. Reuse is
+// needed because a pending revision is checked every few seconds. The TTL is short, because the registry may be down by
+// the time the kubelet pulls.
+const recentPullTTL = time.Minute
 
-// askTimeout bounds a request that the runtime answers locally.
-const askTimeout = 5 * time.Second
+// requestTimeout limits a request that the runtime can serve without contacting a registry.
+const requestTimeout = 5 * time.Second
 
-// Puller asks one container runtime.
+// Puller pulls images through a container runtime.
 type Puller struct {
 	endpoint     string
 	kubeletRoot  string
 	runtime      criv1.ImageServiceClient
 	verification Verification
 
-	pulled   sync.Map      // by name, when this process has pulled an image
-	limit    time.Duration // of one pull
-	interval time.Duration // between two calls of progress
+	// pulledAt maps image names to the time of their last pull by this process.
+	pulledAt sync.Map
+	// pullTimeout limits the pull of one image.
+	pullTimeout time.Duration
+	// progressInterval is the time between progress reports.
+	progressInterval time.Duration
 }
 
-// New makes a Puller that asks over a connection to a runtime. kubeletRoot is the kubelet's --root-dir, whose config.json has the node's credentials
-// for registries. verification says when the kubelet verifies credentials.
+// New returns a Puller that uses the given runtime connection. kubeletRoot is the kubelet's --root-dir, whose
+// config.json contains the node's registry credentials.
 func New(runtime *grpc.ClientConn, kubeletRoot string, verification Verification) *Puller {
 	return &Puller{
-		endpoint: runtime.Target(), kubeletRoot: kubeletRoot, runtime: criv1.NewImageServiceClient(runtime),
-		verification: verification, limit: pullLimit, interval: progressInterval,
+		endpoint:         runtime.Target(),
+		kubeletRoot:      kubeletRoot,
+		runtime:          criv1.NewImageServiceClient(runtime),
+		verification:     verification,
+		pullTimeout:      defaultPullTimeout,
+		progressInterval: defaultProgressInterval,
 	}
 }
 
-// Ensure returns nil once every image of these Pods is on the node. It calls progress, which may be nil, before each pull, about
-// every 5 s during it, and when it is done; never from another goroutine. An image that is not to be had is an UnavailableError;
-// any other error says nothing about the images: the runtime does not answer, or it is the context's.
+// EnsureImages makes sure that every image of the given Pods is on the node. If progress is not nil, it is called on
+// the caller's goroutine before each pull, about every 5 seconds during it, and when it completes.
 //
-// The text of an error is the same from try to try while its cause is the same, and holds no secret of a registry.
-func (p *Puller) Ensure(ctx context.Context, set render.Manifests, progress func(Progress)) error {
-	images, err := imagesOf(set)
+// An image that cannot be pulled results in an UnavailableError. Any other error implies nothing about the images:
+// either the runtime is unreachable or the context was canceled. Error messages contain no registry credentials and are
+// stable across attempts with the same cause.
+func (p *Puller) Ensure(ctx context.Context, manifests render.Manifests, progress func(Progress)) error {
+	images, err := collectImages(manifests)
 	if err != nil {
 		return err
 	}
-	missing, err := p.missing(ctx, images)
+	toPull, err := p.findImagesToPull(ctx, images)
 	if err != nil {
 		return err
 	}
-	for i, image := range missing {
-		report := func(since time.Duration, done bool) {
+	for i, image := range toPull {
+		report := func(elapsed time.Duration, done bool) {
 			if progress != nil {
-				progress(Progress{Image: image.name, Pod: image.manifest.String(), Number: i + 1, Of: len(missing), Since: since, Done: done})
+				progress(Progress{Image: image.name, Pod: image.manifest.String(), Number: i + 1, Of: len(toPull), Since: elapsed, Done: done})
 			}
 		}
 		if err := p.pull(ctx, image, report); err != nil {
 			return err
 		}
-		p.pulled.Store(image.name, time.Now())
+		p.pulledAt.Store(image.name, time.Now())
 	}
 	return nil
 }
 
-// missing are the images that the kubelet would pull. All are looked at before the first is pulled: minutes of pulling are
-// not spent on a revision that cannot run.
-func (p *Puller) missing(ctx context.Context, images []image) ([]image, error) {
-	var missing []image
+// findImagesToPull returns the images that the kubelet would pull. It checks all images before any is pulled, to avoid
+// spending minutes on a revision that cannot run.
+func (p *Puller) findImagesToPull(ctx context.Context, images []image) ([]image, error) {
+	var toPull []image
 	for _, image := range images {
-		at, _ := p.pulled.Load(image.name)
-		when, _ := at.(time.Time)
-		justPulled := image.policy != corev1.PullNever && time.Since(when) < pulledFor
-		if image.policy != corev1.PullAlways || justPulled {
-			id, err := p.present(ctx, image, grpc.WaitForReady(true)) // one that was away a moment ago is waited for
+		value, _ := p.pulledAt.Load(image.name)
+		pulledAt, _ := value.(time.Time)
+		wasRecentlyPulled := image.policy != corev1.PullNever && time.Since(pulledAt) < recentPullTTL
+		if image.policy != corev1.PullAlways || wasRecentlyPulled {
+			// WaitForReady tolerates a runtime that was briefly unavailable.
+			id, err := p.lookupImageID(ctx, image, grpc.WaitForReady(true))
+			isPresent := id != ""
 			switch {
 			case err != nil:
 				return nil, err
-			case id != "" && (justPulled || !p.pulledAgain(image, id)):
+			case isPresent && (wasRecentlyPulled || !p.mustPullAgain(image, id)):
 				continue
-			case id != "" && image.policy == corev1.PullNever:
-				return nil, image.unavailable("it is on this node, but the kubelet has not pulled it under this name, and refuses it to a Pod that never pulls; " +
+			case isPresent && image.policy == corev1.PullNever:
+				return nil, image.newUnavailableError("the image is on this node, but the kubelet has not pulled it under this name and will not use it without a pull; " +
 					"set imagePullPolicy: IfNotPresent")
 			case image.policy == corev1.PullNever:
-				return nil, image.unavailable("it is not on this node, and is never pulled")
+				return nil, image.newUnavailableError("the image is not on this node and the pull policy forbids pulling it")
 			}
 		}
-		missing = append(missing, image)
+		toPull = append(toPull, image)
 	}
-	return missing, nil
+	return toPull, nil
 }
 
-// present returns the ID of an image that is on this node; empty if it is not.
-func (p *Puller) present(ctx context.Context, image image, options ...grpc.CallOption) (string, error) {
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
+// lookupImageID returns the ID of an image, or an empty string if the image is not on the node.
+func (p *Puller) lookupImageID(ctx context.Context, image image, options ...grpc.CallOption) (string, error) {
+	requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	response, err := p.runtime.ImageStatus(asking, &criv1.ImageStatusRequest{Image: image.spec()}, options...)
+	response, err := p.runtime.ImageStatus(requestCtx, &criv1.ImageStatusRequest{Image: image.spec()}, options...)
 	switch {
 	case err == nil:
 		return response.GetImage().GetId(), nil
 	case ctx.Err() != nil:
 		return "", context.Cause(ctx)
 	case status.Code(err) == codes.Unavailable, status.Code(err) == codes.DeadlineExceeded:
-		return "", fmt.Errorf("the container runtime does not answer at %s: %s", p.endpoint, reason(err))
+		return "", fmt.Errorf("the container runtime is unreachable at %s: %s", p.endpoint, sanitizeError(err))
 	default:
-		return "", fmt.Errorf("ask the container runtime at %s for image %s: %s", p.endpoint, image.name, reason(err))
+		return "", fmt.Errorf("get the status of image %s from the container runtime at %s: %s", image.name, p.endpoint, sanitizeError(err))
 	}
 }

@@ -124,7 +124,7 @@ func TestAnImageIsNotPulledAgainAndAgainWhileItsRevisionWaits(t *testing.T) {
 	r.mu.Lock()
 	r.present[name] = true
 	r.mu.Unlock()
-	p.pulled.Store(name, time.Now().Add(-pulledFor))
+	p.pulledAt.Store(name, time.Now().Add(-recentPullTTL))
 	pulls(3, "ten minutes later")
 }
 
@@ -143,13 +143,13 @@ func TestWhatTheKubeletWouldPullIsPulled(t *testing.T) {
 		{name: "missing and IfNotPresent", spec: containers(`{"name": "e", "image": "` + missing + `", "imagePullPolicy": "IfNotPresent"}`), pulled: []string{missing}},
 		{name: "missing, by default", spec: containers(`{"name": "e", "image": "` + missing + `"}`), pulled: []string{missing}},
 		{name: "missing and Never", spec: containers(`{"name": "e", "image": "` + missing + `", "imagePullPolicy": "Never"}`),
-			want: "image " + missing + " for container e of pod kube-system/p (imagePullPolicy Never) cannot be had: it is not on this node"},
+			want: "image " + missing + " for container e of pod kube-system/p (imagePullPolicy Never) is unavailable: the image is not on this node"},
 		{name: "without a tag", spec: containers(`{"name": "e", "image": "present"}`), pulled: []string{"present:latest"}},
 		{name: "without a tag, but IfNotPresent", spec: containers(`{"name": "e", "image": "present", "imagePullPolicy": "IfNotPresent"}`)},
 		{name: "tagged latest", spec: containers(`{"name": "e", "image": "present:latest"}`), pulled: []string{"present:latest"}},
 		{name: "a registry with a port and no tag", spec: containers(`{"name": "e", "image": "r.test:5000/e"}`), pulled: []string{"r.test:5000/e:latest"}},
 		{name: "by digest", spec: containers(`{"name": "e", "image": "` + digest + `"}`), pulled: []string{digest}},
-		{name: "a name that is none", spec: containers(`{"name": "e", "image": "r.test/UPPER:1"}`), want: "its name is invalid"},
+		{name: "a name that is none", spec: containers(`{"name": "e", "image": "r.test/UPPER:1"}`), want: "invalid image name"},
 		{name: "init containers and volumes, each image once",
 			spec: `"volumes": [{"name": "v", "image": {"reference": "v:1"}}, {"name": "w", "image": {"reference": "w"}}, {"name": "x", "emptyDir": {}}],
 				"initContainers": [{"name": "i", "image": "i:1"}], ` + containers(`{"name": "a", "image": "a:1"}, {"name": "b", "image": "i:1"}, {"name": "c", "image": "w:latest"}`),
@@ -203,7 +203,7 @@ func TestAnImageOfTwoPodsIsPulledOnceForTheFirst(t *testing.T) {
 func TestAPullThatHangsIsEndedAndReported(t *testing.T) {
 	r := &runtime{refuse: func(ctx context.Context, _ *criv1.PullImageRequest) error { <-ctx.Done(); return ctx.Err() }}
 	p := newTestPuller(t, r, t.TempDir())
-	p.limit, p.interval = 2*time.Second, time.Second/20 // many more than the three that are wanted
+	p.pullTimeout, p.progressInterval = 2*time.Second, time.Second/20 // many more than the three that are wanted
 	calls := 0
 	set := render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "e:1"}`))}
 	patient, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -214,7 +214,7 @@ func TestAPullThatHangsIsEndedAndReported(t *testing.T) {
 		}
 	})
 	var unavailable *UnavailableError
-	if !errors.As(err, &unavailable) || !strings.Contains(err.Error(), "did not end within 2s") {
+	if !errors.As(err, &unavailable) || !strings.Contains(err.Error(), "timed out after 2s") {
 		t.Errorf("got %v", err)
 	}
 	if calls < 3 {
@@ -222,7 +222,7 @@ func TestAPullThatHangsIsEndedAndReported(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second/5)
 	defer cancel()
-	p.limit = time.Hour
+	p.pullTimeout = time.Hour
 	if err := p.Ensure(ctx, set, nil); !errors.Is(err, context.DeadlineExceeded) || errors.As(err, &unavailable) {
 		t.Errorf("the context ended, got %v", err)
 	}
@@ -246,7 +246,7 @@ func TestARuntimeThatDoesNotAnswerIsNoWordOnAnImage(t *testing.T) {
 	var unavailable *UnavailableError
 	for range 2 {
 		err := p.Ensure(t.Context(), set, nil)
-		if err == nil || errors.As(err, &unavailable) || !strings.Contains(err.Error(), "the container runtime does not answer at unix://") {
+		if err == nil || errors.As(err, &unavailable) || !strings.Contains(err.Error(), "the container runtime is unreachable at unix://") {
 			t.Errorf("got %v", err)
 		}
 	}

@@ -5,17 +5,22 @@ import (
 	"time"
 )
 
-// Progress is how far one pull has come. The runtime does not say how much there is to come.
+// Progress describes the state of one pull. The runtime does not report how much data remains.
 type Progress struct {
-	Image  string
-	Pod    string // namespace/name; one of those that want the image
-	Number int    // of this pull, from 1
-	Of     int    // pulls that are needed in all
-	Since  time.Duration
-	Done   bool // the image is there
+	Image string
+	// Pod is the namespace/name of one of the Pods that use the image.
+	Pod string
+	// Number is the position of this pull, starting at 1.
+	Number int
+	// Total is the number of images to pull.
+	Of int
+	// Elapsed is the time since the pull started.
+	Since time.Duration
+	// Done is true once the pull has completed.
+	Done bool
 }
 
-// String is "pulling registry.k8s.io/etcd:3.7.3-0 for kube-system/etcd (1 of 3), 12 s".
+// String returns a description such as "pulling registry.k8s.io/etcd:3.7.3-0 for kube-system/etcd (1 of 3), 12 s".
 func (p Progress) String() string {
 	verb := "pulling"
 	if p.Done {

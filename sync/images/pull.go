@@ -14,86 +14,90 @@ import (
 )
 
 const (
-	// pullLimit bounds one image. The CRI says nothing while it pulls, so a pull that is slow and one that hangs look the same;
-	// containerd gives up by itself when nothing has come for five minutes.
-	pullLimit        = 15 * time.Minute
-	progressInterval = 5 * time.Second
+	// defaultPullTimeout limits the pull of one image. The CRI does not report progress, so a slow pull cannot be
+	// distinguished from a hung one. containerd itself aborts a pull after five minutes without data.
+	defaultPullTimeout      = 15 * time.Minute
+	defaultProgressInterval = 5 * time.Second
 )
 
-// errTooLong is why a pull was ended that took longer than the limit.
-var errTooLong = errors.New("the pull takes too long")
+// errPullTimeout is the cancellation cause of a pull that exceeds its timeout.
+var errPullTimeout = errors.New("image pull timed out")
 
-func (p *Puller) pull(ctx context.Context, image image, report func(since time.Duration, done bool)) error {
+func (p *Puller) pull(ctx context.Context, image image, report func(elapsed time.Duration, done bool)) error {
 	start := time.Now()
 	report(0, false)
-	pulled := make(chan error, 1)
-	go func() { pulled <- p.pullBounded(ctx, image) }()
-	tick := time.NewTicker(p.interval)
-	defer tick.Stop()
+	result := make(chan error, 1)
+	go func() { result <- p.pullWithTimeout(ctx, image) }()
+	ticker := time.NewTicker(p.progressInterval)
+	defer ticker.Stop()
 	for {
 		select {
-		case err := <-pulled: // comes at once if the context ends
+		case err := <-result:
+			// The pull returns promptly if the context is canceled, so no separate case is needed.
 			if err == nil {
 				report(time.Since(start), true)
 			}
 			return err
-		case <-tick.C:
+		case <-ticker.C:
 			report(time.Since(start), false)
 		}
 	}
 }
 
-// pullBounded pulls within the limit. The context's deadline is kept from the runtime, which would answer it as its own.
-func (p *Puller) pullBounded(ctx context.Context, image image) error {
-	pulling, end := context.WithCancelCause(context.WithoutCancel(ctx))
-	defer end(nil)
-	defer context.AfterFunc(ctx, func() { end(context.Cause(ctx)) })()
-	defer time.AfterFunc(p.limit, func() { end(errTooLong) }).Stop()
-	err := p.pullWithCredentials(pulling, image)
-	switch cause := context.Cause(pulling); {
+// pullWithTimeout pulls an image within the pull timeout. The context's deadline is not propagated to the runtime,
+// which would report it as its own error.
+func (p *Puller) pullWithTimeout(ctx context.Context, image image) error {
+	pullCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	defer context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })()
+	defer time.AfterFunc(p.pullTimeout, func() { cancel(errPullTimeout) }).Stop()
+	err := p.pullWithCredentials(pullCtx, image)
+	switch cause := context.Cause(pullCtx); {
 	case err == nil:
 		return nil
-	case errors.Is(cause, errTooLong):
-		return image.unavailable(fmt.Sprintf("its pull did not end within %s", p.limit))
+	case errors.Is(cause, errPullTimeout):
+		return image.newUnavailableError(fmt.Sprintf("the pull timed out after %s", p.pullTimeout))
 	case cause != nil:
 		return cause
 	}
 	return err
 }
 
-// pullWithCredentials tries one credential after the other, and goes without only if there is none for this image, as the kubelet
-// does (pkg/kubelet/kuberuntime/kuberuntime_image.go, PullImage).
+// pullWithCredentials tries each matching credential in turn. Like the kubelet, it pulls anonymously only if there is
+// none (pkg/kubelet/kuberuntime/kuberuntime_image.go, PullImage).
 func (p *Puller) pullWithCredentials(ctx context.Context, image image) error {
 	var reasons []string
-	refused := false
-	for _, auth := range p.credentials(image) {
-		_, err := p.runtime.PullImage(ctx, &criv1.PullImageRequest{Image: image.spec(), Auth: auth, SandboxConfig: sandboxOf(image)})
+	hasAuthError := false
+	for _, auth := range p.lookupCredentials(image) {
+		_, err := p.runtime.PullImage(ctx, &criv1.PullImageRequest{Image: image.spec(), Auth: auth, SandboxConfig: newSandboxConfig(image)})
 		if err == nil {
 			return nil
 		}
-		if _, err := p.present(ctx, image); err != nil { // the runtime itself has failed, not the pull
+		// If a status request fails too, the problem is the runtime rather than the image.
+		if _, err := p.lookupImageID(ctx, image); err != nil {
 			return err
 		}
-		text := reason(err, secretsOf(auth)...)
+		text := sanitizeError(err, secretValues(auth)...)
 		if status.Code(err) == codes.Canceled && ctx.Err() == nil {
-			text += "; the container runtime gave up, as it does when nothing comes from the registry for a while"
+			text += "; the container runtime canceled the pull, which happens when the registry stops sending data"
 		}
-		refused = refused || isRefusal(err)
+		hasAuthError = hasAuthError || isAuthError(err)
 		if !slices.Contains(reasons, text) {
 			reasons = append(reasons, text)
 		}
 	}
-	slices.Sort(reasons) // credentials of one registry come in no order
+	// Sort for a stable message, because the credentials of a registry have no defined order.
+	slices.Sort(reasons)
 	text := strings.Join(reasons, "; with other credentials: ")
-	if refused {
-		text += noPlugins
+	if hasAuthError {
+		text += credentialProviderHint
 	}
-	return image.unavailable(text)
+	return image.newUnavailableError(text)
 }
 
-// sandboxOf says for which Pod an image is pulled, as far as that is known before the Pod has a UID: CRI-O has signature policies
-// by namespace, containerd snapshotters by annotation.
-func sandboxOf(image image) *criv1.PodSandboxConfig {
+// newSandboxConfig describes the Pod for which an image is pulled, except for the UID, which is not known yet. CRI-O
+// selects signature policies by namespace, and containerd selects snapshotters by annotation.
+func newSandboxConfig(image image) *criv1.PodSandboxConfig {
 	pod := image.manifest.Pod
 	return &criv1.PodSandboxConfig{
 		Metadata:    &criv1.PodSandboxMetadata{Name: pod.Name, Namespace: image.manifest.Namespace},

@@ -12,53 +12,61 @@ import (
 	"strings"
 )
 
-// From Kubernetes 1.35 on the kubelet remembers which image it has pulled under which repository's name, and with whose credentials.
-// It pulls one that is on the node again for a Pod that has not shown that it may (pkg/kubelet/images/pullmanager/image_pull_manager.go,
-// MustAttemptImagePull). A static Pod has no credentials of its own, so it may what every Pod of the node may.
+// Since Kubernetes 1.35, the kubelet records the repository name and the credentials with which it pulled each image.
+// It pulls a present image again for a Pod that has not proven access to it
+// (pkg/kubelet/images/pullmanager/image_pull_manager.go, MustAttemptImagePull). A static Pod has no credentials of its
+// own, so it can use only images that are accessible to all Pods on the node.
 
-// Verification is the kubelet's setting of when that is asked.
+// VerificationConfig holds the kubelet's settings for verifying image pull credentials.
 type Verification struct {
-	Policy  string   // imagePullCredentialsVerificationPolicy; empty: the kubelet's default, NeverVerifyPreloadedImages
-	Allowed []string // preloadedImagesVerificationAllowlist
+	// Policy is the kubelet's imagePullCredentialsVerificationPolicy. It defaults to NeverVerifyPreloadedImages.
+	Policy string
+	// Allowlist is the kubelet's preloadedImagesVerificationAllowlist.
+	Allowed []string
 }
 
-// pulledRecord is what matters here of the kubelet's ImagePulledRecord (k8s.io/kubelet/config/v1beta1).
+// pulledRecord is the relevant subset of the kubelet's ImagePulledRecord (k8s.io/kubelet/config/v1beta1).
 type pulledRecord struct {
-	CredentialMapping map[string]struct { // by the repository's name
+	// CredentialMapping is keyed by repository name.
+	CredentialMapping map[string]struct {
 		NodePodsAccessible bool `json:"nodePodsAccessible"`
 	} `json:"credentialMapping"`
 }
 
-// pulledAgain reports whether the kubelet would pull an image that is on this node with an ID.
-func (p *Puller) pulledAgain(image image, id string) bool {
-	records := filepath.Join(p.kubeletRoot, "image_manager")
-	if _, err := os.Stat(filepath.Join(records, "pulled")); err != nil {
-		return false // a kubelet that keeps records has made the folder when it started
+// mustPullAgain reports whether the kubelet would pull an image even though it is present with the given ID.
+func (p *Puller) mustPullAgain(image image, id string) bool {
+	recordsDir := filepath.Join(p.kubeletRoot, "image_manager")
+	if _, err := os.Stat(filepath.Join(recordsDir, "pulled")); err != nil {
+		// A kubelet that keeps records creates this directory at startup.
+		return false
 	}
 	var record pulledRecord
-	data, err := os.ReadFile(recordOf(records, "pulled", id))
-	byKubelet := err == nil
+	data, err := os.ReadFile(recordPath(recordsDir, "pulled", id))
+	pulledByKubelet := err == nil
 	if err == nil {
 		err = json.Unmarshal(data, &record)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return true // so does the kubelet
+		// The kubelet also pulls again if the record is unreadable.
+		return true
 	}
-	if !byKubelet {
-		_, err := os.Stat(recordOf(records, "pulling", image.reference))
-		byKubelet = err == nil
+	if !pulledByKubelet {
+		_, err := os.Stat(recordPath(recordsDir, "pulling", image.reference))
+		pulledByKubelet = err == nil
 	}
-	name := repositoryOf(image.reference)
-	return p.verification.asks(name, byKubelet) && !record.CredentialMapping[name].NodePodsAccessible
+	name := trimTagAndDigest(image.reference)
+	return p.verification.requiresVerification(name, pulledByKubelet) && !record.CredentialMapping[name].NodePodsAccessible
 }
 
-// recordOf is a file of the kubelet's (pkg/kubelet/images/pullmanager/fs_pullrecords.go, cacheFilename).
-func recordOf(records, kind, of string) string {
-	return filepath.Join(records, kind, fmt.Sprintf("sha256-%x", sha256.Sum256([]byte(of))))
+// recordPath returns the path of one of the kubelet's pull records (pkg/kubelet/images/pullmanager/fs_pullrecords.go,
+// cacheFilename).
+func recordPath(recordsDir, kind, key string) string {
+	return filepath.Join(recordsDir, kind, fmt.Sprintf("sha256-%x", sha256.Sum256([]byte(key))))
 }
 
-// asks follows pkg/kubelet/images/pullmanager/image_pull_policies.go.
-func (v Verification) asks(name string, byKubelet bool) bool {
+// requiresVerification reports whether the policy requires credential verification for a repository. It mirrors
+// pkg/kubelet/images/pullmanager/image_pull_policies.go.
+func (v Verification) requiresVerification(name string, pulledByKubelet bool) bool {
 	switch v.Policy {
 	case "NeverVerify":
 		return false
@@ -66,17 +74,19 @@ func (v Verification) asks(name string, byKubelet bool) bool {
 		return true
 	case "NeverVerifyAllowlistedImages":
 		return !slices.ContainsFunc(v.Allowed, func(pattern string) bool {
-			prefix, wild := strings.CutSuffix(pattern, "*")
-			return name == pattern || wild && strings.HasPrefix(name, prefix)
+			prefix, isWildcard := strings.CutSuffix(pattern, "*")
+			matchesWildcard := isWildcard && strings.HasPrefix(name, prefix)
+			return name == pattern || matchesWildcard
 		})
 	default:
-		return byKubelet
+		return pulledByKubelet
 	}
 }
 
-// repositoryOf takes tag and digest off a name, and leaves a short one short, as the kubelet does (trimImageTagDigest). That of 1.35 wrote
-// docker.io/library/ before it: there a short name is pulled once too often, which costs a request.
-func repositoryOf(reference string) string {
+// trimTagAndDigest returns the repository of an image reference without expanding short names, as the kubelet does
+// (trimImageTagDigest). Kubernetes 1.35 prepended docker.io/library/, so on that version a short name causes one
+// unnecessary request to the registry.
+func trimTagAndDigest(reference string) string {
 	name, _, _ := strings.Cut(reference, "@")
 	if colon := strings.LastIndex(name, ":"); colon > strings.LastIndex(name, "/") {
 		name = name[:colon]

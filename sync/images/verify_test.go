@@ -47,10 +47,10 @@ func TestAnImageThatTheKubeletPullsAgainIsNotCountedAsPresent(t *testing.T) {
 					}
 				}
 				if tt.record != "" {
-					write(t, recordOf(filepath.Join(root, "image_manager"), "pulled", "sha256:1"), tt.record)
+					write(t, recordPath(filepath.Join(root, "image_manager"), "pulled", "sha256:1"), tt.record)
 				}
 				if tt.pulling != "" {
-					write(t, recordOf(filepath.Join(root, "image_manager"), "pulling", tt.pulling), "{}")
+					write(t, recordPath(filepath.Join(root, "image_manager"), "pulling", tt.pulling), "{}")
 				}
 			}
 			r := &runtime{present: map[string]bool{tt.image: true}}

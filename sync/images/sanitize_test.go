@@ -23,11 +23,11 @@ func TestReasonsHoldNoSecrets(t *testing.T) {
 		{`login as node with hunter2 failed`, `login as node with … failed`},
 		{`docker://r.test/e@sha256:0123: not found`, `docker://r.test/e@sha256:0123: not found`},
 	} {
-		got := reason(status.Error(codes.Unknown, c.said), "hunter2")
+		got := sanitizeError(status.Error(codes.Unknown, c.said), "hunter2")
 		if got != c.want {
 			t.Errorf("%s\ngot  %s\nwant %s", c.said, got, c.want)
 		}
-		if alone := reason(errors.New(c.said)); !strings.Contains(c.said, "login as") && strings.Contains(alone, "hunter2") {
+		if alone := sanitizeError(errors.New(c.said)); !strings.Contains(c.said, "login as") && strings.Contains(alone, "hunter2") {
 			t.Errorf("without knowing the secret: %s", alone)
 		}
 	}
@@ -56,7 +56,7 @@ func TestTheSameCauseReadsTheSame(t *testing.T) {
 		{"a\n\tb", "a b", "a b"},
 	} {
 		for _, said := range []string{c.first, c.second} {
-			if got := reason(status.Error(codes.Unknown, said)); got != c.want {
+			if got := sanitizeError(status.Error(codes.Unknown, said)); got != c.want {
 				t.Errorf("%s\ngot  %s\nwant %s", said, got, c.want)
 			}
 		}
@@ -64,7 +64,7 @@ func TestTheSameCauseReadsTheSame(t *testing.T) {
 }
 
 func TestALongAnswerIsCutBetweenLetters(t *testing.T) {
-	if got := reason(errors.New("a" + strings.Repeat("é", maxReason) + "why")); len(got) > maxReason || !strings.Contains(got, "é … é") || !strings.HasSuffix(got, "éwhy") {
+	if got := sanitizeError(errors.New("a" + strings.Repeat("é", maxReasonBytes) + "why")); len(got) > maxReasonBytes || !strings.Contains(got, "é … é") || !strings.HasSuffix(got, "éwhy") {
 		t.Errorf("%d bytes: %s", len(got), got)
 	}
 }
