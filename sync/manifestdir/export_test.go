@@ -11,7 +11,7 @@ func ScanOf(manifests map[string]render.Manifest) Scan { return Scan{manifests: 
 
 // SettlesIn has a file count as settled after another time, until the returned func is called.
 func SettlesIn(after time.Duration) func() {
-	usually := settling
-	settling = after
-	return func() { settling = usually }
+	usually := settleDelay
+	settleDelay = after
+	return func() { settleDelay = usually }
 }

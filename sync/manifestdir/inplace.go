@@ -10,24 +10,31 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// GoesInPlace reports whether the kubelet can update the running Pod instead of replacing it. It restarts the containers whose image has changed
-// (pkg/kubelet/container/helpers.go, pickFieldsToHash), and applies little else. So only images may differ, and only those of long-running containers:
-// ordinary init containers never run again.
+// CanUpdateInPlace reports whether the kubelet can update the running Pod instead of replacing it. The kubelet restarts
+// the containers whose image has changed (pkg/kubelet/container/helpers.go, pickFieldsToHash) and applies few other
+// changes. Therefore only the images of long-running containers may differ; regular init containers never run again.
 //
-// A file that was edited by hand is never updated in place: it is not known which edits the containers have taken.
+// A manually edited file is never updated in place, because it is unknown which edits the containers have picked up.
 func (c Change) GoesInPlace() bool {
-	if c.Action != Replace || c.Old == nil || c.New == nil || c.Old.String() != c.New.String() || c.Old.Digest == c.New.Digest ||
-		!honest(*c.Old) || isEarly(*c.Old) {
+	replacesPod := c.Action == Replace && c.Old != nil && c.New != nil
+	if !replacesPod {
 		return false
 	}
-	old := withoutImages(*c.Old)
-	return old != nil && reflect.DeepEqual(old, withoutImages(*c.New)) && replacesContainers(c.Old.Pod.Spec, c.New.Pod.Spec)
+	isNewVersion := c.Old.String() == c.New.String() && c.Old.Digest != c.New.Digest
+	if !isNewVersion || !hasValidStamp(*c.Old) || isEarly(*c.Old) {
+		return false
+	}
+	old := contentWithoutImages(*c.Old)
+	onlyImagesDiffer := old != nil && reflect.DeepEqual(old, contentWithoutImages(*c.New))
+	return onlyImagesDiffer && wouldRestartContainers(c.Old.Pod.Spec, c.New.Pod.Spec)
 }
 
-// replacesContainers reports whether the kubelet would replace each container whose image differs between two specs that are the same otherwise. One that
-// need not run for ever may have ended, and would not be started again. A sidecar with a startup probe is left alone until that
-// has succeeded (pkg/kubelet/kuberuntime/kuberuntime_container.go, computeInitContainerActions): a bad image could not be rolled back.
-func replacesContainers(old, next corev1.PodSpec) bool {
+// wouldRestartContainers reports whether the kubelet would restart every container whose image differs between two
+// otherwise identical specs. A container that is allowed to complete may have exited and would not be started again. A
+// sidecar with a startup probe is not restarted until the probe succeeds
+// (pkg/kubelet/kuberuntime/kuberuntime_container.go, computeInitContainerActions), so a bad image could not be rolled
+// back.
+func wouldRestartContainers(old, next corev1.PodSpec) bool {
 	if next.RestartPolicy != "" && next.RestartPolicy != corev1.RestartPolicyAlways {
 		return false
 	}
@@ -44,8 +51,9 @@ func replacesContainers(old, next corev1.PodSpec) bool {
 	return true
 }
 
-// withoutImages is a Pod's content, fields that perch does not know among it, without the images that may change in place.
-func withoutImages(m render.Manifest) map[string]any {
+// contentWithoutImages returns a Pod's content, including fields unknown to perch, without the images that can be
+// updated in place. It returns nil if the content cannot be decoded.
+func contentWithoutImages(m render.Manifest) map[string]any {
 	text, err := podcheck.ToJSON(m.Content())
 	if err != nil {
 		return nil

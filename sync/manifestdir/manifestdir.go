@@ -1,8 +1,8 @@
-// Package manifestdir is the only writer of the kubelet's staticPodPath.
+// Package manifestdir is the only writer of the manifest directory, the kubelet's staticPodPath.
 //
-// Files change there by rename(2) and unlink(2) alone, one at a time; the folder itself is never emptied, moved or
-// replaced. Files that no revision names are never touched. A foreign file that would shadow one of ours in the kubelet's
-// eyes is an error, found before anything is written.
+// Files are changed one at a time, and only with rename(2) and unlink(2). The directory itself is never emptied, moved
+// or replaced. Unmanaged files are never modified. An unmanaged file that would shadow a managed one is an error, which
+// is detected before anything is written.
 package manifestdir
 
 import (
@@ -15,34 +15,41 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Dir is a staticPodPath. Not safe for concurrent use.
+// Dir is a manifest directory. It is not safe for concurrent use.
 type Dir struct {
-	// Parse reads a manifest, and Text writes one. They are package render's; the simulator replaces them with caches.
+	// Parse decodes a manifest. It defaults to render.Parse; the simulator replaces it with a cache.
 	Parse func(file string, data []byte) (render.Manifest, error)
-	Text  func(m render.Manifest, attempt int) []byte // but for one that updates a running Pod
-	// Changes, if not nil, counts the changes of the folder, so that Scan can reuse its last result. Only the simulator knows that number.
+	// Encode encodes a manifest, except for in-place updates. It defaults to render.Manifest.Bytes; the simulator
+	// replaces it with a cache.
+	Text func(m render.Manifest, attempt int) []byte
+	// ChangeCount, if not nil, returns the number of changes to the directory, so that Scan can reuse its last result.
+	// Only the simulator can provide it.
 	Changes func() int64
 
-	path  string
-	files map[string]reading // as the last scan found them: a poll reads only what has changed
-	anew  time.Time          // when all of them were read
-	last  Scan               // that was made
-	count int64              // of changes before it
+	path string
+	// cache holds the files from the last scan, so that a poll reads only those that have changed.
+	cache map[string]cacheEntry
+	// cacheResetAt is when the cache was last discarded.
+	cacheResetAt time.Time
+	// lastScan is the most recent result of Scan, which was taken at lastChangeCount.
+	lastScan        Scan
+	lastChangeCount int64
 }
 
-// New returns the folder at an absolute path. It is looked at only when it is used: a mount may come late.
+// New returns the manifest directory at an absolute path. It does not access the directory, which may be mounted later.
 func New(path string) *Dir { return &Dir{path: path, Parse: render.Parse, Text: render.Manifest.Bytes} }
 
-// Path is where the folder lies.
+// Path returns the path of the directory.
 func (d *Dir) Path() string { return d.path }
 
-// Carry carries out one change and returns once it is on the disk. A manifest that is written says, by its annotations,
-// which content it is and which attempt wrote it. Where the file system refuses that, the manifest has its old content or its new one, whole.
+// Apply durably applies one change. A written manifest is annotated with its digest and the attempt that wrote it. If
+// the write fails, the file has either its complete old content or its complete new content.
 func (d *Dir) Carry(change Change, attempt int) error {
 	return d.CarryIf(change, attempt, func() error { return nil })
 }
 
-// CarryIf is Carry unless check returns an error, which is asked at the last moment before the kubelet can see the change.
+// ApplyIf is like Apply, but calls check immediately before the change becomes visible to the kubelet, and aborts if it
+// returns an error.
 func (d *Dir) CarryIf(change Change, attempt int, check func() error) error {
 	path := filepath.Join(d.path, change.File)
 	if change.Early {
@@ -65,24 +72,24 @@ func (d *Dir) CarryIf(change Change, attempt int, check func() error) error {
 	return nil
 }
 
-// Sweep removes the temporary files that a killed Carry of one of these files left behind. The kubelet never read them:
-// their names start with a dot.
+// RemoveTempFiles removes the temporary files that an interrupted Apply left behind for the given files. The kubelet
+// ignores them, because their names start with a dot.
 func (d *Dir) Sweep(files ...string) error {
 	if err := durable.Sweep(d.path, files...); err != nil {
-		return fmt.Errorf("tidy %s: %w", d.path, err)
+		return fmt.Errorf("remove temporary files from %s: %w", d.path, err)
 	}
 	return nil
 }
 
-// Check makes sure that the folder is there. perch does not make it: where it is missing, the kubelet has stopped every
-// static Pod or will, and a mount that is late would then hide what was written.
+// CheckExists returns an error if the directory does not exist. perch does not create it: if it is missing, the kubelet
+// has stopped or will stop every static Pod, and a late mount would hide any files written there.
 func (d *Dir) Check() error {
 	info, err := os.Stat(d.path)
 	if err != nil {
-		return fmt.Errorf("read staticPodPath: %w; nothing was changed; create the folder or mount it, as the kubelet's configuration says", err)
+		return fmt.Errorf("read staticPodPath: %w; nothing was changed; create or mount the directory that is set in the kubelet configuration", err)
 	}
 	if !info.IsDir() {
-		return fmt.Errorf("read staticPodPath: %s is not a folder; nothing was changed; perch needs a folder, so set the kubelet's staticPodPath to one", d.path)
+		return fmt.Errorf("read staticPodPath: %s is not a directory; nothing was changed; set the kubelet's staticPodPath to a directory", d.path)
 	}
 	return nil
 }

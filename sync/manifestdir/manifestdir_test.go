@@ -47,12 +47,12 @@ func TestWhatStandsInTheWay(t *testing.T) {
 		{name: "the same Pod, to be adopted", prepare: func(t *testing.T, dir string) { write(t, dir, "etcd.yaml", pod("etcd", "etcd:1")) }},
 		{name: "another Pod in our file", prepare: func(t *testing.T, dir string) { write(t, dir, "etcd.yaml", pod("other", "x")) }, want: "defines Pod kube-system/other"},
 		{name: "another Pod in a file that is ours", prepare: func(t *testing.T, dir string) { write(t, dir, "etcd.yaml", pod("other", "x")) }, owned: true},
-		{name: "something that is no Pod", prepare: func(t *testing.T, dir string) { write(t, dir, "etcd.yaml", "notes") }, want: "no manifest of a Pod"},
+		{name: "something that is no Pod", prepare: func(t *testing.T, dir string) { write(t, dir, "etcd.yaml", "notes") }, want: "not a Pod manifest"},
 		{name: "garbage in a file that is ours", prepare: func(t *testing.T, dir string) { write(t, dir, "etcd.yaml", "notes") }, owned: true},
-		{name: "a backup that would win", prepare: func(t *testing.T, dir string) { write(t, dir, "etcd.yaml.bak", pod("etcd", "x")) }, want: "etcd.yaml.bak defines Pod kube-system/etcd as well"},
+		{name: "a backup that would win", prepare: func(t *testing.T, dir string) { write(t, dir, "etcd.yaml.bak", pod("etcd", "x")) }, want: "etcd.yaml.bak also defines Pod kube-system/etcd"},
 		{name: "a backup with two documents, the first of which counts", prepare: func(t *testing.T, dir string) {
 			write(t, dir, "z", pod("etcd", "x")+"---\n"+pod("y", "y"))
-		}, want: "z defines Pod kube-system/etcd as well"},
+		}, want: "z also defines Pod kube-system/etcd"},
 		{name: "a dot-file, which the kubelet does not read", prepare: func(t *testing.T, dir string) { write(t, dir, ".etcd.yaml.swp", pod("etcd", "x")) }},
 		{name: "a symlink to a manifest of our Pod", prepare: func(t *testing.T, dir string) {
 			target := filepath.Join(t.TempDir(), "elsewhere")
@@ -60,12 +60,12 @@ func TestWhatStandsInTheWay(t *testing.T) {
 			if err := os.Symlink(target, filepath.Join(dir, "link.yaml")); err != nil {
 				t.Fatal(err)
 			}
-		}, want: "link.yaml defines Pod kube-system/etcd as well"},
+		}, want: "link.yaml also defines Pod kube-system/etcd"},
 		{name: "a symlink where we write, even to our own file", owned: true, prepare: func(t *testing.T, dir string) {
 			if err := os.Symlink("/dev/null", filepath.Join(dir, "etcd.yaml")); err != nil {
 				t.Fatal(err)
 			}
-		}, want: "regular files only"},
+		}, want: "it is not a regular file"},
 		{name: "a FIFO, which would block a reader", prepare: func(t *testing.T, dir string) {
 			if err := syscall.Mkfifo(filepath.Join(dir, "pipe"), 0o600); err != nil {
 				t.Fatal(err)
@@ -75,7 +75,7 @@ func TestWhatStandsInTheWay(t *testing.T) {
 			if err := syscall.Mkfifo(filepath.Join(dir, "etcd.yaml"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-		}, want: "regular files only"},
+		}, want: "it is not a regular file"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -8,144 +8,161 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// ordering brings changes into the order in which none of them meets a Pod that has to be gone first. The kubelet refuses a Pod
-// whose host port is taken and never tries it again (kubernetes#138391), and two Pods at once would fight over a data folder.
-// What need not make way stays in the order that it came in.
-type ordering struct {
+// changeGraph orders changes so that no Pod starts before a conflicting Pod has terminated. The kubelet rejects a Pod
+// whose host port is in use and never retries it (kubernetes#138391), and two Pods must not write to the same data
+// directory. Independent changes keep their original order.
+type changeGraph struct {
 	changes []Change
-	before  [][]int // by change, those that have to make way for it
+	// prerequisites holds, for each change, the indexes of the changes that must be applied before it.
+	prerequisites [][]int
 }
 
-func newOrdering(changes []Change) *ordering {
-	o := &ordering{changes: changes, before: make([][]int, len(changes))}
-	held := make([]holdings, len(changes))
+func newChangeGraph(changes []Change) *changeGraph {
+	g := &changeGraph{changes: changes, prerequisites: make([][]int, len(changes))}
+	resources := make([]hostResources, len(changes))
 	for i, change := range changes {
-		held[i] = holdingsOf(change)
+		resources[i] = newHostResources(change)
 	}
-	for y, later := range changes {
-		for x, earlier := range changes {
-			if x != y && later.Action != Remove && earlier.Old != nil && (held[x].makeWayFor(held[y]) || isRenamed(earlier, later)) {
-				o.before[y] = append(o.before[y], x)
+	for j, later := range changes {
+		for i, earlier := range changes {
+			if i == j || later.Action == Remove || earlier.Old == nil {
+				continue
+			}
+			if resources[i].releasesTo(resources[j]) || isRename(earlier, later) {
+				g.prerequisites[j] = append(g.prerequisites[j], i)
 			}
 		}
 	}
-	return o
+	return g
 }
 
-// isRenamed reports whether a removal and an addition are about one workload.
-func isRenamed(earlier, later Change) bool {
-	return earlier.Action == Remove && later.startsAnew() && sameWorkload(earlier.Old, later.New)
+// isRename reports whether two changes remove a workload and add it again under a different name.
+func isRename(earlier, later Change) bool {
+	return earlier.Action == Remove && later.startsNewPod() && isSameWorkload(earlier.Old, later.New)
 }
 
-// holdings is what a Pod has of the node, before and after its change.
-type holdings struct {
+// hostResources holds the host ports and data directories that a Pod uses before and after a change.
+type hostResources struct {
 	oldPorts, newPorts []podcheck.HostPort
 	oldDirs, newDirs   []string
 }
 
-func holdingsOf(c Change) holdings {
-	var h holdings
+func newHostResources(c Change) hostResources {
+	var r hostResources
 	if c.Old != nil {
-		h.oldPorts = podcheck.HostPorts(c.Old.Pod)
+		r.oldPorts = podcheck.HostPorts(c.Old.Pod)
 	}
 	if c.New != nil {
-		h.newPorts, h.newDirs = podcheck.HostPorts(c.New.Pod), podcheck.DataDirs(c.New.Pod.Spec)
+		r.newPorts = podcheck.HostPorts(c.New.Pod)
+		r.newDirs = podcheck.DataDirs(c.New.Pod.Spec)
 	}
-	if !c.startsAnew() {
-		h.oldDirs = podcheck.DataDirs(c.Old.Pod.Spec)
+	if !c.startsNewPod() {
+		r.oldDirs = podcheck.DataDirs(c.Old.Pod.Spec)
 	}
-	return h
+	return r
 }
 
-// makeWayFor reports whether a Pod gives up what another one takes.
-func (h holdings) makeWayFor(taker holdings) bool {
-	givesPort := func(wanted podcheck.HostPort) bool {
-		return slices.ContainsFunc(h.oldPorts, wanted.Clashes) && !slices.ContainsFunc(h.newPorts, wanted.Clashes)
+// releasesTo reports whether one Pod releases a resource that the other Pod acquires.
+func (r hostResources) releasesTo(other hostResources) bool {
+	releasesPort := func(wanted podcheck.HostPort) bool {
+		return slices.ContainsFunc(r.oldPorts, wanted.Clashes) && !slices.ContainsFunc(r.newPorts, wanted.Clashes)
 	}
-	givesDir := func(dir string) bool {
-		return slices.Contains(h.oldDirs, dir) && !slices.Contains(h.newDirs, dir) && !slices.Contains(taker.oldDirs, dir)
+	releasesDir := func(dir string) bool {
+		isReleased := slices.Contains(r.oldDirs, dir) && !slices.Contains(r.newDirs, dir)
+		return isReleased && !slices.Contains(other.oldDirs, dir)
 	}
-	return slices.ContainsFunc(taker.newPorts, givesPort) || slices.ContainsFunc(taker.newDirs, givesDir)
+	return slices.ContainsFunc(other.newPorts, releasesPort) || slices.ContainsFunc(other.newDirs, releasesDir)
 }
 
-// MakesWayFor reports whether a change gives up a host port or a data folder that another one takes.
+// ReleasesResourcesFor reports whether a change releases a host port or data directory that a later change acquires.
 func (c Change) MakesWayFor(later Change) bool {
-	return c.Old != nil && later.Action != Remove && holdingsOf(c).makeWayFor(holdingsOf(later))
+	return c.Old != nil && later.Action != Remove && newHostResources(c).releasesTo(newHostResources(later))
 }
 
-// ordered returns the changes, each right after those that make way for it. If changes wait for each other in a ring, the replacement with the highest
-// wave is split into a removal and an addition. Only one of a ring is split, so the folder is not emptied.
-func (o *ordering) ordered() (changes []Change) {
-	order, ring := o.walk()
-	for ; ring != nil; order, ring = o.walk() {
-		o.split(slices.Max(ring)) // they are sorted by wave
+// sortChanges returns the changes, each directly after its prerequisites. It breaks a cycle by splitting the
+// replacement with the highest wave into a removal and an addition. Only one change per cycle is split, so the
+// directory never becomes empty.
+func (g *changeGraph) sortChanges() (changes []Change) {
+	order, cycle := g.topologicalOrder()
+	for ; cycle != nil; order, cycle = g.topologicalOrder() {
+		// The changes are sorted by wave, so the highest index has the highest wave.
+		g.splitChange(slices.Max(cycle))
 	}
 	for _, i := range order {
-		changes = append(changes, o.changes[i])
+		changes = append(changes, g.changes[i])
 	}
 	return changes
 }
 
-func (o *ordering) split(i int) {
-	removal, addition := o.changes[i], o.changes[i]
-	removal.Action, addition.Action = Remove, Add
-	o.changes[i] = addition
-	o.changes = append(o.changes, removal)
-	o.before = append(o.before, nil)
-	for _, before := range o.before {
-		if at := slices.Index(before, i); at >= 0 {
-			before[at] = len(o.changes) - 1
+// splitChange replaces a change with a removal and an addition. Changes that depended on it then depend on the removal.
+func (g *changeGraph) splitChange(i int) {
+	removal := g.changes[i]
+	removal.Action = Remove
+	addition := g.changes[i]
+	addition.Action = Add
+	g.changes[i] = addition
+	g.changes = append(g.changes, removal)
+	g.prerequisites = append(g.prerequisites, nil)
+	for _, prerequisites := range g.prerequisites {
+		if index := slices.Index(prerequisites, i); index >= 0 {
+			prerequisites[index] = len(g.changes) - 1
 		}
 	}
-	o.before[i] = append(o.before[i], len(o.changes)-1)
+	g.prerequisites[i] = append(g.prerequisites[i], len(g.changes)-1)
 }
 
-// walk returns the order of the changes, or else some that wait for each other in a circle.
-func (o *ordering) walk() (order, ring []int) {
+// topologicalOrder returns the indexes of the changes in dependency order, or the indexes of a cycle if there is one.
+func (g *changeGraph) topologicalOrder() (order, cycle []int) {
 	var path []int
-	done := make([]bool, len(o.changes))
+	done := make([]bool, len(g.changes))
 	var visit func(int) []int
 	visit = func(i int) []int {
-		if at := slices.Index(path, i); at >= 0 {
-			return path[at:]
+		if index := slices.Index(path, i); index >= 0 {
+			return path[index:]
 		}
 		if done[i] {
 			return nil
 		}
 		path = append(path, i)
-		for _, earlier := range o.before[i] {
-			if ring := visit(earlier); ring != nil {
-				return ring
+		for _, earlier := range g.prerequisites[i] {
+			if cycle := visit(earlier); cycle != nil {
+				return cycle
 			}
 		}
-		path, done[i], order = path[:len(path)-1], true, append(order, i)
+		path = path[:len(path)-1]
+		done[i] = true
+		order = append(order, i)
 		return nil
 	}
-	for i := range o.changes {
-		if ring := visit(i); ring != nil {
-			return nil, ring
+	for i := range g.changes {
+		if cycle := visit(i); cycle != nil {
+			return nil, cycle
 		}
 	}
 	return order, nil
 }
 
-// neverEmpty puts an early addition before a removal that would leave the folder without a Pod: from an empty folder the kubelet
-// takes all Pods away, and brings back old ones with the next file. The kubelet may refuse what comes early, so that it is
-// written once more after the removal.
-func neverEmpty(inPlace map[string]render.Manifest, changes []Change) []Change {
-	files := maps.Clone(inPlace)
-	var safe []Change
+// avoidEmptyDirectory moves an addition ahead of a removal that would leave the directory without a Pod. If the
+// directory is empty, the kubelet removes all Pods and then resurrects old ones when the next file appears. The kubelet
+// may reject the early Pod, so its manifest is written again after the removal.
+func avoidEmptyDirectory(installed map[string]render.Manifest, changes []Change) []Change {
+	files := maps.Clone(installed)
+	var result []Change
 	for i := 0; i < len(changes); i++ {
 		change := changes[i]
-		if change.Action == Remove && len(files) == 1 && i+1 < len(changes) && changes[i+1].startsAnew() {
-			early, again := changes[i+1], changes[i+1]
+		removesLastPod := change.Action == Remove && len(files) == 1
+		precedesNewPod := i+1 < len(changes) && changes[i+1].startsNewPod()
+		if removesLastPod && precedesNewPod {
+			early := changes[i+1]
 			early.Early = true
 			written := *early.New
 			written.Stamp = render.Stamp{Digest: written.Digest, Attempt: earlyAttempt}
-			again.Action, again.Old = Replace, &written
-			safe = append(safe, early, change, again)
+			rewrite := changes[i+1]
+			rewrite.Action = Replace
+			rewrite.Old = &written
+			result = append(result, early, change, rewrite)
 			delete(files, change.File)
-			files[again.File] = written
+			files[rewrite.File] = written
 			i++
 			continue
 		}
@@ -154,7 +171,7 @@ func neverEmpty(inPlace map[string]render.Manifest, changes []Change) []Change {
 		} else {
 			files[change.File] = *change.New
 		}
-		safe = append(safe, change)
+		result = append(result, change)
 	}
-	return safe
+	return result
 }

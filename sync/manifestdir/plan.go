@@ -8,34 +8,37 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Action is what happens to one file.
+// Action is the operation that a change performs on a file.
 type Action string
 
-// The actions, as they are printed.
+// These are the possible actions. Their values appear in command output.
 const (
 	Add     Action = "add"
 	Replace Action = "replace"
 	Remove  Action = "remove"
 )
 
-// Change is one file that has to change, or one of two steps in which it does.
+// Change is an operation on one manifest file. A file may need two changes in one plan.
 type Change struct {
 	Action Action
 	File   string
-	Old    *render.Manifest // what is in place; nil where no Pod can be read from the file
-	New    *render.Manifest // what is to be in place; nil if that is nothing
+	// Old is the installed manifest. It is nil if the file is missing or does not define a Pod.
+	Old *render.Manifest
+	// New is the desired manifest. It is nil if the file is no longer desired.
+	New *render.Manifest
 
-	// Early marks a manifest that is written before the Pod that it replaces is gone, only because the folder must not be empty.
-	// The kubelet may refuse it. A Replace of the same file follows.
+	// Early is true if the manifest is written before the Pod that it replaces has terminated, so that the directory
+	// does not become empty. The kubelet may reject it, so a Replace of the same file follows.
 	Early bool
 
-	// UID is that of the running Pod if the kubelet is to update it in place; empty: another Pod takes its place. No plan has it: see GoesInPlace.
+	// UID is the UID of the running Pod if it is to be updated in place, and empty if it is to be replaced. Plan never
+	// sets it; see CanUpdateInPlace.
 	UID string
 
 	wave int
 }
 
-// Pod is the namespace and name of the Pod that the change is about.
+// Pod returns the namespace/name of the affected Pod.
 func (c Change) Pod() string {
 	if c.New != nil {
 		return c.New.String()
@@ -43,13 +46,14 @@ func (c Change) Pod() string {
 	return c.Old.String()
 }
 
-// Wave is the wave that the change belongs to. What makes way for another change belongs to the wave of that one. Removals for
-// which nothing waits come last.
+// Wave returns the wave of the change. A prerequisite of another change is moved to that change's wave. Removals that
+// no other change depends on come last.
 func (c Change) Wave() int { return c.wave }
 
-const removalWave = 1 << 20 // above every perch/wave, which render bounds
+// removalWave is higher than any perch/wave that package render accepts.
+const removalWave = 1 << 20
 
-// ownWave is the change's wave if it makes way for no other.
+// ownWave returns the wave of the change without regard to dependencies.
 func (c Change) ownWave() int {
 	if c.Action == Remove {
 		return removalWave
@@ -57,54 +61,58 @@ func (c Change) ownWave() int {
 	return c.New.Wave()
 }
 
-// startsAnew reports whether a change brings a Pod that has not been running.
-func (c Change) startsAnew() bool {
+// startsNewPod reports whether a change starts a Pod that was not running before.
+func (c Change) startsNewPod() bool {
 	return c.New != nil && (c.Old == nil || isEarly(*c.Old))
 }
 
-// earlyAttempt stamps an early addition, so that one which a crash left behind is written once more by the next plan.
+// earlyAttempt is the attempt number of an early addition. It ensures that the next plan rewrites an early addition
+// that was left behind by a crash.
 const earlyAttempt = 0
 
 func isEarly(m render.Manifest) bool { return m.Stamp.Digest != "" && m.Stamp.Attempt == earlyAttempt }
 
-// Plan returns the changes that turn the folder into a set, in the order of their waves. Owned names the files that are
-// ours: those that the set no longer has are removed, and no others.
+// Plan returns the changes that bring the directory to the desired manifests, ordered by wave. It removes only those
+// files that are in owned and no longer desired.
 //
-// A change comes before its wave if another one takes what it gives up: a host port, a data folder, or the same workload under another name. Each change
-// has to be carried out, and its old Pod gone, before the next. If Pods wait for each other in a ring, one is removed first and added last: two changes
-// of one file, both with Old and New. A folder that holds a Pod before and after is never empty in between.
+// A change is moved ahead of its wave if another change needs a host port or data directory that it releases, or runs
+// the same workload under a different name. Each change must be applied, and its old Pod terminated, before the next
+// one. If the dependencies form a cycle, one Pod is removed first and added last, which yields two changes for one
+// file, both with Old and New set. A directory that contains a Pod before and after the plan is never empty in between.
 //
-// A Pod that is in place with the same content is no change, whoever wrote it and however it is formatted: an adopted
-// Pod does not restart. The one exception is a stamp that lies about the content, which health could never prove.
-func (s Scan) Plan(set, owned render.Manifests) []Change {
+// An installed Pod with the desired content needs no change, regardless of who wrote the file and how it is formatted,
+// so adopting a Pod does not restart it. The exception is a file whose stamp does not match its content, because a
+// health check could never verify it.
+func (s Scan) Plan(desired, owned render.Manifests) []Change {
 	var changes []Change
-	for _, want := range set {
-		found, isPod := s.manifests[want.File]
-		_, isOther := s.others[want.File]
+	for _, manifest := range desired {
+		found, isPod := s.manifests[manifest.File]
+		_, isInvalid := s.invalid[manifest.File]
 		switch {
-		case isPod && found.String() == want.String() && found.Digest == want.Digest && honest(found) && !isEarly(found):
+		case isPod && isUpToDate(found, manifest):
 		case isPod:
-			changes = append(changes, Change{Action: Replace, File: want.File, Old: &found, New: &want})
-		case isOther:
-			changes = append(changes, Change{Action: Replace, File: want.File, New: &want})
+			changes = append(changes, Change{Action: Replace, File: manifest.File, Old: &found, New: &manifest})
+		case isInvalid:
+			changes = append(changes, Change{Action: Replace, File: manifest.File, New: &manifest})
 		default:
-			changes = append(changes, Change{Action: Add, File: want.File, New: &want})
+			changes = append(changes, Change{Action: Add, File: manifest.File, New: &manifest})
 		}
 	}
-	for _, ours := range owned {
-		found, isPod := s.manifests[ours.File]
-		if isPod && found.String() == ours.String() && set.Of(ours.File) == nil {
-			changes = append(changes, Change{Action: Remove, File: ours.File, Old: &found})
+	for _, manifest := range owned {
+		found, isPod := s.manifests[manifest.File]
+		isInstalled := isPod && found.String() == manifest.String()
+		if isInstalled && desired.Of(manifest.File) == nil {
+			changes = append(changes, Change{Action: Remove, File: manifest.File, Old: &found})
 		}
 	}
 	slices.SortStableFunc(changes, func(a, b Change) int {
 		return cmp.Or(a.ownWave()-b.ownWave(), strings.Compare(a.File, b.File))
 	})
-	return inWaves(neverEmpty(s.manifests, newOrdering(changes).ordered()))
+	return assignWaves(avoidEmptyDirectory(s.manifests, newChangeGraph(changes).sortChanges()))
 }
 
-// inWaves says of each change which wave it belongs to: none is above what is still to come.
-func inWaves(changes []Change) []Change {
+// assignWaves sets the wave of each change to the lowest wave among itself and all later changes.
+func assignWaves(changes []Change) []Change {
 	lowest := removalWave
 	for i := range slices.Backward(changes) {
 		lowest = min(lowest, changes[i].ownWave())
@@ -113,6 +121,13 @@ func inWaves(changes []Change) []Change {
 	return changes
 }
 
-func honest(m render.Manifest) bool {
+// isUpToDate reports whether an installed manifest already matches the desired one and need not be rewritten.
+func isUpToDate(installed, desired render.Manifest) bool {
+	hasSameContent := installed.String() == desired.String() && installed.Digest == desired.Digest
+	return hasSameContent && hasValidStamp(installed) && !isEarly(installed)
+}
+
+// hasValidStamp reports whether a manifest's stamp, if it has one, matches its content.
+func hasValidStamp(m render.Manifest) bool {
 	return m.Stamp.Digest == "" || m.Stamp.Digest == m.Digest
 }

@@ -12,24 +12,28 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// maxFileSize is the kubelet's own limit for a manifest (pkg/kubelet/config, maxConfigLength): 10 MiB.
-const maxFileSize = 10 << 20
+// maxFileBytes is the kubelet's size limit for a manifest (pkg/kubelet/config, maxConfigLength).
+const maxFileBytes = 10 << 20
 
-// reading caches a parsed file for as long as it is unchanged, so that an idle node reads nothing.
-type reading struct {
-	file     syscall.Stat_t // as it was just before
-	settled  bool           // and was old enough that any later write changes its times
+// cacheEntry holds a parsed file for as long as the file is unchanged, so that an idle node does not reread it.
+type cacheEntry struct {
+	// stat is the file's metadata from just before it was read.
+	stat syscall.Stat_t
+	// settled is true if the file was old enough for any later write to change its timestamps.
+	settled  bool
 	manifest render.Manifest
-	err      error // why it is no manifest of a Pod
+	// err is the parse error if the file is not a Pod manifest.
+	err error
 }
 
-// settling exceeds the time resolution of any file system, FAT's 2 s included. Two writes within it may get the same time.
-var settling = 3 * time.Second
+// settleDelay exceeds the timestamp resolution of any file system, including the 2 seconds of FAT. Two writes within
+// this period may get the same timestamp.
+var settleDelay = 3 * time.Second
 
-// believed bounds how long a reading is cached: a write through mapped memory may not change the file's times.
-const believed = time.Hour
+// cacheTTL limits how long a file is cached, because a write through a memory mapping may not update its timestamps.
+const cacheTTL = time.Hour
 
-func (d *Dir) read(name string, before reading) (render.Manifest, error) {
+func (d *Dir) readManifest(name string, cached cacheEntry) (render.Manifest, error) {
 	path := filepath.Join(d.path, name)
 	info, err := os.Stat(path)
 	if err != nil {
@@ -38,32 +42,35 @@ func (d *Dir) read(name string, before reading) (render.Manifest, error) {
 	if !info.Mode().IsRegular() {
 		return render.Manifest{}, fmt.Errorf("not a regular file (%s)", info.Mode().Type())
 	}
-	file := *info.Sys().(*syscall.Stat_t)
-	file.Atim = syscall.Timespec{}         // when somebody has read it does not count
-	changed := time.Unix(file.Ctim.Unix()) // unlike the others, this time cannot be set
-	now := reading{file: file, settled: d.Changes != nil || time.Since(changed) > settling}
-	if before.settled && before.file == now.file {
-		d.files[name] = before
-		return before.manifest, before.err
+	stat := *info.Sys().(*syscall.Stat_t)
+	// Ignore the access time, which changes on reads.
+	stat.Atim = syscall.Timespec{}
+	// Unlike the other timestamps, ctime cannot be set arbitrarily.
+	changed := time.Unix(stat.Ctim.Unix())
+	entry := cacheEntry{stat: stat, settled: d.Changes != nil || time.Since(changed) > settleDelay}
+	if cached.settled && cached.stat == entry.stat {
+		d.cache[name] = cached
+		return cached.manifest, cached.err
 	}
 	data, err := readFile(path)
 	if err != nil {
 		return render.Manifest{}, err
 	}
-	if len(before.manifest.Data) > 0 && bytes.Equal(before.manifest.Data, data) {
-		now.manifest = before.manifest
+	if len(cached.manifest.Data) > 0 && bytes.Equal(cached.manifest.Data, data) {
+		entry.manifest = cached.manifest
 	} else {
-		now.manifest, now.err = d.Parse(name, data)
+		entry.manifest, entry.err = d.Parse(name, data)
 	}
-	d.files[name] = now
-	return now.manifest, now.err
+	d.cache[name] = entry
+	return entry.manifest, entry.err
 }
 
 func readFile(path string) ([]byte, error) {
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // does not block if it is a FIFO by now
+	// O_NONBLOCK prevents blocking if the file has been replaced with a FIFO.
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close() //nolint:errcheck // opened for reading: nothing is lost
-	return io.ReadAll(io.LimitReader(file, maxFileSize+1))
+	defer file.Close() //nolint:errcheck // The file is only read.
+	return io.ReadAll(io.LimitReader(file, maxFileBytes+1))
 }

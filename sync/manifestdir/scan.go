@@ -15,54 +15,62 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Scan is what the kubelet sees in the folder at one moment.
+// Scan is a snapshot of the manifest directory as the kubelet reads it.
 type Scan struct {
-	dir       string
-	manifests map[string]render.Manifest // by file, those that define a Pod
-	others    map[string]error           // by file, those that do not, and why
+	dir string
+	// manifests holds the files that define a Pod, keyed by file name.
+	manifests map[string]render.Manifest
+	// invalid holds the error for each file that does not define a Pod, keyed by file name.
+	invalid map[string]error
 }
 
-// Scan reads every file that the kubelet reads: each entry whose name does not start with a dot, through symlinks, but
-// no FIFO, which would block the reader.
+// Scan reads the same files as the kubelet: all entries whose names do not start with a dot, following symbolic links.
+// It does not open FIFOs, which would block.
 func (d *Dir) Scan() (Scan, error) {
 	if d.Changes == nil {
 		return d.scan()
 	}
 	count := d.Changes()
-	if d.last.dir != "" && d.count == count {
-		return d.last, nil
+	if d.lastScan.dir != "" && d.lastChangeCount == count {
+		return d.lastScan, nil
 	}
 	scan, err := d.scan()
-	if d.last, d.count = scan, count; err != nil {
-		d.last = Scan{}
+	d.lastScan = scan
+	d.lastChangeCount = count
+	if err != nil {
+		d.lastScan = Scan{}
 	}
 	return scan, err
 }
 
 func (d *Dir) scan() (Scan, error) {
-	scan := Scan{dir: d.path, manifests: map[string]render.Manifest{}, others: map[string]error{}}
+	scan := Scan{dir: d.path, manifests: map[string]render.Manifest{}, invalid: map[string]error{}}
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
 		return scan, cmp.Or(d.Check(), fmt.Errorf("read staticPodPath: %w", err))
 	}
-	before := d.files
-	if d.files = map[string]reading{}; time.Since(d.anew) > believed {
-		before, d.anew = nil, time.Now()
+	previous := d.cache
+	d.cache = map[string]cacheEntry{}
+	if time.Since(d.cacheResetAt) > cacheTTL {
+		previous = nil
+		d.cacheResetAt = time.Now()
 	}
 	for _, entry := range entries {
 		if strings.HasPrefix(entry.Name(), ".") {
 			continue
 		}
-		manifest, err := d.read(entry.Name(), before[entry.Name()])
+		manifest, err := d.readManifest(entry.Name(), previous[entry.Name()])
 		switch {
-		case errors.Is(err, fs.ErrNotExist): // gone since, or a dangling link: the kubelet skips both
+		case errors.Is(err, fs.ErrNotExist):
+			// The file was just removed or is a dangling link. The kubelet skips both.
 			if entry.Type()&fs.ModeSymlink != 0 {
-				scan.others[entry.Name()] = err
+				scan.invalid[entry.Name()] = err
 			}
-		case entry.Type().IsRegular() && errors.As(err, new(*fs.PathError)): // the disk: what the file is cannot be known
+		case entry.Type().IsRegular() && errors.As(err, new(*fs.PathError)):
+			// After an I/O error the file's content is unknown, so the scan cannot be trusted.
 			return scan, fmt.Errorf("read staticPodPath: %w", err)
 		case err != nil:
-			scan.others[entry.Name()] = err
+			scan.invalid[entry.Name()] = err
 		default:
 			scan.manifests[entry.Name()] = manifest
 		}
@@ -70,10 +78,11 @@ func (d *Dir) scan() (Scan, error) {
 	return scan, nil
 }
 
-// Of returns the manifests that are in place for a set, as they are on the disk, with their stamps.
-func (s Scan) Of(set render.Manifests) render.Manifests {
+// Installed returns the installed versions of the given manifests, including their stamps. Manifests that are not
+// installed are omitted.
+func (s Scan) Of(manifests render.Manifests) render.Manifests {
 	var found render.Manifests
-	for _, manifest := range set {
+	for _, manifest := range manifests {
 		if onDisk, ok := s.manifests[manifest.File]; ok {
 			found = append(found, onDisk)
 		}
@@ -81,19 +90,19 @@ func (s Scan) Of(set render.Manifests) render.Manifests {
 	return found
 }
 
-// Pods returns every manifest of a Pod in the folder, whosever it is.
+// Pods returns all Pod manifests in the directory, including unmanaged ones.
 func (s Scan) Pods() render.Manifests {
 	all := slices.Collect(maps.Values(s.manifests))
 	render.Manifests(all).Sort()
 	return all
 }
 
-// HoldsMoreThan reports whether the folder defines a Pod that is not of a set.
-func (s Scan) HoldsMoreThan(set render.Manifests) bool {
-	return slices.ContainsFunc(s.Pods(), func(m render.Manifest) bool { return set.Of(m.File) == nil })
+// HasOtherPods reports whether the directory contains a Pod manifest other than the given ones.
+func (s Scan) HoldsMoreThan(manifests render.Manifests) bool {
+	return slices.ContainsFunc(s.Pods(), func(m render.Manifest) bool { return manifests.Of(m.File) == nil })
 }
 
-// HighestAttempt returns the highest perch/attempt on a file; 0 if there is none.
+// HighestAttempt returns the highest perch/attempt of any manifest, or 0 if there is none.
 func (s Scan) HighestAttempt() int {
 	highest := 0
 	for _, manifest := range s.manifests {
@@ -102,20 +111,20 @@ func (s Scan) HighestAttempt() int {
 	return highest
 }
 
-// InTheWay returns what keeps a set from being installed: foreign things in the place of one of its files. Files of owned
-// are ours, whatever somebody has made of them since.
-func (s Scan) InTheWay(set, owned render.Manifests) error {
-	var problems []error
-	for _, manifest := range set {
-		problems = append(problems, s.blocked(manifest, owned.Of(manifest.File) != nil))
+// CheckConflicts returns an error if an unmanaged file occupies the path of one of the manifests. Regular files in
+// owned may always be replaced, even if they have been edited.
+func (s Scan) InTheWay(manifests, owned render.Manifests) error {
+	var errs []error
+	for _, manifest := range manifests {
+		errs = append(errs, s.checkReplaceable(manifest, owned.Of(manifest.File) != nil))
 	}
-	if err := errors.Join(problems...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w\nnothing was changed; move the files named above out of %s", err, s.dir)
 	}
 	return nil
 }
 
-// Shadow is a foreign file that defines a Pod of ours as well.
+// Duplicate is an unmanaged file that defines the same Pod as a managed one.
 type Shadow struct {
 	File string
 	Pod  string
@@ -123,60 +132,61 @@ type Shadow struct {
 }
 
 func (s Shadow) String() string {
-	return fmt.Sprintf("%s defines Pod %s as well: with two files for one Pod the kubelet picks one by its name", s.Path, s.Pod)
+	return fmt.Sprintf("%s also defines Pod %s: if two files define the same Pod, the kubelet picks one by file name", s.Path, s.Pod)
 }
 
-// Shadows returns the foreign files that define a Pod of a set: at every relist the kubelet takes the file whose name sorts
-// last, so an etcd.yaml.bak beats etcd.yaml.
-func (s Scan) Shadows(set render.Manifests) []Shadow {
+// FindDuplicates returns the other files that define one of the given Pods. On every relist, the kubelet uses the file
+// whose name sorts last, so etcd.yaml.bak takes precedence over etcd.yaml.
+func (s Scan) Shadows(manifests render.Manifests) []Shadow {
 	var found []Shadow
-	for _, manifest := range set {
+	for _, manifest := range manifests {
 		for _, file := range slices.Sorted(maps.Keys(s.manifests)) {
 			if file != manifest.File && s.manifests[file].String() == manifest.String() {
-				found = append(found, Shadow{file, manifest.String(), filepath.Join(s.dir, file)})
+				found = append(found, Shadow{File: file, Pod: manifest.String(), Path: filepath.Join(s.dir, file)})
 			}
 		}
 	}
 	return found
 }
 
-// Foreign returns the files that the kubelet reads and that are not of a set, each with the Pod that it defines, or with
-// what else it is.
-func (s Scan) Foreign(set render.Manifests) map[string]string {
-	foreign := map[string]string{}
+// UnmanagedFiles returns a description of each file that the kubelet reads and that is not among the given manifests,
+// keyed by file name.
+func (s Scan) Foreign(manifests render.Manifests) map[string]string {
+	unmanaged := map[string]string{}
 	for file, manifest := range s.manifests {
-		if set.Of(file) == nil {
-			foreign[file] = "defines Pod " + manifest.String()
+		if manifests.Of(file) == nil {
+			unmanaged[file] = "defines Pod " + manifest.String()
 		}
 	}
-	for file, err := range s.others {
-		if set.Of(file) == nil {
-			foreign[file] = fmt.Sprintf("is no manifest of a Pod: %v", err)
+	for file, err := range s.invalid {
+		if manifests.Of(file) == nil {
+			unmanaged[file] = fmt.Sprintf("is not a Pod manifest: %v", err)
 		}
 	}
-	return foreign
+	return unmanaged
 }
 
-// blocked says what stands where a manifest is to go, if perch may not replace it.
-func (s Scan) blocked(manifest render.Manifest, owned bool) error {
+// checkReplaceable returns an error if a manifest's path is occupied by a file that perch must not replace.
+func (s Scan) checkReplaceable(manifest render.Manifest, owned bool) error {
 	path := filepath.Join(s.dir, manifest.File)
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look at %s: %w", path, err)
+		return fmt.Errorf("inspect %s: %w", path, err)
 	}
 	if !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is in the way of Pod %s: perch replaces regular files only, this is %s", path, manifest.String(), info.Mode().Type())
+		return fmt.Errorf("%s conflicts with Pod %s: it is not a regular file (%s)", path, manifest.String(), info.Mode().Type())
 	}
 	found, isPod := s.manifests[manifest.File]
+	definesSamePod := isPod && found.String() == manifest.String()
 	switch {
-	case owned || isPod && found.String() == manifest.String():
+	case owned || definesSamePod:
 		return nil
 	case isPod:
-		return fmt.Errorf("%s is in the way of Pod %s: it defines Pod %s", path, manifest.String(), found.String())
+		return fmt.Errorf("%s conflicts with Pod %s: it defines Pod %s", path, manifest.String(), found.String())
 	default:
-		return fmt.Errorf("%s is in the way of Pod %s: it is no manifest of a Pod (%w)", path, manifest.String(), s.others[manifest.File])
+		return fmt.Errorf("%s conflicts with Pod %s: it is not a Pod manifest (%w)", path, manifest.String(), s.invalid[manifest.File])
 	}
 }

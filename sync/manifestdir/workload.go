@@ -10,18 +10,18 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// sameWorkload reports whether one Pod is another one under a new name, as far as can be told without what they hold on the
-// node: by what it runs of a control plane, or by the whole spec where that has to do with the node. Pods of one spec that have a network and a
-// disk of their own do not meet.
-func sameWorkload(a, b *render.Manifest) bool {
+// isSameWorkload reports whether two Pods are the same workload under different names, without comparing their ports
+// and data directories. They are if they run the same control plane component, or if they have identical specs and use
+// host resources. Identical Pods with their own network and storage do not conflict.
+func isSameWorkload(a, b *render.Manifest) bool {
 	for _, c := range controlplane.Of(a.Pod) {
 		if controlplane.Runs(b.Pod, c.Name) {
 			return true
 		}
 	}
-	return onTheNode(a.Pod.Spec) && equality.Semantic.DeepEqual(a.Pod.Spec, b.Pod.Spec)
+	return usesHostResources(a.Pod.Spec) && equality.Semantic.DeepEqual(a.Pod.Spec, b.Pod.Spec)
 }
 
-func onTheNode(spec corev1.PodSpec) bool {
+func usesHostResources(spec corev1.PodSpec) bool {
 	return spec.HostNetwork || slices.ContainsFunc(spec.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil })
 }
