@@ -13,17 +13,18 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// checksumsSuffix follows the digest in the name of the file with a volume's checksums.
+// checksumsSuffix is appended to a volume's digest to form the name of its checksum file.
 const checksumsSuffix = ".sums"
 
-// checksums allow checking the decrypted files of a volume without the key. They are salted, so that they do not reveal which nodes
-// have the same password.
+// checksums holds the hashes that are used to verify a volume's decrypted files without the key. They are salted, so
+// that they do not reveal which nodes have the same password.
 type checksums struct {
-	Salt  []byte            `json:"salt"`
-	Files map[string][]byte `json:"files"` // by path
+	Salt []byte `json:"salt"`
+	// Files maps file paths to their checksums.
+	Files map[string][]byte `json:"files"`
 }
 
-// newChecksums takes files that decrypt has returned.
+// newChecksums computes the checksums of the encrypted files, which must already have been decrypted.
 func newChecksums(files []configmap.File) checksums {
 	c := checksums{Salt: make([]byte, sha256.Size), Files: map[string][]byte{}}
 	rand.Read(c.Salt) //nolint:errcheck,gosec // It never fails.
@@ -46,16 +47,16 @@ func (c checksums) matches(path string, content io.Reader) bool {
 	return err == nil && hmac.Equal(c.Files[path], sum)
 }
 
-// readChecksums reports false if the volume needs checksums, and they are missing or damaged.
+// readChecksums reads the stored checksums. It returns false if the volume needs them and they are missing or corrupt.
 func (v *volume) readChecksums() (c checksums, ok bool) {
-	if !IsEncrypted(v.folder) {
+	if !IsEncrypted(v.desired) {
 		return c, true
 	}
 	data, ok := v.readFile(v.digest + checksumsSuffix)
 	return c, ok && json.Unmarshal(data, &c) == nil && len(c.Salt) == sha256.Size
 }
 
-// loadChecksums returns the stored checksums, or computes them, which takes the key.
+// loadChecksums returns the stored checksums, or recomputes them, which requires the decryption key.
 func (v *volume) loadChecksums() (checksums, error) {
 	if c, ok := v.readChecksums(); ok {
 		return c, nil
@@ -64,7 +65,7 @@ func (v *volume) loadChecksums() (checksums, error) {
 	return newChecksums(files), err
 }
 
-// restoreChecksums writes the checksums again if they are missing or damaged, while the node still has its key.
+// restoreChecksums rewrites missing or corrupt checksums. This requires the decryption key.
 func (v *volume) restoreChecksums() error {
 	if _, ok := v.readChecksums(); ok {
 		return nil
@@ -77,15 +78,15 @@ func (v *volume) restoreChecksums() error {
 }
 
 func (v *volume) decryptForChecksums() ([]configmap.File, error) {
-	files, err := v.dir.decrypt(v.folder.Files)
+	files, err := v.dir.decrypt(v.desired.Files)
 	if err != nil {
-		return nil, fmt.Errorf("the files cannot be checked, because %s is missing or damaged: %w", v.dir.Path(v.digest)+checksumsSuffix, err)
+		return nil, fmt.Errorf("cannot verify the files because %s is missing or corrupt: %w", v.dir.Path(v.digest)+checksumsSuffix, err)
 	}
 	return files, nil
 }
 
 func (v *volume) writeChecksums(files []configmap.File) error {
-	if !IsEncrypted(v.folder) {
+	if !IsEncrypted(v.desired) {
 		return nil
 	}
 	data, err := json.Marshal(newChecksums(files))

@@ -13,16 +13,18 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// difference is one path in a volume that has drifted.
+// difference describes one path in a volume that has drifted.
 type difference struct {
-	name        string // relative to the volume
+	// name is the path relative to the volume.
+	name        string
 	description string
 	isDirectory bool
-	file        *configmap.File // the desired file; nil for a directory or an added path
-	repair      func() error
+	// file is the desired file. It is nil for a directory or an added path.
+	file   *configmap.File
+	repair func() error
 }
 
-// compare returns the differences in an existing directory in the order of their repair: a directory comes before its content.
+// compare returns the differences in an existing volume in repair order, with each directory before its contents.
 func (v *volume) compare() ([]difference, error) {
 	sums, err := v.loadChecksums()
 	if err != nil {
@@ -32,21 +34,24 @@ func (v *volume) compare() ([]difference, error) {
 	for _, name := range v.directories {
 		c.compareDirectory(name)
 	}
-	for _, file := range v.folder.Files {
+	for _, file := range v.desired.Files {
 		c.compareFile(file)
 	}
 	c.findAddedPaths()
 	return c.differences, nil
 }
 
+// comparison holds the state of one call to compare.
 type comparison struct {
 	*volume
-	checksums   checksums
-	missing     []string // directories that have to be created
+	checksums checksums
+	// missing lists the directories that must be created.
+	missing     []string
 	differences []difference
 }
 
-// lstat returns nil if a path does not exist. It does not look below a missing directory, since a symbolic link may be in its place.
+// lstat returns a path's metadata, or nil if it does not exist. It does not descend into a missing directory, because a
+// symbolic link may have replaced it.
 func (c *comparison) lstat(name string) fs.FileInfo {
 	if slices.Contains(c.missing, path.Dir(name)) {
 		return nil
@@ -63,10 +68,10 @@ func (c *comparison) compareDirectory(name string) {
 	switch info := c.lstat(name); {
 	case info == nil || !info.IsDir():
 		c.missing = append(c.missing, name)
-		d.description = fmt.Sprintf("the folder %q is gone", name)
+		d.description = fmt.Sprintf("directory %q is missing", name)
 		d.repair = func() error { return c.replaceDirectory(name) }
 	case info.Mode().Perm() != directoryMode:
-		d.description = fmt.Sprintf("the folder %q has the mode %#o", name, info.Mode().Perm())
+		d.description = fmt.Sprintf("directory %q has mode %#o", name, info.Mode().Perm())
 		d.repair = func() error { return c.resetDirectoryMode(c.path(name)) }
 	default:
 		return
@@ -85,18 +90,18 @@ func (c *comparison) compareFile(file configmap.File) {
 	}
 }
 
-// describeFileDrift returns an empty string for a file that is as desired.
+// describeFileDrift describes how a file differs from the desired one. It returns an empty string if there is no drift.
 func (c *comparison) describeFileDrift(file configmap.File) string {
 	info := c.lstat(file.Path)
 	switch {
 	case info == nil:
-		return "is gone"
+		return "is missing"
 	case !info.Mode().IsRegular():
-		return "is no file any more"
+		return "is not a regular file"
 	case info.Mode() != fs.FileMode(file.Mode):
-		return fmt.Sprintf("has the mode %#o", info.Mode().Perm())
+		return fmt.Sprintf("has mode %#o", info.Mode().Perm())
 	case ownerOf(info) != os.Geteuid():
-		return "belongs to somebody else"
+		return "is owned by another user"
 	}
 	f, err := c.open(c.path(file.Path))
 	if err != nil {
@@ -104,10 +109,10 @@ func (c *comparison) describeFileDrift(file configmap.File) string {
 	}
 	defer f.Close() //nolint:errcheck // It is open only for reading.
 	switch {
-	case !allows(f, file, c.folder.Group):
-		return "can be read by other groups"
+	case !hasDesiredACL(f, file, c.desired.Group):
+		return "has a different access control list"
 	case !c.hasContent(f, file):
-		return "has another content"
+		return "has different content"
 	}
 	return ""
 }
@@ -121,14 +126,15 @@ func (c *comparison) hasContent(actual io.Reader, file configmap.File) bool {
 }
 
 func (c *comparison) findAddedPaths() {
-	desired := c.folder.Paths()
+	desired := c.desired.Paths()
 	for _, dir := range c.directories {
 		if slices.Contains(c.missing, dir) {
 			continue
 		}
 		entries, err := fs.ReadDir(c.root.FS(), c.path(dir))
 		if err != nil {
-			continue // The directory is being removed, which the next comparison finds.
+			// The directory is being removed, which the next comparison detects.
+			continue
 		}
 		for _, entry := range entries {
 			if name := path.Join(dir, entry.Name()); !desired[name] {
@@ -147,7 +153,8 @@ func (v *volume) open(name string) (*os.File, error) {
 	return v.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 }
 
-// maxReadBytes limits the size of a file that readFile loads. It is the limit of a ConfigMap (k8s.io/api/core/v1, MaxSecretSize).
+// maxReadBytes limits the size of a file that readFile loads. It is the limit of a ConfigMap (k8s.io/api/core/v1,
+// MaxSecretSize).
 const maxReadBytes = 1 << 20
 
 // readFile returns the content of a regular file. It reports false for anything else, and for a file that is too large.

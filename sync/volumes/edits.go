@@ -7,14 +7,15 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// Edit is a file of a ConfigMap whose content on the disk differs from the desired content.
+// Edit is a ConfigMap file whose content on disk differs from the desired content.
 type Edit struct {
-	Path            string // relative to the volume
+	// Path is relative to the volume.
+	Path            string
 	Actual, Desired []byte
 }
 
-// Edits returns the edited files of a volume for display. It never returns a Secret's file, or an added file, which may be an
-// editor's backup of one. It writes nothing.
+// Edits returns the edited files of a volume for display. It omits the files of Secrets, and added files, which may be
+// editor backups of a Secret. It does not modify the volume.
 func (d *Dir) Edits(f configmap.Folder) (edits []Edit, err error) {
 	if !d.Has(f.Digest()) {
 		return nil, nil
@@ -33,7 +34,8 @@ func (d *Dir) Edits(f configmap.Folder) (edits []Edit, err error) {
 	return edits, err
 }
 
-// isBelowLink reports whether a parent of a file is not a directory. A link there may lead into the volume of a Secret.
+// isBelowLink reports whether any parent of a file is not a real directory. A symbolic link there could lead into the
+// volume of a Secret.
 func (v *volume) isBelowLink(name string) bool {
 	for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
 		if info, err := v.root.Lstat(v.path(dir)); err != nil || !info.IsDir() {

@@ -13,15 +13,16 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-// rootMode keeps other users out of the volumes directory. It is all that protects the files below, which have the modes that
-// their Pods request: 0644 by default, also for a Secret.
+// rootMode denies other users access to the volumes directory. It is the only protection for the files below it, which
+// have the modes that their Pods request: 0644 by default, even for a Secret.
 const rootMode = 0o700
 
-// temporaryPrefix starts the name of a file or directory that is being written or removed.
+// temporaryPrefix is the name prefix of files and directories that are being written or removed.
 const temporaryPrefix = ".new-"
 
-// Protect restores the mode of the volumes directory, and reports whether other users had access. It also returns an error if the
-// directory belongs to another user, which the agent has no privilege to change. A missing directory needs no protection.
+// Protect restores the mode of the volumes directory and reports whether other users had access. It returns an error if
+// the directory is owned by another user, because the agent lacks the privilege to change that. It does nothing if the
+// directory does not exist.
 func (d *Dir) Protect() (wasExposed bool, err error) {
 	wasExposed, err = d.restoreMode()
 	if err == nil {
@@ -39,15 +40,16 @@ func (d *Dir) restoreMode() (wasExposed bool, err error) {
 		return false, err
 	}
 	if !info.IsDir() {
-		return false, fmt.Errorf("%s is not a directory; move it away", d.path)
+		return false, fmt.Errorf("%s is not a directory; move or remove it", d.path)
 	}
 	mode := info.Mode().Perm()
 	if mode == rootMode {
 		return false, nil
 	}
-	// The group bits are also the mask of an access control list (acl(5)), so this revokes the entries of such a list, too.
+	// The group bits are also the mask of an access control list (acl(5)), so this revokes the entries of such a list,
+	// too.
 	if err := os.Chmod(d.path, rootMode); err != nil {
-		return false, fmt.Errorf("restrict the volumes directory, which has mode %04o, to mode %04o: %w", mode, rootMode, err)
+		return false, fmt.Errorf("change the mode of the volumes directory from %04o to %04o: %w", mode, rootMode, err)
 	}
 	return mode&^rootMode != 0, nil
 }
@@ -58,14 +60,14 @@ func (d *Dir) checkOwner() error {
 		return err
 	}
 	if owner := ownerOf(info); owner != 0 && owner != os.Geteuid() {
-		return fmt.Errorf("%s belongs to user %d, who can read all files in it, so no Secret is written there; run `chown root %[1]s`", d.path, owner)
+		return fmt.Errorf("refusing to write Secrets to %s: it is owned by user %d, who can read all files in it; run `chown root %[1]s`", d.path, owner)
 	}
 	return nil
 }
 
 func ownerOf(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
 
-// openForWriting opens the volumes directory after it has created it or restored its mode. Every write starts here.
+// openForWriting opens the volumes directory, after creating it or restoring its mode. All writes must go through it.
 func (d *Dir) openForWriting() (*os.Root, error) {
 	_, err := d.restoreMode()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -95,7 +97,7 @@ func (d *Dir) createRoot() error {
 	return errors.Join(durable.SyncDir(parent), durable.SyncDir(filepath.Dir(parent)))
 }
 
-// legacyTemporaryPattern matches the temporary names that earlier versions gave to a file of checksums.
+// legacyTemporaryPattern matches the names of the temporary checksum files of earlier versions.
 var legacyTemporaryPattern = regexp.MustCompile(`^\.[0-9a-f]{64}\.sums[0-9]+$`)
 
 // removeTemporaryFiles removes the files and directories that a killed process was writing or removing.

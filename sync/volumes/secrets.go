@@ -9,16 +9,16 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// IsEncrypted reports whether a volume has a file that sops has encrypted. The plain text of such a file exists in the volume's
-// directory, and nowhere else on the node.
+// IsEncrypted reports whether a volume has a file that is encrypted with sops. The plaintext of such a file exists only
+// in the volume's directory.
 func IsEncrypted(f configmap.Folder) bool { return slices.ContainsFunc(f.Files, isEncrypted) }
 
 func isEncrypted(file configmap.File) bool { return file.Encrypted != nil }
 
 func isSecret(file configmap.File) bool { return file.Secret || isEncrypted(file) }
 
-// CanOpen returns why Write would fail to decrypt a volume's files, or nil. Files that are intact on the disk are not decrypted again,
-// so a node that has lost its key can still use them.
+// CheckDecryptable returns an error if Write would fail to decrypt a volume's files. Files that are intact on disk are
+// not decrypted again, so a node that has lost its key can still use them.
 func (d *Dir) CanOpen(f configmap.Folder) error {
 	if !IsEncrypted(f) {
 		return nil
@@ -43,8 +43,8 @@ func (d *Dir) CanOpen(f configmap.Folder) error {
 	})
 }
 
-// decrypt returns a copy of files in which the encrypted ones have their plain text. It reads the identity files each time. An
-// identity file that cannot be used matters only if the others do not decrypt a file.
+// decrypt returns files with the encrypted ones decrypted, without modifying its argument. It reads the identity files
+// on every call. An unusable identity file is reported only if decryption fails with the remaining ones.
 func (d *Dir) decrypt(files []configmap.File) ([]configmap.File, error) {
 	if !slices.ContainsFunc(files, isEncrypted) {
 		return files, nil
@@ -70,7 +70,7 @@ func decryptWith(identities []sops.Identity, files []configmap.File) (_ []config
 	return files, nil
 }
 
-// decryptForWriting is decrypt, but refuses Secrets while the volumes directory belongs to another user.
+// decryptForWriting is like decrypt, but rejects Secrets if the volumes directory is owned by another user.
 func (v *volume) decryptForWriting(files []configmap.File) ([]configmap.File, error) {
 	if slices.ContainsFunc(files, isSecret) {
 		if err := v.dir.checkOwner(); err != nil {
@@ -80,18 +80,22 @@ func (v *volume) decryptForWriting(files []configmap.File) ([]configmap.File, er
 	return v.dir.decrypt(files)
 }
 
-// KeyReport says whether the node could decrypt some volumes again.
+// KeyReport describes whether the node's current identities can decrypt a set of volumes.
 type KeyReport struct {
-	IdentityErrors []error          // one for each identity file that has a problem
-	VolumeErrors   map[string]error // why a volume cannot be decrypted, by digest
+	// IdentityErrors has one error for each identity file that has a problem.
+	IdentityErrors []error
+	// VolumeErrors maps the digest of each volume that cannot be decrypted to its error.
+	VolumeErrors map[string]error
 }
 
-// keyChecks caches the results of the last CheckKeys, by a hash of the public keys and the encrypted files.
+// keyChecks caches the results of the last call to CheckKeys, keyed by a hash of the public keys and the encrypted
+// files.
 type keyChecks map[[sha256.Size]byte]error
 
-// CheckKeys tests the node's identities against encrypted volumes, whether or not their files are on the disk. It is meant for every
-// poll: it reads the identity files, but decrypts only after they or the encrypted files have changed.
-func (d *Dir) CheckKeys(folders []configmap.Folder) KeyReport {
+// CheckKeys tests the node's identities against encrypted volumes, whether or not their files are on disk. It is cheap
+// enough to call on every poll: it always reads the identity files, but decrypts only if they or the encrypted files
+// have changed.
+func (d *Dir) CheckKeys(volumes []configmap.Folder) KeyReport {
 	report := KeyReport{VolumeErrors: map[string]error{}}
 	var identities []sops.Identity
 	var recipients []byte
@@ -106,15 +110,15 @@ func (d *Dir) CheckKeys(folders []configmap.Folder) KeyReport {
 		}
 	}
 	checks := keyChecks{}
-	for _, folder := range folders {
-		key := sha256.Sum256(slices.Concat(recipients, folder.Encode()))
+	for _, desired := range volumes {
+		key := sha256.Sum256(slices.Concat(recipients, desired.Encode()))
 		err, isCached := d.keyChecks[key]
 		if !isCached {
-			_, err = decryptWith(identities, folder.Files)
+			_, err = decryptWith(identities, desired.Files)
 		}
 		checks[key] = err
 		if err != nil {
-			report.VolumeErrors[folder.Digest()] = err
+			report.VolumeErrors[desired.Digest()] = err
 		}
 	}
 	d.keyChecks = checks

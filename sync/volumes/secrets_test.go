@@ -88,7 +88,7 @@ func TestAFolderIsCheckedWithoutTheKey(t *testing.T) {
 	if err := os.WriteFile(file, []byte(strings.ToUpper(want)), 0o400); err != nil {
 		t.Fatal(err)
 	}
-	if found, _, err := d.Differences(f); strings.Join(found, "") != `"config.yaml" has another content` || err != nil {
+	if found, _, err := d.Differences(f); strings.Join(found, "") != `"config.yaml" has different content` || err != nil {
 		t.Errorf("found %q, %v", found, err)
 	}
 	if err := d.Write(f); err == nil || reads() != strings.ToUpper(want) {

@@ -1,9 +1,11 @@
 // Package volumes is the only writer of the directories that Pods mount in place of ConfigMaps and Secrets.
 //
-// A volume's directory gets its name once it is complete, and that name is the digest of its content, so other content is another
-// directory. Running containers hold the directory itself, so drift is repaired inside it.
+// A volume's directory is named after the digest of its content and is renamed into place once it is complete, so
+// different content always has a different directory. Running containers have the directory itself mounted, so drift is
+// repaired inside it.
 //
-// All access below the volumes directory goes through an [os.Root]. No stored path, digest or symbolic link can lead out of it.
+// All access below the volumes directory goes through an [os.Root], so no stored path, digest or symbolic link can
+// escape it.
 package volumes
 
 import (
@@ -22,20 +24,21 @@ import (
 type Dir struct {
 	path          string
 	identityFiles []string
-	swept         bool // whether the temporary files of a killed process have been removed
-	keyChecks     keyChecks
+	// swept is true once the temporary files of a killed process have been removed.
+	swept     bool
+	keyChecks keyChecks
 }
 
-// New returns the volumes directory at an absolute path: configmap.Root, unless the kubelet is not to find the files. The directory
-// is created on the first write. The identity files hold the keys that decrypt Secrets.
+// New returns the volumes directory at an absolute path, which must be configmap.Root for the kubelet to find the
+// files. The directory is created on the first write. The identity files hold the keys that decrypt Secrets.
 func New(path string, identityFiles ...string) *Dir {
 	return &Dir{path: path, identityFiles: identityFiles}
 }
 
-// Write creates a volume, or undoes all drift in it, durably.
+// Write durably creates a volume, or repairs all drift in an existing one.
 func (d *Dir) Write(f configmap.Folder) error { return d.write(f, (*volume).repair) }
 
-// Create creates a volume if its directory is missing, and leaves the files of an existing one as they are.
+// Create creates a volume if its directory is missing. It does not modify the files of an existing volume.
 func (d *Dir) Create(f configmap.Folder) error { return d.write(f, (*volume).restoreChecksums) }
 
 // write creates a volume, or calls update if it exists.
@@ -59,8 +62,8 @@ func (d *Dir) write(f configmap.Folder, update func(*volume) error) error {
 	return nil
 }
 
-// Differences describes the drift in a volume, and reports whether its whole directory is missing. It writes nothing, so it is safe
-// beside a running agent.
+// Differences describes the drift in a volume and reports whether its whole directory is missing. It is read-only, so
+// it is safe to call while an agent is running.
 func (d *Dir) Differences(f configmap.Folder) (descriptions []string, missing bool, err error) {
 	if !d.Has(f.Digest()) {
 		return []string{"the directory is missing"}, true, nil
@@ -75,7 +78,7 @@ func (d *Dir) Differences(f configmap.Folder) (descriptions []string, missing bo
 	return descriptions, false, err
 }
 
-// read calls inspect with an existing volume.
+// read opens an existing volume and passes it to inspect.
 func (d *Dir) read(f configmap.Folder, inspect func(*volume) error) error {
 	v, err := d.newVolume(f)
 	if err != nil {
@@ -88,12 +91,12 @@ func (d *Dir) read(f configmap.Folder, inspect func(*volume) error) error {
 	return inspect(v)
 }
 
-// Path returns the directory of the volume with a digest.
+// Path returns the directory of the volume with the given digest.
 func (d *Dir) Path(digest string) string { return filepath.Join(d.path, digest) }
 
 var digestPattern = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
-// Has reports whether the volume with a digest has a directory. A symbolic link does not count.
+// Has reports whether the volume with the given digest exists as a directory. A symbolic link does not count.
 func (d *Dir) Has(digest string) bool {
 	if !digestPattern.MatchString(digest) {
 		return false
@@ -102,8 +105,9 @@ func (d *Dir) Has(digest string) bool {
 	return err == nil && info.IsDir()
 }
 
-// Remove removes a volume, and finishes an earlier removal that failed. No container may mount the volume: after a restart it would
-// get an empty directory from the runtime. A name that is not a digest names no volume, so nothing is removed for it.
+// Remove removes a volume, including the remains of an earlier failed removal. The volume must not be mounted by any
+// container, which would get an empty directory from the runtime after a restart. Remove does nothing if the digest is
+// malformed.
 func (d *Dir) Remove(digest string) error {
 	if !digestPattern.MatchString(digest) {
 		return nil
@@ -116,7 +120,7 @@ func (d *Dir) Remove(digest string) error {
 		return err
 	}
 	defer root.Close() //nolint:errcheck // It is open only for reading.
-	// Without the rename, a crash would leave a part of the volume under its name.
+	// Rename the volume first, so that a crash cannot leave a partial volume under its final name.
 	trash := temporaryPrefix + digest
 	if d.Has(digest) {
 		if err := errors.Join(root.RemoveAll(trash), root.Rename(digest, trash)); err != nil {
@@ -126,6 +130,6 @@ func (d *Dir) Remove(digest string) error {
 			return err
 		}
 	}
-	// The checksums go last, because a volume that stays cannot be checked without them.
+	// Remove the checksums last, because a remaining volume could not be verified without them.
 	return errors.Join(root.RemoveAll(trash), root.RemoveAll(digest+checksumsSuffix))
 }

@@ -68,19 +68,19 @@ func TestWhatSomebodyChangesIsPutRightInsideTheFolder(t *testing.T) {
 		says   string
 	}{
 		{"nothing", func(string) error { return nil }, ""},
-		{"another content", func(root string) error { return os.WriteFile(root+"/policy.yaml", []byte("rules: {}\n"), 0o644) }, `"policy.yaml" has another content`},
-		{"another mode", func(root string) error { return os.Chmod(root+"/policy.yaml", 0o600) }, `"policy.yaml" has the mode 0600`},
-		{"a file is gone", func(root string) error { return os.Remove(root + "/empty") }, `"empty" is gone`},
-		{"a folder is gone", func(root string) error { return os.RemoveAll(root + "/conf") }, `the folder "conf" is gone, "conf/haproxy.cfg" is gone`},
-		{"a folder nobody may enter", func(root string) error { return os.Chmod(root+"/certs", 0o700) }, `the folder "certs" has the mode 0700`},
+		{"another content", func(root string) error { return os.WriteFile(root+"/policy.yaml", []byte("rules: {}\n"), 0o644) }, `"policy.yaml" has different content`},
+		{"another mode", func(root string) error { return os.Chmod(root+"/policy.yaml", 0o600) }, `"policy.yaml" has mode 0600`},
+		{"a file is gone", func(root string) error { return os.Remove(root + "/empty") }, `"empty" is missing`},
+		{"a folder is gone", func(root string) error { return os.RemoveAll(root + "/conf") }, `directory "conf" is missing, "conf/haproxy.cfg" is missing`},
+		{"a folder nobody may enter", func(root string) error { return os.Chmod(root+"/certs", 0o700) }, `directory "certs" has mode 0700`},
 		{"a file more", func(root string) error { return os.WriteFile(root+"/certs/x", nil, 0o600) }, `"certs/x" was added`},
 		{"a folder in place of a file", func(root string) error {
 			return joined(os.Remove(root+"/policy.yaml"), os.MkdirAll(root+"/policy.yaml/a", 0o755))
-		}, `"policy.yaml" is no file any more`},
+		}, `"policy.yaml" is not a regular file`},
 		{"a link to the same elsewhere", func(root string) error {
 			elsewhere := filepath.Join(filepath.Dir(root), "elsewhere")
 			return joined(os.RemoveAll(elsewhere), os.Rename(root+"/conf", elsewhere), os.Symlink(elsewhere, root+"/conf"))
-		}, `the folder "conf" is gone, "conf/haproxy.cfg" is gone`},
+		}, `directory "conf" is missing, "conf/haproxy.cfg" is missing`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			d := volumes.New(filepath.Join(t.TempDir(), "perch", "volumes"))
@@ -268,7 +268,7 @@ func TestAGroupReadsTheFilesOfItsPod(t *testing.T) {
 	if found, _, err := elsewhere.Differences(folder); len(found) > 0 || err != nil {
 		t.Errorf("below a folder with a list for what is made in it there is %q, %v", found, err)
 	}
-	if found, _, err := d.Differences(f); !slices.Equal(found, []string{`"a/key" can be read by other groups`}) || err != nil {
+	if found, _, err := d.Differences(f); !slices.Equal(found, []string{`"a/key" has a different access control list`}) || err != nil {
 		t.Errorf("found %q, %v", found, err)
 	}
 	if err := d.Write(f); err != nil || !reads(65532) {

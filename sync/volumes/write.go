@@ -17,38 +17,42 @@ import (
 // directoryMode is the mode that the kubelet uses (pkg/volume/util/atomic_writer.go, newTimestampDir).
 const directoryMode = 0o755
 
-// volume is the desired content of one mounted directory, for the duration of one operation.
+// volume holds the desired content of one mounted directory for the duration of one operation.
 type volume struct {
-	dir         *Dir
-	root        *os.Root // the volumes directory
-	digest      string
-	folder      configmap.Folder
-	directories []string // "." and all subdirectories, each after its parent
+	dir *Dir
+	// root is the opened volumes directory.
+	root    *os.Root
+	digest  string
+	desired configmap.Folder
+	// directories lists "." and all subdirectories, each after its parent.
+	directories []string
 }
 
-// newVolume checks that all paths stay inside the volume's own directory. The caller sets root.
+// newVolume returns a volume after validating that all of its paths stay inside its directory. The caller must set
+// root.
 func (d *Dir) newVolume(f configmap.Folder) (*volume, error) {
-	v := &volume{dir: d, digest: f.Digest(), folder: f}
+	v := &volume{dir: d, digest: f.Digest(), desired: f}
 	for _, file := range f.Files {
-		if !isInside(file.Path) {
-			return nil, fmt.Errorf("the file %q is outside its volume %s; fix its path in the repository", file.Path, d.Path(v.digest))
+		if !isLocalPath(file.Path) {
+			return nil, fmt.Errorf("file %q is outside its volume %s; fix its path in the repository", file.Path, d.Path(v.digest))
 		}
 	}
-	// Earlier versions stored mount points such as "../x" for a mountPath with "..". No container needs them, and the files of
+	// Earlier versions stored mount points such as "../x" for a mountPath with "..". No container needs them, and the
+	// files of
 	// such a revision must still be written.
-	f.Folders = slices.DeleteFunc(slices.Clone(f.Folders), func(name string) bool { return !isInside(name) })
+	f.Folders = slices.DeleteFunc(slices.Clone(f.Folders), func(name string) bool { return !isLocalPath(name) })
 	v.directories = append([]string{"."}, f.Directories()...)
 	return v, nil
 }
 
-func isInside(name string) bool { return name != "." && fs.ValidPath(name) }
+func isLocalPath(name string) bool { return name != "." && fs.ValidPath(name) }
 
 // path returns the name of one of the volume's files relative to root.
 func (v *volume) path(name string) string { return path.Join(v.digest, name) }
 
-// create writes a volume that has no directory.
+// create writes a volume whose directory does not exist yet.
 func (v *volume) create() error {
-	files, err := v.decryptForWriting(v.folder.Files)
+	files, err := v.decryptForWriting(v.desired.Files)
 	if err != nil {
 		return err
 	}
@@ -57,7 +61,7 @@ func (v *volume) create() error {
 		return err
 	}
 	defer v.root.RemoveAll(staging) //nolint:errcheck // The next start removes it, too.
-	if err := v.fill(staging, files); err != nil {
+	if err := v.populate(staging, files); err != nil {
 		return err
 	}
 	if err := v.writeChecksums(files); err != nil {
@@ -70,7 +74,7 @@ func (v *volume) create() error {
 	}
 	err = renameNoReplace(v.root, staging, v.digest)
 	if errors.Is(err, unix.EEXIST) {
-		// A container has started meanwhile, and holds the empty directory that the runtime has created for it.
+		// A container started in the meantime and has mounted the empty directory that the runtime created for it.
 		return v.repair()
 	}
 	if err != nil {
@@ -79,7 +83,7 @@ func (v *volume) create() error {
 	return durable.SyncDirIn(v.root, ".")
 }
 
-// renameNoReplace renames an entry of root itself, unless the new name exists.
+// renameNoReplace renames a direct child of root. It fails if the new name already exists.
 func renameNoReplace(root *os.Root, oldName, newName string) error {
 	dir, err := root.Open(".")
 	if err != nil {
@@ -94,8 +98,8 @@ func renameNoReplace(root *os.Root, oldName, newName string) error {
 	return err
 }
 
-// fill writes the volume's directories and files below a new directory.
-func (v *volume) fill(dir string, files []configmap.File) error {
+// populate writes the volume's directories and files below a new directory.
+func (v *volume) populate(dir string, files []configmap.File) error {
 	for _, name := range v.directories {
 		if err := v.createDirectory(path.Join(dir, name)); err != nil {
 			return err
@@ -121,8 +125,9 @@ func (v *volume) createDirectory(name string) error {
 	return v.resetDirectoryMode(name) // The umask may have cleared bits.
 }
 
-// resetDirectoryMode sets the mode of a directory, which the caller has just created or inspected. It avoids Root.Chmod, which calls
-// fchmodat2(2): a systemd that does not know that system call denies it under the unit's SystemCallFilter.
+// resetDirectoryMode sets the mode of a directory, which the caller has just created or inspected. It avoids
+// Root.Chmod, which calls
+// fchmodat2(2): older systemd versions deny that system call under the unit's SystemCallFilter.
 func (v *volume) resetDirectoryMode(name string) error {
 	parent, err := v.root.Open(path.Dir(name))
 	if err != nil {
@@ -137,10 +142,10 @@ func (v *volume) resetDirectoryMode(name string) error {
 }
 
 func (v *volume) createFile(name string, file configmap.File) error {
-	return durable.CreateIn(v.root, name, file.Data, func(f *os.File) error { return allow(f, file, v.folder.Group) })
+	return durable.CreateIn(v.root, name, file.Data, func(f *os.File) error { return setPermissions(f, file, v.desired.Group) })
 }
 
-// repair undoes all drift in an existing directory.
+// repair reverts all drift in an existing volume.
 func (v *volume) repair() error {
 	if err := v.restoreChecksums(); err != nil {
 		return err
@@ -156,7 +161,8 @@ func (v *volume) repair() error {
 		if err == nil {
 			err = durable.SyncDirIn(v.root, path.Dir(v.path(difference.name)))
 		}
-		if err != nil && difference.isDirectory { // Its files would be written through whatever is in its place.
+		// Stop here, because the directory's files would be written through whatever has replaced it.
+		if err != nil && difference.isDirectory {
 			return errors.Join(append(errs, err)...)
 		}
 		errs = append(errs, err)
@@ -179,8 +185,8 @@ func (v *volume) replaceFile(file configmap.File) error {
 	return v.replace(v.path(file.Path), func(staging string) error { return v.createFile(staging, files[0]) })
 }
 
-// replace creates a file outside the volume and renames it into place: containers read the directory meanwhile, and some load every
-// file in it.
+// replace creates a file outside the volume and renames it into place, because containers may read the directory
+// concurrently, and some load every file in it.
 func (v *volume) replace(name string, create func(staging string) error) error {
 	const staging = temporaryPrefix + "file"
 	if err := v.root.RemoveAll(staging); err != nil {
