@@ -1,7 +1,8 @@
-// Package certificates says when the certificates end without which this node's Pods stop working.
+// Package certificates reports the expiration of the certificates that this node's Pods depend on.
 //
-// A certificate counts if somebody names its file: a flag or a variable of a container, or a mount of that one file. Folders are not searched. Beside
-// what is used, /etc/kubernetes/pki and /etc/ssl/certs hold backups, and the authorities of the whole world.
+// A certificate is included only if its file is referenced explicitly: by a container's flag or environment variable,
+// or by a single-file mount. Directories are not searched, because /etc/kubernetes/pki and /etc/ssl/certs also contain
+// backups and public CA certificates.
 package certificates
 
 import (
@@ -17,62 +18,72 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Certificate is one that somebody on this node needs.
+// Certificate describes a certificate that is in use on this node.
 type Certificate struct {
-	File      string    `json:"file"`                // on the host: the certificate's own, or a kubeconfig that holds it
-	UsedBy    string    `json:"usedBy"`              // a Pod, like kube-system/etcd, the kubelet or perch: the first that names the file
-	Ends      time.Time `json:"ends,omitzero"`       // zero: see Problem
-	RenewBy   time.Time `json:"renewBy,omitzero"`    // from then on people are warned
-	Authority bool      `json:"authority,omitempty"` // others are verified by it
-	Problem   string    `json:"problem,omitempty"`   // why it is not known when it ends
+	// File is the host path of the certificate, or of the kubeconfig that embeds it.
+	File string `json:"file"`
+	// UsedBy is the first component that references the file: a Pod such as kube-system/etcd, the kubelet, or perch.
+	UsedBy string `json:"usedBy"`
+	// NotAfter is the expiration time. It is zero if Problem is set.
+	Ends time.Time `json:"ends,omitzero"`
+	// RenewBy is the time from which perch warns about the expiration.
+	RenewBy time.Time `json:"renewBy,omitzero"`
+	// IsCA is true for the certificate of a certificate authority.
+	Authority bool `json:"authority,omitempty"`
+	// Problem explains why the expiration time could not be determined.
+	Problem string `json:"problem,omitempty"`
 }
 
-// Use is a file that somebody besides the Pods needs.
+// ExtraFile is a certificate file that is used by a component other than a Pod.
 type Use struct{ By, File string }
 
-// Of returns the certificates that the Pods of a set and others name, the most urgent first and unreadable ones last. Missing files are left out: the
-// program that needs one reports that itself.
-func Of(set render.Manifests, others ...Use) []Certificate {
-	r := reader{seen: map[string]bool{}}
-	for _, manifest := range set {
-		r.told(manifest)
+// Find returns the certificates that are referenced by the given Pods and extra files, sorted by urgency, with
+// unreadable ones last. Missing files are omitted, because the program that needs them reports the error itself.
+func Of(manifests render.Manifests, extraFiles ...Use) []Certificate {
+	c := collector{seen: map[string]bool{}}
+	for _, manifest := range manifests {
+		c.collectFromFlags(manifest)
 	}
-	for _, other := range others {
-		r.read(source{by: other.By, host: onHost, named: true}, other.File)
+	for _, extra := range extraFiles {
+		c.collectFile(reference{usedBy: extra.By, resolveHostPath: cleanHostPath, expectsCertificate: true}, extra.File)
 	}
-	for _, manifest := range set {
-		r.mounted(manifest)
+	for _, manifest := range manifests {
+		c.collectFromMounts(manifest)
 	}
-	slices.SortStableFunc(r.found, func(a, b Certificate) int {
+	slices.SortStableFunc(c.found, func(a, b Certificate) int {
 		return cmp.Or(strings.Compare(a.Problem, b.Problem), a.RenewBy.Compare(b.RenewBy))
 	})
-	return r.found
+	return c.found
 }
 
-// flags are those whose names say that their files are certificates, or have them inside. What only names a key is not read.
-var flags = regexp.MustCompile(`cert|ca-?file|kubeconfig|webhook-config-file`)
+// certificateFlagPattern matches the names of flags whose files are or contain certificates. Flags that refer only to a
+// key do not match.
+var certificateFlagPattern = regexp.MustCompile(`cert|ca-?file|kubeconfig|webhook-config-file`)
 
-// told reads what the containers of a Pod are told to use.
-func (r *reader) told(m render.Manifest) {
+// collectFromFlags collects the certificates that are referenced by the flags and environment variables of a Pod's
+// containers.
+func (c *collector) collectFromFlags(m render.Manifest) {
 	for _, container := range slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers) {
-		from := source{by: m.String(), named: true, host: func(file string) (string, error) { return controlplane.HostFile(m.Pod, container, file) }}
+		ref := reference{usedBy: m.String(), expectsCertificate: true, resolveHostPath: func(file string) (string, error) { return controlplane.HostFile(m.Pod, container, file) }}
 		values := controlplane.SettingsOf(container).All()
 		for _, name := range slices.Sorted(maps.Keys(values)) {
-			if flags.MatchString(name) {
-				file, _, _ := strings.Cut(values[name], ",") // --tls-sni-cert-key has the key behind it
-				r.read(from, file)
+			if certificateFlagPattern.MatchString(name) {
+				// The value of --tls-sni-cert-key has the key file after a comma.
+				file, _, _ := strings.Cut(values[name], ",")
+				c.collectFile(ref, file)
 			}
 		}
 	}
 }
 
-// mounted reads the files that a Pod mounts one by one, as kube-vip does its kubeconfig.
-func (r *reader) mounted(m render.Manifest) {
+// collectFromMounts collects the certificates in files that a Pod mounts individually, such as the kubeconfig of
+// kube-vip.
+func (c *collector) collectFromMounts(m render.Manifest) {
 	for _, volume := range m.Pod.Spec.Volumes {
 		if volume.HostPath != nil {
-			r.read(source{by: m.String(), host: onHost}, volume.HostPath.Path)
+			c.collectFile(reference{usedBy: m.String(), resolveHostPath: cleanHostPath}, volume.HostPath.Path)
 		}
 	}
 }
 
-func onHost(file string) (string, error) { return filepath.Clean(file), nil }
+func cleanHostPath(file string) (string, error) { return filepath.Clean(file), nil }

@@ -206,11 +206,11 @@ func TestABrokenFileIsANote(t *testing.T) {
 	n.write("/pki/a.crt", n.certificate(100*day, false))
 	n.write("/pki/b.crt", "")
 	n.write("/pki/c.crt", "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"+n.certificate(3650*day, true))
-	n.write("/pki/d.crt", strings.Repeat("a", mostBytes+1))
+	n.write("/pki/d.crt", strings.Repeat("a", maxFileBytes+1))
 	n.write("/pki/e.conf", "clusters: {\n  client-key-data: a-secret")
 	found := Of(n.pod("--a-cert=/pki/a.crt, --b-cert=/pki/b.crt, --c-cert=/pki/c.crt, --d-cert=/pki/d.crt, --kubeconfig=/pki/e.conf", "/pki"))
 	all := strings.Join(n.lines(found), "\n")
-	for _, want := range []string{"a.crt of kube-system/a: 100 days", "b.crt of kube-system/a: it holds no certificate", "c.crt of kube-system/a: its first certificate cannot be read", "d.crt of kube-system/a: it is larger than", "e.conf of kube-system/a: it is no kubeconfig"} {
+	for _, want := range []string{"a.crt of kube-system/a: 100 days", "b.crt of kube-system/a: file contains no certificate", "c.crt of kube-system/a: parse the first certificate", "d.crt of kube-system/a: file exceeds", "e.conf of kube-system/a: file is not a valid kubeconfig"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("%q is not in\n%s", want, all)
 		}
@@ -224,11 +224,11 @@ func TestLittleIsRead(t *testing.T) {
 	n := newNode(t)
 	leaf := n.certificate(100*day, false)
 	var mounts []string
-	for i := range 2 * mostFiles {
+	for i := range 2 * maxFiles {
 		mounts = append(mounts, fmt.Sprintf("/pki/%d.crt", i))
 		n.write(mounts[i], leaf)
 	}
-	if found := Of(n.pod("", mounts...)); len(found) != mostFiles {
+	if found := Of(n.pod("", mounts...)); len(found) != maxFiles {
 		t.Errorf("%d were found", len(found))
 	}
 	if err := syscall.Mkfifo(n.root+"/fifo", 0o600); err != nil {
