@@ -1,7 +1,8 @@
-// Package standin says when a static Pod has to stand in for a normal one, from what was seen of both. Pure.
+// Package standin decides when a static Pod must stand in for a normal Pod. It performs no I/O.
 //
-// A kubelet that boots without its API server starts no Pod that the API server has made. So a stand-in for such a Pod is in the repository, and
-// ready on the node, but not in staticPodPath as long as the normal Pod can run.
+// A kubelet that boots without its API server does not start any Pod from the API server. A stand-in for such a Pod is
+// kept in the repository and prepared on the node, but stays out of the manifest directory as long as the normal Pod
+// can run.
 package standin
 
 import (
@@ -14,95 +15,111 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// Rule is what a stand-in's manifest says of the normal Pods.
+// Rule describes the normal Pods that a stand-in covers. It is derived from the stand-in's manifest.
 type Rule struct {
-	Namespace  string
-	Selector   labels.Selector // of the normal Pods
-	UntilReady bool            // both can run side by side, so the stand-in serves until a normal Pod is Ready
-	Folders    []string        // of the node, which the stand-in writes to
+	Namespace string
+	// Selector selects the normal Pods.
+	Selector labels.Selector
+	// UntilReady is true if both Pods can run side by side, so that the stand-in keeps serving until a normal Pod is
+	// Ready.
+	UntilReady bool
+	// DataDirs are the host directories that the stand-in writes to.
+	Folders []string
 }
 
-// Of returns the rule of a stand-in; false for any other Pod. API servers share their port, and the one that is reached may be the stand-in: it always
-// waits until the normal one is Ready.
+// RuleFor returns the rule of a stand-in, or false if the Pod is not a stand-in. A stand-in for an API server always
+// runs until the normal Pod is Ready, because both share a port and a response may come from the stand-in.
 func Of(pod *corev1.Pod) (Rule, bool) {
 	if pod == nil || pod.Annotations[podcheck.StandsInFor] == "" {
 		return Rule{}, false
 	}
 	selector, err := labels.Parse(pod.Annotations[podcheck.StandsInFor])
-	if err != nil || selector.Empty() { // nothing that perch has written: it is a static Pod like others
+	// perch never writes an invalid or empty selector, so treat the Pod as an ordinary static Pod.
+	if err != nil || selector.Empty() {
 		return Rule{}, false
 	}
 	return Rule{
-		Namespace: pod.Namespace, Selector: selector, Folders: podcheck.DataDirs(pod.Spec),
+		Namespace:  pod.Namespace,
+		Selector:   selector,
+		Folders:    podcheck.DataDirs(pod.Spec),
 		UntilReady: pod.Annotations[podcheck.StandsInUntil] == "ready" || controlplane.Runs(pod, controlplane.APIServer),
 	}, true
 }
 
-// Selects reports whether a Pod is one that the stand-in stands in for, by its namespace and labels.
-func (r Rule) Selects(namespace string, of map[string]string) bool {
-	return r.Namespace == namespace && r.Selector.Matches(labels.Set(of))
+// Matches reports whether the stand-in covers a Pod with the given namespace and labels.
+func (r Rule) Selects(namespace string, podLabels map[string]string) bool {
+	return r.Namespace == namespace && r.Selector.Matches(labels.Set(podLabels))
 }
 
-// Facts are what one look at the node has found. Normal Pods are those that the rule selects and that came from the API server: a stand-in is never its
-// own original.
+// Observation is the state of a stand-in's normal Pods at one point in time. Normal Pods are those that match the rule
+// and come from the API server, which excludes the stand-in itself.
 type Facts struct {
-	// Kept says that the kubelet keeps a normal Pod running: a container of it runs, or has ended and is one that the kubelet starts again. A
-	// container is made only once the Pod's configuration and image are there, so a sandbox alone proves nothing.
+	// Active is true if a normal Pod has a container that is running or that the kubelet will restart. A sandbox alone
+	// is not sufficient, because containers are created only once the Pod's configuration and image are available.
 	Kept bool
-	// Ready says that the kubelet calls a normal Pod Ready. It is only asked where that matters.
+	// Ready is true if the kubelet reports a normal Pod as Ready. It is determined only if it affects the decision.
 	Ready bool
-	// Away says that the kubelet is without its API server. It is only asked where no normal Pod is kept.
+	// APIServerDown is true if the kubelet cannot reach its API server. It is determined only if Active is false.
 	Away bool
-	// Shares is a folder of the node that a normal Pod writes to, and the stand-in too; empty: none is known.
+	// SharedDir is a host directory that both a normal Pod and the stand-in write to. It is empty if none is known.
 	Shares string
 }
 
-// Back reports whether a normal Pod is there, so that a static one in its place can end. That the API server answers is no sign of that: what
-// answers may be the stand-in, or behind it.
-func (r Rule) Back(f Facts) bool {
+// HasRecovered reports whether a normal Pod has recovered, so that the stand-in can be stopped. A responsive API server
+// does not prove this, because it may be the stand-in or be reached through it.
+func (r Rule) Back(observed Facts) bool {
 	if r.UntilReady {
-		return f.Ready
+		return observed.Ready
 	}
-	return f.Kept
+	return observed.Kept
 }
 
-// Action is what is to be done with a stand-in.
+// Action is the next step for a stand-in.
 type Action int
 
-// The actions.
 const (
+	// ActionNone leaves the stand-in in its current state.
 	Leave Action = iota
+	// ActionStart installs the stand-in's manifest.
 	Start
+	// ActionStop removes the stand-in's manifest.
 	Stop
 )
 
-// Patience is for how long a stand-in has to be needed, at every look, before it starts: an API server that restarts is away for less.
+// StartDelay is how long a stand-in must be continuously needed before it starts. It is longer than an API server
+// restart.
 const Patience = time.Minute
 
-// longestGap is the most that the time between two looks counts: what was in between nobody has seen.
-const longestGap = 30 * time.Second
+// maxObservationGap caps the time that is counted between two observations, because the state in between is unknown.
+const maxObservationGap = 30 * time.Second
 
-// Watch decides about one stand-in at one look after the other. The zero value is ready to be used.
+// Tracker decides when to start and stop one stand-in, based on successive observations. The zero value is ready to
+// use.
 type Watch struct {
-	last   time.Time     // look that has found it needed; zero: the last one has not
-	needed time.Duration // at every look since
+	// lastNeeded is the time of the previous observation, or zero if the stand-in was not needed then.
+	lastNeeded time.Time
+	// neededFor is how long the stand-in has been continuously needed.
+	neededFor time.Duration
 }
 
-// Next takes one look. Runs says whether the stand-in is in place.
-func (w *Watch) Next(rule Rule, runs bool, f Facts, now time.Time) Action {
-	if runs || f.Kept || !f.Away {
+// NextAction records an observation and returns the action to take. isInstalled indicates whether the stand-in's
+// manifest is in the manifest directory.
+func (w *Watch) Next(rule Rule, isInstalled bool, observed Facts, now time.Time) Action {
+	isNeeded := !observed.Kept && observed.Away
+	if isInstalled || !isNeeded {
 		*w = Watch{}
-		if runs && rule.Back(f) {
+		if isInstalled && rule.Back(observed) {
 			return Stop
 		}
 		return Leave
 	}
-	if !w.last.IsZero() {
-		w.needed += max(0, min(now.Sub(w.last), longestGap))
+	if !w.lastNeeded.IsZero() {
+		w.neededFor += max(0, min(now.Sub(w.lastNeeded), maxObservationGap))
 	}
-	w.last = now
-	if w.needed < Patience {
+	w.lastNeeded = now
+	if w.neededFor < Patience {
 		return Leave
 	}
-	return Start // until it is in place: a disk may refuse it
+	// Keep returning this action until the manifest is installed, because the write may fail.
+	return Start
 }
