@@ -126,10 +126,10 @@ func TestThatTheFolderIsNotThereAfterABootIsSaidOnce(t *testing.T) {
 	if err := os.Rename(s.dir, s.dir+".away"); err != nil {
 		t.Fatal(err)
 	}
-	if log := s.sync(lifecycle.Failed); strings.Count(log, "create the folder or mount it") != 1 {
+	if log := s.sync(lifecycle.Failed); strings.Count(log, "create or mount the directory") != 1 {
 		t.Errorf("it logs %s", log)
 	}
-	if said := s.Store.LastSync().Error; strings.Count(said, "create the folder or mount it") != 1 {
+	if said := s.Store.LastSync().Error; strings.Count(said, "create or mount the directory") != 1 {
 		t.Errorf("it says %s", said)
 	}
 	if err := os.Rename(s.dir+".away", s.dir); err != nil {

@@ -122,7 +122,7 @@ func TestFilesChangedByHandArePutRightWithoutARestart(t *testing.T) {
 		}
 	}
 	edit()
-	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, `which Pod kube-system/etcd mounts: \"policy\" has another content`) || s.policy() != "one" {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, `which Pod kube-system/etcd mounts: \"policy\" has different content`) || s.policy() != "one" {
 		t.Errorf("etcd reads %q; the log has\n%s", s.policy(), log)
 	}
 	if log := s.sync(lifecycle.Unchanged); strings.Contains(log, "by hand") {

@@ -132,7 +132,7 @@ func TestAPodStaysThatSomebodyPutsWhereAFailedChangeHadOne(t *testing.T) {
 		want lifecycle.Outcome
 		says string
 	}{
-		"before the fix": {false, lifecycle.Failed, "web.yaml is in the way of Pod kube-system/web: it defines Pod kube-system/his"},
+		"before the fix": {false, lifecycle.Failed, "web.yaml conflicts with Pod kube-system/web: it defines Pod kube-system/his"},
 		"during the fix": {true, lifecycle.RolledBack, "somebody has put Pod kube-system/his into "},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -179,7 +179,7 @@ func TestAChangeGoesOnOnceTheFolderIsThere(t *testing.T) {
 	}
 	m.start()
 	m.judge = func(context.Context, health.Want) error { return nil }
-	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Failed || !strings.Contains(err.Error(), "create the folder or mount it") {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Failed || !strings.Contains(err.Error(), "create or mount the directory") {
 		t.Errorf("without the folder: %s, %v", outcome, err)
 	}
 	if err := os.Rename(m.dir+".away", m.dir); err != nil {

@@ -50,7 +50,7 @@ func TestImagesAreOnTheNodeBeforehand(t *testing.T) {
 	time.AfterFunc(time.Second, func() { n.StopContainerd(); close(stopped) })
 	for _, when := range []string{"during the pull", "before it"} {
 		err := p.ensure(t, nil, image, "")
-		if unavailable(err) != nil || err == nil || !strings.Contains(err.Error(), "the container runtime does not answer at "+n.CRIEndpoint) {
+		if unavailable(err) != nil || err == nil || !strings.Contains(err.Error(), "the container runtime is unreachable at "+n.CRIEndpoint) {
 			t.Errorf("the runtime ends %s: %v", when, err)
 		}
 		<-stopped

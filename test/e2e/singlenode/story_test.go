@@ -116,7 +116,7 @@ func (s story) takesABadFlagBack(r *rig) {
 	if *now.Confirmed != *good {
 		r.Errorf("confirmed is %v, was %v", now.Confirmed, good)
 	}
-	if reason := now.Rejected[0].Reason; !strings.Contains(reason, s.second) || !strings.Contains(reason, "crashes") {
+	if reason := now.Rejected[0].Reason; !strings.Contains(reason, s.second) || !strings.Contains(reason, "is crash-looping") {
 		r.Errorf("reason %q", reason)
 	}
 	taken := r.pods()

@@ -85,7 +85,7 @@ func refused(n *simNode) bool {
 	if err == nil && seen != nil && seen.Refused != nil && seen.Refused.Reason == state.ReasonSecret {
 		return true
 	}
-	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both use host port", "is in the way of Pod", "the registry does not answer", "input/output error"}, says)
+	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both use host port", "conflicts with Pod", "the registry does not answer", "input/output error"}, says)
 }
 
 // retry has an operator want what was rolled back to be tried again: all of it, or one revision.
