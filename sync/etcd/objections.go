@@ -89,6 +89,7 @@ func (c cluster) alarms() (all []guard.Objection) {
 	slices.Sort(raised)
 	for _, name := range raised {
 		if name == "NOSPACE" {
+			// The Of text is a released identifier. Do not change it.
 			all = append(all, objection("alarm NOSPACE", "the alarm NOSPACE is raised: etcd's data have met their quota and nothing can be written; compact and defragment them, then "+
 				"disarm it (etcdctl alarm disarm); if this change raises --quota-backend-bytes, override this")...)
 		} else {
@@ -126,6 +127,7 @@ func (c cluster) quorum() []guard.Objection {
 	case voters <= 1 || left >= needed:
 		return nil
 	case voters == 2:
+		// The Of text is a released identifier. Do not change it.
 		return objection("2 members", "of two members both are a quorum, so etcd is away while one of them is; add a third, or override this and bear it")
 	}
 	return objection("", "without this one %d of %d members are left, and %d are a quorum", left, voters, needed)

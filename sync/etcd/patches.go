@@ -33,6 +33,7 @@ func (c cluster) patches(next *version.Version) []guard.Objection {
 		return nil
 	}
 	least := fmt.Sprintf("%s.%d", minor, rule.Least)
+	// The Of text is a released identifier. Do not change it.
 	return objection("members older than "+least, "before etcd %s all members have to run %s or later, and %s; first take all members to %s or later, in a commit of its own",
 		minorOf(next), least, strings.Join(old, ", "), rule.Take)
 }

@@ -105,6 +105,7 @@ func (f flagChange) encryption() []Objection {
 	}
 	advice := "first put the identity provider at the top of the configuration and rewrite all encrypted resources " +
 		"(https://kubernetes.io/docs/tasks/administer-cluster/decrypt-data/)"
+	// The Of text is a released identifier. Do not change it.
 	return []Objection{f.objection("--"+encryptionFlag, "the API server could no longer read the Secrets and other resources that are encrypted in etcd; "+advice)}
 }
 
@@ -123,6 +124,7 @@ func etcdPrefixOf(server part) string {
 func (f flagChange) objectToEach(flag string, values []string, reason string) []Objection {
 	var objections []Objection
 	for _, value := range values {
+		// The Of text is a released identifier. Do not change it.
 		objections = addOnce(objections, f.objection(fmt.Sprintf("--%s=%s", flag, value), reason))
 	}
 	return objections
@@ -133,6 +135,7 @@ func (f flagChange) objection(flag, reason string) Objection {
 	if f.isRepair {
 		reason += "; the flag was set by hand on this node, and `perch init --into CLONE` takes it into the repository"
 	}
+	// The Of text is a released identifier. Do not change it.
 	return Objection{Guard: nodeselect.VersionSkew, Of: f.next.nameAndRelease() + " without " + flag, Reason: reason}
 }
 

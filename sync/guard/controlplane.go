@@ -19,6 +19,7 @@ func lastControlPlanePod(c Change) []Objection {
 		if len(lost) == 0 || len(podsOf(c.After, kind.components)) > 0 {
 			continue
 		}
+		// The Of text is a released identifier. Do not change it.
 		return []Objection{{
 			Guard:    nodeselect.LastControlPlanePod,
 			Of:       strings.Join(releasesOf(c.Before, kind.components), ", "),

@@ -36,6 +36,7 @@ func etcdVersion(m move) []Objection {
 	default:
 		return nil
 	}
+	// The Of text is a released identifier. Do not change it.
 	return []Objection{{Guard: nodeselect.EtcdVersion, Of: m.String(), Reason: reason}}
 }
 

@@ -19,6 +19,7 @@ func etcdFlags(m move) []Objection {
 	if len(gone) == 0 || m.minors() != 1 || minorOf(m.to.version, 0) != "3.7" {
 		return nil
 	}
+	// The Of text is a released identifier. Do not change it.
 	return []Objection{{Guard: nodeselect.VersionSkew, Of: m.String() + " with " + strings.Join(gone, ", "),
 		Reason: "etcd 3.7 does not start with flags that begin with --experimental-; in the same commit write --feature-gates=InitialCorruptCheck=true for " +
 			"--experimental-initial-corrupt-check=true, --watch-progress-notify-interval for --experimental-watch-progress-notify-interval, " +

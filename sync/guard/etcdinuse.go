@@ -27,6 +27,7 @@ func etcdInUse(c Change) []Objection {
 			if !dependsOn(server, member, remaining) {
 				continue
 			}
+			// The Of text is a released identifier. Do not change it.
 			objections = append(objections, Objection{
 				Guard: nodeselect.LastControlPlanePod,
 				Of:    member.nameAndRelease() + " used by " + server.name,

@@ -34,6 +34,7 @@ func etcdPatch(c Change, m move) []Objection {
 	if c.Undoes || !ruled || m.minors() != 1 || !hasPatch(from) || from.Patch() >= rule.Least {
 		return nil
 	}
+	// The Of text is a released identifier. Do not change it.
 	return []Objection{{Guard: nodeselect.VersionSkew, Of: m.String(), Reason: fmt.Sprintf("before etcd %s all members have to run %s.%d or later, %s; %s",
 		minorOf(to, 0), minorOf(from, 0), rule.Least, rule.why, wayUp(from, to))}}
 }

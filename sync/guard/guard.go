@@ -66,6 +66,7 @@ func Objections(c Change) []Objection {
 
 // KubeletNotReady objects to any change while the kubelet would not carry it out.
 func KubeletNotReady(reason string) Objection {
+	// The Of text is a released identifier. Do not change it.
 	return Objection{Guard: nodeselect.KubeletNotReady, Of: kubelet, Reason: reason}
 }
 
@@ -73,6 +74,7 @@ func KubeletNotReady(reason string) Objection {
 // folder, which may be another one on the next node.
 func ForeignFile(file, reason string) Objection {
 	// A name that is not UTF-8 could not be written into a fleet file.
+	// The Of text is a released identifier. Do not change it.
 	return Objection{Guard: nodeselect.ForeignFile, Of: strings.ToValidUTF8(file, "\uFFFD"), Reason: reason}
 }
 

@@ -59,6 +59,7 @@ func refusedFields(c Change, m render.Manifest) (all []Objection) {
 		return nil
 	}
 	for _, p := range (podcheck.Kubelet{Version: c.Kubelet, Features: c.Node.Features}).Refuses(m.Content()) {
+		// The Of text is a released identifier. Do not change it.
 		all = append(all, Objection{
 			Guard: nodeselect.VersionSkew,
 			Of:    "kubelet " + v.String() + " with " + m.String() + " " + p.Field,
@@ -78,6 +79,7 @@ func offlineLabels(c Change, m render.Manifest) []Objection {
 	if field == "" {
 		return nil
 	}
+	// The Of text is a released identifier. Do not change it.
 	return []Objection{{
 		Guard: nodeselect.KubeletNotReady,
 		Of:    m.String() + " " + field,

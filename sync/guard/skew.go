@@ -49,6 +49,7 @@ func apiServerMoves(steps []transition) []Objection {
 		if m.from.version.Major() == m.to.version.Major() {
 			reason += fmt.Sprintf("; first go to %s, in a commit of its own", minorOf(m.from.version, min(max(up, -1), 1)))
 		}
+		// The Of text is a released identifier. Do not change it.
 		objections = append(objections, Objection{Guard: nodeselect.VersionSkew, Of: m.String(), Reason: reason})
 	}
 	return objections
@@ -97,6 +98,7 @@ func (s skew) worseThan(others []skew) bool {
 }
 
 func (s skew) objection(tooFar bool) Objection {
+	// The Of text is a released identifier. Do not change it.
 	return Objection{
 		Guard:  nodeselect.VersionSkew,
 		Of:     s.client.String() + " with " + s.server.String(),

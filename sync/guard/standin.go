@@ -12,6 +12,7 @@ func standInBesideURL(c Change, m render.Manifest) []Objection {
 	if _, is := standin.Of(m.Pod); !is || !c.Node.HasURL {
 		return nil
 	}
+	// The Of text is a released identifier. Do not change it.
 	return []Objection{{
 		Guard: nodeselect.KubeletNotReady,
 		Of:    m.String() + " beside a staticPodURL",
