@@ -47,6 +47,7 @@ func (r *Rollout) founds(ctx context.Context, p *plan) error {
 	var objections []guard.Objection
 	for _, change := range p.changes {
 		if change.Old == nil && change.New != nil && r.Etcd.Founds(ctx, *change.New) {
+			// The Of text is a released identifier. Do not change it.
 			objections = append(objections, guard.Objection{Guard: nodeselect.EtcdQuorum, Of: "a new cluster of " + change.Pod(),
 				Reason: fmt.Sprintf("Pod %s has no data here and is told of no other member, so it would found a cluster of its own beside the one that this node belongs to; "+
 					"add it to that one (etcdctl member add), and give it --initial-cluster with all members and --initial-cluster-state=existing", change.Pod())})

@@ -131,6 +131,7 @@ func (r *Rollout) portsTaken(p *plan) (objections []guard.Objection) {
 				continue
 			}
 			for _, clash := range podcheck.Set(change.New.Pod, other.Pod) {
+				// The Of text is a released identifier. Do not change it.
 				objections = append(objections, guard.ForeignFile(other.File, fmt.Sprintf("%s; this revision does not name %s, so that stays: move it out of the folder, or take another port",
 					clash.Message, filepath.Join(r.Dir.Path(), other.File))))
 			}
@@ -146,6 +147,7 @@ func (r *Rollout) fromURL(ctx context.Context, p *plan) (objections []guard.Obje
 		r.Log.WithError(err).Debug("it is not known which Pods the kubelet has from its staticPodURL")
 	}
 	for _, manifest := range both {
+		// The Of text is a released identifier. Do not change it.
 		objections = append(objections, guard.ForeignFile("staticPodURL: "+manifest.String(), fmt.Sprintf("the kubelet's staticPodURL defines Pod %s as well: "+
 			"of two with one name the kubelet lets one wait until the other is gone; take it out of what that URL serves", manifest)))
 	}

@@ -89,6 +89,7 @@ func (r *Rollout) survey(p *plan) error {
 	}
 	var shadows []guard.Objection
 	for _, shadow := range scan.Shadows(p.next.Manifests) {
+		// The Of text is a released identifier. Do not change it.
 		shadows = append(shadows, guard.ForeignFile(shadow.File, shadow.String()+"; move it out of the folder"))
 	}
 	if err := p.check(shadows...); err != nil {
