@@ -1,7 +1,8 @@
-// Package controlplane says which components of a control plane a Pod runs, and with which flags.
+// Package controlplane detects which control-plane components a Pod runs, and with which flags.
 //
-// Labels differ between installers (component, k8s-app, app.kubernetes.io/component), and kustomize can change all of them. So the commands
-// of a Pod's containers count, through shells and wrappers. If they say nothing, the image counts, and then the labels.
+// Labels differ between installers (component, k8s-app, app.kubernetes.io/component), and kustomize can change any of
+// them. Detection therefore relies on the container commands, following shells and wrappers. If the commands are
+// inconclusive, it falls back to the image and then to the labels.
 package controlplane
 
 import (
@@ -11,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// The components, by the names of their programs.
+// The components are identified by the names of their binaries.
 const (
 	Etcd                   = "etcd"
 	APIServer              = "kube-apiserver"
@@ -20,52 +21,53 @@ const (
 	CloudControllerManager = "cloud-controller-manager"
 )
 
-var all = []string{Etcd, APIServer, ControllerManager, Scheduler, CloudControllerManager}
+var componentNames = []string{Etcd, APIServer, ControllerManager, Scheduler, CloudControllerManager}
 
-// Component is one that a Pod runs.
+// Component is a control-plane component that a Pod runs.
 type Component struct {
-	Name      string // one of the constants
+	Name      string // Name is one of the component constants.
 	Container corev1.Container
 	Settings
 }
 
-// Of returns the components that a Pod runs, each once. Those known by their commands come before those known by their
-// images.
+// Detect returns the components that a Pod runs, without duplicates. Components detected by their command come before
+// those detected by their image.
 func Of(pod *corev1.Pod) []Component {
 	if pod == nil {
 		return nil
 	}
 	var found, opaque []Component
 	for _, container := range LongRunning(pod.Spec) {
-		ran := programOf(container)
-		c := Component{ran.component, container, ran.settings()}
-		if ran.opaque {
+		prog := detectProgram(container)
+		c := Component{prog.component, container, prog.settings()}
+		if prog.isOpaque {
 			opaque = append(opaque, c)
 			continue
 		}
-		found = addOnce(found, c)
+		found = appendUnique(found, c)
 	}
 	for _, c := range opaque {
-		c.Name = byImage(pod, c.Container)
-		found = addOnce(found, c)
+		c.Name = detectByImage(pod, c.Container)
+		found = appendUnique(found, c)
 	}
-	if len(pod.Spec.Containers) == 0 { // then only labels are left
+	// Without containers, only the labels can identify a component.
+	if len(pod.Spec.Containers) == 0 {
 		opaque = append(opaque, Component{})
 	}
 	if len(found) == 0 && len(opaque) > 0 {
-		return byLabel(pod, opaque)
+		return detectByLabel(pod, opaque)
 	}
 	return found
 }
 
-func addOnce(found []Component, c Component) []Component {
+func appendUnique(found []Component, c Component) []Component {
 	if c.Name == "" || slices.ContainsFunc(found, func(other Component) bool { return other.Name == c.Name }) {
 		return found
 	}
 	return append(found, c)
 }
 
-// Find returns the component of that name that a Pod runs.
+// Find returns the named component if the Pod runs it.
 func Find(pod *corev1.Pod, name string) (Component, bool) {
 	found := Of(pod)
 	if i := slices.IndexFunc(found, func(c Component) bool { return c.Name == name }); i >= 0 {
@@ -74,16 +76,16 @@ func Find(pod *corev1.Pod, name string) (Component, bool) {
 	return Component{}, false
 }
 
-// Runs reports whether a Pod runs the component of that name.
+// HasComponent reports whether a Pod runs the named component.
 func Runs(pod *corev1.Pod, name string) bool {
 	_, runs := Find(pod, name)
 	return runs
 }
 
-// IsName reports whether a component is called so.
-func IsName(name string) bool { return slices.Contains(all, name) }
+// IsComponentName reports whether name is the name of a control-plane component.
+func IsName(name string) bool { return slices.Contains(componentNames, name) }
 
-// LongRunning returns the containers that run as long as the Pod does.
+// LongRunningContainers returns the containers that run for the lifetime of the Pod, including sidecars.
 func LongRunning(spec corev1.PodSpec) []corev1.Container {
 	sidecars := slices.DeleteFunc(slices.Clone(spec.InitContainers), func(c corev1.Container) bool {
 		return c.RestartPolicy == nil || *c.RestartPolicy != corev1.ContainerRestartPolicyAlways
@@ -91,33 +93,41 @@ func LongRunning(spec corev1.PodSpec) []corev1.Container {
 	return append(sidecars, spec.Containers...)
 }
 
-// labels are the keys under which installers name a component: kubeadm, Typhoon and kops, others.
-var labels = []string{"component", "k8s-app", "app.kubernetes.io/component"}
+// componentLabelKeys lists the labels that identify a component. kubeadm uses the first, Typhoon and kops use the
+// second, and other installers use the third.
+var componentLabelKeys = []string{"component", "k8s-app", "app.kubernetes.io/component"}
 
-// job matches the names of Pods that run a script of etcd's image, such as a backup.
-var job = regexp.MustCompile(`backup|snapshot|restore|defrag|compact`)
+// maintenanceJobPattern matches the names of Pods that use the etcd image to run a script, such as a backup.
+var maintenanceJobPattern = regexp.MustCompile(`backup|snapshot|restore|defrag|compact`)
 
-// byImage returns the component of a container whose command does not say it. A script of etcd's image may be etcd: data are at stake.
-// Kubernetes' own images run nothing without a command, so for them a label that says something else counts.
-func byImage(pod *corev1.Pod, container corev1.Container) string {
-	name := ofImage(container.Image)
-	label, labelled := pod.Labels[labels[0]]
-	switch {
-	case name == Etcd && (job.MatchString(pod.Name) || job.MatchString(container.Name) || slices.ContainsFunc(container.Command, job.MatchString)):
-		return ""
-	case name != Etcd && labelled && !slices.Contains(all, label) && len(container.Command)+len(container.Args) == 0:
+// detectByImage returns the component of a container whose command is inconclusive. A script in the etcd image is
+// assumed to run etcd, because data is at stake. The Kubernetes images run nothing without a command, so for those a
+// label that names something else takes precedence.
+func detectByImage(pod *corev1.Pod, container corev1.Container) string {
+	name := componentForImage(container.Image)
+	if name == Etcd {
+		isJob := maintenanceJobPattern.MatchString(pod.Name) || maintenanceJobPattern.MatchString(container.Name) || slices.ContainsFunc(container.Command, maintenanceJobPattern.MatchString)
+		if isJob {
+			return ""
+		}
+		return name
+	}
+	label, hasLabel := pod.Labels[componentLabelKeys[0]]
+	hasOtherLabel := hasLabel && !slices.Contains(componentNames, label)
+	hasCommand := len(container.Command)+len(container.Args) > 0
+	if hasOtherLabel && !hasCommand {
 		return ""
 	}
 	return name
 }
 
-// byLabel returns the component of a Pod's labels, or of a container's name, if nothing else says it.
-func byLabel(pod *corev1.Pod, opaque []Component) []Component {
-	for _, name := range all {
-		called := slices.IndexFunc(opaque, func(c Component) bool { return c.Container.Name == name })
-		labelled := slices.ContainsFunc(labels, func(key string) bool { return pod.Labels[key] == name })
-		if called >= 0 || labelled {
-			c := opaque[max(0, called)]
+// detectByLabel identifies a component by the Pod's labels or a container's name. It is the last resort.
+func detectByLabel(pod *corev1.Pod, opaque []Component) []Component {
+	for _, name := range componentNames {
+		index := slices.IndexFunc(opaque, func(c Component) bool { return c.Container.Name == name })
+		hasLabel := slices.ContainsFunc(componentLabelKeys, func(key string) bool { return pod.Labels[key] == name })
+		if index >= 0 || hasLabel {
+			c := opaque[max(0, index)]
 			c.Name = name
 			return []Component{c}
 		}

@@ -127,7 +127,7 @@ func TestFlagsAreReadInEveryFormThatWorks(t *testing.T) {
 func TestVariablesArePutInAsTheKubeletDoes(t *testing.T) {
 	env := map[string]string{"A": "1", "B": ""}
 	for text, want := range map[string]string{"x": "x", "$(A)": "1", "a$(A)$(A)b": "a11b", "$(B)": "", "$(C)": "$(C)", "$$(A)": "$(A)", "$(A": "$(A", "$": "$", "$A": "$A", "$(C)$(A)": "$(C)1", "$($(A)": "$($(A)"} {
-		if got := Expand(text, env, longestValue); got != want {
+		if got := Expand(text, env, maxValueBytes); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
@@ -137,7 +137,7 @@ func TestVariablesArePutInAsTheKubeletDoes(t *testing.T) {
 func TestVariablesDoNotGrowWithoutBound(t *testing.T) {
 	script := "A=0123456789; " + strings.Repeat(`A="$A$A$A$A"; `, 100) + `exec kube-apiserver --v="$A"`
 	c, found := Find(pod(t, "", "{name: a, image: x, command: [sh, -c, '"+script+"']}"), APIServer)
-	if !found || len(c.Get("v")) > longestValue {
+	if !found || len(c.Get("v")) > maxValueBytes {
 		t.Errorf("found %v, %d bytes", found, len(c.Get("v")))
 	}
 }

@@ -19,10 +19,10 @@ func TestAFileOfTheContainerIsFoundOnTheHost(t *testing.T) {
 		"deeper":                 {file: "/pki/a/../b/server.crt", want: "/host/pki/b/server.crt"},
 		"under the shorter one":  {file: "/pkix/server.crt", want: "/var/lib/etcd/pkix/server.crt"},
 		"the mount itself":       {file: "/pki", want: "/host/pki"},
-		"on no folder of it":     {file: "/pki/made/server.crt", fails: "no hostPath"},
+		"on no folder of it":     {file: "/pki/made/server.crt", fails: "not a hostPath"},
 		"relative":               {file: "server.crt", fails: "not an absolute path"},
-		"not given":              {file: "", fails: "not given"},
-		"with a kubelet's value": {file: "/pki/$(NODE).crt", fails: "only the kubelet knows"},
+		"not given":              {file: "", fails: "not set"},
+		"with a kubelet's value": {file: "/pki/$(NODE).crt", fails: "only the kubelet can resolve"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := HostFile(of, c, tt.file)

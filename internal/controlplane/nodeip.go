@@ -6,18 +6,19 @@ import (
 	"time"
 )
 
-// NodeIP stands in settings for the node's own address, where a variable takes it from status.hostIP or status.podIP. With
-// spec.hostNetwork they are the same.
+// NodeIP is the placeholder for the node's address in settings that take it from status.hostIP or status.podIP. The two
+// are equal with spec.hostNetwork.
 const NodeIP = "$(status.hostIP)"
 
-// Resolve puts the node's own address in for NodeIP in the host of what listens at a port. The kubelet chooses among a node's addresses by its
-// flags, its name and its cloud, so the right one is found by what it is asked for: something listens there.
+// ResolveHost replaces a host that contains NodeIP with the node's address. The kubelet selects that address based on
+// its flags, the node name and the cloud provider, so ResolveHost instead picks the address that accepts connections on
+// port.
 func Resolve(host, port string) string {
 	if !strings.Contains(host, NodeIP) {
 		return host
 	}
 	first := host
-	for _, ip := range addresses() {
+	for _, ip := range interfaceAddresses() {
 		conn, err := net.DialTimeout("tcp", net.JoinHostPort(ip, port), time.Second)
 		if err == nil {
 			_ = conn.Close()
@@ -30,16 +31,17 @@ func Resolve(host, port string) string {
 	return first
 }
 
-// addresses are those of the node's interfaces that are up. kube-proxy keeps all Services' addresses on one that is not.
-func addresses() (found []string) {
+// interfaceAddresses returns the addresses of the network interfaces that are up. This excludes the interface to which
+// kube-proxy assigns all Service addresses, which is down.
+func interfaceAddresses() (found []string) {
 	interfaces, _ := net.Interfaces()
-	for _, i := range interfaces {
-		if i.Flags&net.FlagUp == 0 || i.Flags&net.FlagLoopback != 0 {
+	for _, iface := range interfaces {
+		if iface.Flags&net.FlagUp == 0 || iface.Flags&net.FlagLoopback != 0 {
 			continue
 		}
-		with, _ := i.Addrs()
-		for _, address := range with {
-			if ip, is := address.(*net.IPNet); is && ip.IP.IsGlobalUnicast() {
+		addrs, _ := iface.Addrs()
+		for _, address := range addrs {
+			if ip, ok := address.(*net.IPNet); ok && ip.IP.IsGlobalUnicast() {
 				found = append(found, ip.IP.String())
 			}
 		}
