@@ -11,8 +11,9 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// The flags by which an API server accepts existing tokens and reads existing data. The first three may be repeated
-// (k8s.io/kubernetes/pkg/kubeapiserver/options/authentication.go, k8s.io/apiserver/pkg/server/options/etcd.go).
+// These flags determine whether an API server accepts existing tokens and can read existing data. The first three may
+// be repeated (k8s.io/kubernetes/pkg/kubeapiserver/options/authentication.go,
+// k8s.io/apiserver/pkg/server/options/etcd.go).
 const (
 	issuerFlag     = "service-account-issuer"
 	keyFileFlag    = "service-account-key-file"
@@ -25,129 +26,138 @@ const (
 // defaultEtcdPrefix is DefaultEtcdPathPrefix of k8s.io/kubernetes/pkg/kubeapiserver/options.
 const defaultEtcdPrefix = "/registry"
 
-// apiServerFlags objects to an API server that would reject the tokens that its predecessor accepted, or could not read its data. Such an API server
-// is healthy, so no rollback would follow (kubernetes/kubernetes#107031).
-func apiServerFlags(c Change) []Objection {
+// checkAPIServerFlags objects to an API server that would reject its predecessor's tokens or be unable to read its
+// data. Such an API server passes health checks, so it would not be rolled back (kubernetes/kubernetes#107031).
+func checkAPIServerFlags(c Change) []Objection {
 	var objections []Objection
-	for _, step := range transitions(parts(c.established(), apiServer), parts(c.After, apiServer)) {
-		if step.in == nil || step.in.settings.Hidden != "" {
+	for _, step := range planTransitions(findInstances(c.establishedPods(), apiServer), findInstances(c.After, apiServer)) {
+		if step.added == nil || step.added.settings.Hidden != "" {
 			continue
 		}
-		for _, old := range step.out {
-			change := flagChange{old: old, next: *step.in, isRepair: c.Undoes}
-			objections = slices.Concat(objections, change.issuers(), change.audiences(), change.keys(), change.encryption(), change.etcdPrefix())
+		for _, old := range step.removed {
+			change := flagChange{old: old, next: *step.added, isRepair: c.Undoes}
+			objections = slices.Concat(objections, change.checkIssuers(), change.checkAudiences(), change.checkKeyFiles(), change.checkEncryption(), change.checkEtcdPrefix())
 		}
 	}
 	return objections
 }
 
-// flagChange is an API server before and after a change.
+// flagChange holds an API server's configuration before and after a change.
 type flagChange struct {
-	old, next part
-	isRepair  bool // The old flags are a manual edit, and the next ones are confirmed.
+	old, next instance
+	// isRepair is true if the old flags are a manual edit and the next flags are from the confirmed revision.
+	isRepair bool
 }
 
-func (f flagChange) issuers() []Objection {
+func (f flagChange) checkIssuers() []Objection {
 	old, next := f.old.settings.Values(issuerFlag), f.next.settings.Values(issuerFlag)
 	dropped := droppedValues(old, next)
-	// The first issuer is the one that new tokens get.
+	// New tokens are issued by the first issuer.
 	isInUse := len(dropped) > 0 && dropped[0] == old[0]
-	if f.isRepair && !(isInUse && len(droppedValues(next, old)) == 0) {
+	isRotating := isInUse && len(droppedValues(next, old)) == 0
+	if f.isRepair && !isRotating {
 		return nil
 	}
-	return f.objectToEach(issuerFlag, dropped, "the API server would reject all service account tokens of this issuer, including those of running Pods; "+
+	return f.newObjections(issuerFlag, dropped, "the API server would reject all service account tokens from this issuer, including those of running Pods; "+
 		"repeat the flag with the new issuer first, and drop the old one after its tokens have been replaced")
 }
 
-// audiences covers --api-audiences, which defaults to the issuers. An audience that is lost together with its issuer is not reported twice.
-func (f flagChange) audiences() []Objection {
+// checkAudiences checks --api-audiences, which defaults to the issuers. An audience that is dropped together with its
+// issuer is not reported twice.
+func (f flagChange) checkAudiences() []Objection {
 	if f.isRepair || f.old.settings.Hidden != "" {
 		return nil
 	}
 	lostIssuers := droppedValues(f.old.settings.Values(issuerFlag), f.next.settings.Values(issuerFlag))
-	dropped := slices.DeleteFunc(droppedValues(audiencesOf(f.old), audiencesOf(f.next)), func(audience string) bool {
+	dropped := slices.DeleteFunc(droppedValues(effectiveAudiences(f.old), effectiveAudiences(f.next)), func(audience string) bool {
 		return slices.Contains(lostIssuers, audience)
 	})
-	return f.objectToEach(audiencesFlag, dropped, "the API server would reject all service account tokens for this audience, including those of running Pods; "+
+	return f.newObjections(audiencesFlag, dropped, "the API server would reject all service account tokens for this audience, including those of running Pods; "+
 		"list it in --api-audiences until its tokens have been replaced")
 }
 
-func audiencesOf(server part) []string {
+func effectiveAudiences(server instance) []string {
 	if audiences := splitValues(server.settings.Values(audiencesFlag)); len(audiences) > 0 {
 		return audiences
 	}
 	return server.settings.Values(issuerFlag)
 }
 
-func (f flagChange) keys() []Objection {
+func (f flagChange) checkKeyFiles() []Objection {
 	isInUse := f.old.settings.Get(signingKeyFlag) != f.next.settings.Get(signingKeyFlag)
-	if f.isRepair && !(isInUse && len(droppedKeyFiles(f.next, f.old)) == 0) {
+	isRotating := isInUse && len(droppedKeyFiles(f.next, f.old)) == 0
+	if f.isRepair && !isRotating {
 		return nil
 	}
-	return f.objectToEach(keyFileFlag, droppedKeyFiles(f.old, f.next), "the API server would reject all service account tokens that were signed with a key "+
-		"of this file, including those of running Pods; repeat the flag for the new key, and drop the old one after its tokens have been replaced")
+	return f.newObjections(keyFileFlag, droppedKeyFiles(f.old, f.next), "the API server would reject all service account tokens that were signed with a key "+
+		"from this file, including those of running Pods; repeat the flag for the new key, and drop the old one after its tokens have been replaced")
 }
 
-// droppedKeyFiles returns the verification key files that are no longer named. A file of the host that is only mounted elsewhere is not dropped.
-func droppedKeyFiles(old, next part) []string {
+// droppedKeyFiles returns the verification key files that are no longer listed. A host file that is merely mounted at
+// another path is not considered dropped.
+func droppedKeyFiles(old, next instance) []string {
 	nextFiles := next.settings.Values(keyFileFlag)
 	return slices.DeleteFunc(droppedValues(old.settings.Values(keyFileFlag), nextFiles), func(file string) bool {
 		return slices.ContainsFunc(nextFiles, func(nextFile string) bool {
-			return path.Clean(file) == path.Clean(nextFile) || old.hostFile(file) != "" && old.hostFile(file) == next.hostFile(nextFile)
+			isSameHostFile := old.hostFile(file) != "" && old.hostFile(file) == next.hostFile(nextFile)
+			return path.Clean(file) == path.Clean(nextFile) || isSameHostFile
 		})
 	})
 }
 
-// encryption also applies to a drift repair: unlike tokens, encrypted data are never replaced by themselves.
-func (f flagChange) encryption() []Objection {
+// checkEncryption objects to the removal of the encryption configuration. It also applies to drift repairs because
+// encrypted data, unlike tokens, is never rewritten automatically.
+func (f flagChange) checkEncryption() []Objection {
 	if f.old.settings.Get(encryptionFlag) == "" || f.next.settings.Get(encryptionFlag) != "" {
 		return nil
 	}
 	advice := "first put the identity provider at the top of the configuration and rewrite all encrypted resources " +
 		"(https://kubernetes.io/docs/tasks/administer-cluster/decrypt-data/)"
 	// The Of text is a released identifier. Do not change it.
-	return []Objection{f.objection("--"+encryptionFlag, "the API server could no longer read the Secrets and other resources that are encrypted in etcd; "+advice)}
+	return []Objection{f.newObjection("--"+encryptionFlag, "the API server could no longer read the Secrets and other resources that are encrypted in etcd; "+advice)}
 }
 
-func (f flagChange) etcdPrefix() []Objection {
+func (f flagChange) checkEtcdPrefix() []Objection {
 	if f.isRepair || f.old.settings.Hidden != "" {
 		return nil
 	}
-	return f.objectToEach(etcdPrefixFlag, droppedValues([]string{etcdPrefixOf(f.old)}, []string{etcdPrefixOf(f.next)}),
+	return f.newObjections(etcdPrefixFlag, droppedValues([]string{effectiveEtcdPrefix(f.old)}, []string{effectiveEtcdPrefix(f.next)}),
 		"the API server would no longer see the objects that are stored under this prefix, and would serve an empty cluster; keep the prefix")
 }
 
-func etcdPrefixOf(server part) string {
+func effectiveEtcdPrefix(server instance) string {
 	return path.Join("/", cmp.Or(server.settings.Get(etcdPrefixFlag), defaultEtcdPrefix))
 }
 
-func (f flagChange) objectToEach(flag string, values []string, reason string) []Objection {
+func (f flagChange) newObjections(flag string, values []string, reason string) []Objection {
 	var objections []Objection
 	for _, value := range values {
 		// The Of text is a released identifier. Do not change it.
-		objections = addOnce(objections, f.objection(fmt.Sprintf("--%s=%s", flag, value), reason))
+		objections = appendUnique(objections, f.newObjection(fmt.Sprintf("--%s=%s", flag, value), reason))
 	}
 	return objections
 }
 
-// objection names the next release, which comes from Git and so is the same on all nodes. It makes the override expire with the next upgrade.
-func (f flagChange) objection(flag, reason string) Objection {
+// newObjection returns an objection to dropping a flag. Its subject includes the next release, which comes from Git and
+// is therefore the same on all nodes. This makes the override expire with the next upgrade.
+func (f flagChange) newObjection(flag, reason string) Objection {
 	if f.isRepair {
-		reason += "; the flag was set by hand on this node, and `perch init --into CLONE` takes it into the repository"
+		reason += "; the flag was added manually on this node; run `perch init --into CLONE` to import it into the repository"
 	}
 	// The Of text is a released identifier. Do not change it.
 	return Objection{Guard: nodeselect.VersionSkew, Of: f.next.nameAndRelease() + " without " + flag, Reason: reason}
 }
 
-// droppedValues returns the old values that are certainly not among the next ones. A variable that is only known on the node may have any value.
+// droppedValues returns the old values that are definitely missing from next. An unresolved variable may have any
+// value.
 func droppedValues(old, next []string) []string {
 	added := slices.DeleteFunc(slices.Clone(next), func(value string) bool { return slices.Contains(old, value) })
 	if slices.ContainsFunc(added, func(value string) bool { return !controlplane.IsKnown(value) }) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(old), func(value string) bool {
-		mayBeSpelledOut := !controlplane.IsKnown(value) && len(added) > 0
-		return value == "" || slices.Contains(next, value) || mayBeSpelledOut
+		mayBeInlined := !controlplane.IsKnown(value) && len(added) > 0
+		return value == "" || slices.Contains(next, value) || mayBeInlined
 	})
 }
 

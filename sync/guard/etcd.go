@@ -9,30 +9,32 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// etcdMoves has the rules for an etcd that changes its version.
-func etcdMoves(c Change) (objections []Objection) {
-	for _, m := range moves(transitions(c.versionedParts(c.Before, etcd), c.versionedParts(c.After, etcd)), etcd) {
-		objections = slices.Concat(objections, etcdVersion(m), etcdPatch(c, m), etcdFlags(m))
+// checkEtcdVersionChanges runs all checks that apply when the version of etcd changes.
+func checkEtcdVersionChanges(c Change) (objections []Objection) {
+	for _, m := range findVersionChanges(planTransitions(c.findVersionedInstances(c.Before, etcd), c.findVersionedInstances(c.After, etcd)), etcd) {
+		objections = slices.Concat(objections, checkEtcdVersion(m), checkEtcdPatch(c, m), checkEtcdFlags(m))
 	}
 	return objections
 }
 
-// etcdVersion keeps an etcd from starting on data that it is not made for: it may go up one minor release at a time
-// (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/), and down one only after the cluster was told to
-// (https://etcd.io/docs/v3.7/downgrades/). Patch releases share their data.
-func etcdVersion(m move) []Objection {
-	from, to, up, reason := m.from.version, m.to.version, m.minors(), ""
+// checkEtcdVersion prevents etcd from starting on incompatible data. Upgrades must not skip a minor version
+// (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/), and a downgrade by one minor version must first be enabled on
+// the cluster (https://etcd.io/docs/v3.7/downgrades/). Patch releases share a data format.
+func checkEtcdVersion(m versionChange) []Objection {
+	from, to := m.from.version, m.to.version
+	delta := m.minorDelta()
+	var reason string
 	switch {
 	case from.Major() != to.Major():
-		reason = "etcd's data does not go from one major version to another; set up a new etcd and restore a snapshot into it"
-	case up < -1:
-		reason = fmt.Sprintf("an older etcd does not start on data that a newer one has written; "+
-			"go one down at a time, and first enable each downgrade on the cluster (etcdctl downgrade enable %s)", minorOf(from, -1))
-	case up == -1:
-		reason = fmt.Sprintf("an older etcd does not start on data that a newer one has written; "+
-			"first enable the downgrade on the cluster (etcdctl downgrade enable %s), then override this", minorOf(to, 0))
-	case up > 1:
-		reason = "etcd goes up one minor version at a time; " + wayUp(from, to)
+		reason = "etcd data is not compatible across major versions; set up a new etcd cluster and restore a snapshot into it"
+	case delta < -1:
+		reason = fmt.Sprintf("etcd cannot start on data written by a newer version; "+
+			"downgrade one minor version at a time, and enable each downgrade on the cluster first (etcdctl downgrade enable %s)", formatMinor(from, -1))
+	case delta == -1:
+		reason = fmt.Sprintf("etcd cannot start on data written by a newer version; "+
+			"enable the downgrade on the cluster (etcdctl downgrade enable %s), then override this guard", formatMinor(to, 0))
+	case delta > 1:
+		reason = "etcd must be upgraded one minor version at a time; " + describeUpgradePath(from, to)
 	default:
 		return nil
 	}
@@ -40,7 +42,7 @@ func etcdVersion(m move) []Objection {
 	return []Objection{{Guard: nodeselect.EtcdVersion, Of: m.String(), Reason: reason}}
 }
 
-// minorOf gives a version without its patch, some minors away: "3.6".
-func minorOf(v *version.Version, away int) string {
-	return fmt.Sprintf("%d.%d", v.Major(), int(v.Minor())+away)
+// formatMinor formats the major and minor version, such as "3.6", after adding offset to the minor version.
+func formatMinor(v *version.Version, offset int) string {
+	return fmt.Sprintf("%d.%d", v.Major(), int(v.Minor())+offset)
 }

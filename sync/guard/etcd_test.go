@@ -52,8 +52,8 @@ func TestEtcdStartsOnlyOnDataThatItReads(t *testing.T) {
 
 func TestARefusedEtcdIsToldItsWay(t *testing.T) {
 	for name, tt := range map[string]struct{ before, after, want string }{
-		"a minor down": {"3.7.3", "3.6.16", "first enable the downgrade on the cluster (etcdctl downgrade enable 3.6)"},
-		"two down":     {"3.7.3", "3.5.21", "go one down at a time, and first enable each downgrade on the cluster (etcdctl downgrade enable 3.6)"},
+		"a minor down": {"3.7.3", "3.6.16", "enable the downgrade on the cluster (etcdctl downgrade enable 3.6)"},
+		"two down":     {"3.7.3", "3.5.21", "downgrade one minor version at a time, and enable each downgrade on the cluster first (etcdctl downgrade enable 3.6)"},
 		"a major":      {"3.7.3", "4.0.0", "restore a snapshot"},
 	} {
 		t.Run(name, func(t *testing.T) {

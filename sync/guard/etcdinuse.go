@@ -14,16 +14,16 @@ import (
 // defaultEtcdClientURL is the default of --listen-client-urls (https://etcd.io/docs/v3.6/op-guide/configuration/).
 const defaultEtcdClientURL = "http://localhost:2379"
 
-// etcdInUse objects to removing an etcd that an API server of this node still uses. Removals come last in a change, and the API server may stay ready
-// for long enough to pass the health check.
-func etcdInUse(c Change) []Objection {
+// checkEtcdInUse objects to removing an etcd member that an API server on this node still uses. Removals come last in a
+// change, and the API server may stay ready long enough to pass the health check.
+func checkEtcdInUse(c Change) []Objection {
 	var objections []Objection
-	remaining := parts(c.After, etcd)
-	for _, member := range parts(c.established(), etcd) {
-		if has(remaining, member) {
+	remaining := findInstances(c.After, etcd)
+	for _, member := range findInstances(c.establishedPods(), etcd) {
+		if hasInstance(remaining, member) {
 			continue
 		}
-		for _, server := range parts(c.After, apiServer) {
+		for _, server := range findInstances(c.After, apiServer) {
 			if !dependsOn(server, member, remaining) {
 				continue
 			}
@@ -31,7 +31,7 @@ func etcdInUse(c Change) []Objection {
 			objections = append(objections, Objection{
 				Guard: nodeselect.LastControlPlanePod,
 				Of:    member.nameAndRelease() + " used by " + server.name,
-				Reason: fmt.Sprintf("this would remove etcd while the API server on this node still uses it; keep Pod %s in the overlay's resources, "+
+				Reason: fmt.Sprintf("this change would remove etcd while the API server on this node still uses it; keep Pod %s in the overlay's resources, "+
 					"or point --etcd-servers at another etcd", member.name),
 			})
 		}
@@ -39,9 +39,9 @@ func etcdInUse(c Change) []Objection {
 	return objections
 }
 
-// dependsOn reports whether an API server uses an endpoint that only this member of etcd serves. If the endpoints cannot be read, it assumes so unless
-// another etcd remains on the node.
-func dependsOn(server, member part, remaining []part) bool {
+// dependsOn reports whether an API server uses an endpoint that only this etcd member serves. If the endpoints cannot
+// be determined, it returns true unless another member remains on the node.
+func dependsOn(server, member instance, remaining []instance) bool {
 	endpoints := etcdEndpoints(server.settings)
 	isUnreadable := server.settings.Hidden != "" || slices.ContainsFunc(endpoints, func(endpoint string) bool {
 		return !controlplane.IsKnown(strings.ReplaceAll(endpoint, controlplane.NodeIP, ""))
@@ -50,13 +50,13 @@ func dependsOn(server, member part, remaining []part) bool {
 		return true
 	}
 	return slices.ContainsFunc(endpoints, func(endpoint string) bool {
-		isStillServed := slices.ContainsFunc(remaining, func(other part) bool { return servesEndpoint(other, endpoint) })
+		isStillServed := slices.ContainsFunc(remaining, func(other instance) bool { return servesEndpoint(other, endpoint) })
 		return servesEndpoint(member, endpoint) && !isStillServed
 	})
 }
 
-// etcdEndpoints returns the URLs of --etcd-servers, and those of --etcd-servers-overrides, whose entries have the form "group/resource#URL;URL". Both
-// flags may be repeated (k8s.io/apiserver/pkg/server/options/etcd.go).
+// etcdEndpoints returns the URLs of --etcd-servers, and those of --etcd-servers-overrides, whose entries have the form
+// "group/resource#URL;URL". Both flags may be repeated (k8s.io/apiserver/pkg/server/options/etcd.go).
 func etcdEndpoints(server controlplane.Settings) []string {
 	endpoints := splitValues(server.Values("etcd-servers"))
 	for _, override := range splitValues(server.Values("etcd-servers-overrides")) {
@@ -66,9 +66,9 @@ func etcdEndpoints(server controlplane.Settings) []string {
 	return endpoints
 }
 
-// servesEndpoint reports whether a client on this node reaches the member at an endpoint.
-func servesEndpoint(member part, endpoint string) bool {
-	host, port := hostAndPort(endpoint)
+// servesEndpoint reports whether a client on this node can reach the member at endpoint.
+func servesEndpoint(member instance, endpoint string) bool {
+	host, port := splitEndpoint(endpoint)
 	urls := slices.Concat(member.settings.List("listen-client-urls"), member.settings.List("advertise-client-urls"))
 	isUnreadable := member.settings.Hidden != "" || member.settings.Get("config-file") != ""
 	if isUnreadable && isLocalHost(host) {
@@ -77,16 +77,17 @@ func servesEndpoint(member part, endpoint string) bool {
 	if len(urls) == 0 {
 		urls = []string{defaultEtcdClientURL}
 	}
-	return slices.ContainsFunc(urls, func(own string) bool {
-		ownHost, ownPort := hostAndPort(own)
-		// A host that is only known on the node may be any of the endpoints.
-		isSameHost := isLocalHost(host) || strings.EqualFold(host, ownHost) || !controlplane.IsKnown(ownHost)
-		return port == ownPort && isSameHost
+	return slices.ContainsFunc(urls, func(memberURL string) bool {
+		memberHost, memberPort := splitEndpoint(memberURL)
+		// A host with an unresolved variable may match any endpoint.
+		isSameHost := isLocalHost(host) || strings.EqualFold(host, memberHost) || !controlplane.IsKnown(memberHost)
+		return port == memberPort && isSameHost
 	})
 }
 
-// hostAndPort splits an endpoint, which may lack a scheme or contain variables that url.Parse rejects. For a Unix socket the port is its path.
-func hostAndPort(endpoint string) (host, port string) {
+// splitEndpoint returns the host and port of an endpoint, which may lack a scheme or contain variables that url.Parse
+// rejects. For a Unix socket, the port is the socket's path.
+func splitEndpoint(endpoint string) (host, port string) {
 	if parsed, err := url.Parse(endpoint); err == nil && strings.HasPrefix(parsed.Scheme, "unix") {
 		return "localhost", parsed.Host + parsed.Path
 	}

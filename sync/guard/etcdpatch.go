@@ -10,66 +10,79 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// PatchRule is what every member of a minor release has to run before the first one of the next minor starts.
+// PatchRule specifies the patch release that all etcd members must run before any member is upgraded to the next minor
+// version.
 type PatchRule struct {
-	Least uint   // the patch release
-	Take  string // the version to go to where it is older
-	why   string // the reason, for a person
+	// MinPatch is the oldest patch release that supports the upgrade.
+	MinPatch uint
+	// Recommended is the version to which older members should be upgraded first.
+	Recommended string
+	// reason explains the requirement to the user.
+	reason string
 }
 
-// BeforeNextEtcd has the rules by minor release: for a node's manifests here, and in sync/etcd for the members that run.
-var BeforeNextEtcd = map[string]PatchRule{
-	// https://etcd.io/blog/2025/zombie_members_upgrade/ asks for 3.5.26. https://etcd.io/docs/v3.7/upgrades/upgrade_3_6/ names 3.5.32 since
-	// (etcd-io/website#1203), for clusters that have data of etcd's API v2. Kubernetes has none, so 3.5.32 is advice and not the limit.
-	"3.5": {26, "3.5.32", "else members that were removed can come back, and the cluster stops working"},
+// EtcdPatchRules maps minor versions to their rules. This package applies them to a node's manifests, and sync/etcd
+// applies them to the running members.
+var EtcdPatchRules = map[string]PatchRule{
+	// https://etcd.io/blog/2025/zombie_members_upgrade/ requires 3.5.26.
+	// https://etcd.io/docs/v3.7/upgrades/upgrade_3_6/ later raised this to 3.5.32 (etcd-io/website#1203) for clusters
+	// with v2 API data. Kubernetes stores no such data, so 3.5.32 is recommended but not required.
+	"3.5": {26, "3.5.32", "otherwise removed members can reappear and make the cluster unavailable"},
 	// https://etcd.io/docs/v3.7/upgrades/upgrade_3_7/
-	"3.6": {11, "3.6.11", "older ones may not work together with 3.7"},
+	"3.6": {11, "3.6.11", "older versions may be incompatible with 3.7"},
 }
 
-// etcdPatch objects to an etcd that goes to the next minor release from a patch that is too old for it. Its guard is not EtcdVersion: by
-// that one the rollout knows that data do not go back to an older etcd, and this rule is about the way up.
-func etcdPatch(c Change, m move) []Objection {
+// checkEtcdPatch objects to a minor upgrade of etcd from a patch release that is too old. It does not use the
+// EtcdVersion guard: the rollout treats that guard as a sign that an older etcd cannot read the data, whereas this rule
+// concerns upgrades.
+func checkEtcdPatch(c Change, m versionChange) []Objection {
 	from, to := m.from.version, m.to.version
-	rule, ruled := BeforeNextEtcd[minorOf(from, 0)]
-	if c.Undoes || !ruled || m.minors() != 1 || !hasPatch(from) || from.Patch() >= rule.Least {
+	rule, hasRule := EtcdPatchRules[formatMinor(from, 0)]
+	isTooOld := hasRule && hasPatch(from) && from.Patch() < rule.MinPatch
+	if c.Undoes || m.minorDelta() != 1 || !isTooOld {
 		return nil
 	}
+	reason := fmt.Sprintf("upgrading to etcd %s requires all members to run %s.%d or later (%s); %s",
+		formatMinor(to, 0), formatMinor(from, 0), rule.MinPatch, rule.reason, describeUpgradePath(from, to))
 	// The Of text is a released identifier. Do not change it.
-	return []Objection{{Guard: nodeselect.VersionSkew, Of: m.String(), Reason: fmt.Sprintf("before etcd %s all members have to run %s.%d or later, %s; %s",
-		minorOf(to, 0), minorOf(from, 0), rule.Least, rule.why, wayUp(from, to))}}
+	return []Objection{{Guard: nodeselect.VersionSkew, Of: m.String(), Reason: reason}}
 }
 
-// wayUp tells how an etcd gets to a later minor release. Where the patch is not known, the step that it may need is among them.
-func wayUp(from, to *version.Version) string {
+// describeUpgradePath lists the steps for upgrading etcd to a later minor version. If the current patch release is
+// unknown, the list includes the patch upgrade that may be required.
+func describeUpgradePath(from, to *version.Version) string {
 	var steps []string
-	for away := range minors(to, from) {
-		minor := minorOf(from, away)
-		rule, ruled := BeforeNextEtcd[minor]
+	for offset := range minorDelta(to, from) {
+		minor := formatMinor(from, offset)
+		rule, hasRule := EtcdPatchRules[minor]
+		needsPatch := hasRule && (!hasPatch(from) || from.Patch() < rule.MinPatch)
 		switch {
-		case away == 0 && (!ruled || hasPatch(from) && from.Patch() >= rule.Least):
-		case ruled:
-			steps = append(steps, rule.Take+" or later")
+		case offset == 0 && !needsPatch:
+		case hasRule:
+			steps = append(steps, rule.Recommended+" or later")
 		default:
 			steps = append(steps, minor)
 		}
 	}
 	steps = append(steps, to.String())
-	return "first take all members to " + strings.Join(steps, ", then to ") + ", each in a commit of its own"
+	return "upgrade all members to " + strings.Join(steps, ", then to ") + ", each in a separate commit"
 }
 
-// hasPatch says whether a tag names a patch release. One like "3.5" may be any.
+// hasPatch reports whether a version specifies a patch release. A tag such as "3.5" may refer to any patch release.
 func hasPatch(v *version.Version) bool { return len(v.Components()) > 2 }
 
-// BeforeUpgrade says what to do about an etcd in place before something else than perch takes it to the next minor release: `kubeadm upgrade` asks
-// for no patch, and no guard sees it. It is empty where nothing has to be done.
-func BeforeUpgrade(inPlace render.Manifests) string {
-	for _, p := range parts(inPlace, etcd) {
+// UpgradeAdvice returns the action to take before another tool upgrades the installed etcd to the next minor version,
+// or "" if none is needed. `kubeadm upgrade` does not check the patch release, and it bypasses the guards.
+func BeforeUpgrade(installed render.Manifests) string {
+	for _, p := range findInstances(installed, etcd) {
 		if p.version == nil || !hasPatch(p.version) {
 			continue
 		}
-		if rule, ruled := BeforeNextEtcd[minorOf(p.version, 0)]; ruled && p.version.Patch() < rule.Least {
-			return fmt.Sprintf("%s is too old to go to %s, where the next `kubeadm upgrade` may take it, which does not ask: %s; first take all members to %s or later, or give kubeadm --etcd-upgrade=false",
-				p, minorOf(p.version, 1), rule.why, rule.Take)
+		rule, hasRule := EtcdPatchRules[formatMinor(p.version, 0)]
+		if hasRule && p.version.Patch() < rule.MinPatch {
+			return fmt.Sprintf("%s is too old to upgrade to %s (%s), and kubeadm does not check this; "+
+				"upgrade all members to %s or later before running `kubeadm upgrade`, or pass --etcd-upgrade=false",
+				p, formatMinor(p.version, 1), rule.reason, rule.Recommended)
 		}
 	}
 	return ""

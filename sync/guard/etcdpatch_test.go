@@ -47,17 +47,17 @@ func TestAnEtcdThatSomebodyChangedByHandGoesBack(t *testing.T) {
 
 func TestAnEtcdIsToldTheWholeWayUp(t *testing.T) {
 	for name, tt := range map[string]struct{ before, after, want string }{
-		"an old 3.5":              {"3.5.21", "3.6.5", "have to run 3.5.26 or later, else members that were removed can come back, and the cluster stops working; first take all members to 3.5.32 or later, then to 3.6.5, each"},
-		"an old 3.6":              {"3.6.6", "3.7.0", "have to run 3.6.11 or later, older ones may not work together with 3.7; first take all members to 3.6.11 or later, then to 3.7.0, each"},
-		"an old 3.5 by two":       {"3.5.21", "3.7.3", "first take all members to 3.5.32 or later, then to 3.6.11 or later, then to 3.7.3, each"},
-		"a good 3.5 by two":       {"3.5.26", "3.7.3", "first take all members to 3.6.11 or later, then to 3.7.3, each"},
-		"a 3.5 of any patch":      {"3.5", "3.7.3", "first take all members to 3.5.32 or later, then to 3.6.11 or later, then to 3.7.3, each"},
-		"a minor without a rule":  {"3.4.3", "3.6.16", "first take all members to 3.5.32 or later, then to 3.6.16, each"},
-		"minors without any rule": {"3.7.3", "3.9.1", "first take all members to 3.8, then to 3.9.1, each"},
+		"an old 3.5":              {"3.5.21", "3.6.5", "to run 3.5.26 or later (otherwise removed members can reappear and make the cluster unavailable); upgrade all members to 3.5.32 or later, then to 3.6.5, each"},
+		"an old 3.6":              {"3.6.6", "3.7.0", "to run 3.6.11 or later (older versions may be incompatible with 3.7); upgrade all members to 3.6.11 or later, then to 3.7.0, each"},
+		"an old 3.5 by two":       {"3.5.21", "3.7.3", "upgrade all members to 3.5.32 or later, then to 3.6.11 or later, then to 3.7.3, each"},
+		"a good 3.5 by two":       {"3.5.26", "3.7.3", "upgrade all members to 3.6.11 or later, then to 3.7.3, each"},
+		"a 3.5 of any patch":      {"3.5", "3.7.3", "upgrade all members to 3.5.32 or later, then to 3.6.11 or later, then to 3.7.3, each"},
+		"a minor without a rule":  {"3.4.3", "3.6.16", "upgrade all members to 3.5.32 or later, then to 3.6.16, each"},
+		"minors without any rule": {"3.7.3", "3.9.1", "upgrade all members to 3.8, then to 3.9.1, each"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Objections(Change{Before: node(t, "etcd=etcd:"+tt.before), After: node(t, "etcd=etcd:"+tt.after)})
-			if len(got) != 1 || !strings.Contains(got[0].Reason, tt.want+" in a commit of its own") {
+			if len(got) != 1 || !strings.Contains(got[0].Reason, tt.want+" in a separate commit") {
 				t.Errorf("got %v", got)
 			}
 		})
@@ -66,8 +66,8 @@ func TestAnEtcdIsToldTheWholeWayUp(t *testing.T) {
 
 func TestAnEtcdThatIsTooOldForTheNextMinorIsSaidBeforehand(t *testing.T) {
 	for words, want := range map[string]string{
-		"etcd=registry.k8s.io/etcd:3.6.8-0":  "kube-system/etcd 3.6.8 is too old to go to 3.7", // kubeadm 1.36's
-		"etcd=registry.k8s.io/etcd:3.5.21-0": "first take all members to 3.5.32 or later",
+		"etcd=registry.k8s.io/etcd:3.6.8-0":  "kube-system/etcd 3.6.8 is too old to upgrade to 3.7", // kubeadm 1.36's
+		"etcd=registry.k8s.io/etcd:3.5.21-0": "upgrade all members to 3.5.32 or later",
 		"etcd=registry.k8s.io/etcd:3.6.11-0": "",
 		"etcd=registry.k8s.io/etcd:3.7.0-0":  "",
 		"etcd=etcd:3.6":                      "",

@@ -1,10 +1,11 @@
-// Package guard says what speaks against a change before anything is written.
+// Package guard checks a change for known hazards before anything is written.
 //
-// A change that a guard objects to can be made all the same: the fleet file names what it overrides, exactly as the
-// refusal prints it. So an override that is left behind does not cover the next thing. What an objection is about never
-// names a node, so that one entry serves all of them.
+// An operator can force a refused change by adding an override to the fleet file, exactly as the refusal prints it.
+// Because the match is exact, a leftover override does not cover the next change. The subject of an objection never
+// includes a node name, so one override applies to all nodes.
 //
-// A guard sees one node. That the other nodes' API servers are in step too is for whoever changes the fleet.
+// Guards check a single node. The operator is responsible for the version skew between the API servers of different
+// nodes.
 package guard
 
 import (
@@ -16,71 +17,88 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Change is what a revision would do to a node.
+// Change describes the effect of a revision on a node.
 type Change struct {
-	Before  render.Manifests // all Pods in place that perch knows of, found or confirmed
-	After   render.Manifests // the node's whole set afterwards
-	Kubelet string           // its version, like "v1.37.2"; empty is not known, and not judged
-	Node    Node
-	Undoes  bool // it undoes what somebody has changed by hand, so the data are After's already
+	// Before holds all known Pods on the node, whether found in the manifest directory or confirmed.
+	Before render.Manifests
+	// After holds all Pods on the node after the change.
+	After render.Manifests
+	// KubeletVersion is the kubelet's version, such as "v1.37.2". If it is empty, the kubelet is not checked.
+	Kubelet string
+	// Node holds the other node properties that the guards check.
+	Node Node
+	// IsDriftRepair is true if the change reverts manual edits, so the existing data already matches After.
+	Undoes bool
 
-	PutsBack bool // an operator has an upgrade undone that was made on the node: nobody could split that into commits
+	// RevertsUpgrade is true if an operator is reverting an upgrade that was made directly on the node. Such a change
+	// cannot be split into several commits.
+	PutsBack bool
 
-	// RunningVersions has the versions that running components have reported, by image. They count for images that name no version.
+	// RunningVersions maps images to the versions that their running components have reported. It is used for images
+	// without a version tag.
 	RunningVersions map[string]string
-	// Baseline is Before without the manifests of an unfinished change that this one replaces. It is nil if there is no such change.
+	// Baseline is Before without the manifests of an unfinished change that this one replaces. It is nil if there is no
+	// such change.
 	Baseline *render.Manifests
 }
 
-// established returns the Pods that the cluster has come to rely on. A fix may drop a flag or a Pod that only the failed change has added.
-func (c Change) established() render.Manifests {
+// establishedPods returns the Pods that the cluster depends on. A fix may drop a flag or a Pod that was only added by
+// the failed change.
+func (c Change) establishedPods() render.Manifests {
 	if c.Baseline != nil {
 		return *c.Baseline
 	}
 	return c.Before
 }
 
-// Objection is one thing that speaks against a change.
+// Objection is a reason to refuse a change.
 type Objection struct {
-	Guard  nodeselect.Guard
-	Of     string // what it is about, the same on every node: what an override has to name
-	Reason string // why it is refused and what to do instead, for a person
+	Guard nodeselect.Guard
+	// Of is the subject of the objection, which an override must match. It is the same on every node. Users copy it
+	// into their fleet files, so its format must never change.
+	Of string
+	// Reason explains the objection and how to resolve it.
+	Reason string
 
-	FormerOf    string // the broader text that earlier releases printed for Of, which overrides may still name
-	IsTransient bool   // it is expected to clear by itself, so a refusal offers no override
+	// FormerOf is the broader subject that earlier releases printed. Overrides may still use it.
+	FormerOf string
+	// IsTransient is true if the objection is expected to clear without intervention, so no override is suggested.
+	IsTransient bool
 }
 
-// String returns the objection as a refusal lists it.
+// String formats the objection as it appears in a refusal.
 func (o Objection) String() string { return fmt.Sprintf("%s: %s: %s", o.Guard, o.Of, o.Reason) }
 
-func (o Objection) isNamedBy(override nodeselect.Override) bool {
-	return override.Guard == o.Guard && (override.Of == o.Of || o.FormerOf != "" && override.Of == o.FormerOf)
+func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
+	matchesFormerOf := o.FormerOf != "" && override.Of == o.FormerOf
+	return override.Guard == o.Guard && (override.Of == o.Of || matchesFormerOf)
 }
 
-// Objections returns what speaks against a change, in the same order each time. The version guards skip a Pod whose version is unknown;
+// Check returns the objections to a change in a stable order. The version guards skip Pods whose version is unknown;
 // see VersionWarnings.
 func Objections(c Change) []Objection {
-	worse, _ := c.podRules()
-	return slices.Concat(etcdMoves(c), versionSkew(c), worse, lastControlPlanePod(c), etcdInUse(c), apiServerFlags(c))
+	introduced, _ := c.checkPods()
+	return slices.Concat(checkEtcdVersionChanges(c), checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkAPIServerFlags(c))
 }
 
-// KubeletNotReady objects to any change while the kubelet would not carry it out.
+// KubeletNotReadyObjection returns the objection to a change that the kubelet would not apply.
 func KubeletNotReady(reason string) Objection {
 	// The Of text is a released identifier. Do not change it.
 	return Objection{Guard: nodeselect.KubeletNotReady, Of: kubelet, Reason: reason}
 }
 
-// ForeignFile objects to a change that a file which is not perch's is in the way of. The file is named without its
-// folder, which may be another one on the next node.
+// UnmanagedFileObjection returns the objection to a change that conflicts with an unmanaged file. The file name must
+// not include the directory, which may differ between nodes.
 func ForeignFile(file, reason string) Objection {
-	// A name that is not UTF-8 could not be written into a fleet file.
+	// A fleet file cannot contain invalid UTF-8.
 	// The Of text is a released identifier. Do not change it.
 	return Objection{Guard: nodeselect.ForeignFile, Of: strings.ToValidUTF8(file, "\uFFFD"), Reason: reason}
 }
 
-// Standing returns the objections that no override names. Overrides that are limited to a commit's content count only after ResolveOverrides.
+// RemoveOverridden returns the objections that match none of the overrides. Overrides that are limited to a commit's
+// content match only after ResolveOverrides.
 func Standing(objections []Objection, overrides []nodeselect.Override) []Objection {
 	return slices.DeleteFunc(slices.Clone(objections), func(o Objection) bool {
-		return slices.ContainsFunc(overrides, o.isNamedBy)
+		return slices.ContainsFunc(overrides, o.isOverriddenBy)
 	})
 }

@@ -9,9 +9,12 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Some objections are about a condition of the node, such as an etcd of two members. Their Of is the same for every change, so an override that names
-// only the condition disables the guard. A refusal therefore prints the condition together with the content ID of the commit:
-// "2 members for content 3f2a9c1d0b7e". Earlier releases printed the bare condition, which remains valid.
+// contentSeparator joins a condition and a content ID in an override. It is a released identifier. Do not change it.
+//
+// Some objections concern a condition of the node, such as a two-member etcd cluster. Their Of text is the same for
+// every change, so an override that names only the condition disables the guard. A refusal therefore prints the
+// condition together with the content ID of the commit: "2 members for content 3f2a9c1d0b7e". Earlier releases printed
+// the bare condition, which remains valid.
 const contentSeparator = " for content "
 
 // isCondition reports whether an objection or an override names a condition of the node rather than a change.
@@ -23,14 +26,16 @@ func isCondition(guard nodeselect.Guard, of string) bool {
 	case nodeselect.KubeletNotReady:
 		return of == kubelet
 	case nodeselect.EtcdQuorum:
+		// These texts are released identifiers. Do not change them.
 		return of == "2 members" || of == "alarm NOSPACE" || strings.HasPrefix(of, "a new cluster of ")
 	default:
 		return false
 	}
 }
 
-// ResolveOverrides returns the overrides that apply to the commit with this content ID: the given ones, and the bare condition of each that is limited
-// to this content. The result can be stored with a change and passed to Standing later, when the commit is no longer known.
+// ResolveOverrides returns the overrides that apply to the commit with the given content ID. These are the given
+// overrides, plus the bare condition of each override that is limited to this content. The result can be stored with a
+// change and passed to RemoveOverridden later, when the commit is no longer available.
 func ResolveOverrides(overrides []nodeselect.Override, contentID string) []nodeselect.Override {
 	if contentID == "" {
 		return overrides
@@ -46,32 +51,34 @@ func ResolveOverrides(overrides []nodeselect.Override, contentID string) []nodes
 	return resolved
 }
 
-// OverrideWarnings returns a warning for each override of a fleet file that would also allow later changes of a node with these Pods.
+// OverrideWarnings returns a warning for each override in a fleet file that would also allow later changes on a node
+// with the given Pods.
 func OverrideWarnings(overrides []nodeselect.Override, set render.Manifests) []string {
 	var warnings []string
 	for _, override := range overrides {
-		name := fmt.Sprintf("the override {guard: %s, of: %q} in %s", override.Guard, override.Of, nodeselect.File)
+		name := fmt.Sprintf("the override {guard: %s, of: %q} in the fleet file %s", override.Guard, override.Of, nodeselect.File)
 		switch {
 		case isCondition(override.Guard, override.Of):
 			warnings = append(warnings, name+" disables this check for every change; "+
-				"remove it, and the next refusal prints an override that allows only one change")
+				"remove it, and the next refusal will print an override that allows only one change")
 		case allowsRemoval(override, set):
 			warnings = append(warnings, name+" also allows a later commit to remove these Pods from the nodes that still run them; "+
-				"remove it once the intended change is made")
+				"remove it once the intended change has been applied")
 		}
 	}
 	return warnings
 }
 
-// allowsRemoval reports whether an override would allow a change that removes the control plane, the API server or etcd from a set.
+// allowsRemoval reports whether an override would allow a change that removes the control plane, the API server or etcd
+// from a set.
 func allowsRemoval(override nodeselect.Override, set render.Manifests) bool {
 	if override.Guard != nodeselect.LastControlPlanePod {
 		return false
 	}
 	for _, after := range []render.Manifests{nil, withoutComponent(set, apiServer), withoutComponent(set, etcd)} {
 		change := Change{Before: set, After: after}
-		objections := slices.Concat(lastControlPlanePod(change), etcdInUse(change))
-		if slices.ContainsFunc(objections, func(o Objection) bool { return o.isNamedBy(override) }) {
+		objections := slices.Concat(checkControlPlaneRemoval(change), checkEtcdInUse(change))
+		if slices.ContainsFunc(objections, func(o Objection) bool { return o.isOverriddenBy(override) }) {
 			return true
 		}
 	}
@@ -80,6 +87,6 @@ func allowsRemoval(override nodeselect.Override, set render.Manifests) bool {
 
 func withoutComponent(set render.Manifests, component string) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
-		return len(parts(render.Manifests{m}, component)) > 0
+		return len(findInstances(render.Manifests{m}, component)) > 0
 	})
 }

@@ -25,7 +25,7 @@ func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 			if strings.Contains(refusal.Error(), "revert") {
 				t.Errorf("a revert does not resolve a condition of the node: %v", refusal)
 			}
-			printed := refusal.offeredOverrides()
+			printed := refusal.suggestedOverrides()
 			if !isAllowed(printed, contentID) || isAllowed(printed, "000000000000") || isAllowed(printed, "") {
 				t.Errorf("%v does not allow exactly its own content", printed)
 			}
@@ -46,7 +46,7 @@ func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 func TestStanding_LastControlPlanePodExpiresWithAnUpgrade(t *testing.T) {
 	set := node(t, "etcd=etcd:3.6.11 kube-apiserver=a:v1.37.2")
 	upgraded := node(t, "etcd=etcd:3.6.11 kube-apiserver=a:v1.37.3")
-	printed := (&Error{Objections: Objections(Change{Before: set})}).offeredOverrides()
+	printed := (&Error{Objections: Objections(Change{Before: set})}).suggestedOverrides()
 	released := []nodeselect.Override{{Guard: nodeselect.LastControlPlanePod, Of: "kube-system/etcd, kube-system/kube-apiserver"}}
 
 	if left := Standing(Objections(Change{Before: set}), printed); len(left) > 0 || len(OverrideWarnings(printed, set)) != 1 {

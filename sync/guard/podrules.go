@@ -10,68 +10,75 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// Node is what decides, besides its kubelet's version, which Pods a node runs.
+// Node holds the properties, other than the kubelet's version, that determine which Pods a node can run.
 type Node struct {
-	Name     string            // empty: not known, and node affinity is not judged
-	Labels   map[string]string // that the kubelet gives its Node itself: --node-labels
-	Features map[string]bool   // the kubelet's feature gates
-	HasURL   bool              // it has Pods from a staticPodURL besides
+	// Name is the node's name. If it is empty, node affinity is not checked.
+	Name string
+	// Labels holds the labels from the kubelet's --node-labels flag.
+	Labels map[string]string
+	// FeatureGates holds the kubelet's feature gates.
+	Features map[string]bool
+	// HasStaticPodURL is true if the kubelet also reads Pods from a staticPodURL.
+	HasURL bool
 }
 
-// AsBefore returns the objections that apply to the Pods in place already. They refuse nothing, and are only logged.
+// PreexistingObjections returns the objections that already apply to the installed Pods. They are logged but do not
+// block the change.
 func AsBefore(c Change) []Objection {
-	_, asBefore := c.podRules()
-	return asBefore
+	_, preexisting := c.checkPods()
+	return preexisting
 }
 
-// podRules objects to Pods that this node's kubelet would not run, or not after each boot. It separates new objections from those that applied before. A
-// heal gets none: its Pods have run here.
-func (c Change) podRules() (worse, asBefore []Objection) {
+// checkPods objects to Pods that this node's kubelet would not run, either at all or after a reboot. It separates the
+// objections that the change introduces from preexisting ones. Drift repairs are exempt because their Pods have already
+// run on this node.
+func (c Change) checkPods() (introduced, preexisting []Objection) {
 	for _, m := range c.After {
 		old := c.Before.Of(m.File)
-		if m.Pod == nil || c.Undoes || old != nil && old.Digest == m.Digest {
+		isUnchanged := old != nil && old.Digest == m.Digest
+		if m.Pod == nil || c.Undoes || isUnchanged {
 			continue
 		}
-		objections := c.ofPod(m)
+		objections := c.checkPod(m)
 		var before []Objection
 		if len(objections) > 0 && old != nil && old.Pod != nil {
-			before = c.ofPod(*old)
+			before = c.checkPod(*old)
 		}
 		for _, o := range objections {
 			if slices.ContainsFunc(before, func(b Objection) bool { return b.Of == o.Of }) {
-				asBefore = append(asBefore, o)
+				preexisting = append(preexisting, o)
 			} else {
-				worse = append(worse, o)
+				introduced = append(introduced, o)
 			}
 		}
 	}
-	return worse, asBefore
+	return introduced, preexisting
 }
 
-func (c Change) ofPod(m render.Manifest) []Objection {
-	return slices.Concat(refusedFields(c, m), offlineLabels(c, m), standInBesideURL(c, m))
+func (c Change) checkPod(m render.Manifest) []Objection {
+	return slices.Concat(checkPodFields(c, m), checkNodeAffinity(c, m), checkStandIn(c, m))
 }
 
-// refusedFields are those that a kubelet of this version, with these features, refuses or does not know.
-func refusedFields(c Change, m render.Manifest) (all []Objection) {
+// checkPodFields objects to fields that the kubelet rejects or ignores, given its version and feature gates.
+func checkPodFields(c Change, m render.Manifest) (objections []Objection) {
 	v, err := version.ParseMajorMinor(c.Kubelet)
 	if err != nil {
 		return nil
 	}
 	for _, p := range (podcheck.Kubelet{Version: c.Kubelet, Features: c.Node.Features}).Refuses(m.Content()) {
 		// The Of text is a released identifier. Do not change it.
-		all = append(all, Objection{
+		objections = append(objections, Objection{
 			Guard: nodeselect.VersionSkew,
 			Of:    "kubelet " + v.String() + " with " + m.String() + " " + p.Field,
-			Reason: p.Message + "; a kubelet drops a file that it refuses, and ends the Pod; leave the field out, " +
-				"or first bring this node's kubelet to a version that has it on",
+			Reason: p.Message + "; the kubelet ignores an invalid manifest and terminates its Pod; remove the field, or first upgrade this " +
+				"node's kubelet to a version that enables it",
 		})
 	}
-	return all
+	return objections
 }
 
-// offlineLabels objects to node affinity that holds only as long as there is an API server to ask.
-func offlineLabels(c Change, m render.Manifest) []Objection {
+// checkNodeAffinity objects to a node selector or affinity that matches only while an API server is available.
+func checkNodeAffinity(c Change, m render.Manifest) []Objection {
 	if c.Node.Name == "" {
 		return nil
 	}
@@ -83,7 +90,8 @@ func offlineLabels(c Change, m render.Manifest) []Objection {
 	return []Objection{{
 		Guard: nodeselect.KubeletNotReady,
 		Of:    m.String() + " " + field,
-		Reason: "it asks for labels that the kubelet learns from the API server alone: when this node boots without one, the kubelet refuses " +
-			"the Pod (NodeAffinity) and does not try it again; leave the field out, since perch.yaml selects the nodes, or ask for a label of the kubelet's --node-labels",
+		Reason: "the Pod requires node labels that the kubelet can only get from the API server: if this node boots while " +
+			"the API server is down, the kubelet rejects the Pod (NodeAffinity) and does not retry; remove the field, " +
+			"since the fleet file already selects the nodes, or use a label from the kubelet's --node-labels",
 	}}
 }

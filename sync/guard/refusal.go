@@ -8,27 +8,30 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// Cause is the reason why a change was attempted. It decides which advice a refusal gives.
+// Cause is the reason a change was attempted. It determines the advice in a refusal.
 type Cause int
 
-// The causes of a change.
+// These are the possible causes of a change.
 const (
-	ByCommit      Cause = iota // Git names the revision.
-	ByDriftRepair              // The change would undo manual edits.
+	CauseCommit   Cause = iota // The revision comes from Git.
+	ByDriftRepair              // The change reverts manual edits.
 	ByRollback                 // An operator ran `perch rollback`.
 )
 
-// Error is a change that is refused. Nothing was written.
+// Error reports that a change was refused before anything was written.
 type Error struct {
-	Objections []Objection // at least one
+	// Objections has at least one element.
+	Objections []Objection
 	Cause      Cause
-	// ContentID identifies the content of the commit. If it is empty, no override for a condition of the node is offered for the fleet file.
+	// ContentID identifies the content of the commit. If it is empty, the message suggests no fleet file overrides for
+	// node conditions.
 	ContentID string
-	// Given are the overrides that the change already has. A repeated `perch rollback --override` replaces them, so it has to name them again.
+	// ExistingOverrides holds the overrides that the change already has. Running `perch rollback --override` again
+	// replaces them, so the suggested command must repeat them.
 	Given []nodeselect.Override
 }
 
-// Refusal makes one error of all objections; nil where there are none.
+// NewError combines objections into an *Error. It returns nil if there are none.
 func Refusal(objections []Objection) error {
 	if len(objections) == 0 {
 		return nil
@@ -36,14 +39,14 @@ func Refusal(objections []Objection) error {
 	return &Error{Objections: objections}
 }
 
-// Error begins with the shortest ways out, since logs and screens may cut the rest. Then it gives a line for each objection, and the overrides, ready
-// to be copied.
+// Error returns a message that starts with the quickest remedies, because logs and terminals may truncate the rest. One
+// line per objection follows, and then the overrides in a form that can be copied.
 func (e *Error) Error() string {
 	lines := []string{e.headline()}
 	for _, o := range e.Objections {
 		lines = append(lines, "- "+o.String())
 	}
-	overrides := e.offeredOverrides()
+	overrides := e.suggestedOverrides()
 	switch {
 	case len(overrides) == 0:
 	case e.Cause == ByRollback:
@@ -53,9 +56,9 @@ func (e *Error) Error() string {
 		}
 		lines = append(lines, "to force this rollback, run:", command)
 	default:
-		lines = append(lines, "to make it all the same, add to perch.yaml (under overrides, if it has some):", "overrides:")
+		lines = append(lines, "to force this change, add the following to the fleet file perch.yaml (merge it with any existing overrides):", "overrides:")
 		for _, override := range overrides {
-			// What Go quotes, YAML reads: in double quotes they have the same escapes.
+			// Go's quoted strings are valid YAML, because double-quoted YAML strings support the same escapes.
 			lines = append(lines, fmt.Sprintf("- guard: %s\n  of: %q", override.Guard, override.Of))
 		}
 	}
@@ -63,30 +66,30 @@ func (e *Error) Error() string {
 }
 
 func (e *Error) headline() string {
-	const refused = "this change is refused, nothing was changed; "
+	const refused = "change refused, nothing was changed; "
 	isAboutChange := slices.ContainsFunc(e.Objections, func(o Objection) bool { return !isCondition(o.Guard, o.Of) })
 	switch {
 	case e.Cause == ByRollback && isAboutChange:
-		return refused + "`perch release` cancels the rollback, and --override forces it:"
+		return refused + "run `perch release` to cancel the rollback, or use --override to force it:"
 	case e.Cause == ByRollback:
-		return refused + "the rollback begins once this is resolved, unless `perch release` cancels it:"
+		return refused + "the rollback will start once this is resolved, unless you cancel it with `perch release`:"
 	case !isAboutChange:
-		return refused + "it is retried at each sync, and begins once this is resolved:"
+		return refused + "it is retried on every sync and will start once this is resolved:"
 	case e.Cause == ByDriftRepair:
 		return refused + "manual edits stay in place until this is resolved or overridden:"
 	default:
-		return refused + "push a revert, or, if it is meant, the overrides below:"
+		return refused + "push a revert or, if the change is intended, the overrides below:"
 	}
 }
 
-// offeredOverrides returns the narrowest override for each objection that needs one.
-func (e *Error) offeredOverrides() []nodeselect.Override {
+// suggestedOverrides returns the narrowest override for each objection that needs one.
+func (e *Error) suggestedOverrides() []nodeselect.Override {
 	var overrides []nodeselect.Override
 	for _, o := range e.Objections {
 		override := nodeselect.Override{Guard: o.Guard, Of: o.Of}
-		// The overrides of a rollback end with its hold, so they need no limit.
+		// The overrides of a rollback expire with its hold, so they need not be limited to a commit's content.
 		needsLimit := isCondition(o.Guard, o.Of) && e.Cause != ByRollback
-		if o.IsTransient || needsLimit && e.ContentID == "" {
+		if o.IsTransient || (needsLimit && e.ContentID == "") {
 			continue
 		}
 		if needsLimit {
@@ -99,7 +102,7 @@ func (e *Error) offeredOverrides() []nodeselect.Override {
 	return overrides
 }
 
-// shellQuote returns text as one word of a POSIX shell.
+// shellQuote quotes text as a single POSIX shell word.
 func shellQuote(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -10,44 +10,48 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// mayLag says by how many minor releases a client of the API server may be older than that. None may be newer.
-// https://kubernetes.io/releases/version-skew-policy/
-var mayLag = map[string]int{controllerManager: 1, scheduler: 1, cloudControllerManager: 1, kubelet: 3}
+// maxMinorLag is the number of minor versions by which each client may be older than the API server. No client may be
+// newer (https://kubernetes.io/releases/version-skew-policy/).
+var maxMinorLag = map[string]int{controllerManager: 1, scheduler: 1, cloudControllerManager: 1, kubelet: 3}
 
-// versionSkew holds Kubernetes' version skew policy at each step of a change, not at its end alone: Pods change one after
-// the other, so for a while an API server that has changed stands beside clients that have not.
-func versionSkew(c Change) []Objection {
-	before, after := skewable(c, c.Before), skewable(c, c.After)
-	steps := transitions(before, after)
-	objections := apiServerMoves(steps)
-	tooFar := len(objections) > 0
-	already := skews(before)
-	way := states(before, steps)
-	for i, state := range way {
-		for _, s := range skews(state) {
-			// What the node did not have before is judged by the end alone. So is an upgrade that is undone.
-			counts := i == len(way)-1 || !c.PutsBack && hasComponent(before, s.client.component) && hasComponent(before, apiServer)
-			if counts && s.worseThan(already) {
-				objections = addOnce(objections, s.objection(tooFar))
+// checkVersionSkew enforces the Kubernetes version skew policy at every step of a change. Pods are updated one at a
+// time, so an updated API server temporarily runs alongside clients that have not been updated.
+func checkVersionSkew(c Change) []Objection {
+	before, after := skewPolicyInstances(c, c.Before), skewPolicyInstances(c, c.After)
+	steps := planTransitions(before, after)
+	objections := checkAPIServerVersion(steps)
+	skipsMinor := len(objections) > 0
+	existing := findSkews(before)
+	sequence := statesAfterSteps(before, steps)
+	for i, state := range sequence {
+		for _, s := range findSkews(state) {
+			// For new components and for reverted upgrades, only the final state is checked.
+			isFinal := i == len(sequence)-1
+			existedBefore := hasComponent(before, s.client.component) && hasComponent(before, apiServer)
+			isChecked := isFinal || (existedBefore && !c.PutsBack)
+			if isChecked && s.isWorseThan(existing) {
+				objections = appendUnique(objections, s.toObjection(skipsMinor))
 			}
 		}
 	}
 	return objections
 }
 
-// apiServerMoves lets an API server go one minor release up or down. Up is the skew policy: it must not skip one, even
-// alone in its cluster. Down is rule 4b of https://kubernetes.io/docs/reference/using-api/deprecation-policy/: what a
-// release stores, the one before it reads, so that an upgrade can be rolled back.
-func apiServerMoves(steps []transition) []Objection {
+// checkAPIServerVersion limits an API server to a change of one minor version. The skew policy forbids skipping a minor
+// version in an upgrade, even with a single API server. Downgrades follow rule 4b of
+// https://kubernetes.io/docs/reference/using-api/deprecation-policy/: data stored by one release must be readable by
+// the previous release, so that an upgrade can be rolled back.
+func checkAPIServerVersion(steps []transition) []Objection {
 	var objections []Objection
-	for _, m := range moves(steps, apiServer) {
-		up := m.minors()
-		if -1 <= up && up <= 1 {
+	for _, m := range findVersionChanges(steps, apiServer) {
+		delta := m.minorDelta()
+		if -1 <= delta && delta <= 1 {
 			continue
 		}
-		reason := "an API server goes one minor version at a time, since it may not read what a release further away has stored"
+		reason := "the API server must change by at most one minor version at a time, because it may be unable to read data " +
+			"stored by a more distant version"
 		if m.from.version.Major() == m.to.version.Major() {
-			reason += fmt.Sprintf("; first go to %s, in a commit of its own", minorOf(m.from.version, min(max(up, -1), 1)))
+			reason += fmt.Sprintf("; move to %s first, in a separate commit", formatMinor(m.from.version, min(max(delta, -1), 1)))
 		}
 		// The Of text is a released identifier. Do not change it.
 		objections = append(objections, Objection{Guard: nodeselect.VersionSkew, Of: m.String(), Reason: reason})
@@ -55,97 +59,103 @@ func apiServerMoves(steps []transition) []Objection {
 	return objections
 }
 
-func skewable(c Change, set render.Manifests) []part {
-	found := c.versionedParts(set, apiServer, controllerManager, scheduler, cloudControllerManager)
+// skewPolicyInstances returns the instances that the version skew policy applies to.
+func skewPolicyInstances(c Change, set render.Manifests) []instance {
+	found := c.findVersionedInstances(set, apiServer, controllerManager, scheduler, cloudControllerManager)
 	if v, err := version.ParseMajorMinor(c.Kubelet); err == nil {
-		// Only its minor: the patch may differ from node to node, and does not matter.
-		found = append(found, part{name: kubelet, component: kubelet, version: v})
+		// The patch version is dropped because it is irrelevant and may differ between nodes.
+		found = append(found, instance{name: kubelet, component: kubelet, version: v})
 	}
 	return found
 }
 
-// skew is a client whose version is too far from an API server's.
+// skew is a violation of the version skew policy between a client and an API server.
 type skew struct {
-	client, server part
-	minors         int // by which the client is newer; negative if it is older
+	client, server instance
+	// minorDelta is the number of minor versions by which the client is newer. It is negative if the client is older.
+	minorDelta int
 }
 
-func skews(state []part) []skew {
+func findSkews(state []instance) []skew {
 	var found []skew
 	for _, server := range state {
 		if server.component != apiServer || server.version == nil {
 			continue
 		}
 		for _, client := range state {
-			lag, isClient := mayLag[client.component]
+			lag, isClient := maxMinorLag[client.component]
 			if !isClient || client.version == nil {
 				continue
 			}
-			if newer := minors(client.version, server.version); newer > 0 || newer < -lag {
-				found = append(found, skew{client, server, newer})
+			if delta := minorDelta(client.version, server.version); delta > 0 || delta < -lag {
+				found = append(found, skew{client, server, delta})
 			}
 		}
 	}
 	return found
 }
 
-// worseThan says whether none of the others is about the same component and as far away: a node that is out of step
-// already must not be kept from being mended.
-func (s skew) worseThan(others []skew) bool {
+// isWorseThan reports whether s exceeds every other skew of the same component in the same direction. This allows
+// repairing a node that already violates the policy.
+func (s skew) isWorseThan(others []skew) bool {
 	return !slices.ContainsFunc(others, func(o skew) bool {
-		return o.client.component == s.client.component && (s.minors > 0 && o.minors >= s.minors || s.minors < 0 && o.minors <= s.minors)
+		isAsFarAhead := s.minorDelta > 0 && o.minorDelta >= s.minorDelta
+		isAsFarBehind := s.minorDelta < 0 && o.minorDelta <= s.minorDelta
+		return o.client.component == s.client.component && (isAsFarAhead || isAsFarBehind)
 	})
 }
 
-func (s skew) objection(tooFar bool) Objection {
+func (s skew) toObjection(skipsMinor bool) Objection {
 	// The Of text is a released identifier. Do not change it.
 	return Objection{
 		Guard:  nodeselect.VersionSkew,
 		Of:     s.client.String() + " with " + s.server.String(),
-		Reason: s.rule() + "; " + s.advice(tooFar),
+		Reason: s.describeRule() + "; " + s.advice(skipsMinor),
 	}
 }
 
-func (s skew) rule() string {
-	if s.minors > 0 {
+func (s skew) describeRule() string {
+	if s.minorDelta > 0 {
 		return s.client.component + " must not be newer than the API server"
 	}
 	lag := "one minor version"
-	if n := mayLag[s.client.component]; n > 1 {
+	if n := maxMinorLag[s.client.component]; n > 1 {
 		lag = fmt.Sprintf("%d minor versions", n)
 	}
 	return fmt.Sprintf("%s must not be more than %s older than the API server", s.client.component, lag)
 }
 
-// advice is what to do instead. TooFar says that the API server itself goes too far in this change.
-func (s skew) advice(tooFar bool) string {
-	direction := "up"
-	if s.minors > 0 {
-		direction = "down"
+// advice describes how to avoid the skew. skipsMinor is true if the API server itself skips a minor version in this
+// change.
+func (s skew) advice(skipsMinor bool) string {
+	verb := "upgrade"
+	if s.minorDelta > 0 {
+		verb = "downgrade"
 	}
 	switch {
-	case tooFar:
-		return "go one minor version at a time"
+	case skipsMinor:
+		return "change one minor version at a time"
 	case s.client.component == kubelet:
-		return fmt.Sprintf("first bring the kubelet %s", direction)
-	case s.client.after == s.server.after:
-		return fmt.Sprintf("bring it %s to %s", direction, minorOf(s.server.version, 0))
-	case s.client.after:
-		return "its turn comes before the API server's; change it in a later commit, or give it a higher perch/wave"
+		return verb + " the kubelet first"
+	case s.client.isUpdated == s.server.isUpdated:
+		return fmt.Sprintf("%s it to %s", verb, formatMinor(s.server.version, 0))
+	case s.client.isUpdated:
+		return "it would be updated before the API server; update it in a later commit, or give it a higher perch/wave"
 	}
-	return fmt.Sprintf("the API server changes before it; first bring %s", fmt.Sprintf(apart[s.client.component], direction))
+	return fmt.Sprintf("the API server would be updated before it; %s %s first, in a separate commit", verb, prerequisiteComponents[s.client.component])
 }
 
-// apart names what has to change in a commit before the API server's.
-var apart = map[string]string{
-	controllerManager:      "the controller manager and the scheduler %s, in a commit of their own",
-	scheduler:              "the controller manager and the scheduler %s, in a commit of their own",
-	cloudControllerManager: "the cloud controller manager %s, in a commit of its own",
+// prerequisiteComponents describes, for each client, the components that must be updated in a commit before the API
+// server.
+var prerequisiteComponents = map[string]string{
+	controllerManager:      "the controller manager and the scheduler",
+	scheduler:              "the controller manager and the scheduler",
+	cloudControllerManager: "the cloud controller manager",
 }
 
-func addOnce(objections []Objection, o Objection) []Objection {
-	same := func(other Objection) bool { return other.Guard == o.Guard && other.Of == o.Of }
-	if slices.ContainsFunc(objections, same) {
+func appendUnique(objections []Objection, o Objection) []Objection {
+	isDuplicate := func(other Objection) bool { return other.Guard == o.Guard && other.Of == o.Of }
+	if slices.ContainsFunc(objections, isDuplicate) {
 		return objections
 	}
 	return append(objections, o)

@@ -163,20 +163,20 @@ func TestANodeThatIsOutOfStepCanBeMended(t *testing.T) {
 func TestASkewIsToldItsWayOut(t *testing.T) {
 	for name, tt := range map[string]struct{ before, after, kubelet, of, want string }{
 		"a downgrade": {plane("1.38.0", "1.38.0", ""), plane("1.37.2", "1.37.2", ""), "", "kube-controller-manager 1.38.0 with",
-			"the API server changes before it; first bring the controller manager and the scheduler down, in a commit of their own"},
+			"the API server would be updated before it; downgrade the controller manager and the scheduler first, in a separate commit"},
 		"a client that lags": {plane("1.37.2", "", "1.36.2"), plane("1.38.0", "", "1.38.0"), "", "kube-scheduler 1.36.2 with",
-			"first bring the controller manager and the scheduler up, in a commit of their own"},
+			"upgrade the controller manager and the scheduler first, in a separate commit"},
 		"the cloud's": {"kube-apiserver=a:1.38.0 cloud-controller-manager=c:1.38.0", "kube-apiserver=a:1.37.0 cloud-controller-manager=c:1.37.0", "",
-			"cloud-controller-manager", "first bring the cloud controller manager down, in a commit of its own"},
+			"cloud-controller-manager", "downgrade the cloud controller manager first, in a separate commit"},
 		"a turn that comes too early": {"kube-apiserver=a:1.37.2 kube-scheduler=s:1.37.2", "kube-apiserver=a:1.38.0 kube-scheduler@5=s:1.38.0", "",
-			"kube-scheduler", "change it in a later commit, or give it a higher perch/wave"},
-		"a version too new":       {"", plane("1.37.2", "1.38.0", ""), "", "kube-controller-manager", "bring it down to 1.37"},
-		"a version too old":       {"", plane("1.37.2", "1.35.0", ""), "", "kube-controller-manager", "must not be more than one minor version older than the API server; bring it up to 1.37"},
-		"a kubelet too new":       {plane("1.38.0", "", ""), plane("1.37.2", "", ""), "v1.38.0", "kubelet", "first bring the kubelet down"},
-		"a kubelet too old":       {plane("1.37.2", "", ""), plane("1.38.0", "", ""), "v1.34.0", "kubelet", "kubelet must not be more than 3 minor versions older than the API server; first bring the kubelet up"},
-		"an API server up":        {plane("1.36.0", "", ""), plane("1.38.0", "", ""), "", "kube-apiserver", "first go to 1.37, in a commit of its own"},
-		"an API server down":      {plane("1.38.0", "", ""), plane("1.35.0", "", ""), "", "kube-apiserver", "first go to 1.37, in a commit of its own"},
-		"all go too far together": {plane("1.36.0", "1.36.0", ""), plane("1.38.0", "1.38.0", ""), "", "kube-controller-manager", "go one minor version at a time"},
+			"kube-scheduler", "update it in a later commit, or give it a higher perch/wave"},
+		"a version too new":       {"", plane("1.37.2", "1.38.0", ""), "", "kube-controller-manager", "downgrade it to 1.37"},
+		"a version too old":       {"", plane("1.37.2", "1.35.0", ""), "", "kube-controller-manager", "must not be more than one minor version older than the API server; upgrade it to 1.37"},
+		"a kubelet too new":       {plane("1.38.0", "", ""), plane("1.37.2", "", ""), "v1.38.0", "kubelet", "downgrade the kubelet first"},
+		"a kubelet too old":       {plane("1.37.2", "", ""), plane("1.38.0", "", ""), "v1.34.0", "kubelet", "kubelet must not be more than 3 minor versions older than the API server; upgrade the kubelet first"},
+		"an API server up":        {plane("1.36.0", "", ""), plane("1.38.0", "", ""), "", "kube-apiserver", "move to 1.37 first, in a separate commit"},
+		"an API server down":      {plane("1.38.0", "", ""), plane("1.35.0", "", ""), "", "kube-apiserver", "move to 1.37 first, in a separate commit"},
+		"all go too far together": {plane("1.36.0", "1.36.0", ""), plane("1.38.0", "1.38.0", ""), "", "kube-controller-manager", "change one minor version at a time"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			objections := Objections(Change{Before: node(t, tt.before), After: node(t, tt.after), Kubelet: tt.kubelet})

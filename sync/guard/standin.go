@@ -6,17 +6,18 @@ import (
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
-// standInBesideURL objects to a stand-in that might never make way: after a boot the kubelet ends no Pod before its staticPodURL has answered. Whether
-// that will, nobody can tell beforehand.
-func standInBesideURL(c Change, m render.Manifest) []Objection {
-	if _, is := standin.Of(m.Pod); !is || !c.Node.HasURL {
+// checkStandIn objects to a stand-in that might never be terminated. After a boot, the kubelet terminates no Pods until
+// its staticPodURL has responded, and there is no way to predict whether it will.
+func checkStandIn(c Change, m render.Manifest) []Objection {
+	if _, isStandIn := standin.Of(m.Pod); !isStandIn || !c.Node.HasURL {
 		return nil
 	}
 	// The Of text is a released identifier. Do not change it.
 	return []Objection{{
 		Guard: nodeselect.KubeletNotReady,
 		Of:    m.String() + " beside a staticPodURL",
-		Reason: "it is a stand-in, and the kubelet has a staticPodURL: when the node boots while that does not answer, the kubelet ends no Pod, " +
-			"and the stand-in would not make way for the normal one; put the Pods of that URL into Git, and take it out of the kubelet's configuration",
+		Reason: "the Pod is a stand-in and the kubelet has a staticPodURL: if the node boots while that URL is " +
+			"unavailable, the kubelet terminates no Pods, so the stand-in would block the regular Pod; move the Pods " +
+			"from that URL into Git, and remove staticPodURL from the kubelet configuration",
 	}}
 }

@@ -5,79 +5,83 @@ import (
 	"slices"
 )
 
-// transition is one step of a change: a part comes, or those that it takes the place of go, or both.
+// transition is one step of a change. It adds an instance, removes the instances that it replaces, or both.
 type transition struct {
-	out []part
-	in  *part // nil if the parts that go have no successor
+	removed []instance
+	// added is nil if the removed instances have no successor.
+	added *instance
 }
 
-// transitions returns the steps from one state to another, in the order in which they are made: by wave, and removals last. A
-// part takes the place of the one with its name, else of those of its component that are no longer there: an etcd under
-// another name still starts on the old one's data.
-func transitions(before, after []part) []transition {
+// planTransitions returns the steps between two states in the order in which they are applied: by wave, with removals
+// last. An instance replaces the instance with the same name or, failing that, the removed instances of the same
+// component, because a renamed etcd still starts on the old data.
+func planTransitions(before, after []instance) []transition {
 	var steps []transition
-	gone := slices.DeleteFunc(slices.Clone(before), func(p part) bool { return has(after, p) })
+	removed := slices.DeleteFunc(slices.Clone(before), func(p instance) bool { return hasInstance(after, p) })
 	for _, p := range after {
-		p.after = true
-		step := transition{in: &p}
+		p.isUpdated = true
+		step := transition{added: &p}
 		for _, old := range before {
-			if old.component == p.component && (old.name == p.name || !has(before, p) && has(gone, old)) {
-				step.out = append(step.out, old)
+			isRenamed := !hasInstance(before, p) && hasInstance(removed, old)
+			if old.component == p.component && (old.name == p.name || isRenamed) {
+				step.removed = append(step.removed, old)
 			}
 		}
 		steps = append(steps, step)
 	}
-	slices.SortStableFunc(steps, func(a, b transition) int { return cmp.Compare(a.in.wave, b.in.wave) })
-	return append(steps, transition{out: gone})
+	slices.SortStableFunc(steps, func(a, b transition) int { return cmp.Compare(a.added.wave, b.added.wave) })
+	return append(steps, transition{removed: removed})
 }
 
-// states returns what stands after each step.
-func states(before []part, steps []transition) [][]part {
-	var all [][]part
-	now := before
+// statesAfterSteps returns the instances that exist after each step.
+func statesAfterSteps(before []instance, steps []transition) [][]instance {
+	var result [][]instance
+	current := before
 	for _, step := range steps {
-		now = slices.DeleteFunc(slices.Clone(now), func(p part) bool { return has(step.out, p) })
-		if step.in != nil {
-			now = append(now, *step.in)
+		current = slices.DeleteFunc(slices.Clone(current), func(p instance) bool { return hasInstance(step.removed, p) })
+		if step.added != nil {
+			current = append(current, *step.added)
 		}
-		all = append(all, now)
+		result = append(result, current)
 	}
-	return all
+	return result
 }
 
-// has says whether a part with this name and component is among others.
-func has(ps []part, p part) bool {
-	return slices.ContainsFunc(ps, func(other part) bool { return other.name == p.name && other.component == p.component })
+// hasInstance reports whether instances contains one with the same name and component as p.
+func hasInstance(instances []instance, p instance) bool {
+	return slices.ContainsFunc(instances, func(other instance) bool { return other.name == p.name && other.component == p.component })
 }
 
-// hasComponent says whether any part of the component is among these.
-func hasComponent(ps []part, component string) bool {
-	return slices.ContainsFunc(ps, func(p part) bool { return p.component == component })
+// hasComponent reports whether instances contains an instance of the component.
+func hasComponent(instances []instance, component string) bool {
+	return slices.ContainsFunc(instances, func(p instance) bool { return p.component == component })
 }
 
-// moves returns how the parts of a component change to versions that can be compared.
-func moves(steps []transition, component string) []move {
-	var all []move
+// findVersionChanges returns the replacements of a component's instances for which both versions are known.
+func findVersionChanges(steps []transition, component string) []versionChange {
+	var changes []versionChange
 	for _, step := range steps {
-		if step.in == nil || step.in.component != component || step.in.version == nil {
+		if step.added == nil || step.added.component != component || step.added.version == nil {
 			continue
 		}
-		for _, old := range step.out {
+		for _, old := range step.removed {
 			if old.version != nil {
-				all = append(all, move{old, *step.in})
+				changes = append(changes, versionChange{old, *step.added})
 			}
 		}
 	}
-	return all
+	return changes
 }
 
-type move struct{ from, to part }
+// versionChange is the replacement of one instance with another, where both versions are known.
+type versionChange struct{ from, to instance }
 
-// minors is how many minor releases it goes up.
-func (m move) minors() int { return minors(m.to.version, m.from.version) }
+// minorDelta returns the number of minor versions gained. It is negative for a downgrade.
+func (m versionChange) minorDelta() int { return minorDelta(m.to.version, m.from.version) }
 
-// String is what an override names: "kube-system/etcd 3.7.3 -> 3.6.16".
-func (m move) String() string {
+// String formats the change, such as "kube-system/etcd 3.7.3 -> 3.6.16". The format is a released identifier in
+// overrides. Do not change it.
+func (m versionChange) String() string {
 	if m.from.name == m.to.name {
 		return m.from.String() + " -> " + m.to.version.String()
 	}

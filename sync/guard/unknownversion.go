@@ -9,8 +9,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// VersionWarnings returns a warning for each control-plane component whose image does not name a version. The version guards cannot judge a change to
-// such an image.
+// VersionWarnings returns a warning for each control-plane component whose image has no version tag. The version guards
+// cannot check a change to such an image.
 func VersionWarnings(set render.Manifests) []string {
 	var warnings []string
 	for _, manifest := range set {
@@ -19,16 +19,17 @@ func VersionWarnings(set render.Manifests) []string {
 				continue
 			}
 			warnings = append(warnings, fmt.Sprintf("the version of %s in Pod %s is unknown, so upgrades and downgrades to its image are not checked: "+
-				"%q has no version tag; write IMAGE:VERSION@sha256:DIGEST, or set newTag beside digest in the kustomization's images",
+				"%q has no version tag; use IMAGE:VERSION@sha256:DIGEST, or set newTag alongside digest in the kustomization's images",
 				component.Name, manifest, component.Container.Image))
 		}
 	}
 	return warnings
 }
 
-// versionedParts is like parts, but takes the version that a running component has reported if its image names none.
-func (c Change) versionedParts(set render.Manifests, components ...string) []part {
-	found := parts(set, components...)
+// findVersionedInstances is like findInstances but falls back to the version reported by the running component if the
+// image has no version tag.
+func (c Change) findVersionedInstances(set render.Manifests, components ...string) []instance {
+	found := findInstances(set, components...)
 	for i, p := range found {
 		if p.version != nil {
 			continue
