@@ -17,11 +17,12 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
-// dataLockTimeout is how long to wait for etcd to close its database. An etcd that crashes at every start has it open only briefly.
+// dataLockTimeout is how long to wait for etcd to close its database. A crash-looping etcd holds it open only briefly.
 const dataLockTimeout = 5 * time.Second
 
-// readClusterVersion reads the cluster version from the database of a Pod's member, without writing to it. It fails while an etcd has the database open.
-// The names of the file, the bucket and the key are etcd's (server/storage/datadir/datadir.go and server/storage/schema/bucket.go).
+// readClusterVersion reads the cluster version from the database of a Pod's member without modifying it. It fails while
+// etcd has the database open. The file, bucket and key names are defined by etcd (server/storage/datadir/datadir.go and
+// server/storage/schema/bucket.go).
 func readClusterVersion(pod *corev1.Pod) (*version.Version, error) {
 	member, _ := controlplane.Find(pod, controlplane.Etcd)
 	dataDir, err := controlplane.HostFile(pod, member.Container, member.Get("data-dir"))
@@ -38,12 +39,12 @@ func readClusterVersion(pod *corev1.Pod) (*version.Version, error) {
 	}
 	clusterVersion := parseVersion(value)
 	if clusterVersion == nil {
-		return nil, fmt.Errorf("%s holds no cluster version", file)
+		return nil, fmt.Errorf("%s contains no cluster version", file)
 	}
 	return clusterVersion, nil
 }
 
-// readKey returns a value from a bbolt database, or the empty string if it is not there.
+// readKey returns a value from a bbolt database, or "" if the key does not exist.
 func readKey(file, bucket, key string) (value string, err error) {
 	// bbolt maps the file into memory, and panics or faults if the file is damaged.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
@@ -53,10 +54,10 @@ func readKey(file, bucket, key string) (value string, err error) {
 	}
 	defer func() {
 		if recover() != nil {
-			// A mapping that bbolt has left behind would keep the lock, and with it keep etcd from starting.
+			// A leaked memory mapping would hold the lock and prevent etcd from starting.
 			_ = syscall.Flock(int(opened.Fd()), syscall.LOCK_UN)
 			_ = opened.Close()
-			err = fmt.Errorf("%s is damaged", file)
+			err = fmt.Errorf("%s is corrupt", file)
 		}
 	}()
 	db, err := bbolt.Open(file, 0, &bbolt.Options{ReadOnly: true, Timeout: dataLockTimeout,
@@ -64,7 +65,7 @@ func readKey(file, bucket, key string) (value string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("open %s: %w", file, err)
 	}
-	defer db.Close() //nolint:errcheck // nothing was written
+	defer db.Close() //nolint:errcheck // The database is read-only.
 	err = db.View(func(tx *bbolt.Tx) error {
 		if b := tx.Bucket([]byte(bucket)); b != nil {
 			value = string(b.Get([]byte(key)))

@@ -1,10 +1,11 @@
-// Package etcd asks etcd itself whether one of its members may be changed, keeps a snapshot from before, and says when the member is back.
+// Package etcd checks whether an etcd member can be safely restarted, takes a snapshot beforehand, and waits for the
+// member to rejoin its cluster.
 //
-// A member is asked through etcd's own API, at the endpoint and with the certificates that its Pod names, so a kubeadm node needs no configuration.
-// Three calls are enough: MemberList, Status and Snapshot. Each goes to one member, once, with a timeout. A client that retries or changes endpoints
-// would return another member's answer.
+// Requests use etcd's own API, with the endpoint and certificates from the member's Pod, so a kubeadm node needs no
+// configuration. Only the MemberList, Status and Snapshot calls are used. Each is sent once, to a single member, with a
+// timeout. A client that retries or switches endpoints could return another member's response.
 //
-// Data are never restored from here. A snapshot is for a person who has lost a cluster.
+// This package never restores data. Snapshots are for manual disaster recovery.
 package etcd
 
 import (
@@ -22,75 +23,86 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 )
 
-// Config says where snapshots go, and how to reach a node's member where its Pod does not say it. The zero value serves a node of kubeadm.
+// Config specifies where snapshots are stored, and how to reach the local member if that cannot be derived from its
+// Pod. The zero value works for a kubeadm node.
 type Config struct {
-	Dir  string // of the snapshots
-	Keep int    // how many snapshots of a Pod are kept, the newest; 3 if zero
+	// Dir is the snapshot directory.
+	Dir string
+	// MaxSnapshots is the number of snapshots to keep for each Pod. It defaults to 3.
+	Keep int
 
-	// Each of these is taken from the Pod if it is empty. Paths are the host's.
-	Endpoint             string // like https://127.0.0.1:2379
-	CertificateAuthority string // of the servers, in PEM
+	// Endpoint is the local member's client URL, such as https://127.0.0.1:2379. If empty, it is derived from the Pod.
+	Endpoint string
+	// CertificateAuthority, ClientCertificate and ClientKey are the host paths of PEM files. If empty, they are derived
+	// from the Pod.
+	CertificateAuthority string
 	ClientCertificate    string
 	ClientKey            string
 
-	Timeout time.Duration // for one member's answer, and for how long one has to be seen down; 5 s if zero
+	// Timeout limits each request. It is also how long a member must be observed to be down. It defaults to 5 seconds.
+	Timeout time.Duration
 	Log     logrus.FieldLogger
-	Dial    func(ctx context.Context, network, address string) (net.Conn, error) // nil: net.Dialer's
-	Connect func(address string) (grpc.ClientConnInterface, error)               // to a member that is in this process; nil: by gRPC over what Dial reaches
+	// Dial opens network connections. It defaults to the DialContext method of net.Dialer.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Connect, if set, connects to an in-process member instead of using gRPC over Dial.
+	Connect func(address string) (grpc.ClientConnInterface, error)
 }
 
-// Etcd looks after the members that run on this node.
+// Client inspects and snapshots the etcd members that run on this node.
 type Etcd struct{ config Config }
 
-const pace = 500 * time.Millisecond // between two looks
+// pollInterval is the time between two status checks.
+const pollInterval = 500 * time.Millisecond
 
-// New makes an Etcd. It asks nothing yet.
+// New returns a Client. It does not connect to etcd.
 func New(c Config) *Etcd {
-	c.Keep, c.Timeout = cmp.Or(c.Keep, 3), cmp.Or(c.Timeout, 5*time.Second)
+	c.Keep = cmp.Or(c.Keep, 3)
+	c.Timeout = cmp.Or(c.Timeout, 5*time.Second)
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{}).DialContext
 	}
 	if c.Log == nil {
-		c.Log = new(logrus.Logger) // its level lets nothing pass
+		c.Log = new(logrus.Logger) // The zero log level discards all messages.
 	}
 	return &Etcd{c}
 }
 
-// MayChange returns the objections to taking down the member of Pod old now, in a stable order. There are none if all other members are healthy, they
-// are a quorum without it, and no member's patch release is too old for next. Next is the Pod that follows, or nil. An error means that the member
-// cannot be asked, which is no permission either.
+// CheckRestart returns the objections to stopping the member of Pod old now, in a stable order. There are none if all
+// other members are healthy and form a quorum without it, and no member's patch release is too old for next, the
+// replacement Pod, which may be nil. An error means that the member cannot be queried and must not be stopped.
 //
-// No quorum depends on a member that is down, or on any member while there is no leader. Such a member may be changed, since that may repair it. But it
-// has to stay so for Config.Timeout, so that an election or a restart is not mistaken for it. The call takes a few such timeouts at most.
+// No quorum depends on a member that is down, or on any member while there is no leader. Such a member may be changed,
+// since the change may repair it. However, that state must last for Config.Timeout, so that it is not confused with an
+// election or a restart. The call takes at most a few such timeouts.
 func (e *Etcd) MayChange(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
-	a, err := e.access(old)
+	a, err := e.locateMember(old)
 	if err != nil {
 		return nil, err
 	}
 	log := e.config.Log.WithField("pod", podName(old))
-	state, err := e.settle(ctx, a)
+	state, err := e.waitForStableState(ctx, a)
 	switch {
 	case err != nil:
 		return nil, err
-	case state == down:
-		log.Info("etcd does not run here, so it keeps up no quorum")
+	case state == stateDown:
+		log.Info("the local etcd member is not running, so no quorum depends on it")
 		return nil, nil
-	case state == mute:
-		log.Info("etcd has no leader here, so it keeps up no quorum")
+	case state == stateNotServing:
+		log.Info("the local etcd member has no leader, so no quorum depends on it")
 		return nil, nil
 	}
-	c, err := e.survey(ctx, a)
+	c, err := e.inspectCluster(ctx, a)
 	switch {
 	case err != nil:
 		return nil, err
-	case c.leader() != 0:
-		follower, _ := controlplane.Find(next, controlplane.Etcd)
-		return c.objections(follower.Version()), nil
-	case state == unled:
-		log.Info("etcd has lost its quorum already")
+	case c.leaderID() != 0:
+		successor, _ := controlplane.Find(next, controlplane.Etcd)
+		return c.checkRestart(successor.Version()), nil
+	case state == stateNoLeader:
+		log.Info("etcd has already lost its quorum")
 		return nil, nil
 	}
-	return objection("", "the members have no leader at this moment; wait until they have elected one"), nil
+	return newObjection("", "the etcd cluster currently has no leader; wait for the election to finish"), nil
 }
 
 func podName(pod *corev1.Pod) string { return strings.TrimPrefix(pod.Namespace+"/"+pod.Name, "/") }

@@ -12,10 +12,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Membership lists the members of a cluster, as the member on this node knows them.
+// Membership is the local member's view of its cluster's members.
 type Membership struct {
-	Local   uint64   `json:"local"`   // the ID of the member on this node
-	Members []Member `json:"members"` // sorted by ID
+	Local   uint64   `json:"local"`   // Local is the ID of the member on this node.
+	Members []Member `json:"members"` // Members is sorted by ID.
 }
 
 // Member is one member of a cluster. A member that has never started has neither a name nor client URLs.
@@ -26,22 +26,22 @@ type Member struct {
 	PeerURLs   []string `json:"peerURLs,omitempty"`
 }
 
-// Membership asks the member of a Pod for the members of its cluster. It needs no quorum. The error wraps ErrUnknown if neither the Pod nor the
-// configuration says how to reach the member.
+// Membership requests the member list from the member of a Pod. It does not require a quorum. The error wraps
+// ErrNoEndpoint if neither the Pod nor the configuration specifies how to reach the member.
 func (e *Etcd) Membership(ctx context.Context, pod *corev1.Pod) (Membership, error) {
-	a, err := e.access(pod)
+	a, err := e.locateMember(pod)
 	if err != nil {
-		return Membership{}, fmt.Errorf("%w: %w", ErrUnknown, err)
+		return Membership{}, fmt.Errorf("%w: %w", ErrNoEndpoint, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
 	var response *etcdserverpb.MemberListResponse
-	err = a.keys.ask(ctx, a.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+	err = a.dialer.call(ctx, a.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		response, err = etcdserverpb.NewClusterClient(conn).MemberList(ctx, &etcdserverpb.MemberListRequest{})
 		return err
 	})
 	if err != nil {
-		return Membership{}, fmt.Errorf("list the members of etcd: %w", err)
+		return Membership{}, fmt.Errorf("list etcd members: %w", err)
 	}
 	membership := Membership{Local: response.GetHeader().GetMemberId()}
 	for _, m := range response.Members {
@@ -51,37 +51,38 @@ func (e *Etcd) Membership(ctx context.Context, pod *corev1.Pod) (Membership, err
 	return membership, nil
 }
 
-// Others returns the members on other nodes that have started at least once.
+// RemoteMembers returns the members on other nodes that have started at least once.
 func (m Membership) Others() []Member {
 	return slices.DeleteFunc(slices.Clone(m.Members), func(member Member) bool { return member.ID == m.Local || member.Name == "" })
 }
 
-// UntilTimeSlice returns the wait until the time slice of the member on this node; see Stagger.
-func (m Membership) UntilTimeSlice(now time.Time) time.Duration {
+// TimeSliceDelay returns the time until the local member's time slice; see Client.TimeSliceDelay.
+func (m Membership) TimeSliceDelay(now time.Time) time.Duration {
 	index := slices.IndexFunc(m.Members, func(member Member) bool { return member.ID == m.Local })
-	return untilOwnTime(now, index, len(m.Members))
+	return timeSliceDelay(now, index, len(m.Members))
 }
 
-// HasLeader reports whether another member responds and follows a leader. The Pod of this node's member provides the certificates.
+// HasLeader reports whether another member responds and follows a leader. The certificates are taken from the local
+// member's Pod.
 func (e *Etcd) HasLeader(ctx context.Context, pod *corev1.Pod, other Member) bool {
-	a, err := e.access(pod)
-	return err == nil && e.statusOfMember(ctx, a, other).GetLeader() != 0
+	a, err := e.locateMember(pod)
+	return err == nil && e.memberStatus(ctx, a, other).GetLeader() != 0
 }
 
-// statusOfMember returns the status of another member, or nil if that member responds at none of its URLs.
-func (e *Etcd) statusOfMember(ctx context.Context, a access, other Member) *etcdserverpb.StatusResponse {
+// memberStatus returns the status of another member, or nil if it does not respond at any of its URLs.
+func (e *Etcd) memberStatus(ctx context.Context, a localMember, other Member) *etcdserverpb.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
 	responses := make(chan *etcdserverpb.StatusResponse, len(other.ClientURLs))
 	for _, url := range other.ClientURLs {
 		go func() {
-			status, _ := a.keys.statusOf(ctx, url)
+			status, _ := a.dialer.getStatus(ctx, url)
 			responses <- status
 		}()
 	}
 	var found *etcdserverpb.StatusResponse
 	for range other.ClientURLs {
-		// At an advertised loopback address, it is this node's member that responds.
+		// If the member advertises a loopback address, the response comes from the local member.
 		if status := <-responses; status != nil && status.GetHeader().GetMemberId() == other.ID {
 			found = status
 			cancel()

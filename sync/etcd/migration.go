@@ -13,48 +13,55 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// MigrationState says whether a cluster has moved to a newer minor version. That happens within seconds once all members run the newer version, whatever
-// their probes say, and from then on an older binary exits at every start (server/etcdserver/version/downgrade.go, MustDetectDowngrade).
+// MigrationState indicates whether a cluster has migrated to a newer minor version. Migration happens within seconds
+// once all members run the newer version, regardless of their probes. From then on, an older binary exits at startup
+// (server/etcdserver/version/downgrade.go, MustDetectDowngrade).
 type MigrationState int
 
-// The states of a migration.
+// These are the possible migration states.
 const (
-	MaybeMigrated MigrationState = iota // there is no evidence either way
+	// MaybeMigrated means that there is no evidence either way.
+	MaybeMigrated MigrationState = iota
+	// NotMigrated means that the cluster still uses the old version.
 	NotMigrated
-	Migrated // or about to be, because no member is known to hold the cluster back
+	// Migrated means that the cluster has migrated, or is about to because no member is known to run the old version.
+	Migrated
 )
 
-// Migration is the answer to whether the old etcd can still start on its data.
+// Migration is the result of checking whether the old etcd version can still start on its data.
 type Migration struct {
 	State  MigrationState
-	Reason string // the evidence, as a clause
+	Reason string // Reason describes the evidence, as a clause for use in messages.
 }
 
-// Baseline describes the member of a Pod before it gets another image. It leaves out what cannot be learned.
+// Baseline records the state of a Pod's member before its image changes. Fields that cannot be determined are left
+// empty.
 func (e *Etcd) Baseline(ctx context.Context, pod *corev1.Pod) state.EtcdBaseline {
 	member, _ := controlplane.Find(pod, controlplane.Etcd)
 	baseline := state.EtcdBaseline{Image: member.Container.Image, Version: e.localStatus(ctx, pod).GetVersion()}
 	if baseline.Version != "" {
-		baseline.Others = e.otherMembers(ctx, pod)
+		baseline.Others = e.remoteMembers(ctx, pod)
 	} else if data, err := readClusterVersion(pod); err == nil {
 		baseline.Version = data.String()
 	}
 	return baseline
 }
 
-// CheckMigration reports whether the cluster has moved beyond the minor version that Pod old runs, after Pod next may have run in its place. Others are
-// the other members if they are known. CheckMigration asks all members, and reads the data if the member on this node does not respond.
+// CheckMigration reports whether the cluster has migrated beyond the minor version of Pod old, after Pod next may have
+// run in its place. others lists the remote members, if known. CheckMigration queries all members, and reads the data
+// directory if the local member does not respond.
 func (e *Etcd) CheckMigration(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []state.EtcdMember) Migration {
 	local := e.localStatus(ctx, next, old)
 	if local != nil && len(others) == 0 {
-		others = e.otherMembers(ctx, next)
+		others = e.remoteMembers(ctx, next)
 	}
-	statuses := e.statusOfOthers(ctx, others, old, next)
+	statuses := e.remoteStatuses(ctx, others, old, next)
 
-	// A member's storage version follows the cluster version (server/etcdserver/version/monitor.go, UpdateStorageVersionIfNeeded).
+	// A member's storage version follows the cluster version (server/etcdserver/version/monitor.go,
+	// UpdateStorageVersionIfNeeded).
 	for _, status := range append([]*etcdserverpb.StatusResponse{local}, statuses...) {
 		if storage := parseVersion(status.GetStorageVersion()); storage != nil && IsNewerMinor(storage, oldVersion) {
-			return Migration{Migrated, "the cluster has migrated its data to " + minorOf(storage)}
+			return Migration{Migrated, "the cluster has migrated its data to " + formatMinor(storage)}
 		}
 	}
 	isOld := func(status *etcdserverpb.StatusResponse) bool {
@@ -72,26 +79,27 @@ func (e *Etcd) CheckMigration(ctx context.Context, old, next *corev1.Pod, oldVer
 		otherResponded = otherResponded || status != nil
 	}
 	if local != nil {
-		return Migration{Migrated, fmt.Sprintf("the member runs %s, and no other member is known to run %s", local.GetVersion(), minorOf(oldVersion))}
+		return Migration{Migrated, fmt.Sprintf("the member runs %s, and no other member is known to run %s", local.GetVersion(), formatMinor(oldVersion))}
 	}
 	migration := CheckData(old, oldVersion)
 	if migration.State == NotMigrated && len(others) > 0 && !otherResponded {
-		// The leader may have raised the cluster version without this member learning of it.
-		return Migration{MaybeMigrated, "none of the other members responds"}
+		// The leader may have raised the cluster version without the local member receiving the update.
+		return Migration{MaybeMigrated, "no other member is responding"}
 	}
 	return migration
 }
 
-// CheckData is CheckMigration for an etcd that must not be asked. It only reads the data of Pod old, which is possible while no etcd has them open.
+// CheckData is like CheckMigration but sends no requests. It only reads the database of Pod old, which is possible only
+// while etcd does not have it open.
 func CheckData(old *corev1.Pod, oldVersion *version.Version) Migration {
 	data, err := readClusterVersion(old)
 	switch {
 	case err != nil:
 		return Migration{MaybeMigrated, fmt.Sprintf("the version of its data cannot be read (%v)", err)}
 	case IsNewerMinor(data, oldVersion):
-		return Migration{Migrated, "it has migrated its data to " + minorOf(data)}
+		return Migration{Migrated, "it has migrated its data to " + formatMinor(data)}
 	default:
-		return Migration{NotMigrated, "its data still have version " + minorOf(data)}
+		return Migration{NotMigrated, "its data is still at version " + formatMinor(data)}
 	}
 }
 
@@ -102,8 +110,8 @@ func IsNewerMinor(a, b *version.Version) bool {
 
 // localStatus returns the status of the member on this node, or nil. It tries the endpoint and certificates of each Pod.
 func (e *Etcd) localStatus(ctx context.Context, pods ...*corev1.Pod) *etcdserverpb.StatusResponse {
-	return e.firstStatus(ctx, pods, func(ctx context.Context, a access) *etcdserverpb.StatusResponse {
-		status, err := a.keys.statusOf(ctx, a.endpoint)
+	return e.firstStatus(ctx, pods, func(ctx context.Context, a localMember) *etcdserverpb.StatusResponse {
+		status, err := a.dialer.getStatus(ctx, a.endpoint)
 		if err != nil {
 			return nil
 		}
@@ -111,14 +119,14 @@ func (e *Etcd) localStatus(ctx context.Context, pods ...*corev1.Pod) *etcdserver
 	})
 }
 
-// statusOfOthers returns the status of each member, or nil for one that does not respond.
-func (e *Etcd) statusOfOthers(ctx context.Context, others []state.EtcdMember, pods ...*corev1.Pod) []*etcdserverpb.StatusResponse {
+// remoteStatuses returns the status of each member, with nil for members that do not respond.
+func (e *Etcd) remoteStatuses(ctx context.Context, others []state.EtcdMember, pods ...*corev1.Pod) []*etcdserverpb.StatusResponse {
 	statuses := make([]*etcdserverpb.StatusResponse, len(others))
 	var requests sync.WaitGroup
 	for i, other := range others {
 		requests.Go(func() {
-			statuses[i] = e.firstStatus(ctx, pods, func(ctx context.Context, a access) *etcdserverpb.StatusResponse {
-				return e.statusOfMember(ctx, a, Member{ID: other.ID, ClientURLs: other.ClientURLs})
+			statuses[i] = e.firstStatus(ctx, pods, func(ctx context.Context, a localMember) *etcdserverpb.StatusResponse {
+				return e.memberStatus(ctx, a, Member{ID: other.ID, ClientURLs: other.ClientURLs})
 			})
 		})
 	}
@@ -126,12 +134,13 @@ func (e *Etcd) statusOfOthers(ctx context.Context, others []state.EtcdMember, po
 	return statuses
 }
 
-// firstStatus sends a request with the access of one Pod after another, within one timeout, and returns the first response.
-func (e *Etcd) firstStatus(ctx context.Context, pods []*corev1.Pod, request func(context.Context, access) *etcdserverpb.StatusResponse) *etcdserverpb.StatusResponse {
+// firstStatus sends a request with the endpoint and certificates of each Pod in turn, and returns the first response.
+// All attempts share one timeout.
+func (e *Etcd) firstStatus(ctx context.Context, pods []*corev1.Pod, request func(context.Context, localMember) *etcdserverpb.StatusResponse) *etcdserverpb.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
 	for _, pod := range pods {
-		a, err := e.access(pod)
+		a, err := e.locateMember(pod)
 		if err != nil {
 			continue
 		}
@@ -142,8 +151,8 @@ func (e *Etcd) firstStatus(ctx context.Context, pods []*corev1.Pod, request func
 	return nil
 }
 
-// otherMembers returns nil if the member of a Pod does not respond.
-func (e *Etcd) otherMembers(ctx context.Context, pod *corev1.Pod) []state.EtcdMember {
+// remoteMembers returns the members on other nodes, or nil if the member of the Pod does not respond.
+func (e *Etcd) remoteMembers(ctx context.Context, pod *corev1.Pod) []state.EtcdMember {
 	membership, err := e.Membership(ctx, pod)
 	if err != nil {
 		return nil
@@ -155,7 +164,7 @@ func (e *Etcd) otherMembers(ctx context.Context, pod *corev1.Pod) []state.EtcdMe
 	return others
 }
 
-// parseVersion returns nil if the text is no version.
+// parseVersion parses a version. It returns nil if text is not a valid version.
 func parseVersion(text string) *version.Version {
 	v, err := version.ParseGeneric(text)
 	if err != nil {

@@ -12,137 +12,152 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 )
 
-// objection builds an objection. Of is what an override has to name, the same on every node; empty: it cannot be overridden.
-func objection(of, reason string, args ...any) []guard.Objection {
-	return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: of, Reason: fmt.Sprintf(reason, args...)}}
+// newObjection returns a slice with one EtcdQuorum objection. of is the subject that an override must match, and must
+// be the same on every node. If it is empty, the objection cannot be overridden.
+func newObjection(of, format string, args ...any) []guard.Objection {
+	return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: of, Reason: fmt.Sprintf(format, args...)}}
 }
 
-// objections is the rule. This node's member is about to go down, so the others have to manage without it.
-func (c cluster) objections(next *version.Version) []guard.Objection {
-	all := c.unhealthy()
-	if len(all) == 0 && c.disagree != nil && len(c.members) > 1 {
-		all = objection("", "the members do not agree in time on who they are (%v); see that their disks and the network between them are fast enough", c.disagree)
+// checkRestart returns the objections to stopping the local member. The remaining members must be able to operate
+// without it.
+func (c cluster) checkRestart(next *version.Version) []guard.Objection {
+	objections := c.checkHealth()
+	if len(objections) == 0 && c.quorumErr != nil && len(c.members) > 1 {
+		objections = newObjection("", "the member list could not be confirmed by a quorum in time (%v); check the members' disk and network latency", c.quorumErr)
 	}
-	return slices.Concat(all, c.versions(next), c.patches(next), c.alarms(), c.quorum())
+	return slices.Concat(objections, c.checkVersions(next), c.checkPatchVersions(next), c.checkAlarms(), c.checkQuorum())
 }
 
-// unhealthy names each other member that is not as it has to be.
-func (c cluster) unhealthy() (all []guard.Objection) {
-	leader, committed := c.leader(), c.committed()
+// checkHealth returns an objection for each learner and each unhealthy remote member.
+func (c cluster) checkHealth() (objections []guard.Objection) {
+	leader, committed := c.leaderID(), c.commitIndex()
 	for _, m := range c.members {
 		reason := ""
 		switch {
-		case m.learner || m.status.GetIsLearner():
-			reason = fmt.Sprintf("member %s is a learner still; wait until it is promoted (etcdctl member promote %x)", m, m.id)
-		case m.id == c.own:
-		case !m.started:
-			reason = fmt.Sprintf("member %s was added and has not started; start it, or remove it (etcdctl member remove %x)", m, m.id)
+		case m.isLearner || m.status.GetIsLearner():
+			reason = fmt.Sprintf("member %s is still a learner; wait until it is promoted (etcdctl member promote %x)", m, m.id)
+		case m.id == c.localID:
+		case !m.hasStarted:
+			reason = fmt.Sprintf("member %s was added but has not started; start it, or remove it (etcdctl member remove %x)", m, m.id)
 		case m.err != nil:
-			reason = fmt.Sprintf("member %s is not healthy (%v); wait if it is being changed or restarts at this moment, else bring it back; if its node is gone for good, remove it (etcdctl member remove %x)", m, m.err, m.id)
+			reason = fmt.Sprintf("member %s is not healthy (%v); wait if it is being updated or restarted, otherwise repair it; if its node "+
+				"is permanently gone, remove it (etcdctl member remove %x)", m, m.err, m.id)
 		case m.status.GetLeader() == 0:
-			reason = fmt.Sprintf("member %s has no leader; see whether it reaches the others", m)
-		case m.status.RaftAppliedIndex+mostBehind < committed:
-			reason = fmt.Sprintf("member %s has applied raft index %d and has to catch up with %d; wait until it has", m, m.status.RaftAppliedIndex, committed)
+			reason = fmt.Sprintf("member %s has no leader; check its connectivity to the other members", m)
+		case m.status.RaftAppliedIndex+maxLagEntries < committed:
+			reason = fmt.Sprintf("member %s has applied raft index %d and must catch up to %d; wait until it has caught up", m, m.status.RaftAppliedIndex, committed)
 		case m.status.Leader != leader:
-			reason = fmt.Sprintf("member %s follows another leader (%x) than the others (%x); wait until they agree", m, m.status.Leader, leader)
+			reason = fmt.Sprintf("member %s follows a different leader (%x) than the other members (%x); wait until they agree", m, m.status.Leader, leader)
 		default:
-			for _, said := range m.status.GetErrors() {
-				if reason == "" && !alarm.MatchString(said) { // which all of them repeat
-					reason = fmt.Sprintf("member %s says: %s", m, said)
+			for _, message := range m.status.GetErrors() {
+				// Alarms are skipped because every member reports them.
+				if reason == "" && !alarmPattern.MatchString(message) {
+					reason = fmt.Sprintf("member %s reports an error: %s", m, message)
 				}
 			}
 		}
 		if reason != "" {
-			all = append(all, objection("", "%s", reason)...)
+			objections = append(objections, newObjection("", "%s", reason)...)
 		}
 	}
-	return all
+	return objections
 }
 
-// mostBehind is how many entries a healthy member may still have to apply. There are always some, since clients write meanwhile. A member that is far
-// behind would stall all writes once the quorum depends on it. etcd itself refuses writes at 5,000 (maxGapBetweenApplyAndCommitIndex in
-// server/etcdserver/v3_server.go).
-const mostBehind = 1000
+// maxLagEntries is the number of committed entries that a healthy member may have yet to apply. Some lag is normal
+// because clients keep writing. A member that is far behind would stall all writes once the quorum depends on it. etcd
+// itself rejects writes at a gap of 5,000 (maxGapBetweenApplyAndCommitIndex in server/etcdserver/v3_server.go).
+const maxLagEntries = 1000
 
-// leader is the one that this node's member follows, or the first of the others that follows one. If it is 0 there is no quorum to lose.
-func (c cluster) leader() uint64 {
-	own, _ := c.ownMember()
-	leader := own.status.GetLeader()
+// leaderID returns the leader of the local member or, failing that, of the first member that has one. If it returns 0,
+// there is no quorum to lose.
+func (c cluster) leaderID() uint64 {
+	self, _ := c.findLocalMember()
+	leader := self.status.GetLeader()
 	for _, m := range c.members {
 		leader = cmp.Or(leader, m.status.GetLeader())
 	}
 	return leader
 }
 
-var alarm = regexp.MustCompile(`alarm:\s*([A-Z_]+)`)
+var alarmPattern = regexp.MustCompile(`alarm:\s*([A-Z_]+)`)
 
-// alarms are raised by one member and told by all.
-func (c cluster) alarms() (all []guard.Objection) {
-	var raised []string
+// checkAlarms returns an objection for each active alarm. An alarm is raised by one member and reported by all.
+func (c cluster) checkAlarms() (objections []guard.Objection) {
+	var active []string
 	for _, m := range c.members {
-		for _, said := range m.status.GetErrors() {
-			if found := alarm.FindStringSubmatch(said); found != nil && !slices.Contains(raised, found[1]) {
-				raised = append(raised, found[1])
+		for _, message := range m.status.GetErrors() {
+			if match := alarmPattern.FindStringSubmatch(message); match != nil && !slices.Contains(active, match[1]) {
+				active = append(active, match[1])
 			}
 		}
 	}
-	slices.Sort(raised)
-	for _, name := range raised {
+	slices.Sort(active)
+	for _, name := range active {
 		if name == "NOSPACE" {
 			// The Of text is a released identifier. Do not change it.
-			all = append(all, objection("alarm NOSPACE", "the alarm NOSPACE is raised: etcd's data have met their quota and nothing can be written; compact and defragment them, then "+
-				"disarm it (etcdctl alarm disarm); if this change raises --quota-backend-bytes, override this")...)
+			objections = append(objections, newObjection("alarm NOSPACE", "alarm NOSPACE is active: the database has reached its quota and rejects writes; compact and defragment "+
+				"it, then disarm the alarm (etcdctl alarm disarm); if this change raises --quota-backend-bytes, override "+
+				"this guard")...)
 		} else {
-			all = append(all, objection("", "the alarm %s is raised: the members' data may differ; find out whose are wrong before anything is changed (etcdctl alarm list)", name)...)
+			objections = append(objections, newObjection("", "alarm %s is active: the members' data may be inconsistent; identify the affected member before making changes (etcdctl alarm list)", name)...)
 		}
 	}
-	return all
+	return objections
 }
 
-// versions keeps all members within one minor release, as etcd's upgrades have it (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/).
-func (c cluster) versions(next *version.Version) []guard.Objection {
+// checkVersions keeps all members within one minor version of each other, as etcd requires
+// (https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/).
+func (c cluster) checkVersions(next *version.Version) []guard.Objection {
 	low, high := next, next
-	lowest, highest := "the new version", "the new version"
+	lowLabel, highLabel := "the new version", "the new version"
 	for _, m := range c.members {
 		v, err := version.ParseGeneric(m.status.GetVersion())
 		if err != nil {
 			continue
 		}
 		if low == nil || v.LessThan(low) {
-			low, lowest = v, "member "+m.name
+			low = v
+			lowLabel = "member " + m.name
 		}
 		if high == nil || high.LessThan(v) {
-			high, highest = v, "member "+m.name
+			high = v
+			highLabel = "member " + m.name
 		}
 	}
-	if low == nil || low.Major() == high.Major() && high.Minor()-low.Minor() <= 1 {
+	if low == nil {
 		return nil
 	}
-	return objection("", "%s is etcd %s and %s is %s, which is more than one minor release apart; bring all members to one in between first", lowest, low, highest, high)
+	if low.Major() == high.Major() && high.Minor()-low.Minor() <= 1 {
+		return nil
+	}
+	return newObjection("", "%s is etcd %s and %s is %s, which are more than one minor version apart; move all members to an intermediate version first", lowLabel, low, highLabel, high)
 }
 
-func (c cluster) quorum() []guard.Objection {
-	left, voters, needed := c.votes(func(m member) bool { return m.id != c.own && m.status.GetLeader() != 0 })
+// checkQuorum objects if the cluster would lose its quorum without the local member.
+func (c cluster) checkQuorum() []guard.Objection {
+	remaining, voters, quorum := c.countVotes(func(m member) bool { return m.id != c.localID && m.status.GetLeader() != 0 })
 	switch {
-	case voters <= 1 || left >= needed:
+	case voters <= 1 || remaining >= quorum:
 		return nil
 	case voters == 2:
 		// The Of text is a released identifier. Do not change it.
-		return objection("2 members", "of two members both are a quorum, so etcd is away while one of them is; add a third, or override this and bear it")
+		return newObjection("2 members", "a two-member cluster needs both members for a quorum, so etcd is unavailable while either restarts; add a "+
+			"third member, or override this guard to accept the downtime")
 	}
-	return objection("", "without this one %d of %d members are left, and %d are a quorum", left, voters, needed)
+	return newObjection("", "stopping this member would leave %d of %d members, but a quorum requires %d", remaining, voters, quorum)
 }
 
-// votes returns how many voters match, how many there are, and how many a quorum needs. Learners do not vote.
-func (c cluster) votes(is func(member) bool) (so, all, needed int) {
+// countVotes returns the number of matching voters, the total number of voters, and the quorum size. Learners do not
+// vote.
+func (c cluster) countVotes(matches func(member) bool) (matching, voters, quorum int) {
 	for _, m := range c.members {
-		if m.learner {
+		if m.isLearner {
 			continue
 		}
-		all++
-		if is(m) {
-			so++
+		voters++
+		if matches(m) {
+			matching++
 		}
 	}
-	return so, all, all/2 + 1
+	return matching, voters, voters/2 + 1
 }

@@ -9,33 +9,36 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 )
 
-// patches objects to the next minor release while any member runs a patch that is too old for it, whatever this node's manifest says. A
-// member that does not answer is objected to in any case.
-func (c cluster) patches(next *version.Version) []guard.Objection {
-	own, _ := c.ownMember()
-	runs, err := version.ParseGeneric(own.status.GetVersion())
-	if err != nil || next == nil || next.Major() != runs.Major() || next.Minor() != runs.Minor()+1 {
+// checkPatchVersions objects to a minor upgrade while any member runs a patch release that is too old for it,
+// regardless of this node's manifest. Members that do not respond are covered by checkHealth.
+func (c cluster) checkPatchVersions(next *version.Version) []guard.Objection {
+	self, _ := c.findLocalMember()
+	running, err := version.ParseGeneric(self.status.GetVersion())
+	if err != nil || next == nil {
 		return nil
 	}
-	minor := minorOf(runs)
-	rule, ruled := guard.BeforeNextEtcd[minor]
-	if !ruled {
+	if next.Major() != running.Major() || next.Minor() != running.Minor()+1 {
 		return nil
 	}
-	var old []string
+	minor := formatMinor(running)
+	rule, hasRule := guard.EtcdPatchRules[minor]
+	if !hasRule {
+		return nil
+	}
+	var outdated []string
 	for _, m := range c.members {
 		v, err := version.ParseGeneric(m.status.GetVersion())
-		if err == nil && minorOf(v) == minor && v.Patch() < rule.Least {
-			old = append(old, fmt.Sprintf("member %s runs %s", m, v))
+		if err == nil && formatMinor(v) == minor && v.Patch() < rule.MinPatch {
+			outdated = append(outdated, fmt.Sprintf("member %s runs %s", m, v))
 		}
 	}
-	if len(old) == 0 {
+	if len(outdated) == 0 {
 		return nil
 	}
-	least := fmt.Sprintf("%s.%d", minor, rule.Least)
+	minVersion := fmt.Sprintf("%s.%d", minor, rule.MinPatch)
 	// The Of text is a released identifier. Do not change it.
-	return objection("members older than "+least, "before etcd %s all members have to run %s or later, and %s; first take all members to %s or later, in a commit of its own",
-		minorOf(next), least, strings.Join(old, ", "), rule.Take)
+	return newObjection("members older than "+minVersion, "upgrading to etcd %s requires all members to run %s or later, but %s; upgrade all members to %s or later first, in a separate commit",
+		formatMinor(next), minVersion, strings.Join(outdated, ", "), rule.Recommended)
 }
 
-func minorOf(v *version.Version) string { return fmt.Sprintf("%d.%d", v.Major(), v.Minor()) }
+func formatMinor(v *version.Version) string { return fmt.Sprintf("%d.%d", v.Major(), v.Minor()) }

@@ -51,15 +51,15 @@ func TestARaisedQuotaHealsAMemberThatDoesNotTellIt(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			e := New(Config{Timeout: time.Minute})
-			a, err := e.access(pod)
+			a, err := e.locateMember(pod)
 			if err != nil {
 				t.Fatal(err)
 			}
-			c, err := e.survey(ctx, a)
+			c, err := e.inspectCluster(ctx, a)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := c.apart(); (err == nil) != tt.heals {
+			if err := c.checkInQuorum(); (err == nil) != tt.heals {
 				t.Error(err)
 			}
 		})

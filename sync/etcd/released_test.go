@@ -15,7 +15,7 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 		{"members older than 3.6.11", "a:3.6.10", "3.7.3"},
 	} {
 		t.Run(tt.of, func(t *testing.T) {
-			got := members(tt.members).objections(version.MustParseGeneric(tt.next))
+			got := members(tt.members).checkRestart(version.MustParseGeneric(tt.next))
 			if len(got) != 1 || got[0].Guard != "EtcdQuorum" || got[0].Of != tt.of {
 				t.Errorf("got %q, want one objection {guard: EtcdQuorum, of: %q}", got, tt.of)
 			}

@@ -20,123 +20,131 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-// ErrDown means that no snapshot was taken, because the member does not run. Its data are untouched.
-var ErrDown = errors.New("etcd does not run here")
+// ErrDown means that no snapshot was taken because the member is not running. Its data is untouched.
+var ErrDown = errors.New("the local etcd member is not running")
 
-// stall is how long a snapshot may send nothing.
-const stall = 30 * time.Second
+// stallTimeout is how long a snapshot stream may go without delivering data.
+const stallTimeout = 30 * time.Second
 
-// Snapshot saves the data of Pod old's member, and returns the file's path. The file is then complete and durable, and older ones beyond Config.Keep are
-// removed. After an error nothing is left. Progress may be nil.
+// Snapshot saves the data of Pod old's member and returns the path of the file. On success, the file is complete and
+// durable, and snapshots in excess of Config.MaxSnapshots have been removed. On failure, no file is left behind.
+// progress may be nil.
 //
-// The file is for etcdutl snapshot restore, which is left to a person: a member that comes back with old data harms the others.
+// The file is input for `etcdutl snapshot restore`. Restoring is left to the operator, because a member that rejoins
+// with old data harms the cluster.
 func (e *Etcd) Snapshot(ctx context.Context, old *corev1.Pod, progress func(string)) (string, error) {
 	if progress == nil {
 		progress = func(string) {}
 	}
-	a, err := e.access(old)
+	a, err := e.locateMember(old)
 	if err != nil {
 		return "", err
 	}
-	if err := e.prepareFolder(); err != nil {
-		return "", fmt.Errorf("prepare for a snapshot of etcd: %w", err)
+	if err := e.prepareSnapshotDir(); err != nil {
+		return "", fmt.Errorf("prepare etcd snapshot directory: %w", err)
 	}
-	own, listed, _, err := e.start(ctx, a)
-	if errors.Is(err, errRefused) || errors.Is(err, errSilent) && a.saysNoLeader(ctx) { // nothing of it can be asked, and its change may be its cure
+	status, members, _, err := e.queryLocalMember(ctx, a)
+	isDown := errors.Is(err, errNotListening) || (errors.Is(err, errNoResponse) && a.reportsNoLeader(ctx))
+	if isDown {
+		// The member serves no requests, and the change may be what repairs it.
 		return "", fmt.Errorf("%w: %w", ErrDown, err)
 	}
 	if err != nil {
-		return "", fmt.Errorf("take a snapshot of etcd: %w", err)
+		return "", fmt.Errorf("take etcd snapshot: %w", err)
 	}
-	size, member := own.DbSize, ""
-	if i := slices.IndexFunc(listed, func(m *etcdserverpb.Member) bool { return m.ID == own.Header.GetMemberId() }); i >= 0 {
-		member = listed[i].Name
+	size := status.DbSize
+	var member string
+	if i := slices.IndexFunc(members, func(m *etcdserverpb.Member) bool { return m.ID == status.Header.GetMemberId() }); i >= 0 {
+		member = members[i].Name
 	}
-	if err := e.room(size); err != nil {
+	if err := e.checkFreeSpace(size); err != nil {
 		return "", err
 	}
 	name := snapshotName(old, member, time.Now())
 	path := filepath.Join(e.config.Dir, name)
 	started := time.Now()
-	if err := e.keep(ctx, a, path, size, progress); err != nil {
-		return "", fmt.Errorf("take a snapshot of etcd: %w", err)
+	if err := e.saveSnapshot(ctx, a, path, size, progress); err != nil {
+		return "", fmt.Errorf("take etcd snapshot: %w", err)
 	}
-	e.config.Log.WithFields(logrus.Fields{"pod": podName(old), "file": path, "bytes": size, "took": time.Since(started).Round(time.Millisecond)}).Info("kept a snapshot of etcd")
-	if err := e.retain(old, name); err != nil { // the new one is there all the same
-		e.config.Log.WithError(err).Warn("could not remove older snapshots of etcd")
+	e.config.Log.WithFields(logrus.Fields{"pod": podName(old), "file": path, "bytes": size, "took": time.Since(started).Round(time.Millisecond)}).Info("saved etcd snapshot")
+	// A failure to prune does not affect the new snapshot.
+	if err := e.pruneSnapshots(old, name); err != nil {
+		e.config.Log.WithError(err).Warn("failed to remove old etcd snapshots")
 	}
 	return path, nil
 }
 
-// room keeps the file system from being filled, which may be the one that etcd's data are on. A twentieth of it is left, and the data
-// may grow by a fifth meanwhile.
-func (e *Etcd) room(size int64) error {
+// checkFreeSpace returns an error if a snapshot could fill the file system, which may also hold etcd's data. It
+// reserves 5% of the file system and allows for the database to grow by 20% in the meantime.
+func (e *Etcd) checkFreeSpace(size int64) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(e.config.Dir, &fs); err != nil {
-		return fmt.Errorf("see how much room there is in %s: %w", e.config.Dir, err)
+		return fmt.Errorf("check free space in %s: %w", e.config.Dir, err)
 	}
-	free, whole := int64(fs.Bavail)*fs.Bsize, int64(fs.Blocks)*fs.Bsize
-	if needed := size + size/5 + whole/20; free < needed {
-		return fmt.Errorf("take a snapshot of etcd: its data are %s, and of %s only %s are free; with some left to spare %s are needed; make room, or set etcd.snapshots to a folder elsewhere",
-			mebibytes(size), e.config.Dir, mebibytes(free), mebibytes(needed))
+	free, total := int64(fs.Bavail)*fs.Bsize, int64(fs.Blocks)*fs.Bsize
+	if needed := size + size/5 + total/20; free < needed {
+		return fmt.Errorf("take etcd snapshot: the database is %s, but %s has only %s free and %s is required including headroom; "+
+			"free up space, or set etcd.snapshots to another directory",
+			formatMiB(size), e.config.Dir, formatMiB(free), formatMiB(needed))
 	}
 	return nil
 }
 
-// keep makes path, or leaves nothing.
-func (e *Etcd) keep(ctx context.Context, a access, path string, size int64, progress func(string)) error {
-	part := filepath.Join(filepath.Dir(path), "."+filepath.Base(path))
-	err := durable.Create(part, nil, func(file *os.File) error {
-		return a.keys.ask(ctx, a.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-			return download(ctx, conn, file, size, progress)
+// saveSnapshot downloads and verifies a snapshot, and moves it to path. It leaves no partial file behind.
+func (e *Etcd) saveSnapshot(ctx context.Context, a localMember, path string, size int64, progress func(string)) error {
+	tempPath := filepath.Join(filepath.Dir(path), "."+filepath.Base(path))
+	err := durable.Create(tempPath, nil, func(file *os.File) error {
+		return a.dialer.call(ctx, a.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+			return downloadSnapshot(ctx, conn, file, size, progress)
 		})
 	})
 	if err == nil {
-		progress("verifying the snapshot of etcd")
-		err = verify(part)
+		progress("verifying etcd snapshot")
+		err = verifySnapshot(tempPath)
 	}
 	if err == nil {
-		err = os.Rename(part, path)
+		err = os.Rename(tempPath, path)
 	}
 	if err != nil {
-		return errors.Join(err, durable.Remove(part))
+		return errors.Join(err, durable.Remove(tempPath))
 	}
 	return durable.SyncDir(filepath.Dir(path))
 }
 
-// download writes the data as they arrive, and gives up if the stream stalls.
-func download(ctx context.Context, conn grpc.ClientConnInterface, to io.Writer, size int64, progress func(string)) error {
+// downloadSnapshot streams a snapshot to w. It fails if the stream stalls.
+func downloadSnapshot(ctx context.Context, conn grpc.ClientConnInterface, w io.Writer, size int64, progress func(string)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watch := time.AfterFunc(stall, func() { cancel(fmt.Errorf("nothing came for %s", stall)) })
-	defer watch.Stop()
-	progress(fmt.Sprintf("taking a snapshot of etcd: 0 of %s", mebibytes(size)))
+	stallTimer := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("no data received for %s", stallTimeout)) })
+	defer stallTimer.Stop()
+	progress(fmt.Sprintf("taking etcd snapshot: 0 of %s", formatMiB(size)))
 	stream, err := etcdserverpb.NewMaintenanceClient(conn).Snapshot(ctx, &etcdserverpb.SnapshotRequest{})
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	var written int64
-	for told := time.Now(); ; {
-		part, err := stream.Recv()
+	for lastProgress := time.Now(); ; {
+		chunk, err := stream.Recv()
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
 			return cmp.Or(context.Cause(ctx), err)
 		}
-		watch.Reset(stall)
-		n, err := to.Write(part.Blob)
+		stallTimer.Reset(stallTimeout)
+		n, err := w.Write(chunk.Blob)
 		if err != nil {
-			return err // our disk's, not the member's
+			return err // This is a local disk error, not an error from the member.
 		}
-		if written += int64(n); time.Since(told) >= time.Second {
-			told = time.Now()
-			progress(fmt.Sprintf("taking a snapshot of etcd: %s of %s", mebibytes(written), mebibytes(size)))
+		written += int64(n)
+		if time.Since(lastProgress) >= time.Second {
+			lastProgress = time.Now()
+			progress(fmt.Sprintf("taking etcd snapshot: %s of %s", formatMiB(written), formatMiB(size)))
 		}
 	}
 }
 
-func mebibytes(n int64) string {
+func formatMiB(n int64) string {
 	const unit = 1 << 20
 	if n < 10*unit {
 		return fmt.Sprintf("%.1f MiB", float64(n)/unit)

@@ -24,17 +24,17 @@ type sender struct {
 }
 
 func (s *sender) Snapshot(_ *etcdserverpb.SnapshotRequest, stream etcdserverpb.Maintenance_SnapshotServer) error {
-	if err := stream.Send(&etcdserverpb.SnapshotResponse{Blob: s.data[:page]}); err != nil {
+	if err := stream.Send(&etcdserverpb.SnapshotResponse{Blob: s.data[:pageAlignmentBytes]}); err != nil {
 		return err
 	}
 	if s.breaks {
 		return status.Error(codes.Unavailable, "the member is being ended")
 	}
-	return stream.Send(&etcdserverpb.SnapshotResponse{Blob: s.data[page:]})
+	return stream.Send(&etcdserverpb.SnapshotResponse{Blob: s.data[pageAlignmentBytes:]})
 }
 
 func TestASnapshotIsKeptWholeOrNotAtAll(t *testing.T) {
-	data := make([]byte, 4*page)
+	data := make([]byte, 4*pageAlignmentBytes)
 	binary.NativeEndian.PutUint32(data[16:], 0xED0CDAED)
 	hash := sha256.Sum256(data)
 	whole := append(data, hash[:]...)
@@ -43,9 +43,9 @@ func TestASnapshotIsKeptWholeOrNotAtAll(t *testing.T) {
 		want string // part of the error; empty: it is kept
 	}{
 		"whole":               {&sender{data: whole}, ""},
-		"not what was sent":   {&sender{data: append(bytes.Repeat([]byte{1}, page), whole[page:]...)}, "its hash is another one"},
+		"not what was sent":   {&sender{data: append(bytes.Repeat([]byte{1}, pageAlignmentBytes), whole[pageAlignmentBytes:]...)}, "hash mismatch"},
 		"broken off midway":   {&sender{data: whole, breaks: true}, "the member is being ended"},
-		"an end that is gone": {&sender{data: whole[:len(whole)-1]}, "is not whole"},
+		"an end that is gone": {&sender{data: whole[:len(whole)-1]}, "is incomplete"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -58,8 +58,8 @@ func TestASnapshotIsKeptWholeOrNotAtAll(t *testing.T) {
 			defer server.Stop()
 			e := New(Config{Dir: t.TempDir()})
 			path := filepath.Join(e.config.Dir, "a.db")
-			a := access{endpoint: "http://" + listener.Addr().String(), keys: keys{dial: e.config.Dial}}
-			err = e.keep(t.Context(), a, path, int64(len(data)), func(string) {})
+			a := localMember{endpoint: "http://" + listener.Addr().String(), dialer: dialer{dial: e.config.Dial}}
+			err = e.saveSnapshot(t.Context(), a, path, int64(len(data)), func(string) {})
 			left, _ := os.ReadDir(e.config.Dir)
 			if c.want != "" {
 				if err == nil || !strings.Contains(err.Error(), c.want) || len(left) > 0 {

@@ -21,28 +21,32 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// A snapshot's file is PODFILE-TIME-MEMBER.db, where PODFILE is the Pod's file without .yaml. So names sort by time, and a node with
-// two members keeps those of each.
-const stamp = "20060102T150405Z"
+// snapshotTimeLayout is the format of the time in a snapshot's file name. The name is PODFILE-TIME-MEMBER.db, where
+// PODFILE is the Pod's manifest name without ".yaml". Names therefore sort by time, and a node with two members keeps
+// separate snapshots for each.
+const snapshotTimeLayout = "20060102T150405Z"
 
 var (
-	named  = regexp.MustCompile(`^(.+)-([0-9]{8}T[0-9]{6}Z)-[A-Za-z0-9._-]*\.db$`)
-	unfit  = regexp.MustCompile(`[^A-Za-z0-9._-]`)
-	longer = 64 // bytes of a member's name that go into a file's name
+	snapshotNamePattern = regexp.MustCompile(`^(.+)-([0-9]{8}T[0-9]{6}Z)-[A-Za-z0-9._-]*\.db$`)
+	unsafeNameChars     = regexp.MustCompile(`[^A-Za-z0-9._-]`)
 )
 
+// maxMemberNameBytes limits the length of the member name in a snapshot's file name.
+const maxMemberNameBytes = 64
+
 func snapshotName(pod *corev1.Pod, member string, at time.Time) string {
-	member = unfit.ReplaceAllString(member, "_")
-	return fmt.Sprintf("%s-%s-%s.db", podFile(pod), at.UTC().Format(stamp), member[:min(len(member), longer)])
+	member = unsafeNameChars.ReplaceAllString(member, "_")
+	return fmt.Sprintf("%s-%s-%s.db", snapshotPrefix(pod), at.UTC().Format(snapshotTimeLayout), member[:min(len(member), maxMemberNameBytes)])
 }
 
-// podFile is the Pod's file, as perch names it, without its ending.
-func podFile(pod *corev1.Pod) string {
+// snapshotPrefix returns the name of the Pod's managed manifest without its extension.
+func snapshotPrefix(pod *corev1.Pod) string {
 	return strings.TrimSuffix(render.FileName(cmp.Or(pod.Namespace, "kube-system"), pod.Name), ".yaml")
 }
 
-// prepareFolder makes the folder, and removes what an interrupted snapshot left there. What lies in it is every secret of a cluster.
-func (e *Etcd) prepareFolder() error {
+// prepareSnapshotDir creates the snapshot directory and removes the leftovers of interrupted snapshots. The directory
+// is private because a snapshot contains all of the cluster's secrets.
+func (e *Etcd) prepareSnapshotDir() error {
 	if err := os.MkdirAll(e.config.Dir, 0o700); err != nil {
 		return err
 	}
@@ -55,7 +59,8 @@ func (e *Etcd) prepareFolder() error {
 	}
 	for _, entry := range entries {
 		name, hidden := strings.CutPrefix(entry.Name(), ".")
-		if !hidden || !named.MatchString(name) || !entry.Type().IsRegular() {
+		isPartialSnapshot := hidden && snapshotNamePattern.MatchString(name) && entry.Type().IsRegular()
+		if !isPartialSnapshot {
 			continue
 		}
 		if err := durable.Remove(filepath.Join(e.config.Dir, entry.Name())); err != nil {
@@ -65,36 +70,39 @@ func (e *Etcd) prepareFolder() error {
 	return nil
 }
 
-// Saved is when the data of a Pod's member were kept last; zero: never.
+// LastSnapshotTime returns the time of the latest snapshot of a Pod's member, or the zero time if there is none.
 func (e *Etcd) Saved(pod *corev1.Pod) (last time.Time) {
-	kept, _ := e.kept(pod)
-	if len(kept) > 0 {
-		last, _ = time.Parse(stamp, named.FindStringSubmatch(kept[len(kept)-1])[2])
+	names, _ := e.listSnapshots(pod)
+	if len(names) > 0 {
+		last, _ = time.Parse(snapshotTimeLayout, snapshotNamePattern.FindStringSubmatch(names[len(names)-1])[2])
 	}
 	return last
 }
 
-// kept are the names of a Pod's snapshots, the oldest first.
-func (e *Etcd) kept(pod *corev1.Pod) (names []string, err error) {
-	entries, err := os.ReadDir(e.config.Dir) // which sorts them
+// listSnapshots returns the file names of a Pod's snapshots, oldest first.
+func (e *Etcd) listSnapshots(pod *corev1.Pod) (names []string, err error) {
+	entries, err := os.ReadDir(e.config.Dir) // ReadDir sorts the entries by name.
 	if err != nil {
 		return nil, err
 	}
 	for _, entry := range entries {
-		if of := named.FindStringSubmatch(entry.Name()); of != nil && of[1] == podFile(pod) && entry.Type().IsRegular() {
+		match := snapshotNamePattern.FindStringSubmatch(entry.Name())
+		belongsToPod := match != nil && match[1] == snapshotPrefix(pod)
+		if belongsToPod && entry.Type().IsRegular() {
 			names = append(names, entry.Name())
 		}
 	}
 	return names, nil
 }
 
-// retain removes all but the newest snapshots of a Pod, and never the one that was just made, whatever the clock says.
-func (e *Etcd) retain(pod *corev1.Pod, made string) error {
-	kept, err := e.kept(pod)
+// pruneSnapshots removes all but the newest snapshots of a Pod. It never removes the current snapshot, even if the
+// clock has moved backward.
+func (e *Etcd) pruneSnapshots(pod *corev1.Pod, current string) error {
+	names, err := e.listSnapshots(pod)
 	if err != nil {
 		return err
 	}
-	older := slices.DeleteFunc(kept, func(name string) bool { return name == made })
+	older := slices.DeleteFunc(names, func(name string) bool { return name == current })
 	for _, name := range older[:max(0, len(older)-(e.config.Keep-1))] {
 		if err := durable.Remove(filepath.Join(e.config.Dir, name)); err != nil {
 			return err
@@ -103,39 +111,40 @@ func (e *Etcd) retain(pod *corev1.Pod, made string) error {
 	return nil
 }
 
-// page divides the size of any database, so the remainder of a file is the hash that etcd appends to a snapshot.
-const page = 512
+// pageAlignmentBytes divides the size of every database, so the remainder of a snapshot file is the hash that etcd
+// appends.
+const pageAlignmentBytes = 512
 
-// verify reads a snapshot anew and compares it with the hash at its end, as etcdutl does before it restores one. It also wants it to be a
-// database of etcd (bbolt's meta page: a header of 16 bytes, then the magic number).
-func verify(path string) error {
+// verifySnapshot rereads a snapshot and checks it against its trailing hash, as etcdutl does before a restore. It also
+// checks that the file is an etcd database: bbolt's meta page has a 16-byte header followed by the magic number.
+func verifySnapshot(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	defer file.Close() //nolint:errcheck // opened for reading: nothing is lost
+	defer file.Close() //nolint:errcheck // The file is read-only.
 	info, err := file.Stat()
 	if err != nil {
 		return err
 	}
 	size := info.Size() - sha256.Size
-	if size <= 0 || size%page != 0 {
-		return fmt.Errorf("the snapshot is not whole: it has %d bytes, which is no database and a hash", info.Size())
+	if size <= 0 || size%pageAlignmentBytes != 0 {
+		return fmt.Errorf("snapshot is incomplete: %d bytes is not a valid size for a database and its hash", info.Size())
 	}
 	hash := sha256.New()
 	if _, err := io.CopyN(hash, file, size); err != nil {
 		return err
 	}
-	end, err := io.ReadAll(file)
+	trailer, err := io.ReadAll(file)
 	if err != nil {
 		return err
 	}
-	if !bytes.Equal(end, hash.Sum(nil)) {
-		return errors.New("the snapshot is not what etcd has sent: its hash is another one")
+	if !bytes.Equal(trailer, hash.Sum(nil)) {
+		return errors.New("snapshot is corrupt: hash mismatch")
 	}
 	var magic [4]byte
 	if _, err := file.ReadAt(magic[:], 16); err != nil || binary.NativeEndian.Uint32(magic[:]) != 0xED0CDAED {
-		return errors.Join(errors.New("the snapshot is no database of etcd"), err)
+		return errors.Join(errors.New("snapshot is not an etcd database"), err)
 	}
 	return nil
 }

@@ -25,20 +25,20 @@ func TestOnlyAWholeSnapshotIsVerified(t *testing.T) {
 		fails string
 	}{
 		"whole":                         {sum(data), ""},
-		"a flipped bit":                 {flipped, "its hash is another one"},
-		"without its hash":              {data, "not whole"},
-		"cut":                           {sum(data)[:4096], "not whole"},
-		"cut so that its size is right": {sum(data)[:4096+32], "its hash is another one"},
-		"only a hash":                   {sum(nil), "not whole"},
-		"empty":                         {nil, "not whole"},
-		"something else with a hash":    {sum(make([]byte, 4096)), "no database"},
+		"a flipped bit":                 {flipped, "hash mismatch"},
+		"without its hash":              {data, "is incomplete"},
+		"cut":                           {sum(data)[:4096], "is incomplete"},
+		"cut so that its size is right": {sum(data)[:4096+32], "hash mismatch"},
+		"only a hash":                   {sum(nil), "is incomplete"},
+		"empty":                         {nil, "is incomplete"},
+		"something else with a hash":    {sum(make([]byte, 4096)), "not an etcd database"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "x.db")
 			if err := os.WriteFile(path, tt.file, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			err := verify(path)
+			err := verifySnapshot(path)
 			if (err != nil) != (tt.fails != "") || err != nil && !strings.Contains(err.Error(), tt.fails) {
 				t.Errorf("got %v", err)
 			}
@@ -55,7 +55,7 @@ func TestASnapshotIsNamedByItsPodTimeAndMember(t *testing.T) {
 		"etcd-20260304T040607Z-" + strings.Repeat("x", 64) + ".db": {"kube-system", "etcd", strings.Repeat("x", 500)},
 	} {
 		got := snapshotName(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: tt.namespace, Name: tt.pod}}, tt.member, at)
-		if got != want || !named.MatchString(got) {
+		if got != want || !snapshotNamePattern.MatchString(got) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -70,7 +70,7 @@ func TestTheSnapshotThatWasJustMadeStays(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := e.retain(pod, made); err != nil {
+	if err := e.pruneSnapshots(pod, made); err != nil {
 		t.Fatal(err)
 	}
 	var left []string

@@ -57,8 +57,8 @@ func TestTheEndpointIsFoundInThePod(t *testing.T) {
 		"none on loopback":                {words: "etcd --listen-client-urls=http://10.0.0.1:2379", want: "http://10.0.0.1:2379"},
 		"only what it advertises":         {words: "etcd --advertise-client-urls=http://10.0.0.1:2379", want: "http://10.0.0.1:2379"},
 		"a variable beside loopback":      {words: "etcd --listen-client-urls=http://$(HOST_IP):2379,http://127.0.0.1:2379", want: "http://127.0.0.1:2379"},
-		"a variable that only it knows":   {words: "etcd --listen-client-urls=http://$(HOST_IP):2379", fails: "only the kubelet knows"},
-		"a script whose flags are hidden": {words: "/start.sh", fails: "runs /start.sh, whose flags cannot be read; set etcd.endpoint"},
+		"a variable that only it knows":   {words: "etcd --listen-client-urls=http://$(HOST_IP):2379", fails: "only the kubelet can resolve"},
+		"a script whose flags are hidden": {words: "/start.sh", fails: "runs /start.sh, whose flags cannot be determined; set etcd.endpoint"},
 		"a variable that is given": {words: "etcd --listen-client-urls=http://$(IP):2379", want: "http://10.0.0.7:2379",
 			edit: func(p *corev1.Pod) { p.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "IP", Value: "10.0.0.7"}} }},
 		"by the environment": {words: "etcd", want: "http://127.0.0.1:1",
@@ -74,29 +74,29 @@ func TestTheEndpointIsFoundInThePod(t *testing.T) {
 			edit: func(p *corev1.Pod) {
 				p.Spec.Containers = append([]corev1.Container{{Name: "proxy", Command: []string{"proxy", "--listen-client-urls=http://127.0.0.1:9"}}}, p.Spec.Containers...)
 			}},
-		"two containers, neither etcd": {words: "x", fails: "call it etcd", edit: func(p *corev1.Pod) {
+		"two containers, neither etcd": {words: "x", fails: "rename the container to etcd", edit: func(p *corev1.Pod) {
 			p.Spec.Containers = []corev1.Container{{Name: "a", Image: "a"}, {Name: "b", Image: "b"}}
 		}},
 		"nothing said, by its own default": {words: "etcd", want: "http://localhost:2379"},
 		"a file of settings":               {words: "etcd --config-file=/etc/etcd.yaml", fails: "--config-file"},
 		"a network of its own": {words: "etcd --listen-client-urls=http://127.0.0.1:2379", fails: "spec.hostNetwork",
 			edit: func(p *corev1.Pod) { p.Spec.HostNetwork = false }},
-		"a socket": {words: "etcd --listen-client-urls=unix:///run/etcd.sock", fails: "neither http:// nor https://"},
-		"no port":  {words: "etcd --listen-client-urls=http://127.0.0.1", fails: "no port"},
+		"a socket": {words: "etcd --listen-client-urls=unix:///run/etcd.sock", fails: "must start with http:// or https://"},
+		"no port":  {words: "etcd --listen-client-urls=http://127.0.0.1", fails: "must include a host and a port"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			pod := etcdPod("/none", strings.Fields(tt.words)...)
 			if tt.edit != nil {
 				tt.edit(pod)
 			}
-			a, err := New(Config{}).access(pod)
+			a, err := New(Config{}).locateMember(pod)
 			if a.endpoint != tt.want || (err != nil) != (tt.fails != "") || err != nil && !strings.Contains(err.Error(), tt.fails) {
 				t.Errorf("got %q, %v", a.endpoint, err)
 			}
 			if tt.fails == "" || tt.edit != nil && len(pod.Spec.Containers) == 2 {
 				return
 			}
-			a, err = New(Config{Endpoint: "http://127.0.0.1:7"}).access(pod)
+			a, err = New(Config{Endpoint: "http://127.0.0.1:7"}).locateMember(pod)
 			if err != nil || a.endpoint != "http://127.0.0.1:7" {
 				t.Errorf("although it is configured: %q, %v", a.endpoint, err)
 			}
@@ -134,14 +134,14 @@ func TestTheCertificatesAreFound(t *testing.T) {
 	pair(t, dir, "other")
 	const flags = "etcd --listen-client-urls=https://127.0.0.1:2379 --client-cert-auth=true --trusted-ca-file=/pki/ca.crt --cert-file=/pki/server.crt --key-file=/pki/server.key"
 	who := func(c Config, flags string) string {
-		a, err := New(c).access(etcdPod(dir, strings.Fields(flags)...))
+		a, err := New(c).locateMember(etcdPod(dir, strings.Fields(flags)...))
 		if err != nil {
 			return err.Error()
 		}
-		if len(a.keys.certificates) == 0 {
+		if len(a.dialer.certificates) == 0 {
 			return "nobody"
 		}
-		return a.keys.certificates[0].Leaf.Subject.CommonName
+		return a.dialer.certificates[0].Leaf.Subject.CommonName
 	}
 	at := func(name string) string { return filepath.Join(dir, name) }
 	wants := func(got, want string) {
@@ -156,9 +156,9 @@ func TestTheCertificatesAreFound(t *testing.T) {
 	wants(who(Config{ClientCertificate: at("other.crt")}, flags), "etcd.clientKey")
 	pair(t, dir, "healthcheck-client")
 	wants(who(Config{}, flags), "healthcheck-client")
-	wants(who(Config{}, strings.ReplaceAll(flags, "ca.crt", "gone.crt")), "gone.crt: no such file or directory; etcd.certificateAuthority")
-	wants(who(Config{}, strings.ReplaceAll(flags, "ca.crt", "ca.key")), "there is no certificate in")
-	wants(who(Config{}, strings.ReplaceAll(flags, "--trusted-ca-file", "--other")), "--trusted-ca-file: it is not given; set etcd.certificateAuthority")
+	wants(who(Config{}, strings.ReplaceAll(flags, "ca.crt", "gone.crt")), "gone.crt: no such file or directory; to use another file, set etcd.certificateAuthority")
+	wants(who(Config{}, strings.ReplaceAll(flags, "ca.crt", "ca.key")), "no certificate found in")
+	wants(who(Config{}, strings.ReplaceAll(flags, "--trusted-ca-file", "--other")), "--trusted-ca-file: path is not set; set etcd.certificateAuthority")
 	wants(who(Config{}, strings.ReplaceAll(flags, "--cert-file", "--other")), "set etcd.clientCertificate")
 	wants(who(Config{CertificateAuthority: at("ca.crt")}, strings.ReplaceAll(flags, "--trusted-ca-file", "--other")), "healthcheck-client")
 	wants(who(Config{}, "etcd --listen-client-urls=https://127.0.0.1:2379 --trusted-ca-file=/pki/ca.crt"), "nobody")
@@ -174,7 +174,7 @@ func TestKubeadmsPodIsRead(t *testing.T) {
 	if err := yaml.Unmarshal(text, &pod); err != nil {
 		t.Fatal(err)
 	}
-	_, err = New(Config{}).access(&pod)
+	_, err = New(Config{}).locateMember(&pod)
 	if err == nil || !strings.Contains(err.Error(), "/etc/kubernetes/pki/etcd/ca.crt") {
 		t.Errorf("got %v", err)
 	}
@@ -186,7 +186,7 @@ func TestTheNodesOwnAddressIsFound(t *testing.T) {
 	_, port, _ := net.SplitHostPort(address)
 	pod := etcdPod("/none", "etcd", "--listen-client-urls=http://$(IP):"+port)
 	pod.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "IP", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "status.hostIP"}}}}
-	if a, err := New(Config{}).access(pod); err != nil || a.endpoint != "http://"+address {
+	if a, err := New(Config{}).locateMember(pod); err != nil || a.endpoint != "http://"+address {
 		t.Errorf("got %q, %v; want %s", a.endpoint, err, address)
 	}
 }
@@ -214,7 +214,7 @@ func TestAMemberThatSpeaksTLSIsNotSaidToHang(t *testing.T) {
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()
 	_, err := New(Config{Endpoint: "http" + strings.TrimPrefix(server.URL, "https")}).MayChange(t.Context(), etcdPod("/none", "etcd"), nil)
-	if err == nil || !strings.Contains(err.Error(), "speaks TLS") || strings.Contains(err.Error(), "end it") {
+	if err == nil || !strings.Contains(err.Error(), "uses TLS") || strings.Contains(err.Error(), "stop it") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -225,13 +225,13 @@ func TestTheMemberIsAskedAndNotItsBackup(t *testing.T) {
 		return render.Manifest{Name: name, Pod: pod}
 	}
 	set := render.Manifests{of("backup", "etcdctl", "snapshot", "save", "/backup"), of("script", "/do.sh"), of("member", "etcd")}
-	if m := memberAmong(set); m == nil || m.Name != "member" {
+	if m := findMemberManifest(set); m == nil || m.Name != "member" {
 		t.Errorf("got %v", m)
 	}
-	if m := memberAmong(set[:2]); m == nil || m.Name != "script" {
+	if m := findMemberManifest(set[:2]); m == nil || m.Name != "script" {
 		t.Errorf("without the member: got %v", m)
 	}
-	if m := memberAmong(set[:1]); m != nil {
+	if m := findMemberManifest(set[:1]); m != nil {
 		t.Errorf("without either: got %v", m)
 	}
 }
