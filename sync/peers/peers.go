@@ -1,9 +1,10 @@
-// Package peers keeps the API servers of one cluster from restarting at the same time, without credentials or any other setup.
+// Package peers prevents the API servers of a cluster from restarting at the same time, without credentials or any
+// other setup.
 //
-// The peers of a node are the other members of its etcd cluster, each of which is expected to run an API server on the same port. A node stops its API
-// server or its etcd only at the start of its member's time slice, and only while the API server of every peer is ready. The slices are far enough apart
-// that the next node sees the restart. A peer that has not been ready for GoneAfter is no longer waited for, so that a dead node does not stop the others
-// for good.
+// The peers of a node are the other members of its etcd cluster, each of which is expected to run an API server on the
+// same port. A node stops its API server or etcd only at the start of its member's time slice, and only while every
+// peer's API server is ready. The slices are far enough apart for the next node to observe the restart. A peer that has
+// been unready for UnreadyTimeout is ignored, so that a dead node does not block the others indefinitely.
 package peers
 
 import (
@@ -24,33 +25,35 @@ import (
 )
 
 const (
-	// GoneAfter is how long the API server of a peer is waited for. It exceeds the default time that a failed change and its rollback take.
+	// UnreadyTimeout is how long to wait for a peer's API server. It exceeds the default duration of a failed change
+	// and its rollback.
 	GoneAfter = 10 * time.Minute
 
-	// observeInterval is the shortest time between two observations of the peers while no change waits for them.
+	// observeInterval is the minimum time between two observations of the peers while no change is waiting for them.
 	observeInterval = 50 * time.Second
 
-	// localDownAfter is how long the local API server has to fail its readiness check before it counts as down. All API servers fail that check for a
-	// moment when etcd elects a leader, and must not conclude from it that they have nothing to lose.
-	localDownAfter = 15 * time.Second
+	// localUnreadyTimeout is how long the local API server must fail its readiness check to be considered down. All API
+	// servers fail that check briefly during an etcd leader election, which must not allow them to restart at once.
+	localUnreadyTimeout = 15 * time.Second
 )
 
-// Config says how a Tracker finds and reaches the peers.
+// Config specifies how a Tracker finds and reaches the peers.
 type Config struct {
-	// Etcd lists the members. Nil means that etcd must not be asked, so no peers are found.
+	// Etcd lists the members. If it is nil, etcd is not queried and no peers are found.
 	Etcd *etcd.Etcd
-	// APIServer is the URL of this node's API server. It is used only if the Pod does not reveal the URL.
+	// APIServer is the URL of this node's API server. It is used only if the URL cannot be derived from the Pod.
 	APIServer string
-	// HasSlots is true if this node takes rollout slots.
+	// HasSlots is true if this node uses rollout slots.
 	HasSlots bool
 
-	// File keeps the observations across restarts. A ReadOnly Tracker, which may run beside an agent, does not write it.
-	File     string
+	// File persists the observations across restarts.
+	File string
+	// ReadOnly prevents writes to File, so that the Tracker can run alongside an agent.
 	ReadOnly bool
 
-	// Transport carries the readiness probes. Nil selects the network.
+	// Transport sends the readiness probes. If it is nil, the network is used.
 	Transport http.RoundTripper
-	// Alive, if not nil, feeds the watchdog before each round of requests.
+	// Heartbeat, if not nil, is called before each round of requests to reset the watchdog.
 	Alive func()
 }
 
@@ -61,7 +64,7 @@ type Tracker struct {
 	record record
 
 	observedAt   time.Time
-	discoveryErr error // why the last observation could not look for peers
+	discoveryErr error // discoveryErr is set if the last observation failed to discover the peers.
 
 	localUnreadySince time.Time
 	localCheckedAt    time.Time
@@ -75,34 +78,37 @@ func New(config Config) *Tracker {
 	return &Tracker{config: config, client: newProbeClient(config.Transport), record: loadRecord(config.File)}
 }
 
-// Verdict says whether a node may stop its API server or its etcd. It may if Unready is empty and Wait is zero.
+// Verdict is the result of Check. A node may stop its API server or etcd if Unready is empty and Wait is zero.
 type Verdict struct {
 	// Unready describes each peer that has to become ready first.
 	Unready []string
 	// Wait is the time until this node's next time slice. It is zero during the slice.
 	Wait time.Duration
-	// Unprotected says why the restart may overlap with that of another API server. It is empty if all peers are accounted for.
+	// OverlapRisk explains why the restart may overlap with that of another API server. It is empty if all peers are
+	// accounted for.
 	Unprotected string
 }
 
-// Check decides whether this node may stop its API server or its etcd now. InPlace holds the manifests in staticPodPath, and next those that replace
-// them. A node without an API server, or whose API server is down, has nothing to lose and may always proceed.
-func (t *Tracker) Check(ctx context.Context, inPlace, next render.Manifests) Verdict {
-	if findPod(inPlace, controlplane.APIServer) == nil {
+// Check determines whether this node may stop its API server or etcd now. installed holds the manifests in the manifest
+// directory, and next holds their replacements. A node whose API server is absent or down cannot reduce availability,
+// so it may always proceed.
+func (t *Tracker) Check(ctx context.Context, installed, next render.Manifests) Verdict {
+	if findPod(installed, controlplane.APIServer) == nil {
 		return Verdict{}
 	}
-	// The slice is judged before the requests. Otherwise, timeouts could keep this node from ever being within it.
+	// The time slice is evaluated before the requests. Otherwise, timeouts could make this node miss its slice every
+	// time.
 	start := time.Now()
-	localURL := t.observe(ctx, inPlace, next)
+	localURL := t.observe(ctx, installed, next)
 	if t.discoveryErr != nil {
-		return Verdict{Unprotected: "the API servers of other nodes cannot be found: " + t.discoveryErr.Error()}
+		return Verdict{Unprotected: "cannot discover the API servers of other nodes: " + t.discoveryErr.Error()}
 	}
 	if len(t.record.Peers) == 0 {
 		return Verdict{}
 	}
 
 	var verdict Verdict
-	if wait := t.record.Membership.UntilTimeSlice(start); wait > 0 {
+	if wait := t.record.Membership.TimeSliceDelay(start); wait > 0 {
 		verdict.Wait = max(wait-time.Since(start), time.Millisecond)
 	}
 	var gone []string
@@ -125,21 +131,22 @@ func (t *Tracker) Check(ctx context.Context, inPlace, next render.Manifests) Ver
 	return verdict
 }
 
-// Observe probes the peers unless that was done within the last minute. Calling it regularly lets a change skip the wait for a peer that is long gone.
-func (t *Tracker) Observe(ctx context.Context, inPlace render.Manifests) {
-	if findPod(inPlace, controlplane.APIServer) == nil || time.Since(t.observedAt).Abs() < observeInterval {
+// Observe probes the peers unless they were probed within observeInterval. Calling it regularly lets a change skip the
+// wait for a peer that has been down for a long time.
+func (t *Tracker) Observe(ctx context.Context, installed render.Manifests) {
+	if findPod(installed, controlplane.APIServer) == nil || time.Since(t.observedAt).Abs() < observeInterval {
 		return
 	}
-	t.observe(ctx, inPlace, nil)
+	t.observe(ctx, installed, nil)
 	t.save()
 }
 
 // observe updates the list of peers and probes each. It returns the URL of the local API server.
-func (t *Tracker) observe(ctx context.Context, inPlace, next render.Manifests) string {
+func (t *Tracker) observe(ctx context.Context, installed, next render.Manifests) string {
 	t.config.Alive()
 	t.observedAt = time.Now()
-	member := findPod(inPlace, controlplane.Etcd)
-	localURL, err := t.locateAPIServer(inPlace)
+	member := findPod(installed, controlplane.Etcd)
+	localURL, err := t.locateAPIServer(installed)
 	if err == nil {
 		err = t.updateMembership(ctx, member)
 	}
@@ -150,35 +157,35 @@ func (t *Tracker) observe(ctx context.Context, inPlace, next render.Manifests) s
 	}
 	// A peer that is one revision ahead may already listen on the next port.
 	nextURL, _ := health.LocateAPIServer(next)
-	results := t.probePeers(ctx, member, portsOf(localURL, nextURL))
+	results := t.probePeers(ctx, member, uniquePorts(localURL, nextURL))
 	if ctx.Err() == nil {
 		t.record.update(results, time.Now())
 	}
 	return localURL
 }
 
-func (t *Tracker) locateAPIServer(inPlace render.Manifests) (string, error) {
-	url, err := health.LocateAPIServer(inPlace)
+func (t *Tracker) locateAPIServer(installed render.Manifests) (string, error) {
+	url, err := health.LocateAPIServer(installed)
 	if err == nil {
 		return url, nil
 	}
 	if t.config.APIServer != "" {
 		return t.config.APIServer, nil
 	}
-	return "", fmt.Errorf("the port of the API server is unknown: %w; set health.apiServer in the agent's configuration", err)
+	return "", fmt.Errorf("the port of the API server is unknown: %w; set health.apiServer in the agent configuration", err)
 }
 
 var (
-	errEtcdNotAsked = errors.New("health.mode or etcd.mode is none")
-	errNoLocalEtcd  = errors.New("this node runs no etcd member")
-	errEtcdDown     = errors.New("the etcd member on this node has not responded yet")
+	errEtcdChecksDisabled = errors.New("health.mode or etcd.mode is none")
+	errNoLocalEtcd        = errors.New("this node does not run an etcd member")
+	errEtcdDown           = errors.New("the etcd member on this node has not responded yet")
 )
 
-// updateMembership asks the local member for the members of its cluster. While that member is down, the last known list stays in use: an API server
-// that knows all members keeps serving.
+// updateMembership requests the member list from the local member. While that member is down, the last known list
+// remains in use, because an API server that is configured with all members keeps serving.
 func (t *Tracker) updateMembership(ctx context.Context, member *corev1.Pod) error {
 	if t.config.Etcd == nil {
-		return errEtcdNotAsked
+		return errEtcdChecksDisabled
 	}
 	if member == nil {
 		return errNoLocalEtcd
@@ -190,7 +197,7 @@ func (t *Tracker) updateMembership(ctx context.Context, member *corev1.Pod) erro
 	case err == nil:
 		t.record.Membership = membership
 	case len(t.record.Membership.Members) > 0:
-	case errors.Is(err, etcd.ErrUnknown):
+	case errors.Is(err, etcd.ErrNoEndpoint):
 		return err
 	default:
 		return errEtcdDown
@@ -198,9 +205,10 @@ func (t *Tracker) updateMembership(ctx context.Context, member *corev1.Pod) erro
 	return nil
 }
 
-// isLocalDown reports whether this node's API server is not listening, or has not been ready for localDownAfter. It waits that long to find out.
+// isLocalDown reports whether this node's API server is not listening or has been unready for localUnreadyTimeout. It
+// may block for that long.
 func (t *Tracker) isLocalDown(ctx context.Context, url string) bool {
-	if time.Since(t.localCheckedAt).Abs() > localDownAfter {
+	if time.Since(t.localCheckedAt).Abs() > localUnreadyTimeout {
 		t.localUnreadySince = time.Time{}
 	}
 	for {
@@ -220,7 +228,7 @@ func (t *Tracker) isLocalDown(ctx context.Context, url string) bool {
 		if t.localUnreadySince.IsZero() {
 			t.localUnreadySince = time.Now()
 		}
-		if time.Since(t.localUnreadySince) >= localDownAfter {
+		if time.Since(t.localUnreadySince) >= localUnreadyTimeout {
 			return true
 		}
 		if !wait.For(ctx, time.Second) {
@@ -229,7 +237,8 @@ func (t *Tracker) isLocalDown(ctx context.Context, url string) bool {
 	}
 }
 
-// findPod returns the Pod that runs a component, or nil. A Pod whose script only might run it, such as a job with etcd's image, is the last choice.
+// findPod returns the Pod that runs a component, or nil. A Pod whose script might run it, such as a job that uses the
+// etcd image, is returned only if there is no other candidate.
 func findPod(set render.Manifests, component string) *corev1.Pod {
 	var scripted *corev1.Pod
 	for _, manifest := range slices.Backward(set) {

@@ -18,23 +18,24 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 )
 
-// probeTimeout bounds one request. The API server allows its own check of etcd two seconds (--etcd-readycheck-timeout).
+// probeTimeout limits each request. The API server allows two seconds for its own etcd check
+// (--etcd-readycheck-timeout).
 const probeTimeout = 3 * time.Second
 
-// readiness is the result of a request to /readyz, from the worst to the best.
+// readiness is the result of a request to /readyz. The values are ordered from worst to best.
 type readiness int
 
 const (
 	notListening readiness = iota
 	unready
-	unauthorized // the server responds, but does not tell anonymous clients whether it is ready
+	unauthorized // The server responds but does not expose its readiness to anonymous clients.
 	ready
 )
 
 type probeResult struct {
 	readiness readiness
 	url       string
-	problem   string // empty if the server is ready
+	problem   string // problem is empty if the server is ready.
 }
 
 // peerResult is the best result among the URLs of one peer.
@@ -43,28 +44,30 @@ type peerResult struct {
 	probeResult
 }
 
-// newProbeClient returns a client that does not verify certificates, like the kubelet's probes (pkg/probe/http). It sends no credentials, uses no proxy,
-// and reads only the status code.
+// newProbeClient returns a client that does not verify certificates, like the kubelet's probes (pkg/probe/http). It
+// sends no credentials, uses no proxy, and reads only the status code.
 func newProbeClient(transport http.RoundTripper) *http.Client {
 	if transport == nil {
 		transport = &http.Transport{
-			DisableKeepAlives: true,                                  // an old connection could outlive the listener
-			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // see above
+			DisableKeepAlives: true,                                  // An old connection could outlive the listener.
+			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // The probe sends no credentials.
 		}
 	}
 	return &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// probePeers probes the API servers of all peers in parallel. Members that advertise only loopback addresses are on this machine, and are no peers.
+// probePeers probes the API servers of all peers in parallel. Members that advertise only loopback addresses run on
+// this machine and are not peers.
 func (t *Tracker) probePeers(ctx context.Context, localMember *corev1.Pod, ports []string) []peerResult {
-	others := slices.DeleteFunc(t.record.Membership.Others(), func(member etcd.Member) bool { return len(hostsOf(member)) == 0 })
+	others := slices.DeleteFunc(t.record.Membership.Others(), func(member etcd.Member) bool { return len(remoteHosts(member)) == 0 })
 	results := make([]peerResult, len(others))
 	var probes sync.WaitGroup
 	for i, member := range others {
-		urls := urlsOf(member, ports, t.record.find(member.ID).LastReadyURL)
+		urls := candidateURLs(member, ports, t.record.findPeer(member.ID).LastReadyURL)
 		probes.Go(func() {
 			result := t.probeAll(ctx, urls)
-			// Without /readyz, the state of the peer's etcd member is the only sign of an API server that listens but cannot serve.
+			// Without /readyz, the state of the peer's etcd member is the only sign of an API server that listens but
+			// cannot serve.
 			if result.readiness == unauthorized && !t.config.Etcd.HasLeader(ctx, localMember, member) {
 				result.problem = "its etcd member is down"
 			}
@@ -102,26 +105,26 @@ func (t *Tracker) probe(ctx context.Context, url string) probeResult {
 	}
 	response, err := t.client.Do(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return probeResult{notListening, url, url + " refuses connections"}
+		return probeResult{notListening, url, url + " refused the connection"}
 	}
 	if err != nil {
-		return probeResult{unready, url, url + " does not respond"}
+		return probeResult{unready, url, url + " did not respond"}
 	}
-	defer response.Body.Close() //nolint:errcheck // only the status code matters
+	defer response.Body.Close() //nolint:errcheck // Only the status code is used.
 	switch response.StatusCode {
 	case http.StatusOK:
 		return probeResult{ready, url, ""}
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return probeResult{unauthorized, url, ""}
 	default:
-		return probeResult{unready, url, fmt.Sprintf("%s/readyz returns %d", url, response.StatusCode)}
+		return probeResult{unready, url, fmt.Sprintf("%s/readyz returned status %d", url, response.StatusCode)}
 	}
 }
 
-// urlsOf returns the URLs at which the API server beside a member may listen.
-func urlsOf(member etcd.Member, ports []string, lastReadyURL string) []string {
+// candidateURLs returns the URLs at which the API server on a member's node may be listening.
+func candidateURLs(member etcd.Member, ports []string, lastReadyURL string) []string {
 	var urls []string
-	hosts := hostsOf(member)
+	hosts := remoteHosts(member)
 	if last, err := url.Parse(lastReadyURL); err == nil && slices.Contains(hosts, last.Hostname()) {
 		urls = append(urls, lastReadyURL)
 	}
@@ -133,8 +136,8 @@ func urlsOf(member etcd.Member, ports []string, lastReadyURL string) []string {
 	return urls
 }
 
-// hostsOf returns the hosts that a member advertises, without those that would lead back to this machine.
-func hostsOf(member etcd.Member) []string {
+// remoteHosts returns the hosts that a member advertises, excluding those that refer to this machine.
+func remoteHosts(member etcd.Member) []string {
 	var hosts []string
 	for _, advertised := range slices.Concat(member.ClientURLs, member.PeerURLs) {
 		u, err := url.Parse(advertised)
@@ -151,8 +154,8 @@ func hostsOf(member etcd.Member) []string {
 	return hosts
 }
 
-// portsOf returns the ports of HTTPS URLs. It skips empty ones.
-func portsOf(urls ...string) []string {
+// uniquePorts returns the distinct ports of HTTPS URLs. Empty URLs are skipped.
+func uniquePorts(urls ...string) []string {
 	var ports []string
 	for _, text := range urls {
 		if text == "" {

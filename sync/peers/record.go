@@ -11,16 +11,16 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 )
 
-// maxObservationGap bounds how much of the time between two observations counts toward GoneAfter. A peer that is unready at two distant moments may
-// have been ready in between.
+// maxObservationGap limits how much of the time between two observations counts toward UnreadyTimeout. A peer that is
+// unready at two distant points in time may have been ready in between.
 const maxObservationGap = 2 * time.Minute
 
-// record holds what a Tracker has observed. Losing it is safe: the waits start again.
+// record holds a Tracker's observations. Losing it is safe, because the timeouts simply restart.
 type record struct {
 	Membership etcd.Membership `json:"membership"`
 	Peers      []peer          `json:"peers,omitempty"`
-	// HasWaiter is true while a change waits for a peer. The whole time between two observations counts then, so that a node on which `perch once` runs
-	// only now and then also makes progress.
+	// HasWaiter is true while a change is waiting for a peer. The entire time between two observations then counts, so
+	// that a node that runs `perch once` only occasionally also makes progress.
 	HasWaiter bool `json:"hasWaiter,omitempty"`
 }
 
@@ -38,8 +38,8 @@ type peer struct {
 func (p peer) isReady() bool { return p.Problem == "" }
 func (p peer) isGone() bool  { return p.UnreadyFor >= GoneAfter }
 
-// find returns the peer with an ID, or the zero value.
-func (r *record) find(id uint64) peer {
+// findPeer returns the peer with the given ID, or the zero value.
+func (r *record) findPeer(id uint64) peer {
 	if i := slices.IndexFunc(r.Peers, func(p peer) bool { return p.ID == id }); i >= 0 {
 		return r.Peers[i]
 	}
@@ -51,12 +51,12 @@ func (r *record) update(results []peerResult, now time.Time) {
 	var peers []peer
 	isWaitedFor := false
 	for _, result := range results {
-		previous := r.find(result.member.ID)
+		previous := r.findPeer(result.member.ID)
 		current := peer{ID: result.member.ID, Name: result.member.Name, LastReadyURL: result.url}
 		if result.problem != "" {
 			current.LastReadyURL = previous.LastReadyURL
 			current.Problem = result.problem
-			// A peer that is gone needs no more bookkeeping, which spares the disk a write every minute.
+			// Capping the value keeps the record of a dead peer constant, which avoids a disk write every minute.
 			current.UnreadyFor = min(previous.UnreadyFor+r.unreadyTimeSince(previous, now), GoneAfter)
 			if !current.isGone() {
 				current.CheckedAt = now.UTC()
@@ -69,7 +69,7 @@ func (r *record) update(results []peerResult, now time.Time) {
 	r.HasWaiter = r.HasWaiter && isWaitedFor
 }
 
-// unreadyTimeSince returns how much longer a peer counts as unready, given that it is unready now.
+// unreadyTimeSince returns the time to add to the unready duration of a peer that is still unready.
 func (r *record) unreadyTimeSince(previous peer, now time.Time) time.Duration {
 	if previous.CheckedAt.IsZero() {
 		return 0
@@ -81,7 +81,7 @@ func (r *record) unreadyTimeSince(previous peer, now time.Time) time.Duration {
 	return min(max(now.Sub(previous.CheckedAt), 0), limit)
 }
 
-// loadRecord returns the empty record if the file is missing or damaged.
+// loadRecord reads a record from a file. It returns an empty record if the file is missing or corrupt.
 func loadRecord(file string) record {
 	var r record
 	data, err := os.ReadFile(file)
@@ -96,5 +96,5 @@ func (t *Tracker) save() {
 	if t.config.ReadOnly || reflect.DeepEqual(t.record, loadRecord(t.config.File)) {
 		return
 	}
-	durable.WriteAdvisory(t.config.File, t.record) //nolint:errcheck // this process keeps the record in memory, and the next one waits again
+	durable.WriteAdvisory(t.config.File, t.record) //nolint:errcheck // The record stays in memory, and losing it only restarts the timeouts.
 }

@@ -11,16 +11,17 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-const coordinationAdvice = "set kubernetes.kubeconfig in the agent's configuration to use rollout slots, or set kubernetes.coordination: none to change without waiting for other nodes"
+const coordinationAdvice = "set kubernetes.kubeconfig in the agent configuration to use rollout slots, or set kubernetes.coordination: none to apply changes without waiting for other nodes"
 
-// Warnings reports a control-plane node that changes without rollout slots, and peers that are gone. It calls Observe first.
-func (t *Tracker) Warnings(ctx context.Context, inPlace render.Manifests) []state.Warning {
-	if findPod(inPlace, controlplane.APIServer) == nil {
+// Warnings returns warnings for a control-plane node that does not use rollout slots, and for peers that have exceeded
+// UnreadyTimeout. It calls Observe first.
+func (t *Tracker) Warnings(ctx context.Context, installed render.Manifests) []state.Warning {
+	if findPod(installed, controlplane.APIServer) == nil {
 		return nil
 	}
-	t.Observe(ctx, inPlace)
+	t.Observe(ctx, installed)
 	var warnings []state.Warning
-	if problem := t.describeMissingCoordination(inPlace); problem != "" {
+	if problem := t.describeMissingCoordination(installed); problem != "" {
 		warnings = append(warnings, state.Warning{Kind: state.WarningCoordination, Message: problem + "; " + coordinationAdvice})
 	}
 	for _, p := range t.record.Peers {
@@ -32,9 +33,9 @@ func (t *Tracker) Warnings(ctx context.Context, inPlace render.Manifests) []stat
 	return warnings
 }
 
-// describeMissingCoordination returns the risk that a node runs without rollout slots. It is empty if nothing suggests that the control plane has other
-// nodes.
-func (t *Tracker) describeMissingCoordination(inPlace render.Manifests) string {
+// describeMissingCoordination describes the risk of running without rollout slots. It returns "" if there is no sign of
+// other control-plane nodes.
+func (t *Tracker) describeMissingCoordination(installed render.Manifests) string {
 	if t.config.HasSlots {
 		return ""
 	}
@@ -44,16 +45,17 @@ func (t *Tracker) describeMissingCoordination(inPlace render.Manifests) string {
 	if t.discoveryErr == nil {
 		return ""
 	}
-	needsEvidence := errors.Is(t.discoveryErr, errEtcdNotAsked) || errors.Is(t.discoveryErr, errEtcdDown)
-	if needsEvidence && !namesOtherMembers(inPlace) {
+	needsEvidence := errors.Is(t.discoveryErr, errEtcdChecksDisabled) || errors.Is(t.discoveryErr, errEtcdDown)
+	if needsEvidence && !hasOtherMembersInFlags(installed) {
 		return ""
 	}
 	return fmt.Sprintf("this node has no coordination and cannot find the other control-plane nodes (%v), so one push can restart all API servers at once", t.discoveryErr)
 }
 
-// namesOtherMembers reports whether the flags of the local etcd show that its cluster has more members. The flags of the first member never do.
-func namesOtherMembers(inPlace render.Manifests) bool {
-	member, runs := controlplane.Find(findPod(inPlace, controlplane.Etcd), controlplane.Etcd)
+// hasOtherMembersInFlags reports whether the flags of the local etcd show that its cluster has other members. The flags
+// of the first member never do.
+func hasOtherMembersInFlags(installed render.Manifests) bool {
+	member, runs := controlplane.Find(findPod(installed, controlplane.Etcd), controlplane.Etcd)
 	return runs && (len(member.List("initial-cluster")) > 1 || member.Get("initial-cluster-state") == "existing")
 }
 
