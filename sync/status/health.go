@@ -9,22 +9,22 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// Health is whether what a node runs is healthy, as far as somebody has checked.
+// Health is the health of a node's Pods, as far as it has been checked.
 type Health string
 
-// What there is to say of it.
+// These are the possible health values.
 const (
 	Healthy    Health = "Healthy"
 	Unhealthy  Health = "Unhealthy"
-	Unknown    Health = "Unknown"    // it is changing, or nobody can be asked
-	NotChecked Health = "NotChecked" // health.mode is none
+	Unknown    Health = "Unknown"    // A change is in progress, or the Pods could not be checked.
+	NotChecked Health = "NotChecked" // Health checks are disabled by health.mode: none.
 )
 
-// Reporter looks at what runs.
+// Reporter reports the current state of the given Pods.
 type Reporter func(context.Context, render.Manifests) (health.Report, error)
 
-// Look adds the current state of all Pods in staticPodPath, perch's or not, and advice before an upgrade. It returns these Pods. The reporter is nil
-// with health.mode: none.
+// ObservePods adds the current state of all Pods in the manifest directory, managed or not, and any upgrade advice. It
+// returns those Pods. report is nil if health.mode is none.
 func (n *Node) Look(ctx context.Context, staticPodPath string, report Reporter) (pods render.Manifests) {
 	defer func() { n.Judge(report != nil) }()
 	scan, err := manifestdir.New(staticPodPath).Scan()
@@ -35,30 +35,30 @@ func (n *Node) Look(ctx context.Context, staticPodPath string, report Reporter) 
 	if report == nil {
 		return pods
 	}
-	var now health.Report
+	var live health.Report
 	if err == nil {
-		now, err = report(ctx, pods)
+		live, err = report(ctx, pods)
 	}
 	if err != nil {
 		n.Unseen = err.Error()
 	} else {
-		n.Now = &now
+		n.Now = &live
 	}
 	return pods
 }
 
-// Judge sets Health: from the Pods if Look has been called, else from the last health check. With health.mode: none it is NotChecked, whatever earlier
-// checks have found.
-func (n *Node) Judge(checks bool) {
+// UpdateHealth sets Health from the live Pods if ObservePods has been called, and otherwise from the last health check.
+// If checks are disabled, Health is NotChecked regardless of earlier results.
+func (n *Node) Judge(checksEnabled bool) {
 	switch {
 	case n.Confirmed == nil && n.InProgress == nil:
 		n.Health = ""
-	case !checks:
+	case !checksEnabled:
 		n.Health = NotChecked
 	case n.InProgress != nil && !n.Changes():
 		n.Health = Unhealthy
 	case n.Now != nil:
-		n.Health = ofPods(n.Now.Pods)
+		n.Health = aggregateHealth(n.Now.Pods)
 	case n.Unseen == "" && n.InProgress == nil && n.Evidence != "":
 		n.Health = Healthy
 	default:
@@ -66,15 +66,16 @@ func (n *Node) Judge(checks bool) {
 	}
 }
 
-func ofPods(pods []health.PodReport) Health {
-	all := Healthy
+// aggregateHealth returns the combined health of several Pods.
+func aggregateHealth(pods []health.PodReport) Health {
+	result := Healthy
 	for _, pod := range pods {
 		switch {
 		case pod.Known && !pod.Ready:
 			return Unhealthy
 		case !pod.Ready:
-			all = Unknown
+			result = Unknown
 		}
 	}
-	return all
+	return result
 }

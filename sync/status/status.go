@@ -1,7 +1,7 @@
-// Package status says where a node stands: what Git names, what runs here, and whether that is healthy.
+// Package status describes the state of a node: its desired revision, its confirmed revision, and its health.
 //
-// Its Node is what `perch status -o json` prints. Metrics, notifications, the cluster and the terminal read it, and none of them keeps the
-// same facts again.
+// Node is the output of `perch status -o json`. Metrics, notifications, the status published to the cluster and the
+// terminal output are all derived from it, and none of them keeps its own copy of these facts.
 package status
 
 import (
@@ -15,45 +15,67 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Node is where a node stands at one moment. Its JSON is released: fields are added, and none changes.
+// Node is the status of a node at one point in time. Its JSON form is a released interface: fields may be added but not
+// changed.
 type Node struct {
-	Name       string                `json:"node"`
-	State      lifecycle.Phase       `json:"state"`
-	Agent      bool                  `json:"agent"`            // one runs, and has answered
-	Newest     *state.Newest         `json:"newest,omitempty"` // the commit that Git names, also where this node cannot use it
-	Wanted     *state.Origin         `json:"wanted"`           // the newest revision that it can
-	Confirmed  *state.Origin         `json:"confirmed"`        // what runs here, or is returned to
-	Waits      *state.Waits          `json:"waits,omitempty"`  // what the wanted revision waits for
-	Held       *state.Hold           `json:"held,omitempty"`
-	HeldPods   map[string]state.Hold `json:"heldPods,omitempty"` // by namespace/name
+	Name  string          `json:"node"`
+	State lifecycle.Phase `json:"state"`
+	// AgentRunning is true if an agent is running and has responded.
+	Agent bool `json:"agent"`
+	// Newest is the newest commit in Git, even if this node cannot use it.
+	Newest *state.Newest `json:"newest,omitempty"`
+	// Desired is the newest revision that this node can use.
+	Wanted *state.Origin `json:"wanted"`
+	// Confirmed is the revision that the node runs or would roll back to.
+	Confirmed *state.Origin `json:"confirmed"`
+	// Wait explains why the desired revision has not been applied.
+	Waits *state.Waits `json:"waits,omitempty"`
+	Held  *state.Hold  `json:"held,omitempty"`
+	// HeldPods holds the Pod holds, keyed by namespace/name.
+	HeldPods   map[string]state.Hold `json:"heldPods,omitempty"`
 	InProgress *state.Transaction    `json:"inFlight"`
 	Rejected   []Rejection           `json:"rejected"`
-	Deferred   []Rejection           `json:"deferred"` // rolled back without blame, to be tried again
-	LastSync   *state.LastSync       `json:"lastSync"`
-	Health     Health                `json:"health,omitempty"`        // of what runs here; empty: nothing does
-	Evidence   string                `json:"evidence,omitempty"`      // what the last good health check rests on
-	Progress   *state.Progress       `json:"progress,omitempty"`      // what the agent is doing in the middle of a change
-	Now        *health.Report        `json:"now,omitempty"`           // what runs at this moment; nil with health.mode none
-	Unseen     string                `json:"unseen,omitempty"`        // why that is not known
-	Upgrade    string                `json:"beforeUpgrade,omitempty"` // what to do before an upgrade that is not perch's, such as kubeadm's
+	// Deferred lists the rolled-back revisions that are not known to be the cause and will be retried.
+	Deferred []Rejection     `json:"deferred"`
+	LastSync *state.LastSync `json:"lastSync"`
+	// Health is the health of the node's Pods. It is empty if the node runs no revision.
+	Health Health `json:"health,omitempty"`
+	// Evidence describes the basis of the last successful health check.
+	Evidence string `json:"evidence,omitempty"`
+	// Progress is the current step of a change in progress.
+	Progress *state.Progress `json:"progress,omitempty"`
+	// Live is the current state of the Pods. It is nil if health.mode is none.
+	Now *health.Report `json:"now,omitempty"`
+	// LiveError explains why Live could not be determined.
+	Unseen string `json:"unseen,omitempty"`
+	// UpgradeAdvice is the action to take before an upgrade by another tool, such as kubeadm.
+	Upgrade string `json:"beforeUpgrade,omitempty"`
 
-	Certificates []certificates.Certificate `json:"certificates,omitempty"` // that this node needs; the one to renew first comes first
+	// Certificates lists the certificates that this node depends on, ordered by renewal urgency.
+	Certificates []certificates.Certificate `json:"certificates,omitempty"`
 
-	Records []state.Record    `json:"-"` // what became of the changes, the oldest first: perch history prints them
-	Facts   state.Facts       `json:"-"` // what decisions need to know about past changes
-	Place   *nodeselect.Place `json:"-"` // in the rollout of its fleet file; nil: not known
+	// Records holds the results of past changes, oldest first, as printed by `perch history`.
+	Records []state.Record `json:"-"`
+	// Facts holds the facts about past changes that decisions are based on.
+	Facts state.Facts `json:"-"`
+	// Place is the node's position in the fleet file's rollout, or nil if it is unknown.
+	Place *nodeselect.Place `json:"-"`
 }
 
-// Standing is the result of the last sync that said anything about the node. Notifications and annotations show it. Most syncs do not change it.
+// Summary is the result of the last sync that affected the node's status. It is shown in notifications and annotations.
+// Most syncs do not change it.
 type Standing struct {
-	Outcome   lifecycle.Outcome `json:"outcome"` // Waiting, Confirmed, RolledBack, Refused, Degraded, or that a change is in progress; empty: not known yet
-	Reason    string            `json:"reason,omitempty"`
-	Message   string            `json:"message,omitempty"`
-	Since     time.Time         `json:"since"`
-	Confirmed state.Origin      `json:"confirmed"` // the commit and digest that it runs, or is to run
+	// Outcome is Waiting, Confirmed, RolledBack, Refused, Degraded, or the phase of a change in progress. It is empty
+	// until the outcome is known.
+	Outcome lifecycle.Outcome `json:"outcome"`
+	Reason  string            `json:"reason,omitempty"`
+	Message string            `json:"message,omitempty"`
+	Since   time.Time         `json:"since"`
+	// Confirmed is the commit and digest that the node runs or is about to run.
+	Confirmed state.Origin `json:"confirmed"`
 }
 
-// Rejection is a revision that was rolled back here.
+// Rejection is a revision that was rolled back on this node.
 type Rejection struct {
 	Digest  string    `json:"digest"`
 	Commit  string    `json:"commit"`
@@ -61,27 +83,32 @@ type Rejection struct {
 	Author  string    `json:"author,omitempty"`
 	Reason  string    `json:"reason"`
 	Time    time.Time `json:"time"`
-	Until   time.Time `json:"until,omitzero"` // when it may be tried again; zero: not before its content changes
+	// Until is the time after which the revision may be retried. If it is zero, the revision is blocked until its
+	// content changes.
+	Until time.Time `json:"until,omitzero"`
 }
 
-// Of builds the status from a node's records. Last is nil before the first sync.
+// New builds the status from a node's stored state. last is nil before the first sync.
 func Of(stored state.State, holds state.Holds, last *state.LastSync) Node {
 	n := Node{State: stored.Phase(), Confirmed: stored.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: stored.InProgress,
-		Rejected: rejections(stored.Rejected), Deferred: rejections(stored.Deferred), LastSync: last, Evidence: stored.Evidence, Records: stored.Records}
+		Rejected: convertRejections(stored.Rejected), Deferred: convertRejections(stored.Deferred), LastSync: last, Evidence: stored.Evidence, Records: stored.Records}
 	n.Facts = stored.Facts
 	if last != nil {
-		n.Newest, n.Wanted, n.Waits = last.Newest, last.Wanted, last.Waits
-		if last.Time.IsZero() { // the first one is under way
+		n.Newest = last.Newest
+		n.Wanted = last.Wanted
+		n.Waits = last.Waits
+		if last.Time.IsZero() {
+			// The first sync is still in progress.
 			n.LastSync = nil
 		}
 	}
-	if n.isOver(n.Waits) {
+	if n.hasWaitEnded(n.Waits) {
 		n.Waits = nil
 	}
 	return n
 }
 
-// Read is Of what is on the disk, whether an agent runs or not.
+// Read builds the status from the files on disk, whether or not an agent is running.
 func Read(dir, holdFile string) (Node, error) {
 	stored, err := state.Read(dir)
 	if err != nil {
@@ -93,41 +120,50 @@ func Read(dir, holdFile string) (Node, error) {
 	return n, err
 }
 
-func rejections(all []state.Rejection) []Rejection {
+func convertRejections(stored []state.Rejection) []Rejection {
 	list := []Rejection{}
-	for _, r := range all {
+	for _, r := range stored {
 		list = append(list, Rejection{r.Digest, r.Commit, r.Subject, r.Author, r.Reason, r.RejectedAt, r.Until})
 	}
 	return list
 }
 
-// isOver reports whether a recorded wait has ended. The next sync may take minutes to record that.
-func (n Node) isOver(waits *state.Waits) bool {
-	return waits != nil && (n.Changes() || waits.For == "hold" && n.Held == nil || waits.For == "podHold" && len(n.HeldPods) == 0)
+// hasWaitEnded reports whether a recorded wait has ended. The next sync may take minutes to record that.
+func (n Node) hasWaitEnded(waits *state.Waits) bool {
+	if waits == nil {
+		return false
+	}
+	isNodeReleased := waits.For == "hold" && n.Held == nil
+	arePodsReleased := waits.For == "podHold" && len(n.HeldPods) == 0
+	return n.Changes() || isNodeReleased || arePodsReleased
 }
 
-// Changes reports whether a change is in progress, forward or back. One that has left the node degraded is none.
+// IsChanging reports whether a change or a rollback is in progress. A change that has left the node degraded does not
+// count.
 func (n Node) Changes() bool { return n.InProgress != nil && n.InProgress.Problem() == "" }
 
-// AtRest reports whether no change is open on the node: it is not changing, degraded or interrupted.
+// IsIdle reports whether the node has no unfinished change, meaning that it is not changing, degraded or interrupted.
 func (n Node) AtRest() bool {
 	return n.InProgress == nil && (n.LastSync == nil || n.LastSync.Outcome != lifecycle.Interrupted)
 }
 
-// NeedsFix reports whether the newest commit was refused or has failed, which takes a person to end.
+// NeedsFix reports whether the newest commit was refused or has failed, which requires an operator to intervene.
 func (n Node) NeedsFix() bool {
-	return !n.Changes() && n.LastSync != nil && (n.LastSync.Outcome == lifecycle.Refused || n.LastSync.Outcome == lifecycle.Failed)
+	if n.Changes() || n.LastSync == nil {
+		return false
+	}
+	return n.LastSync.Outcome == lifecycle.Refused || n.LastSync.Outcome == lifecycle.Failed
 }
 
-// Runs reports whether the node is confirmed to run the newest revision that it can use.
+// IsDesiredConfirmed reports whether the node is confirmed to run its desired revision.
 func (n Node) Runs() bool {
 	return n.Wanted != nil && n.Confirmed != nil && n.Wanted.Digest == n.Confirmed.Digest
 }
 
-// UpToDate reports whether the node runs the newest commit that it has seen in Git, with no change open.
+// IsUpToDate reports whether the node runs the newest commit that it has fetched and has no unfinished change.
 func (n Node) UpToDate() bool { return n.Runs() && n.Unusable() == "" && n.InProgress == nil }
 
-// Unusable is why this node cannot use the commit that Git names; empty if it can.
+// UnusableReason returns the reason this node cannot use the newest commit in Git, or "" if it can.
 func (n Node) Unusable() string {
 	if n.Newest == nil {
 		return ""
@@ -135,7 +171,7 @@ func (n Node) Unusable() string {
 	return n.Newest.Unusable
 }
 
-// Rejection returns what stands against a revision here, whether it is known to be to blame or not, or nil.
+// FindRejection returns the rejection of a revision, whether it is blocked or backing off, or nil.
 func (n Node) Rejection(digest string) *Rejection {
 	for _, r := range slices.Concat(n.Rejected, n.Deferred) {
 		if r.Digest == digest {
@@ -145,13 +181,14 @@ func (n Node) Rejection(digest string) *Rejection {
 	return nil
 }
 
-// BacksOff returns why and until when the revision that Git names is not tried, though it is not known to be to blame; nil if it is.
+// ActiveBackoff returns the rejection of the desired revision if the node is currently backing off from it, or nil.
 func (n Node) BacksOff(now time.Time) *Rejection {
 	if n.Wanted == nil || n.Unusable() != "" {
 		return nil
 	}
 	r := n.Rejection(n.Wanted.Digest)
-	if r == nil || !now.Before(r.Until) || now.Before(r.Time) { // the latter was made by a clock that was ahead
+	// A rejection time in the future comes from a clock that was ahead, and is ignored.
+	if r == nil || !now.Before(r.Until) || now.Before(r.Time) {
 		return nil
 	}
 	return r
