@@ -1,7 +1,7 @@
-// Package control carries out an operator's commands on a node, whether an agent runs there or not.
+// Package control executes operator commands on a node, whether or not an agent is running.
 //
-// A hold is a durable file that the agent reads at each decision. So hold, release and rollback need neither an agent nor its
-// lock. Their results say what was done, and promise no more.
+// A hold is a durable file that the agent reads before each decision, so hold, release and rollback need neither an
+// agent nor its lock. Their results report only what was recorded, and do not guarantee that the agent has acted on it.
 package control
 
 import (
@@ -20,14 +20,14 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Node is where a node keeps its state.
+// Node executes commands against a node's stored state.
 type Node struct {
-	Dir      string // state.dir
-	HoldFile string // holds the node while it exists
-	By       string // the operator
+	Dir      string // Dir is the state directory (state.dir).
+	HoldFile string // HoldFile is the path of a file that holds the node while it exists.
+	By       string // Operator is the name of the user who runs the commands.
 }
 
-// Operator returns who runs this program, also by sudo.
+// CurrentUser returns the name of the user who runs this program. Under sudo, it returns the invoking user.
 func Operator() string {
 	if name := os.Getenv("SUDO_USER"); name != "" {
 		return name
@@ -39,100 +39,108 @@ func Operator() string {
 	return self.Username
 }
 
-// Done is what was done.
+// CommandResult is the result of a command.
 type Done struct {
 	Message string        `json:"message"`
 	Holds   state.Holds   `json:"holds"`
-	Target  *state.Origin `json:"target,omitempty"` // the revision that the node is to run now
+	Target  *state.Origin `json:"target,omitempty"` // Target is the revision that the node should now run.
 	Retried []string      `json:"retried,omitempty"`
 }
 
-// ConflictError means that a command would not have the desired effect, and was not carried out.
+// ConflictError means that a command was not executed because it would not have the intended effect.
 type ConflictError struct{ Reason string }
 
 func (e *ConflictError) Error() string { return e.Reason }
 
-// maxReason bounds a reason, in bytes.
-const maxReason = 200
+// maxReasonBytes limits the length of a reason.
+const maxReasonBytes = 200
 
-// Hold blocks new changes of the node, or those that touch a Pod (namespace/name; a name alone is of kube-system).
+// Hold blocks new changes on the node or, if pod is set, the changes that affect that Pod. pod has the form
+// namespace/name, and the namespace defaults to kube-system.
 func (n Node) Hold(pod, reason string) (Done, error) {
-	reason = sanitize.Text(reason, maxReason)
+	reason = sanitize.Text(reason, maxReasonBytes)
 	if pod == "" {
 		return n.holdNode(reason)
 	}
-	pod, err := n.pod(pod)
+	pod, err := n.resolvePod(pod)
 	if err != nil {
 		return Done{}, err
 	}
-	return n.change(func(h *state.Holds) {
+	return n.updateHolds(func(h *state.Holds) {
 		if h.Pods == nil {
 			h.Pods = map[string]state.Hold{}
 		}
-		h.Pods[pod] = n.hold(h.Pods[pod], reason)
-	}, fmt.Sprintf("held: no change that touches Pod %s is begun until `perch release --pod %s`", pod, pod))
+		h.Pods[pod] = n.newHold(h.Pods[pod], reason)
+	}, fmt.Sprintf("held: changes that affect Pod %s will not start until `perch release --pod %s`", pod, pod))
 }
 
-// holdNode holds the node. It also cancels a rollback that has not begun yet or has failed: else that would begin later.
+// holdNode holds the node. It also cancels a rollback that has not started or has failed, which would otherwise start
+// later.
 func (n Node) holdNode(reason string) (Done, error) {
-	stored, _ := state.Read(n.Dir) // a node whose state is damaged has to be held all the more
-	off := ""
-	done, err := n.change(func(h *state.Holds) {
-		var before state.Hold
+	// The error is ignored because it must be possible to hold a node whose state is corrupt.
+	stored, _ := state.Read(n.Dir)
+	canceled := ""
+	result, err := n.updateHolds(func(h *state.Holds) {
+		var previous state.Hold
 		if h.Node != nil {
-			before = *h.Node
+			previous = *h.Node
 		}
-		if before.Revision != "" && !stored.Reaches(before.Revision) {
-			off, before = state.Origin{Digest: before.Revision}.Short(), state.Hold{}
+		if previous.Revision != "" && !stored.Reaches(previous.Revision) {
+			canceled = state.Origin{Digest: previous.Revision}.Short()
+			previous = state.Hold{}
 		}
-		hold := n.hold(before, reason)
-		hold.Revision, hold.Overrides = before.Revision, before.Overrides
+		hold := n.newHold(previous, reason)
+		hold.Revision = previous.Revision
+		hold.Overrides = previous.Overrides
 		h.Node = &hold
-	}, "held: nothing is begun on this node until `perch release`; a change that is under way comes to its end, forward or back")
-	if off != "" {
-		done.Message += fmt.Sprintf("; the rollback to %s, which the node has not come to, is called off", off)
+	}, "held: no new changes will start on this node until `perch release`; a change in progress will still finish or roll back")
+	if canceled != "" {
+		result.Message += fmt.Sprintf("; canceled the pending rollback to %s", canceled)
 	}
-	return done, err
+	return result, err
 }
 
-// hold returns a new hold. Without a reason it keeps that of the previous one.
-func (n Node) hold(before state.Hold, reason string) state.Hold {
-	if reason == "" && !before.Since.IsZero() {
-		return state.Hold{Reason: before.Reason, By: before.By, Since: before.Since}
+// newHold returns a new hold. If reason is empty, it keeps the reason, operator and time of the previous hold.
+func (n Node) newHold(previous state.Hold, reason string) state.Hold {
+	if reason == "" && !previous.Since.IsZero() {
+		return state.Hold{Reason: previous.Reason, By: previous.By, Since: previous.Since}
 	}
-	return state.Hold{Reason: reason, By: n.By, Since: now()}
+	return state.Hold{Reason: reason, By: n.By, Since: currentTime()}
 }
 
-// Release ends the hold of the node, or of a Pod. It is an error if there is none, or if a hold file exists: only its owner removes
-// that.
+// Release removes the hold on the node or on a Pod. It returns an error if there is no such hold, or if a hold file
+// exists, which only its owner should remove.
 func (n Node) Release(pod string) (Done, error) {
 	holds := state.ReadHolds(n.Dir, n.HoldFile)
 	if pod != "" {
-		name := qualified(pod)
-		if hold := holds.Node; hold != nil && hold.File != "" && hold.File != n.HoldFile {
-			return Done{}, &ConflictError{fmt.Sprintf("it is not known whether Pod %s is held: %s", name, hold.Reason)}
+		name := qualifyPodName(pod)
+		hold := holds.Node
+		isUnreadable := hold != nil && hold.File != "" && hold.File != n.HoldFile
+		if isUnreadable {
+			return Done{}, &ConflictError{fmt.Sprintf("cannot determine whether Pod %s is held: %s", name, hold.Reason)}
 		}
 		if _, held := holds.Pods[name]; !held {
 			others := strings.Join(slices.Sorted(maps.Keys(holds.Pods)), ", ")
-			return Done{}, &ConflictError{fmt.Sprintf("Pod %s is not held; held are: %s", name, cmp.Or(others, "none"))}
+			return Done{}, &ConflictError{fmt.Sprintf("Pod %s is not held; held Pods: %s", name, cmp.Or(others, "none"))}
 		}
-		return n.change(func(h *state.Holds) { delete(h.Pods, name) }, fmt.Sprintf("released Pod %s", name))
+		return n.updateHolds(func(h *state.Holds) { delete(h.Pods, name) }, fmt.Sprintf("released Pod %s", name))
 	}
 	if holds.Node == nil {
 		return Done{}, &ConflictError{"this node is not held"}
 	}
-	done, err := n.change(func(h *state.Holds) { h.Node = nil }, "released: the node follows Git again from the next sync on")
+	result, err := n.updateHolds(func(h *state.Holds) { h.Node = nil }, "released: the node will follow Git again from the next sync")
 	if err != nil {
-		return done, err
+		return result, err
 	}
-	if left := done.Holds.Node; left != nil {
-		return done, &ConflictError{fmt.Sprintf("the node is still %s; remove %s", left, left.File)}
+	if remaining := result.Holds.Node; remaining != nil {
+		return result, &ConflictError{fmt.Sprintf("the node is still %s; remove %s", remaining, remaining.File)}
 	}
-	return done, nil
+	return result, nil
 }
 
-// Rollback holds the node at a kept revision, given by the beginning of its digest or commit; empty means the previous one, or
-// that of the current hold. This is durable when it returns. The agent then carries it out.
+// Rollback holds the node at a stored revision, identified by a prefix of its digest or commit. If to is empty, it
+// selects the revision of the current hold or, failing that, the previous revision. The request is durable when
+// Rollback returns, and the agent then applies it.
 func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Done, error) {
 	stored, err := state.Read(n.Dir)
 	if err != nil {
@@ -140,54 +148,63 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Done
 	}
 	held := state.ReadHolds(n.Dir, n.HoldFile).Node
 	if to == "" && held != nil {
-		to = held.Revision // a repeated command must not undo the first one
+		to = held.Revision // Repeating the command must not undo the first rollback.
 	}
-	given := to != ""
-	if !given {
+	isExplicit := to != ""
+	if !isExplicit {
 		if to = stored.Before(); to == "" {
-			return Done{}, &ConflictError{"nothing was changed: it is not known what this node ran before, or its last commit only took over Pods that ran already; `perch history` shows which revisions are kept: name one"}
+			return Done{}, &ConflictError{"nothing was changed: the previous revision is unknown, or the last commit only adopted Pods that were " +
+				"already running; specify one of the revisions from `perch history`"}
 		}
 	}
 	target, err := state.Find(n.Dir, to)
-	switch none := errors.As(err, new(*state.NotFoundError)); {
-	case none && given:
+	switch isNotFound := errors.As(err, new(*state.NotFoundError)); {
+	case isNotFound && isExplicit:
 		return Done{}, &ConflictError{err.Error()}
-	case none:
-		return Done{}, &ConflictError{"there is nothing to go back to: what this node ran before was not perch's, or is not kept any more; `perch history` shows which revisions are kept: name one"}
+	case isNotFound:
+		return Done{}, &ConflictError{"no revision to roll back to: the previous Pods were not managed by perch, or their revision is no longer " +
+			"stored; specify one of the revisions from `perch history`"}
 	case err != nil:
 		return Done{}, err
 	}
-	if held != nil && held.File == n.HoldFile && n.HoldFile != "" {
-		return Done{}, &ConflictError{fmt.Sprintf("the node is %s, which stops this, too: remove the file first", held)}
+	isHeldByFile := held != nil && held.File == n.HoldFile && n.HoldFile != ""
+	if isHeldByFile {
+		return Done{}, &ConflictError{fmt.Sprintf("the node is %s, which also prevents rollbacks; remove the file first", held)}
 	}
-	if err := verifyKept(n.Dir, target); err != nil {
-		return Done{}, &ConflictError{fmt.Sprintf("revision %s cannot be brought back: %v; `perch history` shows which others are kept", target.Short(), err)}
+	if err := verifyStoredRevision(n.Dir, target); err != nil {
+		return Done{}, &ConflictError{fmt.Sprintf("revision %s cannot be restored: %v; run `perch history` to list the other stored revisions", target.Short(), err)}
 	}
 	if rejection := stored.Rejection(target.Digest); rejection != nil {
-		return Done{}, &ConflictError{fmt.Sprintf("revision %s is blocked on this node; if you want it all the same: perch retry %s. What was wrong: %s", target.Short(), target.Short(), rejection.Reason)}
+		return Done{}, &ConflictError{fmt.Sprintf("revision %s is blocked on this node; to use it anyway, run `perch retry %s`. Rollback reason: %s", target.Short(), target.Short(), rejection.Reason)}
 	}
-	if change := stored.InProgress; change != nil && change.RolledBack() && !change.Back.Asked && change.To.Digest == target.Digest {
-		return Done{}, &ConflictError{fmt.Sprintf("the node is just rolling back revision %s: %s; if you want it all the same: wait until that is done, then perch retry %s", target.Short(), change.Back.Reason, target.Short())}
+	change := stored.InProgress
+	isAutoRollback := change != nil && change.RolledBack() && !change.Back.Asked
+	if isAutoRollback && change.To.Digest == target.Digest {
+		return Done{}, &ConflictError{fmt.Sprintf("the node is currently rolling back revision %s: %s; to use it anyway, wait for the rollback to finish, then run `perch retry %s`", target.Short(), change.Back.Reason, target.Short())}
 	}
-	reason = sanitize.Text(reason, maxReason)
-	done, err := n.change(func(h *state.Holds) {
-		var before state.Hold
+	reason = sanitize.Text(reason, maxReasonBytes)
+	result, err := n.updateHolds(func(h *state.Holds) {
+		var previous state.Hold
 		if h.Node != nil && h.Node.Revision == target.Digest {
-			before = *h.Node
+			previous = *h.Node
 		}
-		hold := n.hold(before, reason)
-		if hold.Revision, hold.Overrides = target.Digest, overrides; len(overrides) == 0 {
-			hold.Overrides = before.Overrides
+		hold := n.newHold(previous, reason)
+		hold.Revision = target.Digest
+		hold.Overrides = overrides
+		if len(overrides) == 0 {
+			hold.Overrides = previous.Overrides
 		}
-		hold.Reason, hold.Since = cmp.Or(hold.Reason, "rollback requested"), now() // what was tried before this order is tried once more
+		hold.Reason = cmp.Or(hold.Reason, "rollback requested")
+		// Resetting the time makes the agent retry a rollback that was attempted before this command.
+		hold.Since = currentTime()
 		h.Node = &hold
-	}, fmt.Sprintf("the node goes to revision %s of commit %s, and is held there until `perch release`", target.Short(), target.ShortCommit()))
-	done.Target = &target
-	return done, err
+	}, fmt.Sprintf("the node will roll back to revision %s of commit %s and be held there until `perch release`", target.Short(), target.ShortCommit()))
+	result.Target = &target
+	return result, err
 }
 
-// verifyKept returns an error if a kept revision is damaged: then no rollback to it may begin.
-func verifyKept(dir string, target state.Origin) error {
+// verifyStoredRevision returns an error if a stored revision is corrupt, in which case a rollback to it must not start.
+func verifyStoredRevision(dir string, target state.Origin) error {
 	store, err := state.View(dir)
 	if err != nil {
 		return err
@@ -196,75 +213,79 @@ func verifyKept(dir string, target state.Origin) error {
 	return err
 }
 
-// Retriable returns the digests to try again, given by the beginning of one; empty means all that were rolled back.
-func (n Node) Retriable(prefix string) (digest string, done Done, err error) {
+// FindRetriable returns the rolled-back revisions whose digest starts with prefix. An empty prefix selects all of them.
+func (n Node) Retriable(prefix string) (digest string, result Done, err error) {
 	stored, err := state.Read(n.Dir)
 	if err != nil {
-		return "", done, err
+		return "", result, err
 	}
-	done.Holds = state.ReadHolds(n.Dir, n.HoldFile)
+	result.Holds = state.ReadHolds(n.Dir, n.HoldFile)
 	for _, rejection := range append(slices.Clone(stored.Rejected), stored.Deferred...) {
-		if strings.HasPrefix(rejection.Digest, prefix) && !slices.Contains(done.Retried, rejection.Digest) {
-			done.Retried = append(done.Retried, rejection.Digest)
+		if strings.HasPrefix(rejection.Digest, prefix) && !slices.Contains(result.Retried, rejection.Digest) {
+			result.Retried = append(result.Retried, rejection.Digest)
 		}
 	}
 	switch {
-	case len(done.Retried) == 0 && prefix == "":
-		done.Message = "nothing was rolled back on this node; images that could not be had are asked for again"
-	case len(done.Retried) == 0:
-		return "", done, &ConflictError{fmt.Sprintf("no revision %q was rolled back on this node; perch status lists those that were", prefix)}
+	case len(result.Retried) == 0 && prefix == "":
+		result.Message = "nothing was rolled back on this node; failed image pulls will be retried"
+	case len(result.Retried) == 0:
+		return "", result, &ConflictError{fmt.Sprintf("no revision %q was rolled back on this node; run `perch status` to list the rolled-back revisions", prefix)}
 	case prefix == "":
-		done.Message = fmt.Sprintf("%s rolled back may be tried again; the one that Git names is, with the next sync", revisions(len(done.Retried)))
-	case len(done.Retried) > 1:
-		return "", done, &ConflictError{fmt.Sprintf("%q is the beginning of %d revisions: write more of it", prefix, len(done.Retried))}
+		result.Message = fmt.Sprintf("unblocked %s; the desired revision will be retried on the next sync", formatRevisionCount(len(result.Retried)))
+	case len(result.Retried) > 1:
+		return "", result, &ConflictError{fmt.Sprintf("prefix %q matches %d revisions; use a longer prefix", prefix, len(result.Retried))}
 	default:
-		digest = done.Retried[0]
-		done.Message = fmt.Sprintf("revision %s may be tried again; it is, with the next sync, if Git names it", state.Origin{Digest: digest}.Short())
+		digest = result.Retried[0]
+		result.Message = fmt.Sprintf("unblocked revision %s; it will be retried on the next sync if it is the desired revision", state.Origin{Digest: digest}.Short())
 	}
-	return digest, done, nil
+	return digest, result, nil
 }
 
-// Retry records which revisions may be tried again, as Retriable finds them. This is durable when it returns. The agent then tries them.
+// Retry requests a retry of the revisions that FindRetriable returns. The request is durable when Retry returns, and
+// the agent then retries them.
 func (n Node) Retry(prefix string) (Done, error) {
-	_, done, err := n.Retriable(prefix)
-	if err != nil || len(done.Retried) == 0 {
-		return done, err
+	_, result, err := n.Retriable(prefix)
+	if err != nil || len(result.Retried) == 0 {
+		return result, err
 	}
-	if err := state.AskRetry(n.Dir, done.Retried); err != nil {
+	if err := state.AskRetry(n.Dir, result.Retried); err != nil {
 		return Done{}, fmt.Errorf("%w; nothing was changed", err)
 	}
-	return done, nil
+	return result, nil
 }
 
-func (n Node) change(change func(*state.Holds), message string) (Done, error) {
-	if err := state.ChangeHolds(n.Dir, change); err != nil {
-		return Done{}, fmt.Errorf("%w; nothing was changed; to stop perch all the same: touch %s", err, n.HoldFile)
+func (n Node) updateHolds(update func(*state.Holds), message string) (Done, error) {
+	if err := state.ChangeHolds(n.Dir, update); err != nil {
+		return Done{}, fmt.Errorf("%w; nothing was changed; to hold the node anyway, run: touch %s", err, n.HoldFile)
 	}
 	return Done{Message: message, Holds: state.ReadHolds(n.Dir, n.HoldFile)}, nil
 }
 
-// pod checks the name of a Pod against those that this node has had: a mistyped name would hold nothing.
-func (n Node) pod(name string) (string, error) {
-	name = qualified(name)
+// resolvePod qualifies a Pod name and checks it against the Pods that this node has run, because a mistyped name would
+// hold nothing.
+func (n Node) resolvePod(name string) (string, error) {
+	name = qualifyPodName(name)
 	pods, err := state.Pods(n.Dir)
-	if err == nil && len(pods) > 0 && !slices.Contains(pods, name) { // what cannot be read keeps nobody from holding a Pod
-		return "", &ConflictError{fmt.Sprintf("this node has no Pod %s; it has: %s", name, strings.Join(pods, ", "))}
+	// Unreadable state must not prevent holding a Pod.
+	canValidate := err == nil && len(pods) > 0
+	if canValidate && !slices.Contains(pods, name) {
+		return "", &ConflictError{fmt.Sprintf("this node has no Pod %s; known Pods: %s", name, strings.Join(pods, ", "))}
 	}
 	return name, nil
 }
 
-func revisions(n int) string {
+func formatRevisionCount(n int) string {
 	if n == 1 {
-		return "1 revision that was"
+		return "1 rolled-back revision"
 	}
-	return fmt.Sprintf("%d revisions that were", n)
+	return fmt.Sprintf("%d rolled-back revisions", n)
 }
 
-func qualified(pod string) string {
+func qualifyPodName(pod string) string {
 	if !strings.Contains(pod, "/") {
 		return "kube-system/" + pod
 	}
 	return pod
 }
 
-func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
+func currentTime() time.Time { return time.Now().UTC().Truncate(time.Second) }

@@ -89,7 +89,7 @@ func TestAHoldInTheMiddleOfARollback(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if off := strings.Contains(done.Message, "called off"); off == c.lands || (done.Holds.Node.Revision == revisions[0].Digest) != c.lands {
+			if off := strings.Contains(done.Message, "canceled the pending rollback"); off == c.lands || (done.Holds.Node.Revision == revisions[0].Digest) != c.lands {
 				t.Errorf("%s; held is %+v", done.Message, done.Holds.Node)
 			}
 		})
@@ -205,7 +205,7 @@ func TestABlockedRevisionHasToBeRetriedFirst(t *testing.T) {
 func TestRollbackWithoutHistoryIsRefused(t *testing.T) {
 	n := control.Node{Dir: filepath.Join(t.TempDir(), "state")}
 	_, err := n.Rollback("", "", nil)
-	refused(t, err, "not known")
+	refused(t, err, "previous revision is unknown")
 	if _, done, err := n.Retriable(""); err != nil || done.Message == "" {
 		t.Errorf("%+v, %v", done, err)
 	}

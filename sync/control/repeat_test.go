@@ -64,7 +64,7 @@ func TestAHoldCancelsARollbackThatHasNotBegun(t *testing.T) {
 		t.Fatal(err)
 	}
 	done, err := n.Hold("", "I look at it by hand")
-	if err != nil || done.Holds.Node.Revision != "" || !strings.Contains(done.Message, "the rollback to "+revisions[0].Short()) {
+	if err != nil || done.Holds.Node.Revision != "" || !strings.Contains(done.Message, "canceled the pending rollback to "+revisions[0].Short()) {
 		t.Errorf("%+v, %v", done, err)
 	}
 	if _, err := n.Rollback("", "", nil); err != nil {
@@ -83,7 +83,7 @@ func TestUnreadableHoldsHoldTheNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, unknown := n.Release("etcd")
-	refused(t, unknown, "not known", "holds.json")
+	refused(t, unknown, "cannot determine", "holds.json")
 	done, err := n.Hold("etcd", "backup")
 	if err != nil || done.Holds.Node == nil || len(done.Holds.Pods) != 1 {
 		t.Errorf("%+v, %v", done, err)
