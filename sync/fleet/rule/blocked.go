@@ -8,97 +8,107 @@ import (
 	"time"
 )
 
-// refused refuses a blocked commit early, without reading past rollbacks. That saves requests: every node of a fleet asks until somebody pushes a fix.
-func refused(w Want, f *Fleet, d *Decision) error {
-	if f.Read&Past != 0 {
+// checkBlockedEarly refuses a blocked commit before past rollbacks have been read. This saves requests, since every
+// node in the fleet keeps retrying until a fix is pushed.
+func checkBlockedEarly(w Want, f *Fleet, d *Decision) error {
+	if f.Read&PartRollbacks != 0 {
 		return nil
 	}
-	err := blocked(w, f, d)
-	if !errors.As(err, new(*Refused)) { // it may have come to run since
+	err := checkBlocked(w, f, d)
+	// The commit may have succeeded since, which only the past rollbacks can show.
+	if !errors.As(err, new(*Refused)) {
 		return nil
 	}
 	return err
 }
 
-// blocked refuses a commit that a node has blocked. A node that has blocked another commit has to render this one first: it may give the same bad
-// manifests, and no other node should have to find that out. That does not apply to a node that runs a newer commit by now, nor to one without a group:
-// perch may not run there any more.
+// checkBlocked refuses a commit that a node has blocked. A node that has blocked a different commit must render this
+// one first, because it may produce the same bad manifests and no other node should have to discover that. This does
+// not apply to a node that already runs a newer commit, or to a node without a group, on which perch may no longer be
+// running.
 //
-// If a commit was rolled back without blame, only the nodes that did so retry it, until one of them runs it. So it takes no further nodes down.
+// If a commit was rolled back but is not known to be the cause, only the nodes that rolled it back retry it until one
+// of them succeeds. This keeps it from taking down more nodes.
 //
-// A node that repairs itself does not wait for others to render the commit. It compares its own digest with their blocks instead.
-func blocked(w Want, f *Fleet, _ *Decision) error {
+// A node that applies a fix does not wait for other nodes to render the commit. It compares its own digest with their
+// blocks instead.
+func checkBlocked(w Want, f *Fleet, _ *Decision) error {
 	blocking := f.Blocked
 	if len(f.RolledBack)+len(f.Broken) > 0 {
 		blocking = slices.Concat(f.Blocked, f.RolledBack, f.Broken)
 	}
-	var wait error
+	var waitErr error
 	for _, node := range blocking {
 		if node.Name == w.Node {
 			continue
 		}
 		for _, block := range node.AllBlocked() {
-			backsOff, same := !block.Until.IsZero(), block.Commit == w.Commit || w.Repairs && block.Digest == w.Digest
+			isBackingOff := !block.Until.IsZero()
+			isSameRevision := block.Commit == w.Commit || (w.IsFix && block.Digest == w.Digest)
+			mustEvaluate := node.Ready && node.Group != "" && node.Wanted != w.Commit && !block.Replaced
 			switch {
-			case f.Control.lifts(node.Name, block, w.Commit):
-			case same && backsOff && (w.Again || ranAfter(blocking, block)):
-			case same && (!backsOff || block.Replaced):
-				return &Refused{Reason: what(w, block) + " was rolled back on node " + node.Name + " at " + block.Time.UTC().Format(time.RFC3339) +
-					", and goes no further: push a fix, or, if it is not to blame, " + retry(w.Commit) + ". What was wrong there: " + block.Reason}
-			case wait != nil:
-			case same:
-				wait = notNow(whileBackingOff, "commit %.12s waits: it was rolled back on node %s at %s, and is not known to be to blame; that node tries it again by itself after %s, and other nodes wait until it runs there; to go on without it, %s. What was wrong there: %s",
-					w.Commit, node.Name, block.Time.UTC().Format(time.RFC3339), block.Until.UTC().Format(time.RFC3339), retry(w.Commit), block.Reason)
-			case !w.Repairs && node.Ready && node.Group != "" && node.Wanted != w.Commit && !block.Replaced:
-				wait = notNow(whileBefore, "commit %.12s waits until node %s has looked at it, where commit %.12s did not run; `perch status` there says why it has not; to go on without it, %s",
-					w.Commit, node.Name, block.Commit, retry(w.Commit))
+			case f.Control.isLiftedFor(node.Name, block, w.Commit):
+			case isSameRevision && isBackingOff && (w.Again || hasSucceededSince(blocking, block)):
+			case isSameRevision && (!isBackingOff || block.Replaced):
+				return &Refused{Reason: describeCommit(w, block) + " was rolled back on node " + node.Name + " at " + block.Time.UTC().Format(time.RFC3339) +
+					" and will not be rolled out further: push a fix or, if the commit was not the cause, run " + retryCommand(w.Commit) + ". Rollback reason: " + block.Reason}
+			case waitErr != nil:
+			case isSameRevision:
+				waitErr = newRetryAfterError(backoffRetryInterval, "commit %.12s is waiting: it was rolled back on node %s at %s but is not known to be the cause; that node "+
+					"retries it automatically after %s, and other nodes wait until it succeeds there; to proceed anyway, run "+
+					"%s. Rollback reason: %s",
+					w.Commit, node.Name, block.Time.UTC().Format(time.RFC3339), block.Until.UTC().Format(time.RFC3339), retryCommand(w.Commit), block.Reason)
+			case !w.IsFix && mustEvaluate:
+				waitErr = newRetryAfterError(groupRetryInterval, "commit %.12s is waiting to be evaluated by node %s, where commit %.12s failed; run `perch status` on that "+
+					"node for details; to proceed anyway, run %s",
+					w.Commit, node.Name, block.Commit, retryCommand(w.Commit))
 			}
 		}
 	}
-	return wait
+	return waitErr
 }
 
-// what names the wanted commit, and the blocked one if that is another.
-func what(w Want, block Block) string {
+// describeCommit names the requested commit, and also the blocked commit if they differ.
+func describeCommit(w Want, block Block) string {
 	if block.Commit == w.Commit {
 		return fmt.Sprintf("commit %.12s", w.Commit)
 	}
-	return fmt.Sprintf("commit %.12s makes the same of this node as commit %.12s, which", w.Commit, block.Commit)
+	return fmt.Sprintf("commit %.12s renders the same manifests for this node as commit %.12s, which", w.Commit, block.Commit)
 }
 
-// retry is the command that lets a commit pass.
-func retry(commit string) string {
+// retryCommand returns the command that unblocks a commit.
+func retryCommand(commit string) string {
 	return fmt.Sprintf("`perch retry --fleet --commit %.12s --reason …`", commit)
 }
 
-// AllBlocked returns the commits that have failed on a node and have not run there since. After a downgrade to the first release the Node's list may be
-// outdated.
+// ActiveBlocks returns the commits that have failed on a node and have not succeeded there since. After a downgrade to
+// the first release of perch, the list on the Node may be outdated.
 func (n Node) AllBlocked() []Block {
-	var all []Block
+	var blocks []Block
 	if n.Blocked != nil {
-		all = append(all, *n.Blocked)
+		blocks = append(blocks, *n.Blocked)
 	}
-	for _, before := range n.RolledBack {
-		if before.Ran.IsZero() && before.Commit != n.Commit {
-			before.Replaced = true
-			all = append(all, before.Block)
+	for _, rollback := range n.RolledBack {
+		if rollback.Ran.IsZero() && rollback.Commit != n.Commit {
+			rollback.Replaced = true
+			blocks = append(blocks, rollback.Block)
 		}
 	}
-	return all
+	return blocks
 }
 
-// BacksOff reports whether a node is to try a commit again that was rolled back there.
+// IsBackingOff reports whether a node has rolled back a commit and will retry it automatically.
 func (n Node) BacksOff(commit string) bool {
 	return n.Blocked != nil && n.Blocked.Commit == commit && !n.Blocked.Until.IsZero()
 }
 
-// ranAfter reports whether a commit has run, after its first block, on a node that had rolled it back too. A block after that counts anew: else the
-// commit could go from node to node, and be rolled back on each.
-func ranAfter(nodes []Node, block Block) bool {
+// hasSucceededSince reports whether a commit has succeeded, since its first block, on a node that had also rolled it
+// back. A later block applies again. Otherwise, the commit could move from node to node and be rolled back on each.
+func hasSucceededSince(nodes []Node, block Block) bool {
 	first := cmp.Or(block.Since, block.Time)
 	for _, node := range nodes {
-		for _, before := range node.RolledBack {
-			if before.Commit == block.Commit && before.Ran.After(first) {
+		for _, rollback := range node.RolledBack {
+			if rollback.Commit == block.Commit && rollback.Ran.After(first) {
 				return true
 			}
 		}

@@ -2,47 +2,70 @@ package rule
 
 import "time"
 
-// Part is a set of parts of a fleet. Each is read separately.
+// Part is a bit set of the parts of a fleet's state. Each part is read separately.
 type Part uint
 
-// Decide asks for them in this order: those that stop most nodes first, those that cost most to read last.
+// Decide requests the parts in this order. The parts that stop most nodes come first, and those that are most expensive
+// to read come last.
 const (
-	Operators Part = 1 << iota // what operators have said
-	Blocked                    // which nodes have blocked a commit
-	Past                       // on which nodes one was rolled back, though another one may run there by now
-	Behind                     // a few nodes of the groups that come first, such as do not run the commit
-	Nearest                    // of the groups that come first those that may not be done: all their nodes, and then their slots
-	Slots                      // of the own group; of all groups for a first group, and for a repair
-	Members                    // the nodes of the own group, and whether the holders of its slots still have Nodes
-	Others                     // all nodes of the groups that come first, and then the slots of all groups
-	Last                       // Operators, Blocked and Past once more: a node may have blocked the commit just before it released its slot
-	All       = Last<<1 - 1
+	// PartControl is the pauses and the retry that operators have set.
+	PartControl Part = 1 << iota
+	// PartBlocked is the nodes that have blocked a commit.
+	PartBlocked
+	// PartRollbacks is the nodes that have rolled back a commit, even if they now run another one.
+	PartRollbacks
+	// PartLagging is a sample of the nodes in earlier groups that do not run the commit.
+	PartLagging
+	// PartNearestGroups is all nodes, and then the slots, of the earlier groups that may not have finished.
+	PartNearestGroups
+	// PartSlots is the slots of the node's own group. For the first group and for a fix, it is all slots.
+	PartSlots
+	// PartMembers is the nodes of the node's own group, and whether its slot holders still have Nodes.
+	PartMembers
+	// PartOtherGroups is all nodes of the earlier groups, and then the slots of all groups.
+	PartOtherGroups
+	// PartRecheck is a second read of PartControl, PartBlocked and PartRollbacks, because a node may have blocked the
+	// commit just before it released its slot.
+	PartRecheck
+	// AllParts is the set of all parts.
+	AllParts = PartRecheck<<1 - 1
 )
 
-// Fleet is what was read of a fleet. Not safe for concurrent use.
+// Fleet holds the parts of a fleet's state that have been read. It is not safe for concurrent use.
 type Fleet struct {
-	Read       Part // nothing is known of the rest
-	Now        time.Time
-	Control    Control
-	Blocked    []Node               // that have blocked a commit; in a Whole fleet also those that have rolled one back
-	RolledBack []Node               // that have rolled one back
-	Broken     []Node               // that have blocked one and are no Nodes any more: their slots say so
-	Behind     []Node               // a few of the groups that come first
-	Groups     map[string]Group     // by name: the own one, and those that come first of which all was read
-	Slots      []Slot               // of all groups
-	Gone       map[string]bool      // holders of slots whose Nodes were deleted
-	Chances    map[string]time.Time // since when nodes could have gone first: one that is stopped, or polls daily, must not stall the rollout
+	// Loaded is the set of parts that have been read. All other parts are unknown.
+	Read    Part
+	Now     time.Time
+	Control Control
+	// Blocked lists the nodes that have blocked a commit. In a complete fleet, it also includes the nodes that have
+	// rolled one back.
+	Blocked []Node
+	// RolledBack lists the nodes that have rolled back a commit.
+	RolledBack []Node
+	// Departed lists the deleted nodes whose blocks are recorded in slots.
+	Broken []Node
+	// Lagging is a sample of the nodes in earlier groups that do not run the commit.
+	Lagging []Node
+	// Groups holds, by name, the node's own group and the earlier groups that have been read in full.
+	Groups map[string]Group
+	// Slots holds the slots of all groups.
+	Slots []Slot
+	// DeletedHolders is the set of slot holders whose Nodes have been deleted.
+	Gone map[string]bool
+	// EligibleSince records when each node ahead in the queue became eligible for a slot. A node that is stopped or
+	// polls only daily must not stall the rollout.
+	EligibleSince map[string]time.Time
 
-	lines map[queue]*line
+	queues map[queueKey]*slotQueue
 }
 
-// Group is what was read of one group.
+// Group holds the slots and nodes of one group.
 type Group struct {
 	Slots   []Slot
 	Members []Node
 }
 
-// Groups puts together by group what was read.
+// IndexByGroup groups nodes and slots by their group name.
 func Groups(nodes []Node, slots []Slot) map[string]Group {
 	groups := map[string]Group{}
 	for _, node := range nodes {
@@ -58,48 +81,56 @@ func Groups(nodes []Node, slots []Slot) map[string]Group {
 	return groups
 }
 
-// Decision is what Decide says: a node may acquire Slot if nothing is Missing and No is nil.
+// Decision is the result of Decide. A node may acquire Slot if Missing is zero and Err is nil.
 type Decision struct {
-	Missing Part     // has to be read before anything can be said
-	No      error    // a *NotNow or a *Refused: who or what is in the way, and why
-	Part    Part     // in which that was found
-	Group   string   // which comes first and is in the way
-	Full    bool     // somebody has to release a slot of the own group first
-	Slot    Slot     // its Version is empty if there is no such Lease yet
-	Ahead   []string // nodes that could go first and have not yet; see Fleet.Chances
+	// Missing is the part that must be read before a decision can be made.
+	Missing Part
+	// Err is a *RetryAfterError or a *RefusedError that explains why the node cannot proceed.
+	No error
+	// Part is the part that caused Err.
+	Part Part
+	// Group is the earlier group that the node is waiting for, if any.
+	Group string
+	// IsFull is true if a slot in the node's own group must be released first.
+	IsFull bool
+	// Slot is the slot to acquire. Its ResourceVersion is empty if the Lease does not exist yet.
+	Slot Slot
+	// Ahead lists the nodes that are eligible for a slot first but have not acquired one; see Fleet.EligibleSince.
+	Ahead []string
 }
 
-// rules are asked one after the other, each once its part was read.
+// rules lists the checks in evaluation order, each with the part that it requires.
 var rules = []struct {
 	part Part
 	rule func(Want, *Fleet, *Decision) error
 }{
-	{Operators, paused},
-	{Blocked, refused},
-	{Past, blocked},
-	{Behind, behind},
-	{Nearest, notDone},
-	{Slots, nothing},
-	{Members, place},
-	{Others, notDone},
-	{Others, oneAtATime},
-	{Last, nothing}, // the first rules are asked about that
+	{PartControl, checkPaused},
+	{PartBlocked, checkBlockedEarly},
+	{PartRollbacks, checkBlocked},
+	{PartLagging, checkLaggingNodes},
+	{PartNearestGroups, checkEarlierGroups},
+	{PartSlots, checkNothing},
+	{PartMembers, checkOwnGroup},
+	{PartOtherGroups, checkEarlierGroups},
+	{PartOtherGroups, checkExclusiveChanges},
+	{PartRecheck, checkNothing}, // The first three rules evaluate the refreshed data.
 }
 
-func nothing(Want, *Fleet, *Decision) error { return nil }
+func checkNothing(Want, *Fleet, *Decision) error { return nil }
 
-// Decide is the rule of the fleet: it says from what was read whether a node may acquire a rollout slot. One part may be enough to stop a node. To let
-// it go, all parts that concern it have to be read.
+// Decide determines whether a node may acquire a rollout slot. A single part may be enough to stop a node, but all
+// relevant parts must have been read before it may proceed.
 func Decide(w Want, f *Fleet) Decision {
 	var d Decision
 	for _, r := range rules {
-		if !w.concerns(r.part) {
+		if !w.needsPart(r.part) {
 			continue
 		}
 		if f.Read&r.part == 0 {
 			return Decision{Missing: r.part}
 		}
-		if d.No = r.rule(w, f, &d); d.No != nil {
+		d.No = r.rule(w, f, &d)
+		if d.No != nil {
 			d.Part = r.part
 			return d
 		}
@@ -107,21 +138,24 @@ func Decide(w Want, f *Fleet) Decision {
 	return d
 }
 
-func (w Want) concerns(part Part) bool {
-	if w.Repairs {
-		return part&(Operators|Blocked|Past|Slots) != 0 // the slots have the blocks of deleted Nodes
+func (w Want) needsPart(part Part) bool {
+	if w.IsFix {
+		// The slots hold the blocks of deleted Nodes.
+		return part&(PartControl|PartBlocked|PartRollbacks|PartSlots) != 0
 	}
 	switch part {
-	case Behind, Nearest:
+	case PartLagging, PartNearestGroups:
 		return len(w.Place.Before) > 0
-	case Others:
+	case PartOtherGroups:
 		return len(w.Place.Before) > 0 || w.Etcd || w.Again
 	}
 	return true
 }
 
-// Whole marks a fleet as read in full. Decide then caches what many nodes have in common, so the fleet must not be changed afterwards.
+// NewCompleteFleet returns a copy of f that is marked as fully read. Decide caches results that many nodes share, so
+// the fleet must not be modified afterward.
 func Whole(f Fleet) *Fleet {
-	f.Read, f.lines = All, map[queue]*line{}
+	f.Read = AllParts
+	f.queues = map[queueKey]*slotQueue{}
 	return &f
 }

@@ -11,16 +11,16 @@ func TestNobodyGoesBeforeAllIsReadThatConcernsHim(t *testing.T) {
 	first, last, again := wants("a", 1), wants("a", 1), wants("a", 1)
 	last.Place.Before = []nodeselect.Group{{Name: "canary"}}
 	again.Again = true
-	const own = Operators | Blocked | Past | Slots | Members | Last
+	const own = PartControl | PartBlocked | PartRollbacks | PartSlots | PartMembers | PartRecheck
 	for name, c := range map[string]struct {
 		want     Want
 		concerns Part
 	}{
 		"who is of the first group":    {first, own},
-		"who is of a later one":        {last, All},
-		"who tries a commit once more": {again, own | Others},
+		"who is of a later one":        {last, AllParts},
+		"who tries a commit once more": {again, own | PartOtherGroups},
 	} {
-		for read := range All + 1 {
+		for read := range AllParts + 1 {
 			f := Fleet{Read: read, Groups: map[string]Group{"cp": {Members: []Node{waiting("a")}}}, Now: noon}
 			d := Decide(c.want, &f)
 			missing := c.concerns &^ read

@@ -26,7 +26,7 @@ func anyFleet(r *rand.Rand) (most int, f *Fleet) {
 		}
 		g.Members = append(g.Members, n)
 		if some(5) {
-			chances[n.Name] = noon.Add(-2 * Chance)
+			chances[n.Name] = noon.Add(-2 * PriorityTimeout)
 		}
 	}
 	for i := range 5 {
@@ -46,7 +46,7 @@ func anyFleet(r *rand.Rand) (most int, f *Fleet) {
 	}
 	r.Shuffle(len(g.Members), func(i, j int) { g.Members[i], g.Members[j] = g.Members[j], g.Members[i] })
 	r.Shuffle(len(g.Slots), func(i, j int) { g.Slots[i], g.Slots[j] = g.Slots[j], g.Slots[i] })
-	return most, in(g, func(f *Fleet) { f.Gone, f.Chances = gone, chances })
+	return most, in(g, func(f *Fleet) { f.Gone, f.EligibleSince = gone, chances })
 }
 
 // others are those of a group that hold a slot or are not ready, but for one, which minds the latter only if it is ready itself; told apart
@@ -90,7 +90,7 @@ func keepsToItsRules(t *testing.T, seed uint64) {
 	for _, n := range g.Members {
 		d := Decide(wants(n.Name, most), f)
 		alone := *f
-		if alone.lines = nil; fmt.Sprint(Decide(wants(n.Name, most), &alone)) != fmt.Sprint(d) {
+		if alone.queues = nil; fmt.Sprint(Decide(wants(n.Name, most), &alone)) != fmt.Sprint(d) {
 			t.Errorf("who asks about all nodes of a group is told something else of %s: %+v", n.Name, d)
 		}
 		held := Held(n.Name, g.Slots)

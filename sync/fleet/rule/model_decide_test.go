@@ -25,7 +25,7 @@ func (s *setting) against(i int, again bool, f Fleet) error {
 		f.Groups = map[string]Group{}
 	}
 	f.Groups[want.Place.Group.Name] = Group{Members: []Node{{Name: want.Node, Ready: true}}, Slots: []Slot{{Holder: want.Node}}}
-	f.Read, f.Now = All, noon
+	f.Read, f.Now = AllParts, noon
 	return Decide(want, &f).No
 }
 
@@ -123,7 +123,7 @@ func (s *setting) choose(i int, was, up, ran, gone uint8, seen [most2]uint8, to 
 // place returns the slots that a node may take: if nobody has had his chance, and if all have; -1 if it has to wait.
 func (s *setting) place(i int, seen [most2]uint8, was, up, ran, gone uint8) (slots [2]int) {
 	var own Group
-	f := Fleet{Read: All, Now: noon, Gone: map[string]bool{}, Chances: map[string]time.Time{}}
+	f := Fleet{Read: AllParts, Now: noon, Gone: map[string]bool{}, EligibleSince: map[string]time.Time{}}
 	for slot, holder := range seen[:s.most[s.group[i]]] {
 		own.Slots = append(own.Slots, Slot{Index: slot, Version: "1"})
 		if holder != none {
@@ -144,7 +144,7 @@ func (s *setting) place(i int, seen [most2]uint8, was, up, ran, gone uint8) (slo
 			slots[passed] = -1
 		}
 		for j := range most3 {
-			f.Chances[nameOf(j)] = noon.Add(-2 * Chance)
+			f.EligibleSince[nameOf(j)] = noon.Add(-2 * PriorityTimeout)
 		}
 	}
 	return slots

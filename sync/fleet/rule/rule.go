@@ -1,11 +1,12 @@
-// Package rule says which node of a fleet may change now, from what was read of it. Pure.
+// Package rule decides which node of a fleet may change next. It performs no I/O.
 //
-// Decide is the rule, for the node's own agent and for those who look at the fleet. It asks, in this order: is anything paused, has a node blocked the commit,
-// are the groups that come first done with it, and is there a place for one more in the node's own group.
+// Decide is used both by a node's own agent and by tools that display the fleet. It checks, in order, whether the
+// rollout is paused, whether a node has blocked the commit, whether the earlier groups have finished, and whether the
+// node's own group has a free slot.
 //
-// One invariant limits how many nodes change at once: a changing node holds one of its group's rollout slots. Slots are numbered, a node acquires only
-// one below the group's maxUnavailable, and it does so by compare-and-swap. Everything else, such as the order, only decides which node is next and how
-// soon, and may be wrong for a moment without harm.
+// One invariant limits how many nodes change at once: a changing node holds one of its group's rollout slots. Slots are
+// numbered, and a node may only acquire a slot below the group's maxUnavailable, using compare-and-swap. Everything
+// else, such as the ordering, only determines which node is next and how soon, and may be briefly wrong without harm.
 package rule
 
 import (
@@ -16,90 +17,119 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// Want is what a node asks for.
+// Request is a node's request for a rollout slot.
 type Want struct {
-	Node   string // its name
+	// Node is the name of the requesting node.
+	Node   string
 	Commit string
-	Digest string // of the node's manifests in this commit; needed only with Repairs
+	// Digest is the digest of the node's manifests at this commit. It is required only if IsFix is set.
+	Digest string
 	Place  nodeselect.Place
-	Etcd   bool      // the commit changes the node's member of etcd
-	Again  bool      // the commit was rolled back on this node before, and may be tried there again
-	Since  time.Time // when it asked for the first time; zero: long ago, or not known
+	// ChangesEtcd is true if the commit changes the node's etcd member.
+	Etcd bool
+	// IsRetry is true if the commit was previously rolled back on this node and may now be retried.
+	Again bool
+	// Since is the time of the first request for this commit. The zero value means long ago or unknown.
+	Since time.Time
 
-	// Repairs is set if the commit replaces a failed change. Such a commit waits for no slot, pause or group: only other nodes' blocks count.
-	Repairs bool
+	// IsFix is true if the commit replaces a failed change. A fix ignores slots, pauses and earlier groups, and is
+	// subject only to other nodes' blocks.
+	IsFix bool
 }
 
-// Node is what the Node of one agent says.
+// Node is the status that an agent has published on its Node object.
 type Node struct {
-	Name         string
-	Ready        bool     // the condition
-	Addresses    []string // of status.addresses
-	Group        string
-	Commit       string            // that it is confirmed to run
-	RunningSince time.Time         // since when
-	Wanted       string            // the newest commit that it has looked at
-	Waits        string            // for what that one waits on it; empty: for nothing
-	Outcome      lifecycle.Outcome // of its last sync
-	APIServer    string            // host:port of the API server that its agent asks
-	Blocked      *Block
-	RolledBack   []RolledBack // before that
+	Name string
+	// Ready is the value of the Node's Ready condition.
+	Ready bool
+	// Addresses holds the addresses from status.addresses.
+	Addresses []string
+	Group     string
+	// Commit is the commit of the confirmed revision.
+	Commit string
+	// RunningSince is the time at which the node started running Commit.
+	RunningSince time.Time
+	// DesiredCommit is the newest commit that the node has evaluated.
+	Wanted string
+	// WaitingFor is the reason DesiredCommit has not been applied. It is empty if the node is not waiting.
+	Waits string
+	// Outcome is the outcome of the last sync.
+	Outcome lifecycle.Outcome
+	// APIServer is the host:port of the API server that the agent uses.
+	APIServer string
+	// Blocked is the node's current block, if any.
+	Blocked *Block
+	// RolledBack lists the node's earlier rollbacks.
+	RolledBack []RolledBack
 }
 
-// Block is a commit that has failed on a node. The node does not try its digest again, or not before Until. Released agents know the first four fields,
-// and refuse the commit whatever the others say.
+// Block records a commit that has failed on a node. The node does not retry its digest, or not before Until. Released
+// agents read only the first four fields, and refuse the commit regardless of the others.
 type Block struct {
 	Commit string    `json:"commit"`
 	Digest string    `json:"digest"`
 	Reason string    `json:"reason"`
 	Time   time.Time `json:"time"`
 
-	Until    time.Time `json:"until,omitzero"`     // the node backs off until then, and tries it again by itself: the commit is not known to be to blame; zero if it is
-	Since    time.Time `json:"since,omitzero"`     // when it was rolled back there for the first time; zero: at Time
-	Replaced bool      `json:"replaced,omitempty"` // another commit runs there since
+	// Until is the end of the backoff, after which the node retries automatically. It is zero if the commit is known to
+	// have caused the failure.
+	Until time.Time `json:"until,omitzero"`
+	// Since is the time of the commit's first rollback on the node. If it is zero, Time applies.
+	Since time.Time `json:"since,omitzero"`
+	// Replaced is true if the node has since moved to another commit.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
-// RolledBack is an earlier rollback on a node that has moved on to another commit.
+// Rollback is an earlier rollback on a node that has since moved to another commit.
 type RolledBack struct {
 	Block
-	Ran time.Time `json:"ran,omitzero"` // when it was seen to run there after all; zero if it was not
+	// SucceededAt is the time at which the commit was later observed running on the node, or zero.
+	Ran time.Time `json:"ran,omitzero"`
 }
 
-// Slot is one Lease of a group.
+// Slot is a rollout slot, which is stored as one of a group's Leases.
 type Slot struct {
-	Index   int
-	Name    string
-	Group   string
-	Holder  string // a node's name; empty if it is free
-	Commit  string // for what it was taken
-	Since   time.Time
-	Etcd    bool        // its holder changes its member of etcd
-	Again   bool        // its holder tries a commit again that was rolled back there
-	Blocked []BlockedBy // what its holders have blocked, the newest first; counts if their Nodes are gone
-	Version string      // that a write has to name
+	Index int
+	Name  string
+	Group string
+	// Holder is the name of the node that holds the slot. It is empty if the slot is free.
+	Holder string
+	// Commit is the commit for which the slot was acquired.
+	Commit string
+	Since  time.Time
+	// ChangesEtcd is true if the holder is changing its etcd member.
+	Etcd bool
+	// IsRetry is true if the holder is retrying a commit that it had rolled back.
+	Again bool
+	// Blocked lists the blocks of the slot's holders, newest first. They apply if those Nodes have been deleted.
+	Blocked []BlockedBy
+	// ResourceVersion is the Lease's resource version, which an update must match.
+	Version string
 }
 
-// BlockedBy is a block, with the node that has made it.
+// NodeBlock is a block together with the node that recorded it.
 type BlockedBy struct {
 	Node string `json:"node"`
 	Block
-	Before []BlockedBy `json:"before,omitempty"` // on other commits, the newest first
+	// Earlier lists the blocks of other commits, newest first.
+	Before []BlockedBy `json:"before,omitempty"`
 }
 
-// Control is what operators have said about the whole fleet.
+// Control holds the pauses and the retry that operators have set for the fleet.
 type Control struct {
-	Paused *Mark           // all of it
-	Groups map[string]Mark // groups that are paused, by name
+	Paused *Mark           // Paused is set if the entire fleet is paused.
+	Groups map[string]Mark // Groups holds the paused groups by name.
 	Retry  *Retry
 }
 
-// Mark is what an operator did, and why.
+// OperatorAction records who performed an action, when, and why.
 type Mark struct {
 	By     string    `json:"by"`
 	Time   time.Time `json:"time"`
 	Reason string    `json:"reason"`
 }
 
+// String formats the action as "by USER at TIME: REASON".
 func (m Mark) String() string {
 	text := fmt.Sprintf("by %s at %s", m.By, m.Time.UTC().Format(time.RFC3339))
 	if m.Reason != "" {
@@ -108,16 +138,18 @@ func (m Mark) String() string {
 	return text
 }
 
-// Retry lets a commit be tried that a node has blocked.
+// Retry allows a commit that a node has blocked to be retried.
 type Retry struct {
 	Commit string `json:"commit"`
 	Mark
-	// Seen has the time of each node's newest block, by that node's clock. A later block counts again, whichever clock is ahead.
+	// Seen holds the time of each node's newest block, by that node's clock. A later block is not covered by the retry,
+	// regardless of clock skew.
 	Seen map[string]time.Time `json:"seen,omitempty"`
 }
 
-// lifts reports whether an operator's retry covers a block: it is for this commit, and came after the block.
-func (c Control) lifts(node string, block Block, commit string) bool {
+// isLiftedFor reports whether an operator's retry covers a block, meaning that it is for the given commit and was
+// requested after the block.
+func (c Control) isLiftedFor(node string, block Block, commit string) bool {
 	if c.Retry == nil || c.Retry.Commit != commit {
 		return false
 	}
@@ -127,25 +159,25 @@ func (c Control) lifts(node string, block Block, commit string) bool {
 	return c.Retry.Time.After(block.Time)
 }
 
-// Lifted reports whether the node that has blocked its commit is to try it again.
+// IsLifted reports whether an operator has requested that the node retry its blocked commit.
 func (c Control) Lifted(node string, block Block) bool {
-	return c.lifts(node, block, block.Commit)
+	return c.isLiftedFor(node, block, block.Commit)
 }
 
-// NotNow says why a node has to wait, and when to ask again.
+// RetryAfterError reports why a node must wait, and when it should retry.
 type NotNow struct {
 	Reason string
-	After  time.Duration // ask again
-	Soaks  bool          // all nodes run it that have to, and only time has to pass
+	After  time.Duration // After is the delay before the next attempt.
+	Soaks  bool          // IsSoaking is true if all required nodes run the commit and only the soak time remains.
 }
 
-func (n *NotNow) Error() string { return n.Reason }
+func (e *NotNow) Error() string { return e.Reason }
 
-// Refused says why a commit is not tried on this node at all.
+// RefusedError reports why a commit must not be applied on this node.
 type Refused struct{ Reason string }
 
-func (r *Refused) Error() string { return r.Reason }
+func (e *Refused) Error() string { return e.Reason }
 
-func notNow(after time.Duration, format string, args ...any) error {
+func newRetryAfterError(after time.Duration, format string, args ...any) error {
 	return &NotNow{Reason: fmt.Sprintf(format, args...), After: after}
 }

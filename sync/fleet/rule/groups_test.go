@@ -75,15 +75,15 @@ func TestARolloutThatIsPaused(t *testing.T) {
 		words   []string
 	}{
 		"goes on if nobody has said anything":                 {group("cp", 1, 0), Control{}, "go", nil},
-		"waits if all of it is paused":                        {group("cp", 1, 0), Control{Paused: &mark}, "wait", []string{"commit cccccccccccc waits: the rollout is paused by ann at 2026-03-01T12:00:00Z: the disks are swapped", "`perch fleet resume` lets"}},
-		"waits if its group is":                               {group("cp", 1, 0), Control{Groups: map[string]Mark{"cp": mark}}, "wait", []string{`group "cp" is paused by ann`, "`perch fleet resume --group cp`"}},
+		"waits if all of it is paused":                        {group("cp", 1, 0), Control{Paused: &mark}, "wait", []string{"commit cccccccccccc is waiting: the rollout was paused by ann at 2026-03-01T12:00:00Z: the disks are swapped", "run `perch fleet resume` to"}},
+		"waits if its group is":                               {group("cp", 1, 0), Control{Groups: map[string]Mark{"cp": mark}}, "wait", []string{`group "cp" was paused by ann`, "`perch fleet resume --group cp`"}},
 		"goes on if another group is":                         {group("cp", 1, 0), Control{Groups: map[string]Mark{"edge": mark}}, "go", nil},
-		"waits if its fleet file says so":                     {paused, Control{}, "wait", []string{"`pause: true` for group \"cp\"", "push one without"}},
-		"needs no reason to be paused":                        {group("cp", 1, 0), Control{Paused: &Mark{By: "ann", Time: noon}}, "wait", []string{"at 2026-03-01T12:00:00Z; `perch"}},
-		"names the pause of all first, which is to end first": {paused, Control{Paused: &mark, Groups: map[string]Mark{"cp": mark}}, "wait", []string{"the rollout is paused"}},
+		"waits if its fleet file says so":                     {paused, Control{}, "wait", []string{"`pause: true` for group \"cp\"", "push a commit that removes it"}},
+		"needs no reason to be paused":                        {group("cp", 1, 0), Control{Paused: &Mark{By: "ann", Time: noon}}, "wait", []string{"at 2026-03-01T12:00:00Z; run `perch"}},
+		"names the pause of all first, which is to end first": {paused, Control{Paused: &mark, Groups: map[string]Mark{"cp": mark}}, "wait", []string{"the rollout was paused"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := no(Want{Node: "a", Commit: wanted, Place: nodeselect.Place{Group: c.group}}, Operators, Fleet{Control: c.control})
+			err := no(Want{Node: "a", Commit: wanted, Place: nodeselect.Place{Group: c.group}}, PartControl, Fleet{Control: c.control})
 			if got, _ := answer(t, err); got != c.want {
 				t.Errorf("%s: %v", got, err)
 			}
@@ -93,7 +93,7 @@ func TestARolloutThatIsPaused(t *testing.T) {
 }
 
 // blocks is all that says which commits were rolled back.
-const blocks = Operators | Blocked | Past
+const blocks = PartControl | PartBlocked | PartRollbacks
 
 func TestACommitOfWhichANodeHasBlockedWhatItMakesOfIt(t *testing.T) {
 	on := func(name, commit, looked string, ready bool) Node {
@@ -119,7 +119,7 @@ func TestACommitOfWhichANodeHasBlockedWhatItMakesOfIt(t *testing.T) {
 		words      []string
 	}{
 		"is not there": {nil, Control{}, "go", nil},
-		"is refused":   {[]Node{on("b", wanted, wanted, true)}, Control{}, "refuse", []string{"commit cccccccccccc was rolled back on node b at 2026-03-01T12:00:00Z, and goes no further: push a fix", "What was wrong there: etcd does not start", "`perch retry --fleet --commit cccccccccccc --reason …`"}},
+		"is refused":   {[]Node{on("b", wanted, wanted, true)}, Control{}, "refuse", []string{"commit cccccccccccc was rolled back on node b at 2026-03-01T12:00:00Z and will not be rolled out further: push a fix", "Rollback reason: etcd does not start", "`perch retry --fleet --commit cccccccccccc --reason …`"}},
 		"is refused though that node is not ready":                                                 {[]Node{on("b", wanted, wanted, false)}, Control{}, "refuse", nil},
 		"is this node's own affair":                                                                {[]Node{on("a", wanted, wanted, true)}, Control{}, "go", nil},
 		"is tried again if an operator says so later":                                              {[]Node{on("b", wanted, wanted, true)}, retry(wanted, noon.Add(time.Second)), "go", nil},
@@ -130,7 +130,7 @@ func TestACommitOfWhichANodeHasBlockedWhatItMakesOfIt(t *testing.T) {
 		"is refused if a node has blocked it since, whose clock is not":                            {[]Node{on("b", wanted, wanted, true), on("d", wanted, wanted, true)}, saw("b", noon, early), "refuse", []string{"on node d"}},
 		"is refused if he said so of another commit":                                               {[]Node{on("b", wanted, wanted, true)}, retry(older, noon.Add(time.Hour)), "refuse", nil},
 		"is refused if one of two blocked it after that":                                           {[]Node{on("b", wanted, wanted, true), on("d", wanted, wanted, true)}, retry(wanted, noon.Add(-time.Second)), "refuse", nil},
-		"is another one: that node is to look first":                                               {[]Node{on("b", older, older, true)}, Control{}, "wait", []string{"waits until node b has looked at it, where commit aaaaaaaaaaaa did not run", "`perch status` there says why", "`perch retry --fleet --commit cccccccccccc --reason …`"}},
+		"is another one: that node is to look first":                                               {[]Node{on("b", older, older, true)}, Control{}, "wait", []string{"is waiting to be evaluated by node b, where commit aaaaaaaaaaaa failed", "run `perch status` on that node", "`perch retry --fleet --commit cccccccccccc --reason …`"}},
 		"is another one and that node has looked":                                                  {[]Node{on("b", older, wanted, true)}, Control{}, "go", nil},
 		"is another one and that node is not ready":                                                {[]Node{on("b", older, older, false)}, Control{}, "go", nil},
 		"is another one and that node was taken out of its group":                                  {[]Node{outside(on("b", older, older, true))}, Control{}, "go", nil},
@@ -140,7 +140,7 @@ func TestACommitOfWhichANodeHasBlockedWhatItMakesOfIt(t *testing.T) {
 		"is another one than that node has replaced since, and it has not looked":                  {[]Node{before("b", "d", time.Time{}), with(on("d", older, older, true), func(v *Block) { v.Replaced = true })}, Control{}, "go", nil},
 		"runs there after all":                                                                     {[]Node{before("b", wanted, noon)}, Control{}, "go", nil},
 		"runs there, whatever was said of it before":                                               {[]Node{{Name: "b", Commit: wanted, RolledBack: before("b", wanted, time.Time{}).RolledBack}}, Control{}, "go", nil},
-		"backs off there": {[]Node{with(on("b", wanted, wanted, true), backsOff)}, Control{}, "wait", []string{"rolled back on node b at 2026-03-01T12:00:00Z, and is not known to be to blame; that node tries it again by itself after 2026-03-01T13:00:00Z"}},
+		"backs off there": {[]Node{with(on("b", wanted, wanted, true), backsOff)}, Control{}, "wait", []string{"rolled back on node b at 2026-03-01T12:00:00Z but is not known to be the cause; that node retries it automatically after 2026-03-01T13:00:00Z"}},
 		"backs off there, and an operator does not want to wait":   {[]Node{with(on("b", wanted, wanted, true), backsOff)}, retry(wanted, late), "go", nil},
 		"backs off there and blocked elsewhere":                    {[]Node{with(on("b", wanted, wanted, true), backsOff), on("d", wanted, wanted, true)}, Control{}, "refuse", []string{"on node d"}},
 		"backs off there, and where it was as well it runs":        {[]Node{with(on("b", wanted, wanted, true), backsOff), before("d", wanted, late)}, Control{}, "go", nil},
@@ -155,7 +155,7 @@ func TestACommitOfWhichANodeHasBlockedWhatItMakesOfIt(t *testing.T) {
 			if got, _ := answer(t, err); got != c.want {
 				t.Errorf("%s: %v", got, err)
 			}
-			if early := no(wants("a", 1), Operators|Blocked, f); (early != nil) != (c.want == "refuse") {
+			if early := no(wants("a", 1), PartControl|PartBlocked, f); (early != nil) != (c.want == "refuse") {
 				t.Errorf("before it is known where it was rolled back in the past: %v", early)
 			}
 			says(t, err, c.words...)
@@ -178,15 +178,15 @@ func TestACommitThatWasRolledBackOnSeveralNodes(t *testing.T) {
 	held := []Slot{{Holder: "b", Group: "cp", Commit: wanted, Again: true, Since: noon}}
 	oneAgain := func(w Want, held []Slot, gone map[string]bool) error {
 		w.Again = true
-		return no(w, All, Fleet{Slots: held, Gone: gone, Groups: map[string]Group{"cp": {Members: []Node{waiting("a")}}}})
+		return no(w, AllParts, Fleet{Slots: held, Gone: gone, Groups: map[string]Group{"cp": {Members: []Node{waiting("a")}}}})
 	}
-	says(t, oneAgain(again, held, nil), `node b of group "cp", where it was, too, tries it again since 2026-03-01T12:00:00Z`)
+	says(t, oneAgain(again, held, nil), `node b in group "cp" also rolled it back and has been retrying it since 2026-03-01T12:00:00Z`)
 	for name, err := range map[string]error{
 		"itself":                      oneAgain(again, []Slot{{Holder: "a", Commit: wanted, Again: true}}, nil),
 		"one that is gone":            oneAgain(again, held, set("b")),
 		"one that has another":        oneAgain(again, []Slot{{Holder: "b", Commit: older, Again: true}}, nil),
 		"one to which it is new":      oneAgain(again, []Slot{{Holder: "b", Commit: wanted}}, nil),
-		"one, though it is new to it": no(wants("a", 2), All, Fleet{Slots: held, Groups: map[string]Group{"cp": {Members: []Node{waiting("a")}}}}),
+		"one, though it is new to it": no(wants("a", 2), AllParts, Fleet{Slots: held, Groups: map[string]Group{"cp": {Members: []Node{waiting("a")}}}}),
 	} {
 		if err != nil {
 			t.Errorf("it waits for %s: %v", name, err)
@@ -197,7 +197,7 @@ func TestACommitThatWasRolledBackOnSeveralNodes(t *testing.T) {
 // A node that is unhealthy with one commit waits for nobody with the next. But it is not to find out once more what another node has found out.
 func TestWhatRepairsANodeIsKeptBackByNothingButNodesThatHaveTriedIt(t *testing.T) {
 	w := wants("a", 1)
-	w.Repairs, w.Digest = true, "d1"
+	w.IsFix, w.Digest = true, "d1"
 	w.Place.Group.Pause, w.Place.Before = true, []nodeselect.Group{{Name: "canary"}}
 	paused, retried := Control{Paused: &Mark{Time: noon}}, Control{Retry: &Retry{Commit: wanted, Mark: Mark{Time: noon.Add(time.Second)}}}
 	on := func(commit, digest string, until time.Time) []Node {
@@ -212,21 +212,21 @@ func TestWhatRepairsANodeIsKeptBackByNothingButNodesThatHaveTriedIt(t *testing.T
 		"one has blocked it":                    {Fleet{Blocked: on(wanted, "d2", time.Time{})}, "refuse", []string{"commit cccccccccccc was rolled back on node b"}},
 		"one has, and is no Node any more":      {Fleet{Broken: on(wanted, "d2", time.Time{})}, "refuse", nil},
 		"one has, and an operator wants it":     {Fleet{Blocked: on(wanted, "d2", time.Time{}), Control: retried}, "go", nil},
-		"one has blocked what it makes of it":   {Fleet{Blocked: on(older, "d1", time.Time{})}, "refuse", []string{"commit cccccccccccc makes the same of this node as commit aaaaaaaaaaaa, which was rolled back on node b"}},
+		"one has blocked what it makes of it":   {Fleet{Blocked: on(older, "d1", time.Time{})}, "refuse", []string{"commit cccccccccccc renders the same manifests for this node as commit aaaaaaaaaaaa, which was rolled back on node b"}},
 		"one has blocked another one":           {Fleet{Blocked: on(older, "d2", time.Time{})}, "go", nil},
 		"one backs off from it":                 {Fleet{Blocked: on(wanted, "d2", noon)}, "wait", nil},
-		"one that comes first does not run it":  {Fleet{Behind: []Node{{Name: "x", Group: "canary", Ready: true}}}, "go", nil},
+		"one that comes first does not run it":  {Fleet{Lagging: []Node{{Name: "x", Group: "canary", Ready: true}}}, "go", nil},
 		"one of its group holds a rollout slot": {Fleet{Groups: map[string]Group{"cp": {Members: []Node{waiting("a")}, Slots: slots("x")}}}, "go", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := no(w, All, c.Fleet)
+			err := no(w, AllParts, c.Fleet)
 			if got, _ := answer(t, err); got != c.want {
 				t.Errorf("%s: %v", got, err)
 			}
 			says(t, err, c.words...)
 		})
 	}
-	if d := Decide(w, &Fleet{Read: blocks | Slots}); d.Missing != 0 {
+	if d := Decide(w, &Fleet{Read: blocks | PartSlots}); d.Missing != 0 {
 		t.Errorf("it is to read %b of the fleet as well", d.Missing)
 	}
 }
@@ -264,7 +264,7 @@ func TestAllGroupsThatComeFirstAreAskedFor(t *testing.T) {
 }
 
 // before is all that has to be read of the groups that come first, before there is anything to be asked of the own one.
-const before = blocks | Behind | Nearest
+const before = blocks | PartLagging | PartNearestGroups
 
 // after is what a node is told whose group comes after one.
 func after(group nodeselect.Group, is Group, gone map[string]bool) error {
@@ -289,16 +289,16 @@ func TestAGroupThatComesFirst(t *testing.T) {
 	}{
 		"has no nodes":                        {group("canary", 1, time.Hour), nil, "go", 0, nil},
 		"runs it":                             {group("canary", 1, 0), []Node{runs("x", 0), runs("y", 0)}, "go", 0, nil},
-		"does not run it all":                 {group("canary", 1, 0), []Node{runs("x", 0), old("y", true)}, "wait", whileBefore, []string{`waits for group "canary", which comes first: node y does not run it yet`}},
-		"has looked at it and says why not":   {group("canary", 1, 0), []Node{{Name: "y", Ready: true, Wanted: wanted, Waits: "etcd"}}, "wait", whileBefore, []string{"(it waits for: etcd)"}},
-		"has looked at it and is not healthy": {group("canary", 1, 0), []Node{{Name: "y", Ready: true, Wanted: wanted, Outcome: "Degraded"}}, "wait", whileBefore, []string{"(Degraded)"}},
-		"has not looked at it":                {group("canary", 1, 0), []Node{{Name: "y", Ready: true, Wanted: older, Outcome: "Confirmed"}}, "wait", whileBefore, []string{"and has not looked at it"}},
+		"does not run it all":                 {group("canary", 1, 0), []Node{runs("x", 0), old("y", true)}, "wait", groupRetryInterval, []string{`is waiting for earlier group "canary": node y is not running it yet`}},
+		"has looked at it and says why not":   {group("canary", 1, 0), []Node{{Name: "y", Ready: true, Wanted: wanted, Waits: "etcd"}}, "wait", groupRetryInterval, []string{"(waiting for: etcd)"}},
+		"has looked at it and is not healthy": {group("canary", 1, 0), []Node{{Name: "y", Ready: true, Wanted: wanted, Outcome: "Degraded"}}, "wait", groupRetryInterval, []string{"(Degraded)"}},
+		"has not looked at it":                {group("canary", 1, 0), []Node{{Name: "y", Ready: true, Wanted: older, Outcome: "Confirmed"}}, "wait", groupRetryInterval, []string{"and has not evaluated it"}},
 		"may miss as many as are allowed":     {group("canary", 1, 0), []Node{runs("x", 0), old("y", false)}, "go", 0, nil},
-		"misses more than are allowed":        {group("canary", 1, 0), []Node{runs("x", 0), old("y", false), old("z", false)}, "wait", whileBefore, []string{"y, z are not ready, and 1 may be"}},
-		"misses one that runs it":             {group("canary", 1, 0), []Node{runs("x", 0), old("y", false), {Name: "z", Commit: wanted}}, "wait", whileBefore, []string{"y, z are not ready"}},
-		"misses very many":                    {group("canary", 1, 0), []Node{old("u", false), old("v", false), old("w", false), old("x", false)}, "wait", whileBefore, []string{"u, v, w and others are not ready"}},
+		"misses more than are allowed":        {group("canary", 1, 0), []Node{runs("x", 0), old("y", false), old("z", false)}, "wait", groupRetryInterval, []string{"y, z are not ready, but maxUnavailable is 1"}},
+		"misses one that runs it":             {group("canary", 1, 0), []Node{runs("x", 0), old("y", false), {Name: "z", Commit: wanted}}, "wait", groupRetryInterval, []string{"y, z are not ready"}},
+		"misses very many":                    {group("canary", 1, 0), []Node{old("u", false), old("v", false), old("w", false), old("x", false)}, "wait", groupRetryInterval, []string{"u, v, w and others are not ready"}},
 		"may miss two of two hundred percent": {nodeselect.Group{Name: "canary", MaxUnavailable: new(intstr.FromString("50%"))}, []Node{runs("x", 0), runs("w", 0), old("y", false), old("z", false)}, "go", 0, nil},
-		"soaks":                               {group("canary", 1, 10*time.Minute), []Node{runs("x", time.Hour), runs("y", 4*time.Minute)}, "wait", 6 * time.Minute, []string{`waits for group "canary" to soak: its newest node, y, runs it since 2026-03-01T11:56:00Z and soaks for 10m0s`}},
+		"soaks":                               {group("canary", 1, 10*time.Minute), []Node{runs("x", time.Hour), runs("y", 4*time.Minute)}, "wait", 6 * time.Minute, []string{`is waiting for group "canary" to soak: its most recently updated node, y, has been running it since 2026-03-01T11:56:00Z, and the soak time is 10m0s`}},
 		"has soaked":                          {group("canary", 1, 10*time.Minute), []Node{runs("x", time.Hour), runs("y", 10*time.Minute)}, "go", 0, nil},
 		"soaks without one that is not there": {group("canary", 1, 10*time.Minute), []Node{runs("x", time.Hour), {Name: "y", Commit: wanted, RunningSince: noon}}, "go", 0, nil},
 		"soaks by a clock that goes wrong, and not for longer than it is to": {group("canary", 1, 10*time.Minute), []Node{runs("x", -time.Hour)}, "wait", 10 * time.Minute, nil},
@@ -322,7 +322,7 @@ func TestAGroupThatComesFirst(t *testing.T) {
 					few = append(few, node)
 				}
 			}
-			if part := no(w, blocks|Behind, Fleet{Behind: few}); part != nil && c.want == "go" || part != nil && part.Error() != err.Error() {
+			if part := no(w, blocks|PartLagging, Fleet{Lagging: few}); part != nil && c.want == "go" || part != nil && part.Error() != err.Error() {
 				t.Errorf("of those alone that do not run it: %v", part)
 			}
 		})
@@ -347,7 +347,7 @@ func TestAGroupThatComesFirstAndHasASlot(t *testing.T) {
 				t.Errorf("%s: %v", got, err)
 			}
 			if got == "wait" {
-				says(t, err, `waits for group "canary", which comes first: node x holds a rollout slot since 2026-03-01T12:00:00Z`)
+				says(t, err, `is waiting for earlier group "canary": node x has held a rollout slot since 2026-03-01T12:00:00Z`)
 			}
 		})
 	}
@@ -357,7 +357,7 @@ func TestAGroupThatComesFirstAndHasASlot(t *testing.T) {
 func TestAGroupThatNobodyHasSeenTheCommitRunOnIsNotDone(t *testing.T) {
 	canary := nodeselect.Group{Name: "canary"}
 	away := []Node{{Name: "a", Commit: older}}
-	says(t, after(canary, Group{Members: away}, nil), "no node of it is ready and runs it")
+	says(t, after(canary, Group{Members: away}, nil), "none of its nodes is ready and running the commit")
 	if err := after(canary, Group{Members: append(away, Node{Name: "x", Ready: true, Commit: wanted})}, nil); err != nil {
 		t.Errorf("one is away, and another one runs it: %v", err)
 	}
@@ -367,9 +367,9 @@ func TestAGroupThatNobodyHasSeenTheCommitRunOnIsNotDone(t *testing.T) {
 func TestAGroupWithoutNodesIsBelievedInAfterAMinute(t *testing.T) {
 	w := wants("a", 1)
 	w.Place.Before, w.Since = []nodeselect.Group{{Name: "canary"}}, noon
-	f := Fleet{Groups: map[string]Group{"canary": {}}, Now: noon.Add(Chance - time.Second)}
-	says(t, no(w, before, f), `waits for a minute for group "canary"`)
-	f.Now = noon.Add(Chance)
+	f := Fleet{Groups: map[string]Group{"canary": {}}, Now: noon.Add(PriorityTimeout - time.Second)}
+	says(t, no(w, before, f), `is waiting up to a minute for earlier group "canary"`)
+	f.Now = noon.Add(PriorityTimeout)
 	if err := no(w, before, f); err != nil {
 		t.Errorf("after a minute: %v", err)
 	}

@@ -1,0 +1,126 @@
+package rule
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+// slotQueue is the queue of a group's nodes that could apply a commit. It caches the results that they share.
+type slotQueue struct {
+	queueKey
+	Group
+	fleet            *Fleet
+	apiClients       map[string]int // apiClients is the result of countAPIClients.
+	nodes            []Node         // nodes is sorted in queue order.
+	names            []string
+	unavailableCache map[bool]unavailableNodes // unavailableCache is keyed by the readiness of the requesting node.
+	free             []Slot
+}
+
+// queueKey identifies a slotQueue.
+type queueKey struct {
+	group, commit  string
+	maxUnavailable int
+}
+
+func (f *Fleet) getQueue(q queueKey) *slotQueue {
+	if l := f.queues[q]; l != nil {
+		return l
+	}
+	l := &slotQueue{queueKey: q, Group: f.Groups[q.group], fleet: f, unavailableCache: map[bool]unavailableNodes{}}
+	l.apiClients = countAPIClients(l.Members)
+	for _, node := range l.Members {
+		if l.isEligible(node) {
+			l.nodes = append(l.nodes, node)
+		}
+	}
+	slices.SortFunc(l.nodes, func(a, b Node) int { return compareQueueOrder(a, b, l.apiClients) })
+	for _, node := range l.nodes {
+		l.names = append(l.names, node.Name)
+	}
+	if f.queues != nil {
+		f.queues[q] = l
+	}
+	return l
+}
+
+// isEligible reports whether a node may request a slot for the commit, now or after it has evaluated the commit.
+func (l *slotQueue) isEligible(node Node) bool {
+	hasOtherWait := node.Wanted == l.commit && node.Waits != "" && node.Waits != ForSlot
+	isBlocked := node.Blocked != nil && node.Blocked.Commit == l.commit
+	since, wasEligible := l.fleet.EligibleSince[node.Name]
+	hasTimedOut := wasEligible && l.fleet.Now.Sub(since) > PriorityTimeout
+	needsCommit := node.Ready && node.Commit != l.commit
+	isSkipped := hasOtherWait || isBlocked || hasTimedOut
+	return needsCommit && !isSkipped && Held(node.Name, l.Slots) == nil
+}
+
+// nodesAhead returns the nodes that precede self, in order. A node that is retrying the commit goes first, because the
+// others are waiting for its result.
+func (l *slotQueue) nodesAhead(self *Node) []string {
+	if self.BacksOff(l.commit) {
+		return nil
+	}
+	return l.names[:sort.Search(len(l.nodes), func(i int) bool { return compareQueueOrder(l.nodes[i], *self, l.apiClients) >= 0 })]
+}
+
+// compareQueueOrder sorts unhealthy nodes first, since changing them costs the least availability. Next come the nodes
+// whose API server has the fewest agents as clients. Ties are broken by name.
+func compareQueueOrder(a, b Node, apiClients map[string]int) int {
+	return cmp.Or(cmp.Compare(healthRank(a), healthRank(b)), cmp.Compare(apiClients[a.Name], apiClients[b.Name]), ByName(a.Name, b.Name))
+}
+
+func healthRank(n Node) int {
+	if !n.Ready || n.Outcome == lifecycle.Degraded {
+		return 0
+	}
+	return 1
+}
+
+// countAPIClients returns, for each node, the number of agents on other nodes that use its API server.
+func countAPIClients(members []Node) map[string]int {
+	owner := map[string]string{}
+	for _, node := range members {
+		for _, address := range append(node.Addresses, node.Name) {
+			owner[address] = node.Name
+		}
+	}
+	clients := map[string]int{}
+	for _, node := range members {
+		host, _, err := net.SplitHostPort(node.APIServer)
+		server, ok := owner[host]
+		usesOtherNode := err == nil && ok && server != node.Name
+		if usesOtherNode {
+			clients[server]++
+		}
+	}
+	return clients
+}
+
+// CompareNames compares names in natural order, so cp-2 sorts before cp-10.
+func ByName(a, b string) int {
+	for a != "" && b != "" {
+		digitsA, digitsB := countLeadingDigits(a), countLeadingDigits(b)
+		if digitsA > 0 && digitsB > 0 {
+			numberA, numberB := strings.TrimLeft(a[:digitsA], "0"), strings.TrimLeft(b[:digitsB], "0")
+			if c := cmp.Or(cmp.Compare(len(numberA), len(numberB)), strings.Compare(numberA, numberB), cmp.Compare(digitsA, digitsB)); c != 0 {
+				return c
+			}
+			a, b = a[digitsA:], b[digitsB:]
+			continue
+		}
+		if a[0] != b[0] {
+			return cmp.Compare(a[0], b[0])
+		}
+		a, b = a[1:], b[1:]
+	}
+	return cmp.Compare(len(a), len(b))
+}
+
+// countLeadingDigits returns the number of digits at the start of s.
+func countLeadingDigits(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
