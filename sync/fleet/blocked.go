@@ -7,19 +7,21 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// blockedBy returns the newest commit that has failed on this node: the one that is being rolled back or leaves it degraded, its target, or the one that
-// was rolled back last. The last is published long after the node has moved on, since other nodes may still be pulling its images. Other nodes avoid the
-// commit even while it is not known to be to blame.
-func blockedBy(now status.Node) *rule.Block {
+// newestBlock returns the newest commit that has failed on this node. In order of precedence, that is the commit that
+// is being rolled back or has left the node degraded, the desired commit, or the most recently rolled-back commit. The
+// last is published long after the node has moved on, since other nodes may still be pulling its images. Other nodes
+// avoid the commit even if it is not known to be the cause.
+func newestBlock(node status.Node) *rule.Block {
 	var target *rule.Block
-	if now.Wanted != nil {
-		if r := now.Rejection(now.Wanted.Digest); r != nil {
-			target = blocked(now.Wanted.Commit, *r)
+	if node.Wanted != nil {
+		if r := node.Rejection(node.Wanted.Digest); r != nil {
+			target = blockForRejection(node.Wanted.Commit, *r)
 		}
 	}
-	if change := now.InProgress; change != nil {
-		isNewer := target != nil && target.Digest == change.To.Digest && target.Commit != change.To.Commit // others would take it for a fix
-		if block := blockedOf(*change); block != nil && !isNewer {
+	if change := node.InProgress; change != nil {
+		// Prefer a newer commit with the same digest, which other nodes would otherwise mistake for a fix.
+		isNewer := target != nil && target.Digest == change.To.Digest && target.Commit != change.To.Commit
+		if block := blockForTransaction(*change); block != nil && !isNewer {
 			return block
 		}
 	}
@@ -28,29 +30,33 @@ func blockedBy(now status.Node) *rule.Block {
 	}
 	var block *rule.Block
 	var newest state.Tick
-	for _, revision := range now.Facts.Revisions {
+	for _, revision := range node.Facts.Revisions {
 		change := revision.LastChange
 		if change.Tick <= newest || change.Outcome == lifecycle.Confirmed {
 			continue
 		}
-		if r := now.Rejection(revision.Digest); r != nil {
+		if r := node.Rejection(revision.Digest); r != nil {
 			newest = change.Tick
-			block = blocked(change.Commit, *r)
-			block.Replaced = now.Facts.LastConfirmed.Tick > change.Tick || undone(change, now.Confirmed, now.Wanted)
+			block = blockForRejection(change.Commit, *r)
+			block.Replaced = node.Facts.LastConfirmed.Tick > change.Tick || isReverted(change, node.Confirmed, node.Wanted)
 		}
 	}
 	return block
 }
 
-// undone reports whether the node runs its target, and that is newer than a rolled back commit. A revert changes nothing on this node, so it leaves no
-// record. The times are compared because the target on record may be from before a crash.
-func undone(change state.Change, runs, wanted *state.Origin) bool {
-	return runs != nil && wanted != nil && runs.Commit == wanted.Commit && runs.Time.After(change.CommitTime)
+// isReverted reports whether the node runs its desired commit and that commit is newer than the rolled-back one. A
+// revert changes nothing on this node, so it leaves no record. The commit times are compared because the recorded
+// desired commit may predate a crash.
+func isReverted(change state.Change, confirmed, desired *state.Origin) bool {
+	if confirmed == nil || desired == nil {
+		return false
+	}
+	return confirmed.Commit == desired.Commit && confirmed.Time.After(change.CommitTime)
 }
 
-// blockedOf returns the block for a change that is being rolled back or leaves the node degraded. It is nil if an operator or etcd's quorum has caused
-// the rollback.
-func blockedOf(change state.Transaction) *rule.Block {
+// blockForTransaction returns the block for a change that is being rolled back or has left the node degraded. It
+// returns nil if the rollback was caused by an operator or by etcd's quorum.
+func blockForTransaction(change state.Transaction) *rule.Block {
 	block := &rule.Block{Commit: change.To.Commit, Digest: change.To.Digest, Reason: change.Problem(), Time: change.Started}
 	if change.Back != nil {
 		block.Time = change.Back.Time
@@ -65,6 +71,6 @@ func blockedOf(change state.Transaction) *rule.Block {
 	return nil
 }
 
-func blocked(commit string, r status.Rejection) *rule.Block {
+func blockForRejection(commit string, r status.Rejection) *rule.Block {
 	return &rule.Block{Commit: commit, Digest: r.Digest, Reason: r.Reason, Time: r.Time, Until: r.Until}
 }

@@ -21,7 +21,7 @@ func rejectionOf(commit, digest string) state.Rejection {
 }
 
 func condemnedIn(stored state.State, wanted *state.Origin) *rule.Block {
-	return blockedBy(status.Of(stored, state.Holds{}, &state.LastSync{Wanted: wanted}))
+	return newestBlock(status.Of(stored, state.Holds{}, &state.LastSync{Wanted: wanted}))
 }
 
 func recordOf(outcome, commit, digest string) state.Record {

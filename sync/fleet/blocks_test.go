@@ -151,7 +151,7 @@ func TestWhatARefusalCosts(t *testing.T) {
 	reverted := in(cp, c2).failed()
 	reverted.Blocked.Commit, reverted.Running = c1, c2
 	a.Settle(t.Context(), reverted, true)
-	a.asked = time.Time{}
+	a.retryCheckedAt = time.Time{}
 	c.requests()
 	if a.Settle(t.Context(), reverted, true); len(c.requests()) > 0 {
 		t.Error("who has blocked what Git does not name any more asks whether it is to be tried again")
@@ -163,20 +163,20 @@ func TestAGroupThatNobodySeemsToBelongToIsWaitedForAMinute(t *testing.T) {
 	canary := nodeselect.Group{Name: "canary"}
 	c := newCluster(t, "a", "x")
 	a := c.agent("a", t.TempDir())
-	waits(t, a.Acquire(t.Context(), in(cp, c1, canary)), `group "canary", which comes first: no Node says that it belongs to it`)
+	waits(t, a.Acquire(t.Context(), in(cp, c1, canary)), `earlier group "canary": no Node belongs to it`)
 	c.agent("x", t.TempDir()).Settle(t.Context(), in(canary, c1), true)
-	waits(t, a.Acquire(t.Context(), in(cp, c1, canary)), "node x does not run it yet")
+	waits(t, a.Acquire(t.Context(), in(cp, c1, canary)), "node x is not running it yet")
 	c.remove(nodesPath + "/x")
-	waits(t, a.Acquire(t.Context(), in(cp, c1, canary)), "no Node says")
-	a.view.since = time.Now().Add(-rule.Chance)
+	waits(t, a.Acquire(t.Context(), in(cp, c1, canary)), "no Node belongs to it")
+	a.view.firstRequestAt = time.Now().Add(-rule.PriorityTimeout)
 	c.fails(func(w http.ResponseWriter, r *http.Request, _ func()) bool { // the minute begins anew once they can say something
 		respond(500, "no etcd")(w, r)
 		return true
 	})
 	waits(t, a.Acquire(t.Context(), in(cp, c1, canary)), "no etcd")
 	c.fails(nil)
-	waits(t, later(a).Acquire(t.Context(), in(cp, c1, canary)), "no Node says")
-	a.view.since = time.Now().Add(-rule.Chance)
+	waits(t, later(a).Acquire(t.Context(), in(cp, c1, canary)), "no Node belongs to it")
+	a.view.firstRequestAt = time.Now().Add(-rule.PriorityTimeout)
 	goes(t, a.Acquire(t.Context(), in(cp, c1, canary)))
 }
 
@@ -186,7 +186,7 @@ func TestWhoWasTakenOutOfItsGroupKeepsNobodyWaiting(t *testing.T) {
 	a, b := c.agent("a", t.TempDir()), c.agent("b", t.TempDir())
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
 	a.Settle(t.Context(), in(cp, c1).failed(), true)
-	waits(t, b.Acquire(t.Context(), in(cp, c2)), "until node a has looked at it")
+	waits(t, b.Acquire(t.Context(), in(cp, c2)), "is waiting to be evaluated by node a")
 	c.patch(nodesPath+"/a", `{"metadata": {"labels": {"perch/group": null}}}`)
 	refuses(t, b.Acquire(t.Context(), in(cp, c1)))
 	b.Settle(t.Context(), in(cp, c1), true)
@@ -236,6 +236,6 @@ func TestADegradedNodeHoldsUpANewerCommitWithTheSameRevision(t *testing.T) {
 	now.Wanted.Commit = c2
 	a.Cluster.Settle(t.Context(), now)
 	waits(t, b.Acquire(t.Context(), in(pair, c2)), "it was rolled back on node a")
-	waits(t, b.Against(t.Context(), in(pair, c2).node(false)), "is not known to be to blame") // which stops no repair
+	waits(t, b.Against(t.Context(), in(pair, c2).node(false)), "is not known to be the cause") // which stops no repair
 	refuses(t, b.Acquire(t.Context(), in(pair, c1)))
 }

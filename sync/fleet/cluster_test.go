@@ -231,7 +231,7 @@ type outcome struct {
 // Settle says where a node stands that is healthy, or has something to finish.
 func (a agent) Settle(ctx context.Context, s self, well bool) outcome {
 	again := a.Cluster.Settle(ctx, s.node(well))
-	return outcome{again, os.Remove(filepath.Join(a.dir, "retries.json")) == nil}
+	return outcome{again, os.Remove(filepath.Join(a.stateDir, "retries.json")) == nil}
 }
 
 // agent of a node; dir is its disk.
@@ -240,7 +240,7 @@ func (c *cluster) agent(node, dir string) agent {
 	logger := logrus.New()
 	logger.SetOutput(io.Discard)
 	t := New(Config{Kubeconfig: c.server.kubeconfig(c.t, "token: t"), Node: node, Namespace: "perch-system", Version: "v0", Log: logger}, dir)
-	t.arrives = 0
+	t.inFlightTimeout = 0
 	return agent{t}
 }
 

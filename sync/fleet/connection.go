@@ -7,72 +7,78 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-// connection holds the client between requests if the next one comes soon, since a handshake costs more than most requests. After a failure it backs
-// off: an overloaded API server does not recover if a thousand nodes retry at once.
+// connection keeps the client open between closely spaced requests, since a handshake costs more than most requests. It
+// backs off after a failure, because an overloaded API server cannot recover if a thousand nodes retry at once.
 type connection struct {
-	client   *client
-	random   *rand.Rand // see Config.Random
-	failures int
-	err      error     // the last one
-	back     time.Time // until when it holds back
+	client       *apiClient
+	random       *rand.Rand // See Config.Random.
+	failures     int
+	lastErr      error
+	backoffUntil time.Time
 }
 
 const (
-	longestIdle = 30 * time.Second // a connection is kept that long
-	oldestLine  = 5 * time.Minute  // and used that long, so that a credential that was rotated comes into use
-	firstBack   = 4 * time.Second
-	longestBack = 30 * time.Second
+	// idleTimeout is how long an idle connection is kept open.
+	idleTimeout = 30 * time.Second
+	// maxConnectionAge limits how long a connection is used, so that a rotated credential takes effect.
+	maxConnectionAge = 5 * time.Minute
+	// initialBackoff and maxBackoff bound the delay after a failure.
+	initialBackoff = 4 * time.Second
+	maxBackoff     = 30 * time.Second
 )
 
-// open returns the connection that there is, or a new one.
-func (l *connection) open(config Config, timeout time.Duration) (*client, error) {
-	if l.client != nil && time.Since(l.client.since) < oldestLine {
-		return l.client, nil
+// getClient returns the current client, or creates one if there is none or it has expired.
+func (c *connection) getClient(config Config, timeout time.Duration) (*apiClient, error) {
+	if c.client != nil && time.Since(c.client.createdAt) < maxConnectionAge {
+		return c.client, nil
 	}
-	l.close()
-	c, err := connect(config, timeout)
-	l.client = c
-	return c, err
+	c.close()
+	newClient, err := newAPIClient(config, timeout)
+	c.client = newClient
+	return newClient, err
 }
 
-func (l *connection) close() {
-	if l.client != nil {
-		l.client.close()
+func (c *connection) close() {
+	if c.client != nil {
+		c.client.close()
 	}
-	l.client = nil
+	c.client = nil
 }
 
-// answered records a success, and when the next request comes; 0: none is planned.
-func (l *connection) answered(next time.Duration) {
-	l.failures, l.err, l.back = 0, nil, time.Time{}
-	if next == 0 || next > longestIdle {
-		l.close()
+// recordSuccess resets the backoff. next is the time until the next request, or 0 if none is planned.
+func (c *connection) recordSuccess(next time.Duration) {
+	c.failures = 0
+	c.lastErr = nil
+	c.backoffUntil = time.Time{}
+	if next == 0 || next > idleTimeout {
+		c.close()
 	}
 }
 
-// failed returns when to try again.
-func (l *connection) failed(err error, now time.Time) time.Duration {
-	l.close()
-	delay := min(firstBack<<min(l.failures, 10), longestBack)
-	delay = max(delay/2+wait.Jitter(l.random, delay/2), retryAfter(err))
-	l.failures++
-	l.err = err
-	l.back = now.Add(delay)
+// recordFailure closes the connection and returns the delay before the next attempt.
+func (c *connection) recordFailure(err error, now time.Time) time.Duration {
+	c.close()
+	delay := min(initialBackoff<<min(c.failures, 10), maxBackoff)
+	delay = max(delay/2+wait.Jitter(c.random, delay/2), retryAfter(err))
+	c.failures++
+	c.lastErr = err
+	c.backoffUntil = now.Add(delay)
 	return delay
 }
 
-// holdsBack returns the rest of the back-off, or 0.
-func (l *connection) holdsBack(now time.Time) time.Duration {
-	left := l.back.Sub(now)
-	if left > 2*longestBack+longestRetryAfter { // a clock that was put back
+// remainingBackoff returns the remaining backoff, or 0.
+func (c *connection) remainingBackoff(now time.Time) time.Duration {
+	remaining := c.backoffUntil.Sub(now)
+	// A longer backoff means that the clock was set back.
+	if remaining > 2*maxBackoff+maxRetryAfter {
 		return 0
 	}
-	return max(0, left)
+	return max(0, remaining)
 }
 
 // jitter returns a random delay to add to a wait.
-func (l *connection) jitter(after time.Duration) time.Duration {
-	return wait.Jitter(l.random, min(after/4, mostJitter)+time.Second/4)
+func (c *connection) jitter(after time.Duration) time.Duration {
+	return wait.Jitter(c.random, min(after/4, maxJitter)+time.Second/4)
 }
 
-const mostJitter = 5 * time.Second
+const maxJitter = 5 * time.Second

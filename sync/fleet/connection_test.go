@@ -20,17 +20,17 @@ func TestWhoIsNotAnsweredAsksLessAndLess(t *testing.T) {
 	var l connection
 	now := time.Now()
 	for i, most := range []time.Duration{4 * time.Second, 8 * time.Second, 16 * time.Second, 30 * time.Second, 30 * time.Second} {
-		if wait := l.failed(errors.New("no"), now); wait < most/2 || wait > most {
+		if wait := l.recordFailure(errors.New("no"), now); wait < most/2 || wait > most {
 			t.Errorf("after failure %d: %s, want half of %s at least", i+1, wait, most)
 		}
 	}
-	if l.holdsBack(now) < longestBack/2 || l.holdsBack(now.Add(longestBack)) != 0 || l.holdsBack(now.Add(-24*time.Hour)) != 0 {
+	if l.remainingBackoff(now) < maxBackoff/2 || l.remainingBackoff(now.Add(maxBackoff)) != 0 || l.remainingBackoff(now.Add(-24*time.Hour)) != 0 {
 		t.Error("it holds back for too long, or not at all")
 	}
-	if wait := l.failed(&statusError{code: http.StatusTooManyRequests, after: time.Minute}, now); wait != time.Minute {
+	if wait := l.recordFailure(&statusError{code: http.StatusTooManyRequests, retryAfter: time.Minute}, now); wait != time.Minute {
 		t.Errorf("told to come back in a minute it does in %s", wait)
 	}
-	if l.answered(0); l.holdsBack(now) != 0 || l.failures != 0 {
+	if l.recordSuccess(0); l.remainingBackoff(now) != 0 || l.failures != 0 {
 		t.Error("it holds back although it was answered")
 	}
 }
@@ -62,22 +62,22 @@ func TestOneConnectionServesAWait(t *testing.T) {
 	var l connection
 	config := Config{Kubeconfig: server.kubeconfig(t, "token: t"), Node: "cp-1", Namespace: "perch-system"}
 	for range 5 {
-		c, err := l.open(config, 10*time.Second)
+		c, err := l.getClient(config, 10*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.nodes(t.Context(), LabelGroup); err != nil {
+		if _, err := c.listNodes(t.Context(), LabelGroup); err != nil {
 			t.Fatal(err)
 		}
-		if err := new(Cluster).patchNode(t.Context(), c, published{"labels": {LabelGroup: "cp"}}); err != nil {
+		if err := new(Cluster).patchNode(t.Context(), c, nodeMetadata{"labels": {LabelGroup: "cp"}}); err != nil {
 			t.Fatal(err)
 		}
-		l.answered(time.Second)
+		l.recordSuccess(time.Second)
 	}
 	if opened.Load() != 1 {
 		t.Errorf("%d connections for ten requests", opened.Load())
 	}
-	l.answered(0)
+	l.recordSuccess(0)
 	eventually(t, "no connection is left", func() bool { return open.Load() == 0 })
 }
 
@@ -100,16 +100,16 @@ func TestListsAreReadInBothForms(t *testing.T) {
 	whole := append([]byte("k8s\x00"), enveloped...)
 	for name, data := range map[string][]byte{"binary": whole, "JSON": asJSON} {
 		var read corev1.NodeList
-		if err := decode(data, &read); err != nil || read.Continue != "more" || len(read.Items) != 1 || read.Items[0].Name != "a" {
+		if err := decodeResponse(data, &read); err != nil || read.Continue != "more" || len(read.Items) != 1 || read.Items[0].Name != "a" {
 			t.Errorf("%s: %v %v", name, read, err)
 		}
 	}
 	for _, data := range [][]byte{whole[:len(whole)-3], whole[:6], []byte("k8s"), {}} {
-		if err := decode(data, &corev1.NodeList{}); err == nil {
+		if err := decodeResponse(data, &corev1.NodeList{}); err == nil {
 			t.Errorf("%q was read", data)
 		}
 	}
-	if err := decode(whole, &struct{}{}); err == nil {
+	if err := decodeResponse(whole, &struct{}{}); err == nil {
 		t.Error("what has no binary form was read from it")
 	}
 }

@@ -1,13 +1,15 @@
-// Package fleet asks the cluster whether this node may change now, and reports how it went.
+// Package fleet coordinates changes across nodes through the Kubernetes API, and publishes their results.
 //
-// A Cluster acquires a rollout slot before a change, and releases it when the node is healthy. A slot is one of the Leases of the node's group; package
-// rule decides who may take one. Without an API server there is no slot. A repair needs none, which is the caller's decision.
+// A Cluster acquires a rollout slot before a change and releases it once the node is healthy. A slot is one of the
+// Leases of the node's group, and package rule decides which node may acquire one. No slot can be acquired without an
+// API server. A repair needs no slot, which is up to the caller.
 //
-// It also publishes the node's status as annotations and Events. No change waits for that: while the API server is down, slow or refusing, a goroutine
-// retries, and then publishes the current status. While nothing changes, no request is sent.
+// A Cluster also publishes the node's status as annotations and Events. Changes never wait for this: while the API
+// server is down, slow or rejecting requests, a goroutine retries and eventually publishes the current status. No
+// requests are sent while nothing changes.
 //
-// The credential is the agent's own, perch:node:NAME; see examples/cluster. The kubelet's will do for the annotations and Events alone: NodeRestriction
-// keeps it from Leases other than the kubelet's.
+// The agent uses its own credential, perch:node:NAME; see examples/cluster. The kubelet's credential is sufficient only
+// for annotations and Events, because NodeRestriction denies it access to any Lease but the kubelet's own.
 package fleet
 
 import (
@@ -22,73 +24,99 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Config says how to reach the cluster.
+// Config specifies how to reach the cluster.
 type Config struct {
-	Kubeconfig string // an absolute path, or a bare name in $CREDENTIALS_DIRECTORY; read anew for each report
-	Operator   bool   // the kubeconfig is a person's: a list as in $KUBECONFIG, read as kubectl reads it
-	Node       string // the name of this node's Node
-	Namespace  string // of the fleet's Leases
-	Version    string // perch's
-	Log        logrus.FieldLogger
+	// Kubeconfig is an absolute path or a file name in $CREDENTIALS_DIRECTORY. It is reread for each report.
+	Kubeconfig string
+	// IsOperator is true if Kubeconfig belongs to an operator. It is then a path list like $KUBECONFIG, and is loaded
+	// the way kubectl loads it.
+	Operator bool
+	// Node is the name of this node's Node object.
+	Node string
+	// Namespace is the namespace of the fleet's Leases.
+	Namespace string
+	// Version is the version of perch.
+	Version string
+	Log     logrus.FieldLogger
 
-	Transport http.RoundTripper // reaches the API server without a kubeconfig; nil: the kubeconfig says how
-	Random    *rand.Rand        // for jitter, not shared with others; nil: the global source
-	Limits    Limits
+	// Transport, if set, is used to reach the API server instead of the kubeconfig.
+	Transport http.RoundTripper
+	// Random is the source of jitter and must not be shared. If it is nil, the global source is used.
+	Random *rand.Rand
+	Limits Limits
 }
 
-// Cluster is an agent's client of its cluster. Report, Acquire and Settle are safe for concurrent use, and run one at a time. Serve is called once.
+// Cluster is an agent's client for its cluster. Report, Acquire and SyncStatus are safe for concurrent use and are
+// serialized. Serve must be called only once.
 //
-// A slot is released only when the node is healthy, never after a timeout. The node records on its disk that it may hold one before it asks, so that the
-// next agent releases it after a crash.
+// A slot is released only when the node is healthy, never after a timeout. Before requesting a slot, the node records
+// on disk that it may hold one, so that the next agent process releases it after a crash.
 type Cluster struct {
 	config Config
-	dir    string // the agent's state folder; empty: this node changes without a slot
-	pace   pace
-	wake   chan struct{} // holds one
+	// stateDir is the agent's state directory. If it is empty, this node does not use rollout slots.
+	stateDir string
+	timeouts timeouts
+	// wake signals Serve that there is something to report. It has a capacity of one.
+	wake chan struct{}
 
-	mutex    sync.Mutex // guards what is to be reported
+	// mutex guards standing and events.
+	mutex    sync.Mutex
 	standing status.Standing
 	events   []Event
 
-	busy      chan struct{} // a lock that can be cancelled; guards the rest
-	memory    memory
-	published published // what the Node's labels and annotations are; nil: not known
-	late      time.Time // until when a failed patch may still be applied; zero: none can
-	looked    bool      // the slots have been searched for any that this node holds
-	refusals  int       // status updates in a row that the API server has refused
+	// semaphore is a cancelable lock that guards the remaining fields.
+	semaphore chan struct{}
+	record    record
+	// published holds the Node's current labels and annotations, or nil if they are unknown.
+	published nodeMetadata
+	// patchInFlightUntil is the time until which a failed patch may still be applied, or zero.
+	patchInFlightUntil time.Time
+	// hasScannedSlots is true once all slots have been searched for any that this node holds.
+	hasScannedSlots bool
+	// rejections counts the consecutive status updates that the API server has rejected.
+	rejections int
 
-	unsure     time.Time // when a write to a slot went unanswered; zero once it cannot be applied any more
-	view       view
-	connection connection
-	lease      *coordinationv1.Lease // that this process took last; nil if it is not known which one the node holds
-	asked      time.Time             // when the control Lease was last read for a retry
-	arrives    time.Duration         // see arrives
+	// unconfirmedWriteAt is the time of a slot write that got no response. It is reset to zero once that write can no
+	// longer be applied.
+	unconfirmedWriteAt time.Time
+	view               view
+	connection         connection
+	// lease is the Lease that this process acquired last. It is nil if the held Lease is unknown.
+	lease *coordinationv1.Lease
+	// retryCheckedAt is the last time the control Lease was checked for a retry request.
+	retryCheckedAt time.Time
+	// inFlightTimeout is how long a request may remain in flight.
+	inFlightTimeout time.Duration
 }
 
-// New returns an agent's Cluster. It reads what an earlier process has left in the state folder. Without a folder the node takes no slots, and only
-// reports.
-func New(c Config, dir string) *Cluster {
-	t := &Cluster{config: c, dir: dir, pace: usual, wake: make(chan struct{}, 1), busy: make(chan struct{}, 1), arrives: arrives}
-	if c.Random != nil { // the goroutines must not share a source
-		t.connection.random = rand.New(rand.NewPCG(c.Random.Uint64(), 1)) //nolint:gosec // it only has to differ from node to node
+// New returns an agent's Cluster, restoring any state that an earlier process left in stateDir. If stateDir is empty,
+// the node only publishes its status and does not use rollout slots.
+func New(c Config, stateDir string) *Cluster {
+	cluster := &Cluster{config: c, stateDir: stateDir, timeouts: defaultTimeouts, wake: make(chan struct{}, 1), semaphore: make(chan struct{}, 1), inFlightTimeout: defaultInFlightTimeout}
+	// Goroutines must not share a random source.
+	if c.Random != nil {
+		cluster.connection.random = rand.New(rand.NewPCG(c.Random.Uint64(), 1)) //nolint:gosec // The jitter only needs to differ between nodes.
 	}
-	if dir != "" {
-		t.memory = readMemory(dir)
+	if stateDir != "" {
+		cluster.record = loadRecord(stateDir)
 	}
-	if t.memory.MayHoldSlot { // the previous agent may have died during a write
-		t.unsure = time.Now()
+	// The previous agent process may have crashed during a write.
+	if cluster.record.MayHoldSlot {
+		cluster.unconfirmedWriteAt = time.Now()
 	}
-	return t
+	return cluster
 }
 
-// arrives is how long a request may stay in flight: an API server gives one up after a minute.
-const arrives = 90 * time.Second
+// defaultInFlightTimeout is how long a request may remain in flight. An API server abandons a request after a minute.
+const defaultInFlightTimeout = 90 * time.Second
 
-// pace is how long things take.
-type pace struct {
-	first, longest time.Duration // before another try: it doubles each time
-	request        time.Duration
-	goodbye        time.Duration // for what has not been tried yet when the agent stops
+// timeouts holds the retry and request timeouts.
+type timeouts struct {
+	// initialBackoff and maxBackoff bound the retry delay, which doubles after each failure.
+	initialBackoff, maxBackoff time.Duration
+	request                    time.Duration
+	// shutdown limits the time spent sending pending reports when the agent stops.
+	shutdown time.Duration
 }
 
-var usual = pace{first: time.Second, longest: 2 * time.Minute, request: 10 * time.Second, goodbye: time.Second}
+var defaultTimeouts = timeouts{initialBackoff: time.Second, maxBackoff: 2 * time.Minute, request: 10 * time.Second, shutdown: time.Second}

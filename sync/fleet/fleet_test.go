@@ -37,7 +37,7 @@ func TestWhatTheClusterIsAsked(t *testing.T) {
 	}
 	got := node.Metadata["annotations"]
 	if len(node.Metadata) != 1 || len(got) != 5 || got[AnnotationOutcome] != "RolledBack" || got[AnnotationCommit] != "c-RolledBack" || got[AnnotationDigest] != "d" ||
-		got[AnnotationSince] != "2026-03-01T10:00:00Z" || !strings.HasPrefix(got[AnnotationMessage], "etcd [31mcrashes ä") || len(got[AnnotationMessage]) > mostMessage {
+		got[AnnotationSince] != "2026-03-01T10:00:00Z" || !strings.HasPrefix(got[AnnotationMessage], "etcd [31mcrashes ä") || len(got[AnnotationMessage]) > maxMessageBytes {
 		t.Errorf("got %v", node)
 	}
 	method, text, _ := strings.Cut(server.got()[1], " {")
@@ -46,7 +46,7 @@ func TestWhatTheClusterIsAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	if method != "POST /apis/events.k8s.io/v1/namespaces/default/events?fieldManager=perch" || created.Regarding.Kind != "Node" || created.Regarding.Name != "cp-1" ||
-		created.Reason != "RolledBack" || created.Type != "Warning" || created.ReportingController != "perch" || len(created.Note) > mostNote {
+		created.Reason != "RolledBack" || created.Type != "Warning" || created.ReportingController != "perch" || len(created.Note) > maxEventNoteBytes {
 		t.Errorf("%s %+v", method, created)
 	}
 	s.Report(standing("Confirmed"))
@@ -127,7 +127,7 @@ func TestAServerThatFails(t *testing.T) {
 			server.answers(c.answer)
 			s := serve(t, server.kubeconfig(t, "token: t0ken"))
 			if name == "hangs" {
-				s.pace.request = 2 * time.Second
+				s.timeouts.request = 2 * time.Second
 			}
 			for i := range 100 {
 				s.Report(standing(lifecycle.Outcome(fmt.Sprint("old-", i))), event(fmt.Sprint("e-", i)))
@@ -178,7 +178,7 @@ func TestItKeepsTheAgentNeitherFromWorkNorFromStopping(t *testing.T) {
 	server := newServer(t)
 	server.answers(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	s := serve(t, server.kubeconfig(t, "token: t"))
-	s.pace.request = time.Hour
+	s.timeouts.request = time.Hour
 	s.Report(standing("Degraded"))
 	eventually(t, "a request", func() bool { return len(server.got()) == 1 })
 	done := make(chan struct{})
@@ -214,7 +214,7 @@ func TestEventsThatAreNotTriedAgain(t *testing.T) {
 		s := serve(t, server.kubeconfig(t, "token: t"))
 		s.Report(standing("Degraded"), event("one"), event("two"))
 		old := event("three")
-		old.Time = old.Time.Add(-oldest - time.Minute)
+		old.Time = old.Time.Add(-maxEventAge - time.Minute)
 		s.Report(standing("Degraded"), old)
 		eventually(t, "all requests", func() bool { return len(server.got()) >= 3 })
 		time.Sleep(100 * time.Millisecond)

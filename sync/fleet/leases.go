@@ -17,55 +17,64 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// The Leases of a fleet, all in one namespace.
+// These are the names and annotations of a fleet's Leases, which all share one namespace. A slot also has
+// AnnotationBlocked, which holds the rule.NodeBlock of its earlier holders.
 const (
-	// ControlLease is written by operators alone.
-	ControlLease      = "fleet"
-	AnnotationPaused  = "perch/paused"   // rule.Mark; with .GROUP behind it, of that group
-	AnnotationRetry   = "perch/retry"    // rule.Retry
-	AnnotationUnlock  = "perch/unlocked" // of a slot: the rule.Mark of `perch fleet unlock`
-	AnnotationForWhat = "perch/commit"   // of a slot: for which commit it was taken
-	AnnotationEtcd    = "perch/etcd"     // of a slot: its holder changes its member of etcd
-	AnnotationAgain   = "perch/again"    // of a slot: its holder tries a commit again that was rolled back there
-	// A slot also has AnnotationBlocked: the rule.BlockedBy of its earlier holders.
+	// ControlLease is the name of the Lease that only operators write.
+	ControlLease = "fleet"
+	// AnnotationPaused holds the rule.OperatorAction that paused the fleet. With the suffix ".GROUP", it pauses one
+	// group.
+	AnnotationPaused = "perch/paused"
+	// AnnotationRetry holds a rule.Retry.
+	AnnotationRetry = "perch/retry"
+	// AnnotationUnlock holds the rule.OperatorAction of `perch fleet unlock` on a slot.
+	AnnotationUnlock = "perch/unlocked"
+	// AnnotationSlotCommit holds the commit for which a slot was acquired.
+	AnnotationSlotCommit = "perch/commit"
+	// AnnotationEtcd marks a slot whose holder is changing its etcd member.
+	AnnotationEtcd = "perch/etcd"
+	// AnnotationSlotRetry marks a slot whose holder is retrying a commit that it had rolled back.
+	AnnotationSlotRetry = "perch/again"
 )
 
-func (c *client) leasesPath() string {
+func (c *apiClient) leasesPath() string {
 	return "/apis/coordination.k8s.io/v1/namespaces/" + url.PathEscape(c.Namespace) + "/leases"
 }
 
-// slots reads the slots of some groups, or of all if none is named.
-func (c *client) slots(ctx context.Context, groups ...string) ([]rule.Slot, error) {
+// listSlots returns the slots of the given groups, or of all groups if none is given.
+func (c *apiClient) listSlots(ctx context.Context, groups ...string) ([]rule.Slot, error) {
 	selector := LabelGroup
 	if len(groups) > 0 {
-		selector = oneOf(LabelGroup, groups...)
+		selector = setSelector(LabelGroup, groups...)
 	}
 	var list coordinationv1.LeaseList
 	if err := c.get(ctx, c.leasesPath()+"?labelSelector="+url.QueryEscape(selector), &list); err != nil {
 		return nil, err
 	}
 	var slots []rule.Slot
-	maps.DeleteFunc(c.read, func(_ string, l *coordinationv1.Lease) bool {
+	maps.DeleteFunc(c.leaseCache, func(_ string, l *coordinationv1.Lease) bool {
 		return len(groups) == 0 || slices.Contains(groups, l.Labels[LabelGroup])
 	})
 	for i := range list.Items {
-		if slot, ok := slotOf(&list.Items[i]); ok {
-			slots, c.read[slot.Name] = append(slots, slot), &list.Items[i]
+		if slot, ok := parseSlot(&list.Items[i]); ok {
+			slots = append(slots, slot)
+			c.leaseCache[slot.Name] = &list.Items[i]
 		}
 	}
 	return slots, nil
 }
 
-// slotOf reads a Lease as a slot. It reports false if the name is not GROUP-NUMBER.
-func slotOf(l *coordinationv1.Lease) (rule.Slot, bool) {
-	number, ours := strings.CutPrefix(l.Name, l.Labels[LabelGroup]+"-")
+// parseSlot converts a Lease to a slot. It returns false if the name does not have the form GROUP-NUMBER.
+func parseSlot(l *coordinationv1.Lease) (rule.Slot, bool) {
+	number, hasGroupPrefix := strings.CutPrefix(l.Name, l.Labels[LabelGroup]+"-")
 	index, err := strconv.Atoi(number)
-	if !ours || err != nil || index < 0 || strconv.Itoa(index) != number {
+	isValidIndex := err == nil && index >= 0 && strconv.Itoa(index) == number
+	if !hasGroupPrefix || !isValidIndex {
 		return rule.Slot{}, false
 	}
-	slot := rule.Slot{Index: index, Name: l.Name, Group: l.Labels[LabelGroup], Commit: l.Annotations[AnnotationForWhat], Blocked: allBlocked(l), Version: l.ResourceVersion}
+	slot := rule.Slot{Index: index, Name: l.Name, Group: l.Labels[LabelGroup], Commit: l.Annotations[AnnotationSlotCommit], Blocked: readSlotBlocks(l), Version: l.ResourceVersion}
 	_, slot.Etcd = l.Annotations[AnnotationEtcd]
-	_, slot.Again = l.Annotations[AnnotationAgain]
+	_, slot.Again = l.Annotations[AnnotationSlotRetry]
 	if l.Spec.HolderIdentity != nil {
 		slot.Holder = *l.Spec.HolderIdentity
 	}
@@ -75,11 +84,11 @@ func slotOf(l *coordinationv1.Lease) (rule.Slot, bool) {
 	return slot, true
 }
 
-// lease reads one, or nil if there is none of that name.
-func (c *client) lease(ctx context.Context, name string) (*coordinationv1.Lease, error) {
+// getLease returns the named Lease, or nil if it does not exist.
+func (c *apiClient) getLease(ctx context.Context, name string) (*coordinationv1.Lease, error) {
 	var l coordinationv1.Lease
 	err := c.get(ctx, c.leasesPath()+"/"+url.PathEscape(name), &l)
-	if answered(err, http.StatusNotFound) {
+	if hasStatusCode(err, http.StatusNotFound) {
 		return nil, nil
 	}
 	if err != nil {
@@ -88,81 +97,92 @@ func (c *client) lease(ctx context.Context, name string) (*coordinationv1.Lease,
 	return &l, nil
 }
 
-// LabelTakeover marks the write by which a node takes the slot of a deleted one. Only for such a write does the policy in examples/cluster search all
-// Nodes.
+// LabelTakeover marks a write with which a node takes over the slot of a deleted Node. The admission policy in
+// examples/cluster searches all Nodes only for such writes.
 const LabelTakeover = "perch/takeover"
 
-// take makes this node the holder of a slot, if it is as it was listed, and returns the Lease as it is then.
-func (c *client) take(ctx context.Context, slot rule.Slot, want rule.Want) (*coordinationv1.Lease, error) {
-	now, group := metav1.NowMicro(), want.Place.Group.Name
+// claimLease makes this node the holder of a slot, provided that the slot has not changed since it was listed. It
+// returns the updated Lease.
+func (c *apiClient) claimLease(ctx context.Context, slot rule.Slot, want rule.Want) (*coordinationv1.Lease, error) {
+	now := metav1.NowMicro()
+	group := want.Place.Group.Name
 	if slot.Version == "" {
 		l := &coordinationv1.Lease{TypeMeta: leaseType, ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("%s-%d", group, slot.Index), Namespace: c.Namespace,
 			Labels: map[string]string{LabelGroup: group}}, Spec: coordinationv1.LeaseSpec{HolderIdentity: &c.Node, AcquireTime: &now, RenewTime: &now}}
-		annotateFor(l, want)
-		made := &coordinationv1.Lease{}
-		return made, c.ask(ctx, http.MethodPost, c.leasesPath(), l, made)
+		annotateSlot(l, want)
+		created := &coordinationv1.Lease{}
+		return created, c.doRequest(ctx, http.MethodPost, c.leasesPath(), l, created)
 	}
-	l := c.read[slot.Name]
+	l := c.leaseCache[slot.Name]
 	if l == nil || l.ResourceVersion != slot.Version {
-		return nil, errChanged
+		return nil, errLeaseConflict
 	}
 	delete(l.Labels, LabelTakeover)
 	l.Spec.RenewTime = &now
 	if slot.Holder != c.Node {
-		var before int32
+		var transitions int32
 		if l.Spec.LeaseTransitions != nil {
-			before = *l.Spec.LeaseTransitions
+			transitions = *l.Spec.LeaseTransitions
 		}
 		if slot.Holder != "" {
 			l.Labels[LabelTakeover] = ""
 		}
-		l.Spec.HolderIdentity, l.Spec.AcquireTime, l.Spec.LeaseTransitions = &c.Node, &now, new(before+1)
+		l.Spec.HolderIdentity = &c.Node
+		l.Spec.AcquireTime = &now
+		l.Spec.LeaseTransitions = new(transitions + 1)
 	}
-	annotateFor(l, want)
-	annotate(l, AnnotationUnlock, "")
-	return c.swap(ctx, l)
+	annotateSlot(l, want)
+	setAnnotation(l, AnnotationUnlock, "")
+	return c.updateLease(ctx, l)
 }
 
-// annotateFor annotates a slot with the change that it is taken for. It drops a block of the same commit: the rule has seen it, and lets this node go. Blocks
-// of other commits stay, since other nodes may still want those.
-func annotateFor(l *coordinationv1.Lease, want rule.Want) {
-	writeBlocked(l, without(allBlocked(l), want.Commit))
-	annotate(l, AnnotationForWhat, want.Commit)
-	annotate(l, AnnotationEtcd, yes(want.Etcd))
-	annotate(l, AnnotationAgain, yes(want.Again))
+// annotateSlot annotates a slot with the change for which it is acquired. It removes any block of the same commit,
+// because rule.Decide has already considered it. Blocks of other commits are kept, since other nodes may still request
+// those.
+func annotateSlot(l *coordinationv1.Lease, want rule.Want) {
+	writeSlotBlocks(l, removeBlocks(readSlotBlocks(l), want.Commit))
+	setAnnotation(l, AnnotationSlotCommit, want.Commit)
+	setAnnotation(l, AnnotationEtcd, formatFlag(want.Etcd))
+	setAnnotation(l, AnnotationSlotRetry, formatFlag(want.Again))
 }
 
-func yes(is bool) string {
-	if is {
+// formatFlag returns the annotation value for a boolean. The empty string removes the annotation.
+func formatFlag(isSet bool) string {
+	if isSet {
 		return "yes"
 	}
 	return ""
 }
 
-// release frees a slot that this node holds, if the Lease is as it was read. It drops this node's block of the commit that it runs by now.
-func (c *client) release(ctx context.Context, l *coordinationv1.Lease, runs string, block *rule.Block) error {
-	writeBlocked(l, slices.DeleteFunc(allBlocked(l), func(b rule.BlockedBy) bool { return b.Node == c.Node && b.Commit == runs }))
+// releaseLease frees a slot that this node holds, provided that the Lease has not changed since it was read. It removes
+// this node's block of the commit that the node now runs.
+func (c *apiClient) releaseLease(ctx context.Context, l *coordinationv1.Lease, runningCommit string, block *rule.Block) error {
+	writeSlotBlocks(l, slices.DeleteFunc(readSlotBlocks(l), func(b rule.BlockedBy) bool { return b.Node == c.Node && b.Commit == runningCommit }))
 	c.addBlock(l, block)
 	now := metav1.NowMicro()
-	l.Spec.HolderIdentity, l.Spec.AcquireTime, l.Spec.RenewTime = nil, nil, &now
+	l.Spec.HolderIdentity = nil
+	l.Spec.AcquireTime = nil
+	l.Spec.RenewTime = &now
 	delete(l.Labels, LabelTakeover)
-	_, err := c.swap(ctx, l)
+	_, err := c.updateLease(ctx, l)
 	return err
 }
 
-// errChanged says that a Lease is not what it was when it was looked at.
-var errChanged = &statusError{code: http.StatusConflict, text: "somebody else has changed the Lease meanwhile"}
+// errLeaseConflict means that a Lease has changed since it was read.
+var errLeaseConflict = &statusError{code: http.StatusConflict, message: "the Lease was modified concurrently"}
 
-// swap replaces the version of a Lease that was read, and no other.
-func (c *client) swap(ctx context.Context, l *coordinationv1.Lease) (*coordinationv1.Lease, error) {
-	l.TypeMeta, l.ManagedFields = leaseType, nil
-	is := &coordinationv1.Lease{}
-	return is, c.ask(ctx, http.MethodPut, c.leasesPath()+"/"+url.PathEscape(l.Name), l, is)
+// updateLease updates a Lease. It fails with a conflict if the Lease has changed since it was read.
+func (c *apiClient) updateLease(ctx context.Context, l *coordinationv1.Lease) (*coordinationv1.Lease, error) {
+	l.TypeMeta = leaseType
+	l.ManagedFields = nil
+	updated := &coordinationv1.Lease{}
+	return updated, c.doRequest(ctx, http.MethodPut, c.leasesPath()+"/"+url.PathEscape(l.Name), l, updated)
 }
 
 var leaseType = metav1.TypeMeta{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"}
 
-func annotate(l *coordinationv1.Lease, key, value string) {
+// setAnnotation sets an annotation, or removes it if value is empty.
+func setAnnotation(l *coordinationv1.Lease, key, value string) {
 	if value == "" {
 		delete(l.Annotations, key)
 		return
@@ -173,24 +193,25 @@ func annotate(l *coordinationv1.Lease, key, value string) {
 	l.Annotations[key] = value
 }
 
-// control reads the control Lease. A mark that does not decode still pauses: somebody meant it to.
-func (c *client) control(ctx context.Context) (rule.Control, error) {
-	l, err := c.lease(ctx, ControlLease)
+// getControl reads the control Lease. A pause annotation that cannot be decoded still pauses the rollout, since that
+// was the operator's intent.
+func (c *apiClient) getControl(ctx context.Context) (rule.Control, error) {
+	l, err := c.getLease(ctx, ControlLease)
 	if err != nil || l == nil {
 		return rule.Control{}, err
 	}
-	return controlOf(l), nil
+	return parseControl(l), nil
 }
 
-func controlOf(l *coordinationv1.Lease) rule.Control {
+func parseControl(l *coordinationv1.Lease) rule.Control {
 	control := rule.Control{Groups: map[string]rule.Mark{}}
 	for key, value := range l.Annotations {
-		group, ofGroup := strings.CutPrefix(key, AnnotationPaused+".")
+		group, isGroupPause := strings.CutPrefix(key, AnnotationPaused+".")
 		switch {
 		case key == AnnotationPaused:
-			control.Paused = new(markOf(value))
-		case ofGroup:
-			control.Groups[group] = markOf(value)
+			control.Paused = new(parseOperatorAction(value))
+		case isGroupPause:
+			control.Groups[group] = parseOperatorAction(value)
 		case key == AnnotationRetry:
 			var retry rule.Retry
 			if json.Unmarshal([]byte(value), &retry) == nil {
@@ -201,10 +222,10 @@ func controlOf(l *coordinationv1.Lease) rule.Control {
 	return control
 }
 
-func markOf(value string) rule.Mark {
+func parseOperatorAction(value string) rule.Mark {
 	var mark rule.Mark
 	if json.Unmarshal([]byte(value), &mark) != nil {
-		return rule.Mark{By: "somebody", Reason: value}
+		return rule.Mark{By: "unknown", Reason: value}
 	}
 	return mark
 }

@@ -15,37 +15,57 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// What an agent writes to its own Node so that others can decide by it. What selects Nodes is a label.
+// An agent sets these labels and annotations on its own Node, and other agents base their decisions on them. Values
+// that are used to select Nodes are labels.
 const (
-	LabelGroup   = "perch/group"
-	LabelCommit  = "perch/commit"    // that the node is confirmed to run
-	LabelBlocked = "perch/condemned" // the commit that the node has blocked, or backs off from
-	// LabelRolledBack is separate because agents of the first release wait for any node with LabelBlocked.
-	LabelRolledBack = "perch/rolled-back" // the last one that was rolled back and is not blocked by now: the node runs another one, or that one after all
+	// LabelGroup holds the node's rollout group.
+	LabelGroup = "perch/group"
+	// LabelCommit holds the commit of the confirmed revision.
+	LabelCommit = "perch/commit"
+	// LabelBlocked holds the commit that the node has blocked or is backing off from.
+	LabelBlocked = "perch/condemned"
+	// LabelRolledBack holds the most recently rolled-back commit that is no longer blocked, because the node now runs
+	// it or another commit. It is separate from LabelBlocked because agents of the first release wait for any node with
+	// that label.
+	LabelRolledBack = "perch/rolled-back"
 
-	AnnotationWanted     = "perch/wanted"        // the newest commit that the node has looked at
-	AnnotationWaits      = "perch/waits"         // for what that one waits
-	AnnotationSoaking    = "perch/running-since" // since when it runs its commit
-	AnnotationBlocked    = "perch/condemned"     // rule.Block
-	AnnotationRolledBack = "perch/rolled-back"   // []rule.RolledBack, the newest first
-	AnnotationAPIServer  = "perch/api-server"    // host:port of the API server that the agent asks
-	AnnotationPlace      = "perch/place"         // Place
-	AnnotationHistory    = "perch/history"       // []Change, the newest few
+	// AnnotationDesired holds the newest commit that the node has evaluated.
+	AnnotationWanted = "perch/wanted"
+	// AnnotationWaitingFor holds the reason that commit has not been applied.
+	AnnotationWaits = "perch/waits"
+	// AnnotationRunningSince holds the time at which the node started running its commit.
+	AnnotationRunningSince = "perch/running-since"
+	// AnnotationBlocked holds a rule.Block.
+	AnnotationBlocked = "perch/condemned"
+	// AnnotationRolledBack holds a []rule.Rollback, newest first.
+	AnnotationRolledBack = "perch/rolled-back"
+	// AnnotationAPIServer holds the host:port of the API server that the agent uses.
+	AnnotationAPIServer = "perch/api-server"
+	// AnnotationPlace holds a Place.
+	AnnotationPlace = "perch/place"
+	// AnnotationHistory holds a []Change with the most recent changes.
+	AnnotationHistory = "perch/history"
 )
 
-// The annotations that say to people where a node stands.
+// These annotations show a node's status to operators.
 const (
-	AnnotationOutcome = "perch/outcome" // Confirmed, RolledBack, Refused, Degraded, Waiting, or that a change is in progress
-	AnnotationCommit  = "perch/commit"  // that the node runs, or is to run
-	AnnotationDigest  = "perch/digest"  // of what it makes of this node
-	AnnotationSince   = "perch/since"   // when the outcome became what it is
-	AnnotationMessage = "perch/message" // why, if it is not Confirmed; up to 500 bytes
+	// AnnotationOutcome holds Confirmed, RolledBack, Refused, Degraded, Waiting, or the phase of a change in progress.
+	AnnotationOutcome = "perch/outcome"
+	// AnnotationCommit holds the commit that the node runs or is about to run.
+	AnnotationCommit = "perch/commit"
+	// AnnotationDigest holds the digest of the node's manifests at that commit.
+	AnnotationDigest = "perch/digest"
+	// AnnotationSince holds the time at which the outcome last changed.
+	AnnotationSince = "perch/since"
+	// AnnotationMessage explains an outcome other than Confirmed, in at most 500 bytes.
+	AnnotationMessage = "perch/message"
 )
 
-// mostMessage bounds an annotation; a Node is sent, whole and at each of its changes, to all who watch Nodes.
-const mostMessage = 500
+// maxMessageBytes limits the size of a message in an annotation. Every change to a Node sends the entire object to all
+// watchers.
+const maxMessageBytes = 500
 
-// Place is a node's place in the rollout, for those who look at the fleet without its repository.
+// Place is a node's position in the rollout. It is published for tools that have no access to the repository.
 type Place struct {
 	Index          int    `json:"index"`
 	MaxUnavailable string `json:"maxUnavailable"`
@@ -53,92 +73,95 @@ type Place struct {
 	Pause          bool   `json:"pause,omitempty"`
 }
 
-// Change is what became of one change of a node.
+// Change is the result of one change on a node.
 type Change struct {
 	Commit  string            `json:"commit"`
 	Outcome lifecycle.Outcome `json:"outcome"`
 	Started time.Time         `json:"started"`
 	Ended   time.Time         `json:"ended"`
-	Away    float64           `json:"away,omitempty"` // of the API server, in seconds
+	Away    float64           `json:"away,omitempty"` // DowntimeSeconds is the API server's downtime.
 	Reason  string            `json:"reason,omitempty"`
 }
 
-// Member is a Node that an agent has written to.
+// Member is a Node on which an agent has published its status.
 type Member struct {
 	rule.Node
 	Place   Place
-	Message string // why its outcome is what it is
+	Message string // Message explains the outcome.
 	Since   time.Time
 	History []Change
 }
 
-// nodes reads the Nodes that a label selector is for.
-func (c *client) nodes(ctx context.Context, selector string) ([]Member, error) {
-	members, _, err := c.page(ctx, url.Values{"labelSelector": {selector}})
+// listNodes returns the Nodes that match a label selector.
+func (c *apiClient) listNodes(ctx context.Context, selector string) ([]Member, error) {
+	members, _, err := c.listNodesPage(ctx, url.Values{"labelSelector": {selector}})
 	return members, err
 }
 
-// page reads one page of a list, and returns the token for the next one.
-func (c *client) page(ctx context.Context, query url.Values) (members []Member, more string, err error) {
+// listNodesPage returns one page of Nodes and the continue token for the next page.
+func (c *apiClient) listNodesPage(ctx context.Context, query url.Values) (members []Member, continueToken string, err error) {
 	var list corev1.NodeList
 	if err := c.get(ctx, "/api/v1/nodes?"+query.Encode(), &list); err != nil {
 		return nil, "", err
 	}
 	members = make([]Member, len(list.Items))
 	for i := range list.Items {
-		members[i] = member(&list.Items[i])
+		members[i] = parseMember(&list.Items[i])
 	}
 	return members, list.Continue, nil
 }
 
-// metadata reads a Node's metadata. The name is empty if there is no such Node.
-func (c *client) metadata(ctx context.Context, name string) (metav1.ObjectMeta, error) {
+// getNodeMetadata returns a Node's metadata. The name is empty if the Node does not exist.
+func (c *apiClient) getNodeMetadata(ctx context.Context, name string) (metav1.ObjectMeta, error) {
 	var node metav1.PartialObjectMetadata
 	err := c.get(ctx, "/api/v1/nodes/"+url.PathEscape(name), &node)
-	if answered(err, http.StatusNotFound) {
+	if hasStatusCode(err, http.StatusNotFound) {
 		return metav1.ObjectMeta{}, nil
 	}
 	return node.ObjectMeta, err
 }
 
-// rolledBack reads the nodes with LabelRolledBack. It fills in only their names, commits and rollbacks.
-func (c *client) rolledBack(ctx context.Context) ([]rule.Node, error) {
+// listRolledBackNodes returns the nodes with LabelRolledBack. Only their names, commits and rollbacks are set.
+func (c *apiClient) listRolledBackNodes(ctx context.Context) ([]rule.Node, error) {
 	var list metav1.PartialObjectMetadataList
 	if err := c.get(ctx, "/api/v1/nodes?"+url.Values{"labelSelector": {LabelRolledBack}}.Encode(), &list); err != nil {
 		return nil, err
 	}
 	nodes := make([]rule.Node, len(list.Items))
 	for i, item := range list.Items {
-		nodes[i] = rule.Node{Name: item.Name, Commit: item.Labels[LabelCommit], RolledBack: rolledBackOn(item.ObjectMeta)}
+		nodes[i] = rule.Node{Name: item.Name, Commit: item.Labels[LabelCommit], RolledBack: parseRollbacks(item.ObjectMeta)}
 	}
 	return nodes, nil
 }
 
-func rolledBackOn(node metav1.ObjectMeta) []rule.RolledBack {
-	var all []rule.RolledBack
-	if json.Unmarshal([]byte(node.Annotations[AnnotationRolledBack]), &all) != nil {
+func parseRollbacks(node metav1.ObjectMeta) []rule.RolledBack {
+	var rollbacks []rule.RolledBack
+	if json.Unmarshal([]byte(node.Annotations[AnnotationRolledBack]), &rollbacks) != nil {
 		return nil
 	}
-	return all
+	return rollbacks
 }
 
-// member reads what an agent has written. It ignores values that do not decode: somebody else may have written them.
-func member(n *corev1.Node) Member {
-	said := n.Annotations
-	m := Member{Node: rule.Node{Name: n.Name, Group: n.Labels[LabelGroup], Commit: n.Labels[LabelCommit], Wanted: said[AnnotationWanted],
-		Waits: said[AnnotationWaits], Outcome: lifecycle.Outcome(said[AnnotationOutcome]), APIServer: said[AnnotationAPIServer]}, Message: said[AnnotationMessage]}
-	m.RunningSince, _ = time.Parse(time.RFC3339, said[AnnotationSoaking])
-	m.Since, _ = time.Parse(time.RFC3339, said[AnnotationSince])
-	_ = json.Unmarshal([]byte(said[AnnotationPlace]), &m.Place)
-	_ = json.Unmarshal([]byte(said[AnnotationHistory]), &m.History)
-	m.RolledBack = rolledBackOn(n.ObjectMeta)
+// parseMember parses the status that an agent has published on a Node. Invalid values are ignored, since another client
+// may have written them.
+func parseMember(n *corev1.Node) Member {
+	annotations := n.Annotations
+	m := Member{Node: rule.Node{Name: n.Name, Group: n.Labels[LabelGroup], Commit: n.Labels[LabelCommit], Wanted: annotations[AnnotationWanted],
+		Waits: annotations[AnnotationWaits], Outcome: lifecycle.Outcome(annotations[AnnotationOutcome]), APIServer: annotations[AnnotationAPIServer]}, Message: annotations[AnnotationMessage]}
+	m.RunningSince, _ = time.Parse(time.RFC3339, annotations[AnnotationRunningSince])
+	m.Since, _ = time.Parse(time.RFC3339, annotations[AnnotationSince])
+	_ = json.Unmarshal([]byte(annotations[AnnotationPlace]), &m.Place)
+	_ = json.Unmarshal([]byte(annotations[AnnotationHistory]), &m.History)
+	m.RolledBack = parseRollbacks(n.ObjectMeta)
 	if n.Labels[LabelBlocked] != "" {
 		m.Blocked = &rule.Block{}
-		_ = json.Unmarshal([]byte(said[AnnotationBlocked]), m.Blocked)
+		_ = json.Unmarshal([]byte(annotations[AnnotationBlocked]), m.Blocked)
 		m.Blocked.Commit = n.Labels[LabelBlocked]
 	}
 	for _, condition := range n.Status.Conditions {
-		m.Ready = m.Ready || condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue
+		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
+			m.Ready = true
+		}
 	}
 	for _, address := range n.Status.Addresses {
 		m.Addresses = append(m.Addresses, address.Address)
@@ -146,7 +169,7 @@ func member(n *corev1.Node) Member {
 	return m
 }
 
-func ruleNodes(members []Member) []rule.Node {
+func toRuleNodes(members []Member) []rule.Node {
 	nodes := make([]rule.Node, len(members))
 	for i := range members {
 		nodes[i] = members[i].Node
@@ -154,7 +177,7 @@ func ruleNodes(members []Member) []rule.Node {
 	return nodes
 }
 
-// oneOf is a label selector.
-func oneOf(key string, values ...string) string {
+// setSelector returns a label selector that matches any of the values.
+func setSelector(key string, values ...string) string {
 	return key + " in (" + strings.Join(values, ",") + ")"
 }

@@ -17,88 +17,96 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// published has a Node's "labels" and "annotations", by key. An empty value removes the key.
-type published map[string]map[string]string
+// nodeMetadata maps "labels" and "annotations" to a Node's values by key. An empty value removes the key.
+type nodeMetadata map[string]map[string]string
 
-// toPublish returns the labels and annotations for this node's status. Reasons are bounded: each change of a Node sends all of it to every watcher.
-func (t *Cluster) toPublish(now status.Node, block *rule.Block) published {
-	running := commitOf(now.Confirmed)
-	t.mutex.Lock()
-	annotations := forPeople(t.standing)
-	t.mutex.Unlock()
+// buildMetadata returns the labels and annotations for this node's status. Reasons are truncated, because every change
+// to a Node sends the entire object to all watchers.
+func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadata {
+	running := commitOrEmpty(node.Confirmed)
+	c.mutex.Lock()
+	annotations := statusAnnotations(c.standing)
+	c.mutex.Unlock()
 	labels := map[string]string{LabelCommit: running, LabelBlocked: "", LabelRolledBack: ""}
-	maps.Copy(annotations, map[string]string{AnnotationWaits: waitsFor(now), AnnotationSoaking: "", AnnotationBlocked: "", AnnotationRolledBack: "",
-		AnnotationAPIServer: t.apiServer(), AnnotationHistory: text(newest(now.Records))})
-	if wanted := commitOf(now.Wanted); wanted != "" {
-		annotations[AnnotationWanted] = wanted
+	maps.Copy(annotations, map[string]string{AnnotationWaits: waitReason(node), AnnotationRunningSince: "", AnnotationBlocked: "", AnnotationRolledBack: "",
+		AnnotationAPIServer: c.apiServerAddress(), AnnotationHistory: toJSON(recentChanges(node.Records))})
+	if desired := commitOrEmpty(node.Wanted); desired != "" {
+		annotations[AnnotationWanted] = desired
 	}
 	if running != "" {
-		annotations[AnnotationSoaking] = t.runsSince(running, now.Facts.LastConfirmed, time.Now()).Format(time.RFC3339)
+		annotations[AnnotationRunningSince] = c.trackRunningSince(running, node.Facts.LastConfirmed, time.Now()).Format(time.RFC3339)
 	}
-	before := t.rolledBack(running, block, time.Now())
+	rollbacks := c.updateRollbacks(running, block, time.Now())
 	if block != nil && !block.Replaced {
-		says := brief(*block)
-		before = slices.DeleteFunc(slices.Clone(before), func(r rule.RolledBack) bool {
-			if r.Commit == says.Commit {
-				says.Since = r.Since
+		current := truncateReason(*block)
+		rollbacks = slices.DeleteFunc(slices.Clone(rollbacks), func(r rule.RolledBack) bool {
+			if r.Commit == current.Commit {
+				current.Since = r.Since
 			}
-			return r.Commit == says.Commit
+			return r.Commit == current.Commit
 		})
-		labels[LabelBlocked], annotations[AnnotationBlocked] = says.Commit, text(says)
+		labels[LabelBlocked] = current.Commit
+		annotations[AnnotationBlocked] = toJSON(current)
 	}
-	if len(before) > 0 {
-		labels[LabelRolledBack], annotations[AnnotationRolledBack] = before[0].Commit, text(before)
+	if len(rollbacks) > 0 {
+		labels[LabelRolledBack] = rollbacks[0].Commit
+		annotations[AnnotationRolledBack] = toJSON(rollbacks)
 	}
-	if now.Place != nil {
-		group := now.Place.Group
-		place := Place{Index: now.Place.Index, MaxUnavailable: group.Unavailable(), Pause: group.Pause}
+	if node.Place != nil {
+		group := node.Place.Group
+		place := Place{Index: node.Place.Index, MaxUnavailable: group.Unavailable(), Pause: group.Pause}
 		if soak := group.Soak.Duration; soak > 0 {
 			place.Soak = soak.String()
 		}
-		labels[LabelGroup], annotations[AnnotationPlace] = group.Name, text(place)
+		labels[LabelGroup] = group.Name
+		annotations[AnnotationPlace] = toJSON(place)
 	}
-	return published{"labels": labels, "annotations": annotations}
+	return nodeMetadata{"labels": labels, "annotations": annotations}
 }
 
-// forPeople returns the annotations that show a node's standing. Anybody who may read Nodes can read them.
-func forPeople(s status.Standing) map[string]string {
+// statusAnnotations returns the annotations that show a node's status to operators. They are visible to anyone who can
+// read Nodes.
+func statusAnnotations(s status.Standing) map[string]string {
 	if s.Outcome == "" {
 		return map[string]string{}
 	}
 	return map[string]string{AnnotationOutcome: string(s.Outcome), AnnotationCommit: s.Confirmed.Commit, AnnotationDigest: s.Confirmed.Digest,
-		AnnotationSince: s.Since.UTC().Format(time.RFC3339), AnnotationMessage: sanitize.Message(s.Message, mostMessage)}
+		AnnotationSince: s.Since.UTC().Format(time.RFC3339), AnnotationMessage: sanitize.Message(s.Message, maxMessageBytes)}
 }
 
-func commitOf(revision *state.Origin) string {
+func commitOrEmpty(revision *state.Origin) string {
 	if revision == nil {
 		return ""
 	}
 	return revision.Commit
 }
 
-// waitsFor returns what the node's target waits for. Other nodes decide by it.
-func waitsFor(now status.Node) string {
+// waitReason returns the reason the desired revision has not been applied. Other nodes base their decisions on it.
+func waitReason(node status.Node) string {
 	switch {
-	case now.Waits != nil:
-		return now.Waits.For
-	case now.NeedsFix():
+	case node.Waits != nil:
+		return node.Waits.For
+	case node.NeedsFix():
 		return rule.ForFix
 	}
 	return ""
 }
 
-// brief is a block whose reason has a bounded length.
-func brief(block rule.Block) rule.Block {
-	block.Reason = sanitize.Message(block.Reason, mostMessage)
+// truncateReason returns a copy of block with its reason truncated.
+func truncateReason(block rule.Block) rule.Block {
+	block.Reason = sanitize.Message(block.Reason, maxMessageBytes)
 	return block
 }
 
-// newest are the changes that a Node shows.
-func newest(records []state.Record) []Change {
-	const few, mostReason = 5, 200
+// recentChanges returns the most recent changes, for publishing on the Node.
+func recentChanges(records []state.Record) []Change {
+	const (
+		maxChanges     = 5
+		maxReasonBytes = 200
+	)
 	changes := []Change{}
-	for _, r := range records[max(0, len(records)-few):] {
-		change := Change{Commit: r.Commit, Outcome: r.Outcome, Started: r.Started, Ended: r.Ended, Reason: sanitize.Message(r.Reason, mostReason)}
+	for _, r := range records[max(0, len(records)-maxChanges):] {
+		change := Change{Commit: r.Commit, Outcome: r.Outcome, Started: r.Started, Ended: r.Ended, Reason: sanitize.Message(r.Reason, maxReasonBytes)}
 		if r.Away != nil {
 			change.Away = float64(r.Away.Total)
 		}
@@ -107,57 +115,59 @@ func newest(records []state.Record) []Change {
 	return changes
 }
 
-func text(value any) string {
+func toJSON(value any) string {
 	data, _ := json.Marshal(value)
 	return string(data)
 }
 
-// patchNode patches this node's Node, unless it is up to date. It uses a merge patch: server-side apply would create a missing Node, without the kubelet's
-// taints and labels.
-func (t *Cluster) patchNode(ctx context.Context, c *client, next published) error {
-	if t.isPublished(next) {
+// patchNode patches this node's Node unless it is up to date. It uses a merge patch, because server-side apply would
+// create a missing Node without the kubelet's taints and labels.
+func (c *Cluster) patchNode(ctx context.Context, client *apiClient, next nodeMetadata) error {
+	if c.isPublished(next) {
 		return nil
 	}
 	metadata := map[string]map[string]*string{}
-	for field, texts := range next {
+	for field, values := range next {
 		metadata[field] = map[string]*string{}
-		for key, text := range texts {
-			metadata[field][key] = &text
-			if text == "" {
-				metadata[field][key] = nil // which removes it
+		for key, value := range values {
+			metadata[field][key] = &value
+			if value == "" {
+				metadata[field][key] = nil // A null value removes the key.
 			}
 		}
 	}
-	err := c.ask(ctx, http.MethodPatch, "/api/v1/nodes/"+url.PathEscape(c.Node), map[string]any{"metadata": metadata}, nil)
-	if err != nil { // it may arrive all the same
-		t.late = time.Now().Add(arrives)
+	err := client.doRequest(ctx, http.MethodPatch, "/api/v1/nodes/"+url.PathEscape(client.Node), map[string]any{"metadata": metadata}, nil)
+	if err != nil {
+		// The patch may still be applied despite the error.
+		c.patchInFlightUntil = time.Now().Add(defaultInFlightTimeout)
 		return err
 	}
-	t.published = next
+	c.published = next
 	return nil
 }
 
-// isPublished reports whether the Node is up to date. A failed patch may still be applied later, and would undo newer ones for good. So everything is published
-// again once that cannot happen any more.
-func (t *Cluster) isPublished(next published) bool {
-	if !t.late.IsZero() && !time.Now().Before(t.late) {
-		t.late, t.published = time.Time{}, nil
+// isPublished reports whether the Node is up to date. A failed patch may still be applied later and would permanently
+// overwrite newer values, so everything is published again once that is no longer possible.
+func (c *Cluster) isPublished(next nodeMetadata) bool {
+	if !c.patchInFlightUntil.IsZero() && !time.Now().Before(c.patchInFlightUntil) {
+		c.patchInFlightUntil = time.Time{}
+		c.published = nil
 	}
-	return reflect.DeepEqual(t.published, next)
+	return reflect.DeepEqual(c.published, next)
 }
 
-// apiServer is the host and port of the kubeconfig's server.
-func (t *Cluster) apiServer() string {
-	config, err := readKubeconfig(t.config.Kubeconfig)
+// apiServerAddress returns the host and port of the server in the kubeconfig.
+func (c *Cluster) apiServerAddress() string {
+	config, err := readKubeconfig(c.config.Kubeconfig)
 	if err != nil {
 		return ""
 	}
-	at, err := url.Parse(config.Host)
+	server, err := url.Parse(config.Host)
 	if err != nil {
 		return ""
 	}
-	if at.Port() == "" {
-		return strings.TrimSuffix(at.Host, ":") + ":443"
+	if server.Port() == "" {
+		return strings.TrimSuffix(server.Host, ":") + ":443"
 	}
-	return at.Host
+	return server.Host
 }

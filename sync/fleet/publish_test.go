@@ -45,7 +45,7 @@ func TestWhatANodeSaysOfItself(t *testing.T) {
 			log.SetOutput(io.Discard)
 			now := status.Of(c.state, state.Holds{}, c.last)
 			now.Place = c.place
-			says := New(Config{Log: log}, t.TempDir()).toPublish(now, blockedBy(now))
+			says := New(Config{Log: log}, t.TempDir()).buildMetadata(now, newestBlock(now))
 			labels, annotations := says["labels"], says["annotations"]
 			var got []string
 			for _, text := range []string{labels[LabelGroup], labels[LabelCommit], labels[LabelBlocked], annotations[AnnotationWanted], annotations[AnnotationWaits]} {

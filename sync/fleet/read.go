@@ -11,31 +11,31 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// read reads one part of the fleet.
-func (t *Cluster) read(ctx context.Context, c *client, want rule.Want, part rule.Part) (err error) {
-	v := &t.view
+// readPart reads one part of the fleet's state into the view.
+func (c *Cluster) readPart(ctx context.Context, client *apiClient, want rule.Want, part rule.Part) (err error) {
+	v := &c.view
 	v.Read &^= part
 	switch part {
-	case rule.Operators:
-		v.Control, err = c.control(ctx)
-	case rule.Blocked:
-		err = v.readBlocked(ctx, c)
-	case rule.Past:
-		v.RolledBack, err = c.rolledBack(ctx)
-	case rule.Behind:
-		v.Behind, err = c.behind(ctx, want)
-	case rule.Nearest:
-		near := v.nearest(want)
-		err = v.readFirst(ctx, c, want, near, near...)
-	case rule.Slots:
-		err = v.readSlots(ctx, c, want)
-	case rule.Members:
-		err = t.readMembers(ctx, c)
-	case rule.Others:
-		err = v.readFirst(ctx, c, want, namesOf(want.Place.Before))
-	case rule.Last:
-		for _, again := range []rule.Part{rule.Operators, rule.Blocked, rule.Past} {
-			if err := t.read(ctx, c, want, again); err != nil {
+	case rule.PartControl:
+		v.Control, err = client.getControl(ctx)
+	case rule.PartBlocked:
+		err = v.readBlocked(ctx, client)
+	case rule.PartRollbacks:
+		v.RolledBack, err = client.listRolledBackNodes(ctx)
+	case rule.PartLagging:
+		v.Lagging, err = client.listLaggingNodes(ctx, want)
+	case rule.PartNearestGroups:
+		nearest := v.nearestGroups(want)
+		err = v.readEarlierGroups(ctx, client, want, nearest, nearest...)
+	case rule.PartSlots:
+		err = v.readSlots(ctx, client, want)
+	case rule.PartMembers:
+		err = c.readMembers(ctx, client)
+	case rule.PartOtherGroups:
+		err = v.readEarlierGroups(ctx, client, want, groupNames(want.Place.Before))
+	case rule.PartRecheck:
+		for _, refreshed := range []rule.Part{rule.PartControl, rule.PartBlocked, rule.PartRollbacks} {
+			if err := c.readPart(ctx, client, want, refreshed); err != nil {
 				return err
 			}
 		}
@@ -46,117 +46,124 @@ func (t *Cluster) read(ctx context.Context, c *client, want rule.Want, part rule
 	return err
 }
 
-// matters reports whether a commit is the one that the node wants.
-func (v *view) matters(commit string) bool { return commit == v.commit }
+// isRequested reports whether commit is the one that the node is requesting a slot for.
+func (v *view) isRequested(commit string) bool { return commit == v.commit }
 
-func (v *view) readBlocked(ctx context.Context, c *client) error {
-	members, err := c.nodes(ctx, LabelBlocked)
-	v.Blocked = ruleNodes(members)
-	if slices.ContainsFunc(v.Blocked, func(n rule.Node) bool { return n.BacksOff(v.commit) }) { // it may run by now where it was rolled back, too
-		v.Read &^= rule.Past
+func (v *view) readBlocked(ctx context.Context, c *apiClient) error {
+	members, err := c.listNodes(ctx, LabelBlocked)
+	v.Blocked = toRuleNodes(members)
+	// The commit may have succeeded in the meantime on another node that had rolled it back.
+	if slices.ContainsFunc(v.Blocked, func(n rule.Node) bool { return n.BacksOff(v.commit) }) {
+		v.Read &^= rule.PartRollbacks
 	}
 	return err
 }
 
 const (
-	fewBehind    = 10 // nodes that do not run a commit are enough to wait, unless all of them are away
-	behindByPage = 500
+	// laggingSampleSize is the size of the first page. A few lagging nodes are enough to decide, unless none of them is
+	// Ready.
+	laggingSampleSize = 10
+	// laggingPageSize is the size of the following pages.
+	laggingPageSize = 500
 )
 
-// behind reads a few nodes of the groups that come first that do not run the commit.
-func (c *client) behind(ctx context.Context, want rule.Want) ([]rule.Node, error) {
-	query := url.Values{"labelSelector": {oneOf(LabelGroup, namesOf(want.Place.Before)...) + "," + LabelCommit + " notin (" + want.Commit + ")"}, "limit": {strconv.Itoa(fewBehind)}}
-	var behind []rule.Node
+// listLaggingNodes returns a sample of the nodes in earlier groups that do not run the commit.
+func (c *apiClient) listLaggingNodes(ctx context.Context, want rule.Want) ([]rule.Node, error) {
+	query := url.Values{"labelSelector": {setSelector(LabelGroup, groupNames(want.Place.Before)...) + "," + LabelCommit + " notin (" + want.Commit + ")"}, "limit": {strconv.Itoa(laggingSampleSize)}}
+	var lagging []rule.Node
 	for {
-		members, more, err := c.page(ctx, query)
-		behind = append(behind, ruleNodes(members)...)
-		enough := !want.Again && slices.ContainsFunc(members, func(m Member) bool { return m.Ready })
-		if err != nil || more == "" || enough {
-			return behind, err
+		members, continueToken, err := c.listNodesPage(ctx, query)
+		lagging = append(lagging, toRuleNodes(members)...)
+		hasEnough := !want.Again && slices.ContainsFunc(members, func(m Member) bool { return m.Ready })
+		if err != nil || continueToken == "" || hasEnough {
+			return lagging, err
 		}
-		query.Set("limit", strconv.Itoa(behindByPage))
-		query.Set("continue", more)
+		query.Set("limit", strconv.Itoa(laggingPageSize))
+		query.Set("continue", continueToken)
 	}
 }
 
-// nearest returns the earlier groups to read in full before this node asks for a slot: the one just before its own, those with an unready node that does
-// not run the commit, and the one that it last waited for. Only the node that is next reads all groups, else a thousand nodes would read a thousand
-// Nodes at once.
-func (v *view) nearest(want rule.Want) []string {
-	names := namesOf(want.Place.Before)
+// nearestGroups returns the earlier groups to read in full before this node requests a slot: the immediately preceding
+// group, groups with an unready node that does not run the commit, and the group that the node last waited for. Only
+// the next node in the queue reads all groups. Otherwise, a thousand nodes would each read a thousand Nodes at once.
+func (v *view) nearestGroups(want rule.Want) []string {
+	names := groupNames(want.Place.Before)
 	last := names[len(names)-1]
 	return slices.DeleteFunc(names, func(name string) bool {
-		return name != last && name != v.found.Group && !slices.ContainsFunc(v.Behind, func(n rule.Node) bool { return n.Group == name })
+		hasLaggingNode := slices.ContainsFunc(v.Lagging, func(n rule.Node) bool { return n.Group == name })
+		return name != last && name != v.lastDecision.Group && !hasLaggingNode
 	})
 }
 
-// readFirst reads the nodes of earlier groups, and then slots: an unready node may hold one, and may have failed with this very commit. It reads the
-// slots of the named groups, or of all.
-func (v *view) readFirst(ctx context.Context, c *client, want rule.Want, names []string, slotsOf ...string) (err error) {
+// readEarlierGroups reads the nodes of the named groups and then the slots, because an unready node may hold a slot and
+// may have failed on this commit. It reads the slots of slotGroups, or of all groups if none is given.
+func (v *view) readEarlierGroups(ctx context.Context, c *apiClient, want rule.Want, names []string, slotGroups ...string) (err error) {
 	var members []Member
 	if len(names) > 0 {
-		if members, err = c.nodes(ctx, oneOf(LabelGroup, names...)); err != nil {
+		if members, err = c.listNodes(ctx, setSelector(LabelGroup, names...)); err != nil {
 			return err
 		}
 	}
-	if v.Slots, err = c.slots(ctx, slotsOf...); err != nil {
+	if v.Slots, err = c.listSlots(ctx, slotGroups...); err != nil {
 		return err
 	}
-	first := rule.Groups(ruleNodes(members), v.Slots)
+	earlier := rule.Groups(toRuleNodes(members), v.Slots)
 	maps.DeleteFunc(v.Groups, func(name string, _ rule.Group) bool { return name != v.group })
 	for _, name := range names {
-		v.Groups[name] = first[name]
+		v.Groups[name] = earlier[name]
 	}
-	if v.Broken, err = c.departed(ctx, v.Slots, v.matters); err != nil {
+	if v.Broken, err = c.findDepartedNodes(ctx, v.Slots, v.isRequested); err != nil {
 		return err
 	}
-	matters := slices.DeleteFunc(slices.Clone(v.Slots), func(s rule.Slot) bool {
-		return !slices.Contains(names, s.Group) && !(want.Etcd && s.Etcd) && !(want.Again && s.Again)
+	relevant := slices.DeleteFunc(slices.Clone(v.Slots), func(s rule.Slot) bool {
+		isExclusive := (want.Etcd && s.Etcd) || (want.Again && s.Again)
+		return !slices.Contains(names, s.Group) && !isExclusive
 	})
-	return v.ask(ctx, c, matters, members)
+	return v.readDeletedHolders(ctx, c, relevant, members)
 }
 
-// readSlots reads the slots of the own group. A deleted Node of any group may have blocked the commit, so a node that will not read all slots later
-// does so here, in the same request.
-func (v *view) readSlots(ctx context.Context, c *client, want rule.Want) error {
+// readSlots reads the slots of the node's own group. A deleted Node in any group may have blocked the commit, so a node
+// that will not read all slots later reads them here, in the same request.
+func (v *view) readSlots(ctx context.Context, c *apiClient, want rule.Want) error {
 	var groups []string
-	if len(want.Place.Before) > 0 && !want.Repairs {
+	if len(want.Place.Before) > 0 && !want.IsFix {
 		groups = []string{v.group}
 	}
-	slots, err := c.slots(ctx, groups...)
+	slots, err := c.listSlots(ctx, groups...)
 	own := v.Groups[v.group]
 	own.Slots = rule.Groups(nil, slots)[v.group].Slots
 	v.Groups[v.group] = own
 	if err == nil {
-		v.Broken, err = c.departed(ctx, slots, v.matters)
+		v.Broken, err = c.findDepartedNodes(ctx, slots, v.isRequested)
 	}
 	return err
 }
 
-// readMembers reads the nodes of the own group.
-func (t *Cluster) readMembers(ctx context.Context, c *client) error {
-	v := &t.view
-	members, err := c.nodes(ctx, oneOf(LabelGroup, v.group))
+// readMembers reads the nodes of the node's own group.
+func (c *Cluster) readMembers(ctx context.Context, client *apiClient) error {
+	v := &c.view
+	members, err := client.listNodes(ctx, setSelector(LabelGroup, v.group))
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(members, func(m Member) bool { return m.Name == c.Node }) {
-		t.published = nil // its Node was made anew
+	if !slices.ContainsFunc(members, func(m Member) bool { return m.Name == client.Node }) {
+		c.published = nil // The Node was recreated.
 	}
 	own := v.Groups[v.group]
-	own.Members = ruleNodes(members)
-	v.Groups[v.group], v.members = own, v.Now
-	return v.ask(ctx, c, own.Slots, members)
+	own.Members = toRuleNodes(members)
+	v.Groups[v.group] = own
+	v.membersReadAt = v.Now
+	return v.readDeletedHolders(ctx, client, own.Slots, members)
 }
 
-// ask checks which holders of slots still have a Node.
-func (v *view) ask(ctx context.Context, c *client, slots []rule.Slot, members []Member) error {
-	gone, err := c.gone(ctx, slots, members)
-	maps.Copy(v.Gone, gone)
+// readDeletedHolders records which slot holders no longer have a Node.
+func (v *view) readDeletedHolders(ctx context.Context, c *apiClient, slots []rule.Slot, members []Member) error {
+	deleted, err := c.findDeletedHolders(ctx, slots, members)
+	maps.Copy(v.Gone, deleted)
 	return err
 }
 
-func namesOf(groups []nodeselect.Group) []string {
+func groupNames(groups []nodeselect.Group) []string {
 	names := make([]string, len(groups))
 	for i, group := range groups {
 		names[i] = group.Name

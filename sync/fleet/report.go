@@ -13,110 +13,117 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Event is one thing that became of the node.
+// Event is a notable occurrence on the node, to be published as a Kubernetes Event.
 type Event struct {
-	ID      string // the same if it is reported twice
-	Reason  string // RolledBack, Degraded, …
+	ID      string // ID is stable across repeated reports of the same event.
+	Reason  string // Reason is a short identifier such as RolledBack or Degraded.
 	Warning bool
 	Message string
 	Time    time.Time
 }
 
 const (
-	mostEvents = 16        // that wait for the API server
-	oldest     = time.Hour // events live no longer in the API server either
+	// maxQueuedEvents limits the number of events that are waiting to be sent.
+	maxQueuedEvents = 16
+	// maxEventAge matches the time for which the API server retains Events.
+	maxEventAge = time.Hour
 )
 
-// Report queues the node's standing and events, and returns at once. A newer standing replaces one that is still queued, and a full queue drops its
-// oldest event. With rollout slots the next Settle publishes the standing, in the same request as the rest of the status.
-func (t *Cluster) Report(standing status.Standing, events ...Event) {
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	t.standing = standing
-	t.events = append(t.events, events...)
-	t.events = slices.Clone(t.events[max(0, len(t.events)-cmp.Or(t.config.Limits.QueuedEvents, mostEvents)):])
-	wait.End(t.wake)
+// Report queues the node's status summary and events, and returns immediately. A newer summary replaces a queued one,
+// and a full queue drops its oldest event. With rollout slots, the next SyncStatus publishes the summary in the same
+// request as the rest of the status.
+func (c *Cluster) Report(standing status.Standing, events ...Event) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	c.standing = standing
+	c.events = append(c.events, events...)
+	c.events = slices.Clone(c.events[max(0, len(c.events)-cmp.Or(c.config.Limits.QueuedEvents, maxQueuedEvents)):])
+	wait.End(c.wake)
 }
 
-// Serve sends what Report has queued, until the context ends. It then takes one more second for what it has not tried yet. Nothing of it runs after it
-// has returned.
-func (t *Cluster) Serve(ctx context.Context) {
-	long, cancel := context.WithCancel(context.WithoutCancel(ctx))
+// Serve sends the reports that Report has queued until ctx is done. It then spends up to one more second on reports that
+// it has not attempted yet. No background work continues after it returns.
+func (c *Cluster) Serve(ctx context.Context) {
+	sendCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(t.pace.goodbye, cancel) })()
-	waits := backoff.ExponentialBackOff{InitialInterval: t.pace.first, MaxInterval: t.pace.longest, Multiplier: 2}
-	refusals := 0 // in a row
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(c.timeouts.shutdown, cancel) })()
+	retryBackoff := backoff.ExponentialBackOff{InitialInterval: c.timeouts.initialBackoff, MaxInterval: c.timeouts.maxBackoff, Multiplier: 2}
+	rejections := 0
 	for {
-		next, events := t.due()
+		next, events := c.pendingReports()
 		if next == nil && len(events) == 0 {
 			select {
 			case <-ctx.Done():
-				if next, events := t.due(); next == nil && len(events) == 0 { // both may have been ready, and select chooses at random
+				// Check again, because select chooses at random if both channels are ready.
+				if next, events := c.pendingReports(); next == nil && len(events) == 0 {
 					return
 				}
-			case <-t.wake:
+			case <-c.wake:
 			}
 			continue
 		}
-		err := t.report(long, next, events)
+		err := c.sendReports(sendCtx, next, events)
 		if err == nil {
-			waits.Reset()
-			if refusals >= loudAfter {
-				t.config.Log.Info("the cluster is told again what becomes of this node")
+			retryBackoff.Reset()
+			if rejections >= rejectionWarningThreshold {
+				c.config.Log.Info("resumed publishing the node status to the cluster")
 			}
-			refusals = 0
+			rejections = 0
 			continue
 		}
-		unwilling := errors.As(err, new(*permanentError))
-		if unwilling {
-			refusals++
+		isPermanent := errors.As(err, new(*permanentError))
+		if isPermanent {
+			rejections++
 		}
-		if unwilling && refusals == loudAfter {
-			t.config.Log.WithError(err).Warn("the cluster is not told what becomes of this node; nothing else depends on that")
+		if isPermanent && rejections == rejectionWarningThreshold {
+			c.config.Log.WithError(err).Warn("failed to publish the node status to the cluster; syncing is not affected")
 		} else {
-			t.config.Log.WithError(err).Debug("the cluster could not be told what becomes of this node; it is tried again")
+			c.config.Log.WithError(err).Debug("failed to publish the node status to the cluster; retrying")
 		}
-		delay := waits.NextBackOff()
-		if !wait.For(ctx, max(delay/2+wait.Jitter(t.config.Random, delay), retryAfter(err))) {
+		delay := retryBackoff.NextBackOff()
+		if !wait.For(ctx, max(delay/2+wait.Jitter(c.config.Random, delay), retryAfter(err))) {
 			return
 		}
 	}
 }
 
-// loudAfter is how many refusals in a row cause a warning. An API server that has just started refuses everybody for some seconds.
-const loudAfter = 3
+// rejectionWarningThreshold is the number of consecutive rejections that triggers a warning. An API server rejects all
+// clients for a few seconds after it starts.
+const rejectionWarningThreshold = 3
 
-// due is what is to be reported now. Events that the API server would not keep any more are not.
-func (t *Cluster) due() (published, []Event) {
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	t.events = slices.DeleteFunc(t.events, func(e Event) bool { return time.Since(e.Time) > oldest })
-	next := published{"annotations": forPeople(t.standing)}
-	if t.dir != "" || len(next["annotations"]) == 0 || t.isPublished(next) {
+// pendingReports returns the annotations and events that need to be sent. It drops events that the API server would no
+// longer retain.
+func (c *Cluster) pendingReports() (nodeMetadata, []Event) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	c.events = slices.DeleteFunc(c.events, func(e Event) bool { return time.Since(e.Time) > maxEventAge })
+	next := nodeMetadata{"annotations": statusAnnotations(c.standing)}
+	usesSlots := c.stateDir != ""
+	if usesSlots || len(next["annotations"]) == 0 || c.isPublished(next) {
 		next = nil
 	}
-	return next, slices.Clone(t.events)
+	return next, slices.Clone(c.events)
 }
 
-// report sends the annotations and events over one connection, which it closes.
-func (t *Cluster) report(ctx context.Context, next published, events []Event) error {
-	c, err := connect(t.config, t.pace.request)
+// sendReports sends the annotations and events over a single connection, and then closes it.
+func (c *Cluster) sendReports(ctx context.Context, next nodeMetadata, events []Event) error {
+	client, err := newAPIClient(c.config, c.timeouts.request)
 	if err != nil {
 		return err
 	}
-	defer c.close()
+	defer client.close()
 	if next != nil {
-		if err := t.patchNode(ctx, c, next); err != nil {
+		if err := c.patchNode(ctx, client, next); err != nil {
 			return err
 		}
 	}
 	for _, e := range events {
-		if err := c.create(ctx, e); err != nil {
+		if err := client.createEvent(ctx, e); err != nil {
 			return err
 		}
-		t.mutex.Lock()
-		t.events = slices.DeleteFunc(t.events, func(other Event) bool { return other.ID == e.ID })
-		t.mutex.Unlock()
+		c.mutex.Lock()
+		c.events = slices.DeleteFunc(c.events, func(other Event) bool { return other.ID == e.ID })
+		c.mutex.Unlock()
 	}
 	return nil
 }

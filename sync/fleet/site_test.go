@@ -23,7 +23,7 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-var quick = pace{first: 20 * time.Millisecond, longest: 50 * time.Millisecond, request: time.Minute, goodbye: 100 * time.Millisecond}
+var quick = timeouts{initialBackoff: 20 * time.Millisecond, maxBackoff: 50 * time.Millisecond, request: time.Minute, shutdown: 100 * time.Millisecond}
 
 // server is no API server: it answers as it is told to, and keeps what it was asked. Those that concern a real one are in
 // test/integration/fleetreport.
@@ -130,7 +130,7 @@ func serve(t *testing.T, kubeconfig string) *site {
 	logger.SetOutput(s.log)
 	logger.SetLevel(logrus.DebugLevel)
 	s.Cluster = New(Config{Kubeconfig: kubeconfig, Node: "cp-1", Version: "v0", Log: logger}, "")
-	s.pace = quick
+	s.timeouts = quick
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {

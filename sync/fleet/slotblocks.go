@@ -13,80 +13,84 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// mostBlocked bounds the blocks that a slot records.
-const mostBlocked = 5
+// maxSlotBlocks limits the number of blocks that a slot records.
+const maxSlotBlocks = 5
 
-// addBlock records the node's blocked commit in its slot, and reports whether the slot has changed. The Node has the same block, but is deleted if the
-// machine does not come back. A block that a newer commit has replaced was recorded earlier.
-func (c *client) addBlock(l *coordinationv1.Lease, block *rule.Block) bool {
+// addBlock records the node's blocked commit in its slot, and reports whether the slot has changed. The Node carries
+// the same block, but it is deleted if the machine does not recover. A block that a newer commit has replaced is
+// skipped because it was recorded earlier.
+func (c *apiClient) addBlock(l *coordinationv1.Lease, block *rule.Block) bool {
 	if block == nil || block.Replaced {
 		return false
 	}
-	before, said := without(allBlocked(l), block.Commit), l.Annotations[AnnotationBlocked]
+	others := removeBlocks(readSlotBlocks(l), block.Commit)
+	previous := l.Annotations[AnnotationBlocked]
 	if limit := c.Limits.SlotBlocks; limit > 0 {
-		before = before[:min(len(before), limit-1)]
+		others = others[:min(len(others), limit-1)]
 	}
-	writeBlocked(l, slices.Insert(before, 0, rule.BlockedBy{Node: c.Node, Block: brief(*block)}))
-	if l.Annotations[AnnotationBlocked] == said {
+	writeSlotBlocks(l, slices.Insert(others, 0, rule.BlockedBy{Node: c.Node, Block: truncateReason(*block)}))
+	if l.Annotations[AnnotationBlocked] == previous {
 		return false
 	}
 	delete(l.Labels, LabelTakeover)
 	return true
 }
 
-// allBlocked returns the blocks in a slot, the newest first.
-func allBlocked(l *coordinationv1.Lease) []rule.BlockedBy {
+// readSlotBlocks returns the blocks in a slot, newest first.
+func readSlotBlocks(l *coordinationv1.Lease) []rule.BlockedBy {
 	var newest rule.BlockedBy
 	if json.Unmarshal([]byte(l.Annotations[AnnotationBlocked]), &newest) != nil {
 		return nil
 	}
-	all := append([]rule.BlockedBy{newest}, newest.Before...)
-	all[0].Before = nil
-	return all
+	blocks := append([]rule.BlockedBy{newest}, newest.Before...)
+	blocks[0].Before = nil
+	return blocks
 }
 
-// writeBlocked nests the older blocks in the newest, since agents of the first release read only that one.
-func writeBlocked(l *coordinationv1.Lease, all []rule.BlockedBy) {
-	if len(all) == 0 {
-		annotate(l, AnnotationBlocked, "")
+// writeSlotBlocks stores blocks in a slot. Older blocks are nested in the newest, because agents of the first release
+// read only that one.
+func writeSlotBlocks(l *coordinationv1.Lease, blocks []rule.BlockedBy) {
+	if len(blocks) == 0 {
+		setAnnotation(l, AnnotationBlocked, "")
 		return
 	}
-	newest := all[0]
-	for _, block := range all[1:min(len(all), mostBlocked)] {
-		block.Reason = sanitize.Message(block.Reason, mostWhy)
+	newest := blocks[0]
+	for _, block := range blocks[1:min(len(blocks), maxSlotBlocks)] {
+		block.Reason = sanitize.Message(block.Reason, maxRollbackReasonBytes)
 		newest.Before = append(newest.Before, block)
 	}
-	annotate(l, AnnotationBlocked, text(newest))
+	setAnnotation(l, AnnotationBlocked, toJSON(newest))
 }
 
-func without(blocks []rule.BlockedBy, commit string) []rule.BlockedBy {
+func removeBlocks(blocks []rule.BlockedBy, commit string) []rule.BlockedBy {
 	return slices.DeleteFunc(blocks, func(v rule.BlockedBy) bool { return v.Commit == commit })
 }
 
-// departed returns the nodes whose block of a relevant commit is only in a slot. Their Nodes were deleted, and any new Node of that name has neither
-// blocked nor run the commit. No node will retry it there, so a back-off counts as a block.
-func (c *client) departed(ctx context.Context, slots []rule.Slot, matters func(commit string) bool) ([]rule.Node, error) {
-	var gone []rule.Node
+// findDepartedNodes returns the nodes whose block of a relevant commit is recorded only in a slot. Their Nodes were
+// deleted, and any new Node with the same name has neither blocked nor run the commit. The commit will never be retried
+// there, so a backoff is treated as a permanent block.
+func (c *apiClient) findDepartedNodes(ctx context.Context, slots []rule.Slot, isRelevant func(commit string) bool) ([]rule.Node, error) {
+	var nodes []rule.Node
 	for _, slot := range slots {
 		for _, block := range slot.Blocked {
-			if !matters(block.Commit) {
+			if !isRelevant(block.Commit) {
 				continue
 			}
-			node, err := c.metadata(ctx, block.Node)
+			node, err := c.getNodeMetadata(ctx, block.Node)
 			if err != nil {
 				return nil, err
 			}
 			if !hasRecordOf(node, block.Commit) {
 				block.Until = time.Time{}
-				gone = append(gone, rule.Node{Name: block.Node, Blocked: &block.Block})
+				nodes = append(nodes, rule.Node{Name: block.Node, Blocked: &block.Block})
 			}
 		}
 	}
-	return gone, nil
+	return nodes, nil
 }
 
-// hasRecordOf reports whether a Node records that it runs, blocks or has rolled back a commit.
+// hasRecordOf reports whether a Node records that it runs, has blocked or has rolled back a commit.
 func hasRecordOf(node metav1.ObjectMeta, commit string) bool {
 	return node.Labels[LabelBlocked] == commit || node.Labels[LabelCommit] == commit ||
-		slices.ContainsFunc(rolledBackOn(node), func(r rule.RolledBack) bool { return r.Commit == commit })
+		slices.ContainsFunc(parseRollbacks(node), func(r rule.RolledBack) bool { return r.Commit == commit })
 }

@@ -12,133 +12,143 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Acquire returns nil once this node holds a slot for its target; etcd says whether that changes its member. Else the error is a *rule.NotNow, which
-// says why and when to ask again, or a *rule.Refused. A cluster that does not answer gives no slot.
-func (t *Cluster) Acquire(ctx context.Context, now status.Node, etcd bool) error {
-	bounded, cancel := context.WithTimeout(ctx, longestCall)
+// Acquire acquires a rollout slot for the node's desired commit. changesEtcd indicates whether that commit changes the
+// node's etcd member. If no slot is acquired, Acquire returns a *rule.RefusedError, or a *rule.RetryAfterError with the
+// reason and the retry delay. No slot is granted if the cluster does not respond.
+func (c *Cluster) Acquire(ctx context.Context, node status.Node, changesEtcd bool) error {
+	timeoutCtx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if err := t.enter(bounded); err != nil {
+	if err := c.lock(timeoutCtx); err != nil {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		return unreachable(now, firstBack, err)
+		return newUnreachableError(node, initialBackoff, err)
 	}
-	defer t.leave()
-	if wait := t.connection.holdsBack(time.Now()); wait > 0 {
-		return unreachable(now, wait, t.connection.err)
+	defer c.unlock()
+	if wait := c.connection.remainingBackoff(time.Now()); wait > 0 {
+		return newUnreachableError(node, wait, c.connection.lastErr)
 	}
-	err := t.acquire(bounded, now, etcd)
+	err := c.acquire(timeoutCtx, node, changesEtcd)
 	var wait *rule.NotNow
 	switch {
-	case errors.As(err, &wait): // a fleet that got one push does not ask in step
-		t.connection.answered(wait.After)
-		return &rule.NotNow{Reason: wait.Reason, Soaks: wait.Soaks, After: wait.After + t.connection.jitter(wait.After)}
+	// Jitter keeps nodes that received the same push from retrying in lockstep.
+	case errors.As(err, &wait):
+		c.connection.recordSuccess(wait.After)
+		return &rule.NotNow{Reason: wait.Reason, Soaks: wait.Soaks, After: wait.After + c.connection.jitter(wait.After)}
 	case err == nil, errors.As(err, new(*rule.Refused)):
-		t.connection.answered(0)
+		c.connection.recordSuccess(0)
 		return err
 	case ctx.Err() != nil:
-		t.connection.close()
+		c.connection.close()
 		return err
 	}
-	t.view.since = time.Now() // other nodes could not publish their groups either, so their minute starts anew
-	return unreachable(now, t.connection.failed(err, time.Now()), err)
+	// Other nodes could not publish their groups either, so restart the wait for empty groups.
+	c.view.firstRequestAt = time.Now()
+	return newUnreachableError(node, c.connection.recordFailure(err, time.Now()), err)
 }
 
-// MayHoldSlot reports whether this node holds a slot, or is not sure. Not safe for concurrent use.
-func (t *Cluster) MayHoldSlot() bool { return t.memory.MayHoldSlot }
+// MayHoldSlot reports whether this node holds a slot or might hold one. It is not safe for concurrent use.
+func (c *Cluster) MayHoldSlot() bool { return c.record.MayHoldSlot }
 
-// enter takes the Cluster's lock: a rollback publishes from another goroutine. Call leave unless it returns an error.
-func (t *Cluster) enter(ctx context.Context) error {
-	if ctx.Err() != nil { // else select would choose at random
+// lock acquires the Cluster's lock, which is needed because a rollback publishes from another goroutine. The caller
+// must call unlock unless lock returns an error.
+func (c *Cluster) lock(ctx context.Context) error {
+	// Check the context first, because select chooses at random if both channels are ready.
+	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	select {
-	case t.busy <- struct{}{}:
+	case c.semaphore <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-func (t *Cluster) leave() { <-t.busy }
+func (c *Cluster) unlock() { <-c.semaphore }
 
-// noNode is when to ask again without a Node.
-const noNode = 20 * time.Second
+// missingNodeRetryInterval is the retry interval while the Node does not exist.
+const missingNodeRetryInterval = 20 * time.Second
 
-// longestCall bounds all requests of one call. The agent's loop waits for them, and the watchdog for the loop.
-const longestCall = 45 * time.Second
+// callTimeout limits the total time of all requests in one call. The agent's loop blocks on them, and the watchdog
+// monitors that loop.
+const callTimeout = 45 * time.Second
 
-func unreachable(now status.Node, after time.Duration, err error) error {
-	return &rule.NotNow{After: after, Reason: fmt.Sprintf("commit %.12s waits: the cluster cannot be asked for a rollout slot, and without one nothing new is begun: %v; "+
-		"`perch sync --alone` goes ahead all the same", now.Wanted.Commit, err)}
+func newUnreachableError(node status.Node, after time.Duration, err error) error {
+	return &rule.NotNow{After: after, Reason: fmt.Sprintf("commit %.12s is waiting: failed to request a rollout slot from the cluster, and no new change starts "+
+		"without one: %v; run `perch sync --alone` to proceed anyway", node.Wanted.Commit, err)}
 }
 
-func (t *Cluster) acquire(ctx context.Context, now status.Node, etcd bool) error {
-	c, err := t.connection.open(t.config, t.pace.request)
+func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd bool) error {
+	client, err := c.connection.getClient(c.config, c.timeouts.request)
 	if err != nil {
 		return err
 	}
-	block := t.blockedBy(now)
-	want := rule.Want{Node: t.config.Node, Commit: now.Wanted.Commit, Place: *now.Place, Etcd: etcd, Again: wantsBlocked(now, block)}
-	if want.Again && block.Until.IsZero() { // a node that asks again for a rolled back commit was only backing off from it
+	block := c.currentBlock(node)
+	want := rule.Want{Node: c.config.Node, Commit: node.Wanted.Commit, Place: *node.Place, Etcd: changesEtcd, Again: isDesiredBlocked(node, block)}
+	// A node that requests a rolled-back commit again was only backing off from it.
+	if want.Again && block.Until.IsZero() {
 		block.Until = block.Time
 	}
-	found, err := t.decide(ctx, c, want, t.toPublish(now, block))
+	decision, err := c.decide(ctx, client, want, c.buildMetadata(node, block))
 	if err != nil {
 		return err
 	}
-	if found.No != nil {
-		return found.No
+	if decision.No != nil {
+		return decision.No
 	}
-	if err := t.take(ctx, c, found.Slot, want); err != nil {
+	if err := c.claimSlot(ctx, client, decision.Slot, want); err != nil {
 		return err
 	}
-	if want.Etcd || want.Again { // of two nodes that took slots at once, one or both see the other now, and release theirs
-		if err := t.read(ctx, c, want, rule.Others); err != nil {
+	if want.Etcd || want.Again {
+		// If two nodes acquired slots concurrently, at least one of them now sees the other and releases its slot.
+		if err := c.readPart(ctx, client, want, rule.PartOtherGroups); err != nil {
 			return err
 		}
-		if found := rule.Decide(want, &t.view.Fleet); found.No != nil {
-			return found.No
+		if decision := rule.Decide(want, &c.view.Fleet); decision.No != nil {
+			return decision.No
 		}
 	}
-	t.config.Log.WithField("group", want.Place.Group.Name).WithField("commit", sanitize.Hash(want.Commit)).Info("this node holds a rollout slot")
+	c.config.Log.WithField("group", want.Place.Group.Name).WithField("commit", sanitize.Hash(want.Commit)).Info("acquired rollout slot")
 	return nil
 }
 
-// take takes a slot, if it is as it was read. A slot that this node holds already is written again, so that a release that is still in flight fails with
-// a conflict.
-func (t *Cluster) take(ctx context.Context, c *client, slot rule.Slot, want rule.Want) error {
-	if err := t.remember(true); err != nil {
+// claimSlot acquires a slot, provided that it has not changed since it was read. A slot that this node already holds is
+// written again, so that any release still in flight fails with a conflict.
+func (c *Cluster) claimSlot(ctx context.Context, client *apiClient, slot rule.Slot, want rule.Want) error {
+	if err := c.setMayHoldSlot(true); err != nil {
 		return err
 	}
-	lease, err := c.take(ctx, slot, want)
+	lease, err := client.claimLease(ctx, slot, want)
 	switch {
-	case answered(err, http.StatusConflict):
-		return &rule.NotNow{After: time.Second, Reason: fmt.Sprintf("commit %.12s waits for a rollout slot: another node was faster", want.Commit)}
+	case hasStatusCode(err, http.StatusConflict):
+		return &rule.NotNow{After: time.Second, Reason: fmt.Sprintf("commit %.12s is waiting for a rollout slot: another node acquired it first", want.Commit)}
 	case err != nil:
-		t.unsure = time.Now()
+		c.unconfirmedWriteAt = time.Now()
 		return err
 	}
-	t.looked = t.looked && (t.lease == nil || t.lease.Name == lease.Name) // it holds two, if its group is another one now
-	t.lease = lease
+	// The node holds two slots if its group has changed.
+	c.hasScannedSlots = c.hasScannedSlots && (c.lease == nil || c.lease.Name == lease.Name)
+	c.lease = lease
 	return nil
 }
 
-// gone returns which holders have no Node any more. It reads each unknown holder by name, since a list may be outdated.
-func (c *client) gone(ctx context.Context, slots []rule.Slot, members []Member) (map[string]bool, error) {
-	gone := map[string]bool{c.Node: false}
+// findDeletedHolders reports which slot holders no longer have a Node. It gets each unknown holder by name, since a
+// list may be outdated.
+func (c *apiClient) findDeletedHolders(ctx context.Context, slots []rule.Slot, members []Member) (map[string]bool, error) {
+	deleted := map[string]bool{c.Node: false}
 	for _, member := range members {
-		gone[member.Name] = false
+		deleted[member.Name] = false
 	}
 	for _, slot := range slots {
-		if _, known := gone[slot.Holder]; known || slot.Holder == "" {
+		if _, known := deleted[slot.Holder]; known || slot.Holder == "" {
 			continue
 		}
-		node, err := c.metadata(ctx, slot.Holder)
+		node, err := c.getNodeMetadata(ctx, slot.Holder)
 		if err != nil {
 			return nil, err
 		}
-		gone[slot.Holder] = node.Name == ""
+		deleted[slot.Holder] = node.Name == ""
 	}
-	return gone, nil
+	return deleted, nil
 }

@@ -19,7 +19,7 @@ func TestOneMemberOfEtcdIsChangedAtATimeWhateverGroupsTheirNodesAreOf(t *testing
 	c := newCluster(t, "a", "x")
 	a, x := c.agent("a", t.TempDir()), c.agent("x", t.TempDir())
 	goes(t, a.Acquire(t.Context(), in(group, c1).etcd()))
-	waits(t, x.Acquire(t.Context(), in(canary, c2).etcd()), `it changes etcd: so does node a of group "cp"`)
+	waits(t, x.Acquire(t.Context(), in(canary, c2).etcd()), `it changes etcd: node a in group "cp" is also changing etcd`)
 	if c.holder("canary-0") != "" {
 		t.Errorf("%s has a slot that it does not use", c.holder("canary-0"))
 	}
@@ -41,7 +41,7 @@ func TestOfTwoThatComeToEtcdAtTheSameMomentNoMoreThanOneGoes(t *testing.T) {
 		}
 		return false
 	})
-	waits(t, a.Acquire(t.Context(), in(cp, c1).etcd()), "so does node x")
+	waits(t, a.Acquire(t.Context(), in(cp, c1).etcd()), `node x in group "canary" is also changing etcd`)
 	if a.Settle(t.Context(), in(cp, c1), true); c.holder("cp-0") != "-" {
 		t.Errorf("%s keeps a slot that it does not use", c.holder("cp-0"))
 	}
@@ -56,7 +56,7 @@ func TestWhoHasASlotThatTheGroupHasNoMoreGivesItBack(t *testing.T) {
 	goes(t, a.Acquire(t.Context(), in(two, c1)))
 	goes(t, b.Acquire(t.Context(), in(two, c1)))
 	goes(t, a.Acquire(t.Context(), in(cp, c2))) // by now one at a time
-	waits(t, b.Acquire(t.Context(), in(cp, c2)), "no more than 1 may be at once by now")
+	waits(t, b.Acquire(t.Context(), in(cp, c2)), `maxUnavailable of group "cp" is now 1`)
 	if b.Settle(t.Context(), in(cp, c2), true); c.holder("cp-0") != "a" || c.holder("cp-1") != "-" {
 		t.Errorf("%s and %s have them", c.holder("cp-0"), c.holder("cp-1"))
 	}

@@ -20,13 +20,13 @@ func TestEverySlotThatANodeHoldsIsGivenBack(t *testing.T) {
 	a.Settle(t.Context(), in(cp, c1), true)
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
 	goes(t, a.Acquire(t.Context(), in(other, c2)))
-	if a.Settle(t.Context(), in(other, c2).ran(), true); c.holder("cp-0") != "-" || c.holder("workers-0") != "-" || a.memory.MayHoldSlot {
+	if a.Settle(t.Context(), in(other, c2).ran(), true); c.holder("cp-0") != "-" || c.holder("workers-0") != "-" || a.record.MayHoldSlot {
 		t.Errorf("%s and %s have them", c.holder("cp-0"), c.holder("workers-0"))
 	}
 
 	two := nodeselect.Group{Name: "two", MaxUnavailable: new(intstr.FromInt32(2))}
 	a = c.agent("a", dir)
-	a.arrives = time.Minute
+	a.inFlightTimeout = time.Minute
 	a.Settle(t.Context(), in(two, c1), true)
 	c.fails(func(w http.ResponseWriter, r *http.Request, _ func()) bool {
 		if r.Method == http.MethodPost {
@@ -38,12 +38,12 @@ func TestEverySlotThatANodeHoldsIsGivenBack(t *testing.T) {
 	c.fails(nil)
 	goes(t, later(a).Acquire(t.Context(), in(two, c1)))
 	c.patch(leasesPath+"/two-1", `{"metadata": {"labels": {"perch/group": "two"}}, "spec": {"holderIdentity": "a"}}`) // what had no answer
-	if again := a.Settle(t.Context(), in(two, c1).ran(), true).Again; c.holder("two-0") != "-" || c.holder("two-1") != "-" || again < 50*time.Second || !readMemory(dir).MayHoldSlot {
+	if again := a.Settle(t.Context(), in(two, c1).ran(), true).Again; c.holder("two-0") != "-" || c.holder("two-1") != "-" || again < 50*time.Second || !loadRecord(dir).MayHoldSlot {
 		t.Errorf("%s and %s have them, and it looks again after %s", c.holder("two-0"), c.holder("two-1"), again)
 	}
 	c.patch(leasesPath+"/two-1", `{"spec": {"holderIdentity": "a"}}`)
-	a.unsure = time.Now().Add(-time.Hour)
-	if settled := a.Settle(t.Context(), in(two, c1).ran(), true); c.holder("two-1") != "-" || settled != (outcome{}) || readMemory(dir).MayHoldSlot || !a.unsure.IsZero() {
+	a.unconfirmedWriteAt = time.Now().Add(-time.Hour)
+	if settled := a.Settle(t.Context(), in(two, c1).ran(), true); c.holder("two-1") != "-" || settled != (outcome{}) || loadRecord(dir).MayHoldSlot || !a.unconfirmedWriteAt.IsZero() {
 		t.Errorf("%s has it: %+v", c.holder("two-1"), settled)
 	}
 }
@@ -60,17 +60,17 @@ func TestASlotOfAnEarlierProcess(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, dir := newCluster(t, "a"), t.TempDir()
 			goes(t, c.agent("a", dir).Acquire(t.Context(), in(cp, c1)))
-			if !readMemory(dir).MayHoldSlot {
+			if !loadRecord(dir).MayHoldSlot {
 				t.Fatal("it is not on the disk")
 			}
-			if err := damage(filepath.Join(dir, memoryFile)); err != nil {
+			if err := damage(filepath.Join(dir, recordFile)); err != nil {
 				t.Fatal(err)
 			}
 			a := c.agent("a", dir)
 			if a.Settle(t.Context(), in(cp, c1), false); c.holder("cp-0") != "a" {
 				t.Fatal("it is given back in the middle of the change")
 			}
-			if a.Settle(t.Context(), in(cp, c1).ran(), true); c.holder("cp-0") != "-" || readMemory(dir).MayHoldSlot {
+			if a.Settle(t.Context(), in(cp, c1).ran(), true); c.holder("cp-0") != "-" || loadRecord(dir).MayHoldSlot {
 				t.Errorf("%s has it", c.holder("cp-0"))
 			}
 		})
@@ -79,15 +79,15 @@ func TestASlotOfAnEarlierProcess(t *testing.T) {
 		c, dir := newCluster(t, "a", "b"), t.TempDir()
 		goes(t, c.agent("a", dir).Acquire(t.Context(), in(cp, c1)))
 		c.patch(leasesPath+"/cp-0", `{"spec": {"holderIdentity": "b"}}`)
-		waits(t, c.agent("a", dir).Acquire(t.Context(), in(cp, c1)), "node b holds a rollout slot")
+		waits(t, c.agent("a", dir).Acquire(t.Context(), in(cp, c1)), "node b has held a rollout slot")
 	})
 	t.Run("soaks on", func(t *testing.T) {
 		c, dir := newCluster(t, "a"), t.TempDir()
 		c.agent("a", dir).Settle(t.Context(), in(cp, c1).ran(), true)
-		since := c.says("a", "annotations", AnnotationSoaking)
+		since := c.says("a", "annotations", AnnotationRunningSince)
 		time.Sleep(1100 * time.Millisecond)
 		c.agent("a", dir).Settle(t.Context(), in(cp, c1).ran(), true)
-		if again := c.says("a", "annotations", AnnotationSoaking); since == "" || again != since {
+		if again := c.says("a", "annotations", AnnotationRunningSince); since == "" || again != since {
 			t.Errorf("%q, then %q", since, again)
 		}
 	})
@@ -98,7 +98,7 @@ func TestASlotOfANodeThatIsNotThereAnyMore(t *testing.T) {
 	a, b := c.agent("a", t.TempDir()), c.agent("b", t.TempDir())
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
 	c.patch(nodesPath+"/a", `{"metadata": {"labels": {"perch/group": null}}}`)
-	waits(t, b.Acquire(t.Context(), in(cp, c1)), "node a holds a rollout slot")
+	waits(t, b.Acquire(t.Context(), in(cp, c1)), "node a has held a rollout slot")
 	c.remove(nodesPath + "/a")
 	goes(t, b.Acquire(t.Context(), in(cp, c1)))
 	if c.holder("cp-0") != "b" {

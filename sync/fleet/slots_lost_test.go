@@ -26,8 +26,8 @@ func TestWithoutAnAnswerThereIsNoSlot(t *testing.T) {
 		"there is a conflict":  {respond(409, "again"), nil},
 		"there are too many":   {tooMany, []string{"429"}},
 		"there is no etcd":     {respond(500, "etcdserver: leader changed"), []string{"500", "leader changed"}},
-		"it answers garbage":   {func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") }, []string{"read the answer"}},
-		"it answers of itself": {func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{") }, []string{"read the answer"}},
+		"it answers garbage":   {func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") }, []string{"read response"}},
+		"it answers of itself": {func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{") }, []string{"read response"}},
 		"it never ends":        {endlessJSON, nil},
 	} {
 		for _, at := range []string{"PATCH " + nodesPath, "GET " + leasesPath + "/fleet", "GET " + leasesPath, "GET " + nodesPath, "POST " + leasesPath} {
@@ -42,7 +42,7 @@ func TestWithoutAnAnswerThereIsNoSlot(t *testing.T) {
 				c := newCluster(t, "a")
 				a := c.agent("a", t.TempDir())
 				if name == "it hangs" || name == "it never ends" {
-					a.pace.request = time.Second
+					a.timeouts.request = time.Second
 				}
 				c.fails(func(w http.ResponseWriter, r *http.Request, _ func()) bool {
 					if r.Method+" "+r.URL.Path == at || strings.HasPrefix(at, "PATCH") && r.Method == http.MethodPatch {
@@ -53,10 +53,10 @@ func TestWithoutAnAnswerThereIsNoSlot(t *testing.T) {
 				})
 				words := f.words
 				if name != "there is a conflict" {
-					words = append([]string{"the cluster cannot be asked for a rollout slot", "nothing new is begun", "perch sync --alone"}, words...)
+					words = append([]string{"failed to request a rollout slot from the cluster", "no new change starts", "perch sync --alone"}, words...)
 				}
 				if at == "PATCH "+nodesPath && name == "there is no such" {
-					words = []string{"the cluster has no Node a", "its kubelet registers it"}
+					words = []string{"Node a does not exist", "the kubelet registers the Node"}
 				}
 				err := a.Acquire(t.Context(), in(cp, c1))
 				waits(t, err, words...)
@@ -68,7 +68,7 @@ func TestWithoutAnAnswerThereIsNoSlot(t *testing.T) {
 					t.Errorf("it has acquired a slot: %s", c.holder("cp-0"))
 				}
 				c.fails(nil)
-				a.pace.request = usual.request
+				a.timeouts.request = defaultTimeouts.request
 				goes(t, later(a).Acquire(t.Context(), in(cp, c1)))
 			})
 		}
@@ -99,7 +99,7 @@ func TestWithoutAnAnswerThereIsNoSlot(t *testing.T) {
 	t.Run("the disk is full", func(t *testing.T) {
 		c := newCluster(t, "a")
 		a := c.agent("a", filepath.Join(t.TempDir(), "missing"))
-		waits(t, a.Acquire(t.Context(), in(cp, c1)), "remember this node's rollout slot")
+		waits(t, a.Acquire(t.Context(), in(cp, c1)), "save rollout slot state")
 		if c.holder("cp-0") != "" {
 			t.Error("a slot is acquired that would be forgotten")
 		}
@@ -147,7 +147,7 @@ func TestASlotWhoseAnswerWasLost(t *testing.T) {
 	t.Run("and that comes later is given back as well", func(t *testing.T) {
 		c := newCluster(t, "a")
 		a := c.agent("a", t.TempDir())
-		a.arrives = time.Minute
+		a.inFlightTimeout = time.Minute
 		c.fails(func(w http.ResponseWriter, r *http.Request, _ func()) bool {
 			if r.Method == http.MethodPost {
 				hangUp(w)
@@ -160,7 +160,7 @@ func TestASlotWhoseAnswerWasLost(t *testing.T) {
 			t.Errorf("it looks again after %s", again)
 		}
 		c.patch(leasesPath+"/cp-0", `{"metadata": {"labels": {"perch/group": "cp"}}, "spec": {"holderIdentity": "a"}}`)
-		a.unsure = time.Now().Add(-time.Hour)
+		a.unconfirmedWriteAt = time.Now().Add(-time.Hour)
 		if a.Settle(t.Context(), in(cp, c2), true); c.holder("cp-0") != "-" {
 			t.Errorf("%s has it", c.holder("cp-0"))
 		}
@@ -220,7 +220,7 @@ func TestAClusterThatDoesNotAnswerIsLeftAlone(t *testing.T) {
 	for i := range 3 {
 		var wait *rule.NotNow
 		err := later(a).Acquire(t.Context(), in(cp, c1))
-		if waits(t, err, "500", "no etcd"); errors.As(err, &wait) && wait.After < firstBack<<i/2 {
+		if waits(t, err, "500", "no etcd"); errors.As(err, &wait) && wait.After < initialBackoff<<i/2 {
 			t.Errorf("after %d failures it waits for %s", i+1, wait.After)
 		}
 		before := wait.After
@@ -228,7 +228,7 @@ func TestAClusterThatDoesNotAnswerIsLeftAlone(t *testing.T) {
 			t.Fatal("when it is time it does not ask")
 		}
 		err = a.Acquire(t.Context(), in(cp, c1))
-		if waits(t, err, "the cluster cannot be asked for a rollout slot", "500", "no etcd"); errors.As(err, &wait) && wait.After > before {
+		if waits(t, err, "failed to request a rollout slot from the cluster", "500", "no etcd"); errors.As(err, &wait) && wait.After > before {
 			t.Errorf("it is held back for %s, and waits for %s", before, wait.After)
 		}
 		if again := a.Settle(t.Context(), in(cp, c1), true).Again; again <= 0 || again > before {
@@ -239,7 +239,7 @@ func TestAClusterThatDoesNotAnswerIsLeftAlone(t *testing.T) {
 		}
 	}
 	c.fails(nil)
-	a.connection.back = time.Now().Add(24 * time.Hour) // by a clock that was put back since
+	a.connection.backoffUntil = time.Now().Add(24 * time.Hour) // by a clock that was put back since
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
 	if a.connection.failures != 0 || a.Settle(t.Context(), in(cp, c1).ran(), true) != (outcome{}) || c.holder("cp-0") != "-" {
 		t.Errorf("after an answer it holds back still: %+v", a.connection)
@@ -266,11 +266,11 @@ func TestANodeWhoseNodeWasDeletedHasNoSlot(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a, b := c.agent("a", t.TempDir()), c.agent("b", t.TempDir())
 	goes(t, b.Acquire(t.Context(), in(cp, c1)))
-	waits(t, a.Acquire(t.Context(), in(cp, c1)), "node b holds a rollout slot") // and has told its Node all that it has to say
+	waits(t, a.Acquire(t.Context(), in(cp, c1)), "node b has held a rollout slot") // and has told its Node all that it has to say
 	c.remove(nodesPath + "/a")
 	b.Settle(t.Context(), in(cp, c1).ran(), true)
-	waits(t, later(a).Acquire(t.Context(), in(cp, c1)), "Node a was deleted or registered anew")
-	waits(t, later(a).Acquire(t.Context(), in(cp, c1)), "the cluster has no Node a")
+	waits(t, later(a).Acquire(t.Context(), in(cp, c1)), "Node a was deleted or re-registered")
+	waits(t, later(a).Acquire(t.Context(), in(cp, c1)), "Node a does not exist")
 	if c.holder("cp-0") != "-" {
 		t.Error("it has acquired a slot that anybody may take away from it")
 	}

@@ -34,7 +34,7 @@ func goes(t *testing.T, err error) {
 
 // later is an agent once it has held back for as long as it does after a failure.
 func later(a agent) agent {
-	a.connection.back = time.Time{}
+	a.connection.backoffUntil = time.Time{}
 	return a
 }
 
@@ -43,12 +43,12 @@ func TestASlotIsAcquiredAndReleasedWhenTheNodeIsHealthy(t *testing.T) {
 	a, b := c.agent("a", t.TempDir()), c.agent("b", t.TempDir())
 	a.Settle(t.Context(), in(cp, c1), true)
 	b.Settle(t.Context(), in(cp, c1), true)
-	waits(t, b.Acquire(t.Context(), in(cp, c1)), "it is after node a in group \"cp\"")
+	waits(t, b.Acquire(t.Context(), in(cp, c1)), "queued behind node a in group \"cp\"")
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
 	if c.holder("cp-0") != "a" || c.says("a", "annotations", AnnotationWanted) != c1 || c.says("a", "labels", LabelGroup) != "cp" || c.says("a", "labels", LabelCommit) != old {
 		t.Errorf("%s: %v", c.holder("cp-0"), c.objects[nodesPath+"/a"])
 	}
-	waits(t, b.Acquire(t.Context(), in(cp, c1)), "node a holds a rollout slot since")
+	waits(t, b.Acquire(t.Context(), in(cp, c1)), "node a has held a rollout slot since")
 	a.Settle(t.Context(), in(cp, c1), false)
 	if c.holder("cp-0") != "a" {
 		t.Fatal("it is released before the node is healthy")
@@ -99,7 +99,7 @@ func TestACommitThatDidNotRunGoesNoFurther(t *testing.T) {
 		c.patch(leasesPath+"/fleet", fmt.Sprintf(`{"metadata": {"annotations": {"perch/retry": %q}}}`, fmt.Sprintf(`{"commit":%q,"by":"ann","time":%q}`, c1, at.Format(time.RFC3339))))
 	}
 	retry(block.Time.Add(-time.Minute))
-	a.asked = time.Time{}
+	a.retryCheckedAt = time.Time{}
 	if a.Settle(t.Context(), taken, true).Retry || b.Acquire(t.Context(), in(cp, c1)) == nil {
 		t.Error("a retry counts that is older than the block")
 	}
@@ -107,7 +107,7 @@ func TestACommitThatDidNotRunGoesNoFurther(t *testing.T) {
 	if a.Settle(t.Context(), taken, true).Retry {
 		t.Error("it is asked for at each sync")
 	}
-	a.asked = time.Now().Add(-askRetry - time.Second)
+	a.retryCheckedAt = time.Now().Add(-retryCheckInterval - time.Second)
 	if !a.Settle(t.Context(), taken, true).Retry {
 		t.Error("an operator is not heard")
 	}
@@ -135,7 +135,7 @@ func TestABlockCountsThatCameWhileTheSlotsWereRead(t *testing.T) {
 			}
 			return false
 		})
-		if err := b.Acquire(t.Context(), in(cp, c1)); err == nil || c.holder("cp-0") != "" || b.memory.MayHoldSlot {
+		if err := b.Acquire(t.Context(), in(cp, c1)); err == nil || c.holder("cp-0") != "" || b.record.MayHoldSlot {
 			t.Errorf("%s does not count: %v, %s", what, err, c.holder("cp-0"))
 		}
 	}
@@ -155,7 +155,7 @@ func TestASlotThatSomebodyElseTakesMeanwhileIsHis(t *testing.T) {
 			}
 			return false
 		})
-		waits(t, a.Acquire(t.Context(), in(cp, c1)), "another node was faster")
+		waits(t, a.Acquire(t.Context(), in(cp, c1)), "another node acquired it first")
 		if c.holder("cp-0") != "b" {
 			t.Errorf("one %s: %s has it", name, c.holder("cp-0"))
 		}
@@ -166,22 +166,22 @@ func TestOneThatDoesNotTakeItsSlotKeepsOthersBackForAMinute(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	c.agent("a", t.TempDir()).Settle(t.Context(), in(cp, c1), true)
 	b := c.agent("b", t.TempDir())
-	waits(t, b.Acquire(t.Context(), in(cp, c1)), "after node a")
-	b.view.Chances["a"] = time.Now().Add(-rule.Chance / 2)
-	waits(t, b.Acquire(t.Context(), in(cp, c1)), "after node a")
-	b.view.Chances["a"] = time.Now().Add(-rule.Chance - time.Second)
-	waits(t, b.Acquire(t.Context(), in(cp, c2)), "after node a") // another commit, another chance
-	waits(t, b.Acquire(t.Context(), in(cp, c1)), "after node a")
-	b.view.Chances["a"] = time.Now().Add(-rule.Chance - time.Second)
+	waits(t, b.Acquire(t.Context(), in(cp, c1)), "queued behind node a")
+	b.view.EligibleSince["a"] = time.Now().Add(-rule.PriorityTimeout / 2)
+	waits(t, b.Acquire(t.Context(), in(cp, c1)), "queued behind node a")
+	b.view.EligibleSince["a"] = time.Now().Add(-rule.PriorityTimeout - time.Second)
+	waits(t, b.Acquire(t.Context(), in(cp, c2)), "queued behind node a") // another commit, another chance
+	waits(t, b.Acquire(t.Context(), in(cp, c1)), "queued behind node a")
+	b.view.EligibleSince["a"] = time.Now().Add(-rule.PriorityTimeout - time.Second)
 	goes(t, b.Acquire(t.Context(), in(cp, c1)))
 }
 
 func TestPausesAreObeyed(t *testing.T) {
-	for key, want := range map[string]string{"perch/paused": "the rollout is paused by ann", "perch/paused.cp": `group "cp" is paused by ann`} {
+	for key, want := range map[string]string{"perch/paused": "the rollout was paused by ann", "perch/paused.cp": `group "cp" was paused by ann`} {
 		c := newCluster(t, "a")
 		c.patch(leasesPath+"/fleet", fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, key, `{"by":"ann","time":"2026-03-01T12:00:00Z"}`))
 		waits(t, c.agent("a", t.TempDir()).Acquire(t.Context(), in(cp, c1)), want)
 		c.patch(leasesPath+"/fleet", fmt.Sprintf(`{"metadata": {"annotations": {%q: "stop it"}}}`, key))
-		waits(t, c.agent("a", t.TempDir()).Acquire(t.Context(), in(cp, c1)), "paused by somebody", "stop it")
+		waits(t, c.agent("a", t.TempDir()).Acquire(t.Context(), in(cp, c1)), "paused by unknown", "stop it")
 	}
 }

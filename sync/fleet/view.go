@@ -10,109 +10,129 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// view is what an agent has read of its fleet for one commit. It reads no more than the decision needs, since a thousand nodes may be waiting. Parts
-// that did not stop the node are read again only just before it goes.
+// view caches the fleet state that an agent has read for one commit. The agent reads only as much as the decision
+// requires, since a thousand nodes may be waiting. Parts that did not stop the node are reread only just before it
+// proceeds.
 type view struct {
 	rule.Fleet
-	commit, group string        // that the node wants, and its own
-	since         time.Time     // it asked for the first time
-	found         rule.Decision // the last one
+	// commit is the requested commit, and group is the node's own group.
+	commit, group string
+	// firstRequestAt is the time of the first request for the commit.
+	firstRequestAt time.Time
+	// lastDecision is the result of the previous request.
+	lastDecision rule.Decision
 
-	members time.Time // when they were read
-	behind  int       // nodes of the group just before, as far as was read,
-	moved   time.Time // since when there are so many
+	// membersReadAt is the time at which the group's members were last read.
+	membersReadAt time.Time
+	// laggingCount is the number of lagging nodes that were found in the preceding group.
+	laggingCount int
+	// progressedAt is the time at which laggingCount last changed.
+	progressedAt time.Time
 }
 
-const oldestMembers = 30 * time.Second
+// maxMembersAge is how long the cached members of a full group remain valid.
+const maxMembersAge = 30 * time.Second
 
-// decide reads parts of the fleet until the rule can decide. On the way it publishes which commit this node asks for.
-func (t *Cluster) decide(ctx context.Context, c *client, want rule.Want, next published) (rule.Decision, error) {
-	v := &t.view
-	v.refresh(want, time.Now())
-	want.Since = v.since
-	v.found = rule.Decision{Group: v.found.Group} // if a request fails, the next time goes on from here
-	if v.Read&rule.Members != 0 {                 // nothing else matters as long as nobody has released a slot
-		if err := t.read(ctx, c, want, rule.Slots); err != nil {
-			return v.found, err
+// decide reads parts of the fleet's state until rule.Decide reaches a decision. Along the way, it publishes the commit
+// that this node is requesting.
+func (c *Cluster) decide(ctx context.Context, client *apiClient, want rule.Want, next nodeMetadata) (rule.Decision, error) {
+	v := &c.view
+	v.invalidate(want, time.Now())
+	want.Since = v.firstRequestAt
+	// If a request fails, the next call resumes from this group.
+	v.lastDecision = rule.Decision{Group: v.lastDecision.Group}
+	if v.Read&rule.PartMembers != 0 {
+		// No other part is relevant until a slot has been released.
+		if err := c.readPart(ctx, client, want, rule.PartSlots); err != nil {
+			return v.lastDecision, err
 		}
-		if d := rule.Decide(want, &v.Fleet); d.Full {
-			v.found = d
+		if d := rule.Decide(want, &v.Fleet); d.IsFull {
+			v.lastDecision = d
 			return d, nil
 		}
-		v.Read &^= rule.Operators | rule.Blocked | rule.Members
+		v.Read &^= rule.PartControl | rule.PartBlocked | rule.PartMembers
 	}
 	for {
 		d := rule.Decide(want, &v.Fleet)
 		if d.Missing == 0 {
-			v.found = d
-			v.pace(want)
-			if d.Group != "" { // nobody of the own group could go
-				clear(v.Chances)
+			v.lastDecision = d
+			v.adjustRetryDelay(want)
+			if d.Group != "" {
+				// No node in this group was eligible while an earlier group was unfinished.
+				clear(v.EligibleSince)
 			}
 			for _, name := range d.Ahead {
-				if _, known := v.Chances[name]; !known {
-					v.Chances[name] = v.Now
+				if _, known := v.EligibleSince[name]; !known {
+					v.EligibleSince[name] = v.Now
 				}
 			}
 			return d, nil
 		}
-		if d.Missing > rule.Past && !want.Repairs { // a refused request is not published
-			if err := t.patchNode(ctx, c, next); answered(err, http.StatusNotFound) {
-				return d, &rule.NotNow{After: noNode, Reason: fmt.Sprintf("commit %.12s waits: the cluster has no Node %s, so it gets no rollout slot either; its kubelet registers it when it starts, and node.name has to be the kubelet's",
+		// Publish only after the block checks have passed, so that a refused request is not published.
+		if d.Missing > rule.PartRollbacks && !want.IsFix {
+			if err := c.patchNode(ctx, client, next); hasStatusCode(err, http.StatusNotFound) {
+				return d, &rule.NotNow{After: missingNodeRetryInterval, Reason: fmt.Sprintf("commit %.12s is waiting: Node %s does not exist, so it cannot acquire a rollout slot; the kubelet "+
+					"registers the Node at startup, and node.name must match the kubelet's node name",
 					want.Commit, want.Node)}
 			} else if err != nil {
 				return d, err
 			}
 		}
-		if err := t.read(ctx, c, want, d.Missing); err != nil {
+		if err := c.readPart(ctx, client, want, d.Missing); err != nil {
 			return d, err
 		}
 	}
 }
 
-// refresh forgets the part that stopped the node last time, and the parts that must be fresh for it to go.
-func (v *view) refresh(want rule.Want, now time.Time) {
+// invalidate discards the part that last stopped the node, and the parts that must be fresh before it may proceed.
+func (v *view) invalidate(want rule.Want, now time.Time) {
 	if v.commit != want.Commit || v.group != want.Place.Group.Name {
-		*v = view{commit: want.Commit, group: want.Place.Group.Name, since: now}
-		v.Groups, v.Gone, v.Chances = map[string]rule.Group{}, map[string]bool{}, map[string]time.Time{}
+		*v = view{commit: want.Commit, group: want.Place.Group.Name, firstRequestAt: now}
+		v.Groups = map[string]rule.Group{}
+		v.Gone = map[string]bool{}
+		v.EligibleSince = map[string]time.Time{}
 	}
-	v.Now, v.Broken = now, nil // the slots are read again for blocks of deleted Nodes: the commit may run there by now
+	v.Now = now
+	// The blocks of deleted Nodes are reread from the slots, because the commit may have succeeded there since.
+	v.Broken = nil
 	var wait *rule.NotNow
 	switch {
-	case want.Repairs: // this is asked seldom
+	case want.IsFix: // Fixes are rare, so nothing is cached.
 		v.Read = 0
-	case v.found.Full && now.Sub(v.members) < oldestMembers:
-		v.Read &^= rule.Slots | rule.Others | rule.Last
-	case v.found.Part == rule.Members, v.found.No == nil: // another node may have been faster
-		v.Read &= rule.Past | rule.Behind | rule.Nearest
-	case errors.As(v.found.No, &wait) && wait.Soaks: // which nothing shortens
-		v.Read &= rule.Past | rule.Nearest
-	case v.found.Part > rule.Past:
-		v.Read &= rule.Past
+	case v.lastDecision.IsFull && now.Sub(v.membersReadAt) < maxMembersAge:
+		v.Read &^= rule.PartSlots | rule.PartOtherGroups | rule.PartRecheck
+	case v.lastDecision.Part == rule.PartMembers, v.lastDecision.No == nil: // Another node may have acquired the slot first.
+		v.Read &= rule.PartRollbacks | rule.PartLagging | rule.PartNearestGroups
+	case errors.As(v.lastDecision.No, &wait) && wait.Soaks: // Nothing can shorten a soak.
+		v.Read &= rule.PartRollbacks | rule.PartNearestGroups
+	case v.lastDecision.Part > rule.PartRollbacks:
+		v.Read &= rule.PartRollbacks
 	default:
 		v.Read = 0
 	}
 }
 
-// When to check the earlier groups again: seldom, unless the one just before the node's own is changing. Then the wait grows with the time since that
-// group last made progress.
+// These are the intervals for rechecking earlier groups. They are checked rarely unless the immediately preceding group
+// is changing. In that case, the interval grows with the time since that group last made progress.
 const (
-	whileFar    = 30 * time.Second
-	whileNear   = 3 * time.Second
-	longestNear = 20 * time.Second
+	distantGroupInterval      = 30 * time.Second
+	minPrecedingGroupInterval = 3 * time.Second
+	maxPrecedingGroupInterval = 20 * time.Second
 )
 
-func (v *view) pace(want rule.Want) {
+// adjustRetryDelay sets the retry delay for a node that is waiting for lagging nodes in an earlier group.
+func (v *view) adjustRetryDelay(want rule.Want) {
 	var wait *rule.NotNow
-	if v.found.Part != rule.Behind || !errors.As(v.found.No, &wait) {
+	if v.lastDecision.Part != rule.PartLagging || !errors.As(v.lastDecision.No, &wait) {
 		return
 	}
-	wait.After = whileFar
-	if before := want.Place.Before; v.found.Group != before[len(before)-1].Name {
+	wait.After = distantGroupInterval
+	if earlier := want.Place.Before; v.lastDecision.Group != earlier[len(earlier)-1].Name {
 		return
 	}
-	if behind := len(v.Behind); behind != v.behind {
-		v.behind, v.moved = behind, v.Now
+	if lagging := len(v.Lagging); lagging != v.laggingCount {
+		v.laggingCount = lagging
+		v.progressedAt = v.Now
 	}
-	wait.After = min(max(v.Now.Sub(v.moved)/4, whileNear), longestNear)
+	wait.After = min(max(v.Now.Sub(v.progressedAt)/4, minPrecedingGroupInterval), maxPrecedingGroupInterval)
 }

@@ -21,7 +21,7 @@ func TestAGroupIsNotDoneWhileANodeThatIsAwayHasItsSlot(t *testing.T) {
 	y.Settle(t.Context(), in(canary, c1).ran(), true)
 	goes(t, x.Acquire(t.Context(), in(canary, c1)))
 	c.patch(nodesPath+"/x", `{"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}`)
-	waits(t, a.Acquire(t.Context(), in(cp, c1, canary)), `group "canary", which comes first: node x holds a rollout slot since`)
+	waits(t, a.Acquire(t.Context(), in(cp, c1, canary)), `earlier group "canary": node x has held a rollout slot since`)
 	c.remove(nodesPath + "/x")
 	goes(t, later(a).Acquire(t.Context(), in(cp, c1, canary)))
 }
@@ -32,13 +32,13 @@ func TestAGroupBeginsAfterTheOneBefore(t *testing.T) {
 	c := newCluster(t, "a", "x")
 	a, x := c.agent("a", t.TempDir()), c.agent("x", t.TempDir())
 	x.Settle(t.Context(), in(canary, c1), true)
-	waits(t, a.Acquire(t.Context(), after), `group "canary", which comes first: node x does not run it yet (it changes, or waits for a rollout slot)`)
+	waits(t, a.Acquire(t.Context(), after), `earlier group "canary": node x is not running it yet (it is changing or waiting for a rollout slot)`)
 	goes(t, x.Acquire(t.Context(), in(canary, c1)))
 	c.patch(nodesPath+"/x", `{"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}`)
-	waits(t, a.Acquire(t.Context(), after), `group "canary", which comes first: no node of it is ready and runs it`)
+	waits(t, a.Acquire(t.Context(), after), `earlier group "canary": none of its nodes is ready and running the commit`)
 	c.patch(nodesPath+"/x", `{"status": {"conditions": [{"type": "Ready", "status": "True"}]}}`)
 	x.Settle(t.Context(), in(canary, c1).ran(), true)
-	waits(t, a.Acquire(t.Context(), after), `group "canary" to soak: its newest node, x`)
+	waits(t, a.Acquire(t.Context(), after), `group "canary" to soak: its most recently updated node, x`)
 	c.requests()
 	err := a.Acquire(t.Context(), after)
 	waits(t, err, "to soak")
@@ -51,7 +51,7 @@ func TestAGroupBeginsAfterTheOneBefore(t *testing.T) {
 	if err := a.Acquire(t.Context(), after); !errors.As(err, &wait) || wait.After > 80*time.Second {
 		t.Errorf("a minute is left of it, and it waits for %s", wait.After)
 	}
-	c.patch(nodesPath+"/x", fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, AnnotationSoaking, time.Now().Add(-2*time.Hour).Format(time.RFC3339)))
+	c.patch(nodesPath+"/x", fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, AnnotationRunningSince, time.Now().Add(-2*time.Hour).Format(time.RFC3339)))
 	waits(t, a.Acquire(t.Context(), after), "to soak")
 	began(time.Hour)
 	goes(t, a.Acquire(t.Context(), after))
@@ -66,15 +66,15 @@ func TestWhoHadToWaitInItsOwnGroupIsNotOvertaken(t *testing.T) {
 	goes(t, x.Acquire(t.Context(), in(canary, c1)))
 	x.Settle(t.Context(), in(canary, c1).ran(), true)
 	a.Settle(t.Context(), after, true)
-	waits(t, b.Acquire(t.Context(), after), "after node a")
+	waits(t, b.Acquire(t.Context(), after), "queued behind node a")
 	goes(t, a.Acquire(t.Context(), after))
 	a.Settle(t.Context(), after.ran(), true)
 	goes(t, b.Acquire(t.Context(), after))
 	b.Settle(t.Context(), after.ran(), true)
-	waits(t, b.Acquire(t.Context(), in(cp, c2, canary)), "node x does not run it yet")
+	waits(t, b.Acquire(t.Context(), in(cp, c2, canary)), "node x is not running it yet")
 	goes(t, x.Acquire(t.Context(), in(canary, c2)))
 	c.patch(nodesPath+"/x", fmt.Sprintf(`{"metadata": {"labels": {%q: %q}}}`, LabelCommit, c2))
-	waits(t, b.Acquire(t.Context(), in(cp, c2, canary)), "node x holds a rollout slot")
+	waits(t, b.Acquire(t.Context(), in(cp, c2, canary)), "node x has held a rollout slot")
 	if c.holder("cp-0") != "-" {
 		t.Errorf("%s has it", c.holder("cp-0"))
 	}
@@ -83,16 +83,16 @@ func TestWhoHadToWaitInItsOwnGroupIsNotOvertaken(t *testing.T) {
 // Of a large group a part is read first, and it may be that part that is not ready.
 func TestAGroupOfManyThatAreNotReadyIsReadToItsEnd(t *testing.T) {
 	var nodes []string
-	for i := range fewBehind + 2 {
+	for i := range laggingSampleSize + 2 {
 		nodes = append(nodes, fmt.Sprintf("n-%02d", i))
 	}
 	c := newCluster(t, append(nodes, "a", "x")...)
 	c.patch(nodesPath+"/x", fmt.Sprintf(`{"metadata": {"labels": {"perch/group": "near", "perch/commit": %q}}}`, c1))
-	for _, name := range nodes[:fewBehind+1] {
+	for _, name := range nodes[:laggingSampleSize+1] {
 		c.patch(nodesPath+"/"+name, `{"metadata": {"labels": {"perch/group": "far"}}, "status": {"conditions": [{"type": "Ready", "status": "False"}]}}`)
 	}
-	c.patch(nodesPath+"/"+nodes[fewBehind+1], `{"metadata": {"labels": {"perch/group": "far"}}}`)
-	waits(t, c.agent("a", t.TempDir()).Acquire(t.Context(), in(cp, c1, nodeselect.Group{Name: "far"}, nodeselect.Group{Name: "near"})), fmt.Sprintf("node n-%02d does not run it yet", fewBehind+1))
+	c.patch(nodesPath+"/"+nodes[laggingSampleSize+1], `{"metadata": {"labels": {"perch/group": "far"}}}`)
+	waits(t, c.agent("a", t.TempDir()).Acquire(t.Context(), in(cp, c1, nodeselect.Group{Name: "far"}, nodeselect.Group{Name: "near"})), fmt.Sprintf("node n-%02d is not running it yet", laggingSampleSize+1))
 }
 
 // Nodes that a commit does not change run it at once, without a slot. That says nothing of the groups before theirs.
@@ -107,21 +107,21 @@ func TestAGroupThatACommitDoesNotChangeOpensNothing(t *testing.T) {
 	}{
 		"while the canary soaks": {soaks, func(_ *cluster, canary agent) {
 			canary.Settle(t.Context(), in(soaks, c1).ran(), true)
-		}, `group "canary" to soak: its newest node, x`},
+		}, `group "canary" to soak: its most recently updated node, x`},
 		"when the canary died of the commit": {short, func(c *cluster, _ agent) {
 			c.patch(nodesPath+"/x", away)
-		}, `group "canary", which comes first: no node of it is ready and runs it`},
+		}, `earlier group "canary": none of its nodes is ready and running the commit`},
 		"when the canary died later": {short, func(c *cluster, canary agent) {
 			canary.Settle(t.Context(), in(short, c1).ran(), true)
 			c.patch(nodesPath+"/x", away)
-		}, `group "canary", which comes first: no node of it is ready and runs it`},
+		}, `earlier group "canary": none of its nodes is ready and running the commit`},
 		"while the canary holds its slot": {short, func(c *cluster, _ agent) {
 			c.patch(nodesPath+"/x", fmt.Sprintf(`{"metadata": {"labels": {%q: %q}}}`, LabelCommit, c1))
-		}, `group "canary", which comes first: node x holds a rollout slot since`},
+		}, `earlier group "canary": node x has held a rollout slot since`},
 		"when the canary was registered anew": {short, func(c *cluster, canary agent) {
 			canary.Settle(t.Context(), in(short, c1).ran(), true)
 			c.patch(nodesPath+"/x", `{"metadata": {"labels": null}}`)
-		}, `group "canary", which comes first: no Node says that it belongs to it`},
+		}, `earlier group "canary": no Node belongs to it`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "a", "e", "x")
@@ -137,7 +137,7 @@ func TestAGroupThatACommitDoesNotChangeOpensNothing(t *testing.T) {
 			c.patch(nodesPath+"/x", `{"status": {"conditions": [{"type": "Ready", "status": "True"}]}}`)
 			x.published, a.view = nil, view{}
 			x.Settle(t.Context(), in(story.canary, c1).ran(), true)
-			c.patch(nodesPath+"/x", fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, AnnotationSoaking, time.Now().Add(-2*time.Hour).Format(time.RFC3339)))
+			c.patch(nodesPath+"/x", fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, AnnotationRunningSince, time.Now().Add(-2*time.Hour).Format(time.RFC3339)))
 			goes(t, a.Acquire(t.Context(), in(cp, c1, story.canary, edge)))
 		})
 	}
@@ -146,8 +146,8 @@ func TestAGroupThatACommitDoesNotChangeOpensNothing(t *testing.T) {
 // All nodes of ten groups are read by who is next alone: a thousand that wait would read a thousand each.
 func TestOfFarGroupsOnlyThoseAreReadThatMayNotBeDone(t *testing.T) {
 	want := rule.Want{Commit: c1, Place: nodeselect.Place{Group: cp, Before: []nodeselect.Group{{Name: "far"}, {Name: "soaks"}, {Name: "away"}, {Name: "last"}}}}
-	v := view{found: rule.Decision{Group: "soaks"}, Fleet: rule.Fleet{Behind: []rule.Node{{Name: "i", Group: "away"}}}}
-	if got := v.nearest(want); !slices.Equal(got, []string{"soaks", "away", "last"}) {
+	v := view{lastDecision: rule.Decision{Group: "soaks"}, Fleet: rule.Fleet{Lagging: []rule.Node{{Name: "i", Group: "away"}}}}
+	if got := v.nearestGroups(want); !slices.Equal(got, []string{"soaks", "away", "last"}) {
 		t.Errorf("%v", got)
 	}
 }
@@ -169,10 +169,10 @@ func TestWhoWaitsAsksForLittle(t *testing.T) {
 			t.Errorf("who is told %q asks %v", words, got)
 		}
 	}
-	asks(3, "node x does not run it yet")
+	asks(3, "node x is not running it yet")
 	x.Settle(t.Context(), in(canary, c1).ran(), true)
 	c.patch(leasesPath+"/cp-0", `{"metadata": {"labels": {"perch/group": "cp"}}, "spec": {"holderIdentity": "b"}}`)
-	asks(1, "node b holds a rollout slot")
+	asks(1, "node b has held a rollout slot")
 	c.patch(leasesPath+"/cp-0", `{"spec": {"holderIdentity": null}}`)
 	goes(t, a.Acquire(t.Context(), after))
 }

@@ -22,11 +22,11 @@ func TestASoakBeginsAnewOnceTheNodeHasChangedToItsCommitAgain(t *testing.T) {
 		"an edit that was undone":     {lifecycle.Healed, now.Add(-time.Second), first},
 		"a clock that has been ahead": {lifecycle.Confirmed, now.Add(time.Hour), first},
 	} {
-		node := &Cluster{memory: readMemory(t.TempDir())}
-		node.runsSince("c1", state.Change{}, first)
+		node := &Cluster{record: loadRecord(t.TempDir())}
+		node.trackRunningSince("c1", state.Change{}, first)
 		facts := factsOf(state.Record{Origin: state.Origin{Commit: "c1"}, Outcome: c.outcome, Ended: c.ended})
 		for _, at := range []time.Time{now, now.Add(time.Minute)} {
-			if got := node.runsSince("c1", facts.LastConfirmed, at); !got.Equal(c.want) {
+			if got := node.trackRunningSince("c1", facts.LastConfirmed, at); !got.Equal(c.want) {
 				t.Errorf("%s: at %s it runs since %s, want %s", name, at, got, c.want)
 			}
 		}

@@ -22,7 +22,7 @@ func TestWhoRepairsItselfHearsWhatOthersHaveAgainstThat(t *testing.T) {
 		}
 	}
 	a.Settle(t.Context(), in(pair, c1).backsOff(), true)
-	waits(t, b.Against(t.Context(), in(pair, c1).node(false)), "is not known to be to blame")
+	waits(t, b.Against(t.Context(), in(pair, c1).node(false)), "is not known to be the cause")
 	a.Settle(t.Context(), in(pair, c1).failed(), true)
 	c.remove(nodesPath + "/a") // and its slot says so still
 	refuses(t, b.Against(t.Context(), in(pair, c1).node(false)))
@@ -47,7 +47,7 @@ func TestAClusterThatDoesNotAnswerHasNothingAgainstARepair(t *testing.T) {
 	answer := make(chan struct{})
 	c.fails(func(http.ResponseWriter, *http.Request, func()) bool { <-answer; return false })
 	b = later(b)
-	b.pace.request = 50 * time.Millisecond
+	b.timeouts.request = 50 * time.Millisecond
 	began := time.Now()
 	goes(t, b.Against(t.Context(), in(pair, c1).node(false)))
 	if took := time.Since(began); took > 10*time.Second {
@@ -55,6 +55,6 @@ func TestAClusterThatDoesNotAnswerHasNothingAgainstARepair(t *testing.T) {
 	}
 	close(answer)
 	c.fails(nil)
-	b.pace.request = usual.request // a busy machine takes longer
+	b.timeouts.request = defaultTimeouts.request // a busy machine takes longer
 	refuses(t, later(b).Against(t.Context(), in(pair, c1).node(false)))
 }

@@ -18,7 +18,7 @@ func TestAKubeconfigIsReadAnew(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "kubelet.conf")
 	s := serve(t, path)
 	s.Report(standing("Confirmed"))
-	eventually(t, "a try", func() bool { return strings.Contains(s.log.text(), "it is tried again") })
+	eventually(t, "a try", func() bool { return strings.Contains(s.log.text(), "; retrying") })
 	if strings.Contains(s.log.text(), "level=warning") {
 		t.Errorf("a file that is not there yet is no news:\n%s", s.log.text())
 	}
@@ -57,19 +57,19 @@ func TestAKubeconfigOfACredentialOfSystemd(t *testing.T) {
 func TestKubeconfigsThatAreNotUsed(t *testing.T) {
 	ca := "certificate-authority: /none"
 	for name, c := range map[string]struct{ text, want string }{
-		"garbage":                  {"token: hunter2: x", "is no kubeconfig"},
+		"garbage":                  {"token: hunter2: x", "not a valid kubeconfig"},
 		"empty":                    {"", "is empty"},
-		"no context":               {"apiVersion: v1\nkind: Config\n", "there is no such context"},
-		"plain HTTP":               {fmt.Sprintf(kubeconfig, "tls-server-name: x", "http://127.0.0.1:1", "token: hunter2"), "must be a URL like https"},
+		"no context":               {"apiVersion: v1\nkind: Config\n", "does not exist"},
+		"plain HTTP":               {fmt.Sprintf(kubeconfig, "tls-server-name: x", "http://127.0.0.1:1", "token: hunter2"), "must be a URL such as https"},
 		"anybody is believed":      {fmt.Sprintf(kubeconfig, "insecure-skip-tls-verify: true", "https://127.0.0.1:1", "token: hunter2"), "insecure-skip-tls-verify"},
-		"a program is to be run":   {fmt.Sprintf(kubeconfig, ca, "https://127.0.0.1:1", "exec: {apiVersion: client.authentication.k8s.io/v1, command: /bin/false, interactiveMode: Never}"), "another program"},
-		"an old way to be run":     {fmt.Sprintf(kubeconfig, ca, "https://127.0.0.1:1", "auth-provider: {name: gcp}"), "another program"},
+		"a program is to be run":   {fmt.Sprintf(kubeconfig, ca, "https://127.0.0.1:1", "exec: {apiVersion: client.authentication.k8s.io/v1, command: /bin/false, interactiveMode: Never}"), "plugins are not supported"},
+		"an old way to be run":     {fmt.Sprintf(kubeconfig, ca, "https://127.0.0.1:1", "auth-provider: {name: gcp}"), "plugins are not supported"},
 		"no such authority":        {fmt.Sprintf(kubeconfig, ca, "https://127.0.0.1:1", "token: hunter2"), "/none"},
 		"a certificate, no key":    {fmt.Sprintf(kubeconfig, "tls-server-name: x", "https://127.0.0.1:1", "client-certificate: /none.pem"), "client-key"},
 		"a certificate, not there": {fmt.Sprintf(kubeconfig, "tls-server-name: x", "https://127.0.0.1:1", "client-certificate: /none.pem, client-key: /none.key"), "none.pem"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := connect(Config{Kubeconfig: write(t, c.text)}, quick.request)
+			_, err := newAPIClient(Config{Kubeconfig: write(t, c.text)}, quick.request)
 			if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
@@ -79,7 +79,7 @@ func TestKubeconfigsThatAreNotUsed(t *testing.T) {
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := connect(Config{Kubeconfig: path}, quick.request); err == nil || !strings.Contains(err.Error(), "chmod 600") {
+	if _, err := newAPIClient(Config{Kubeconfig: path}, quick.request); err == nil || !strings.Contains(err.Error(), "chmod 600") {
 		t.Errorf("a file that everybody can read: %v", err)
 	}
 }
@@ -102,7 +102,7 @@ func TestAProxyThatRefusesIsNamed(t *testing.T) {
 	for name, value := range map[string]string{"HTTPS_PROXY": proxy.URL, "https_proxy": "", "NO_PROXY": "", "no_proxy": ""} {
 		t.Setenv(name, value)
 	}
-	c, err := connect(Config{Kubeconfig: write(t, fmt.Sprintf(kubeconfig, "tls-server-name: x", "https://kubernetes.example.com:6443", "token: t"))}, quick.request)
+	c, err := newAPIClient(Config{Kubeconfig: write(t, fmt.Sprintf(kubeconfig, "tls-server-name: x", "https://kubernetes.example.com:6443", "token: t"))}, quick.request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestOfARefusedCredentialOfSystemdItIsSaidWhenANewOneCounts(t *testing.T) {
 	t.Setenv("CREDENTIALS_DIRECTORY", filepath.Dir(path))
 	for name, want := range map[string]bool{filepath.Base(path): true, path: false} {
 		server.answers(respond(http.StatusUnauthorized, "Unauthorized"))
-		c, err := connect(Config{Kubeconfig: name}, quick.request)
+		c, err := newAPIClient(Config{Kubeconfig: name}, quick.request)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -66,15 +66,15 @@ func TestACommitThatRunsAfterAllIsRefusedToNobody(t *testing.T) {
 func TestWhatWasRolledBackIsNotRememberedForEver(t *testing.T) {
 	c := newCluster(t, "a")
 	a := c.agent("a", t.TempDir())
-	for i := range mostRolledBack + 3 {
+	for i := range maxRollbacks + 3 {
 		bad := in(cp, string(rune('a'+i))+c1[1:]).failed()
 		a.Settle(t.Context(), bad, true)
 	}
-	if n := len(a.memory.RolledBack); n != mostRolledBack {
+	if n := len(a.record.RolledBack); n != maxRollbacks {
 		t.Errorf("it remembers %d", n)
 	}
-	if a.rolledBack(c2, nil, time.Now().Add(keepRolledBack+time.Minute)); len(a.memory.RolledBack) > 0 {
-		t.Errorf("%+v", a.memory.RolledBack)
+	if a.updateRollbacks(c2, nil, time.Now().Add(maxRollbackAge+time.Minute)); len(a.record.RolledBack) > 0 {
+		t.Errorf("%+v", a.record.RolledBack)
 	}
 }
 
@@ -136,11 +136,11 @@ func TestNodesThatBackOffFromACommitTryItAgainOneAfterTheOther(t *testing.T) {
 	offA, offB := in(pair, c1).backsOff(), in(pair, c1).backsOff()
 	a.Settle(t.Context(), offA, true)
 	b.Settle(t.Context(), offB, true)
-	const why = "is not known to be to blame; that node tries it again by itself after"
+	const why = "is not known to be the cause; that node retries it automatically after"
 	waits(t, x.Acquire(t.Context(), in(pair, c1)), why)
 
 	goes(t, b.Acquire(t.Context(), offB.again())) // though a comes before it, and x
-	waits(t, a.Acquire(t.Context(), offA.again()), `node b of group "pair", where it was, too, tries it again since`)
+	waits(t, a.Acquire(t.Context(), offA.again()), `node b in group "pair" also rolled it back and has been retrying it since`)
 	waits(t, x.Acquire(t.Context(), in(pair, c1)), why)
 	b.Settle(t.Context(), in(pair, c1).ran(), true)
 	goes(t, x.Acquire(t.Context(), in(pair, c1)))
@@ -184,13 +184,13 @@ func TestOfTwoThatTryACommitAgainAtTheSameMomentNoMoreThanOneGoes(t *testing.T) 
 	c.fails(func(_ http.ResponseWriter, r *http.Request, _ func()) bool {
 		if r.Method == http.MethodPost {
 			if reads++; reads == 1 {
-				c.put(leasesPath+"/pair-1", map[string]any{"metadata": map[string]any{"name": "pair-1", "labels": map[string]any{LabelGroup: "pair"}, "annotations": map[string]any{AnnotationAgain: "yes", AnnotationForWhat: c1}},
+				c.put(leasesPath+"/pair-1", map[string]any{"metadata": map[string]any{"name": "pair-1", "labels": map[string]any{LabelGroup: "pair"}, "annotations": map[string]any{AnnotationSlotRetry: "yes", AnnotationSlotCommit: c1}},
 					"spec": map[string]any{"holderIdentity": "b"}})
 			}
 		}
 		return false
 	})
-	waits(t, a.Acquire(t.Context(), off), "node b of group")
+	waits(t, a.Acquire(t.Context(), off), "node b in group")
 	if a.Settle(t.Context(), off, true); c.holder("pair-0") != "-" {
 		t.Errorf("%s has the slot still", c.holder("pair-0"))
 	}

@@ -43,11 +43,11 @@ func TestAWriteWithoutAnAnswerMayHaveBeenDone(t *testing.T) {
 	for _, method := range []string{http.MethodPost, http.MethodPut} {
 		c.fails(lost(method))
 		_, err := Pause(t.Context(), a.config, "", mark)
-		if seen, lookErr := Look(t.Context(), a.config); lookErr != nil || seen.Control.Paused == nil || err == nil || !strings.Contains(err.Error(), "may have been done all the same") {
+		if seen, lookErr := Look(t.Context(), a.config); lookErr != nil || seen.Control.Paused == nil || err == nil || !strings.Contains(err.Error(), "may still have been applied") {
 			t.Errorf("%s: %+v, %v, %v", method, seen.Control, lookErr, err)
 		}
 	}
-	if _, err := Unlock(t.Context(), a.config, seen.Slots[0], mark); c.holder("cp-0") != "-" || err == nil || !strings.Contains(err.Error(), "may have been done all the same") {
+	if _, err := Unlock(t.Context(), a.config, seen.Slots[0], mark); c.holder("cp-0") != "-" || err == nil || !strings.Contains(err.Error(), "may still have been applied") {
 		t.Errorf("%s holds the slot: %v", c.holder("cp-0"), err)
 	}
 	c.fails(func(w http.ResponseWriter, r *http.Request, _ func()) bool {
@@ -56,7 +56,7 @@ func TestAWriteWithoutAnAnswerMayHaveBeenDone(t *testing.T) {
 		}
 		return r.Method == http.MethodPut
 	})
-	if _, err := Pause(t.Context(), a.config, "", mark); err == nil || strings.Contains(err.Error(), "may have been done") {
+	if _, err := Pause(t.Context(), a.config, "", mark); err == nil || strings.Contains(err.Error(), "may still have been applied") {
 		t.Error(err)
 	}
 }

@@ -1,0 +1,99 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+)
+
+// Fleet is the state of a fleet as read from its cluster at one point in time.
+type Fleet struct {
+	// Time is the API server's time, since the local clock may be wrong.
+	Time time.Time
+	// Members lists the nodes whose agents use rollout slots.
+	Members []Member
+	Slots   []rule.Slot
+	Control rule.Control
+	// DeletedHolders is the set of slot holders whose Nodes have been deleted.
+	Gone map[string]bool
+	// Departed lists the nodes outside any group that have blocked a commit that other nodes want to apply, as recorded
+	// on their Nodes or in slots.
+	Broken []rule.Node
+	// Uncoordinated lists the control-plane nodes on which no agent has joined a group.
+	Silent []string
+}
+
+// Inspect reads the state of a fleet. It requires only read access to Nodes and Leases.
+func Look(ctx context.Context, c Config) (Fleet, error) {
+	f := Fleet{Time: time.Now()}
+	client, err := newAPIClient(c, defaultTimeouts.request)
+	if err != nil {
+		return f, err
+	}
+	defer client.close()
+	if f.Members, err = client.listNodes(ctx, LabelGroup); err != nil {
+		return f, err
+	}
+	if f.Slots, err = client.listSlots(ctx); err != nil {
+		return f, err
+	}
+	if !client.serverTime.IsZero() {
+		f.Time = client.serverTime
+	}
+	if len(f.Members)+len(f.Slots) == 0 {
+		if err := client.checkNamespace(ctx); err != nil {
+			return f, err
+		}
+	}
+	if f.Control, err = client.getControl(ctx); err != nil {
+		return f, err
+	}
+	if f.Gone, err = client.findDeletedHolders(ctx, f.Slots, f.Members); err != nil {
+		return f, err
+	}
+	isDesired := func(commit string) bool {
+		return slices.ContainsFunc(f.Members, func(m Member) bool { return m.Wanted == commit })
+	}
+	if f.Broken, err = client.findDepartedNodes(ctx, f.Slots, isDesired); err != nil {
+		return f, err
+	}
+	// Agents also refuse commits that were rolled back on nodes outside any group.
+	for _, selector := range []string{LabelBlocked, LabelRolledBack + ",!" + LabelBlocked} {
+		ungrouped, err := client.listNodes(ctx, selector+",!"+LabelGroup)
+		if err != nil {
+			return f, err
+		}
+		for _, node := range ungrouped {
+			if slices.ContainsFunc(node.AllBlocked(), func(b rule.Block) bool { return isDesired(b.Commit) }) {
+				f.Broken = append(f.Broken, node.Node)
+			}
+		}
+	}
+	uncoordinated, err := client.listNodes(ctx, labelControlPlane+",!"+LabelGroup)
+	for _, node := range uncoordinated {
+		f.Silent = append(f.Silent, node.Name)
+	}
+	return f, err
+}
+
+const labelControlPlane = "node-role.kubernetes.io/control-plane"
+
+// checkNamespace returns an error if the namespace is known not to exist.
+func (c *apiClient) checkNamespace(ctx context.Context) error {
+	if err := c.get(ctx, "/api/v1/namespaces/"+url.PathEscape(c.Namespace), &metav1.PartialObjectMetadata{}); hasStatusCode(err, http.StatusNotFound) {
+		return c.newNamespaceError()
+	}
+	return nil
+}
+
+func (c *apiClient) newNamespaceError() error {
+	return fmt.Errorf("namespace %s for the fleet's rollout slots does not exist; create it with `kubectl apply -f "+
+		"examples/cluster/namespace.yaml`, or select another one with --namespace", c.Namespace)
+}

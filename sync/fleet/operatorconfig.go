@@ -1,0 +1,43 @@
+package fleet
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+// readOperatorKubeconfig loads an operator's kubeconfig like kubectl. Exec plugins are allowed, and if list names
+// several files, as in $KUBECONFIG, the first file to set a value wins. File permissions are not checked, since the
+// files are read by their owner.
+func readOperatorKubeconfig(list string) (*rest.Config, error) {
+	paths := filepath.SplitList(list)
+	found := false
+	for _, path := range paths {
+		file, err := os.Open(path)
+		if errors.Is(err, os.ErrNotExist) && len(paths) > 1 {
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("kubeconfig: %w", err)
+		}
+		found = true
+		file.Close() //nolint:errcheck // The file was opened only to check that it is readable.
+	}
+	if !found {
+		return nil, fmt.Errorf("kubeconfig: none of the files in %s exist", list)
+	}
+	file, err := (&clientcmd.ClientConfigLoadingRules{Precedence: paths}).Load()
+	if err != nil {
+		// The parser's error is dropped because it may quote the file's contents.
+		return nil, fmt.Errorf("kubeconfig %s: not a valid kubeconfig", list)
+	}
+	config, err := restConfig(file)
+	if err != nil {
+		return nil, fmt.Errorf("kubeconfig %s: %w", list, err)
+	}
+	return config, nil
+}

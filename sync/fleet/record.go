@@ -1,0 +1,79 @@
+package fleet
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// record is the state that a Cluster persists on the node's disk.
+type record struct {
+	path string
+
+	// MayHoldSlot is true if this node may hold a slot.
+	MayHoldSlot bool `json:"turn"`
+	// RunningCommit is the commit that the node was last reported to run.
+	RunningCommit string `json:"runs"`
+	// RunningSince is the time at which the node started running that commit.
+	RunningSince time.Time `json:"since"`
+
+	// RolledBack lists the rollbacks on this node, newest first.
+	RolledBack []rule.RolledBack `json:"rolledBack,omitempty"`
+}
+
+const recordFile = "turn.json"
+
+// loadRecord reads the record from a state directory. An unreadable file is treated as empty, in which case the cluster
+// is searched for slots that the node holds.
+func loadRecord(dir string) record {
+	m := record{path: filepath.Join(dir, recordFile)}
+	data, err := os.ReadFile(m.path)
+	if err != nil || json.Unmarshal(data, &m) != nil {
+		return record{path: m.path}
+	}
+	return m
+}
+
+func (m record) save() error {
+	if err := durable.WriteJSON(m.path, m); err != nil {
+		return fmt.Errorf("save rollout slot state: %w", err)
+	}
+	return nil
+}
+
+// setMayHoldSlot durably records whether this node may hold a slot. It is called before acquiring a slot and after
+// releasing it.
+func (c *Cluster) setMayHoldSlot(mayHold bool) error {
+	if c.record.MayHoldSlot == mayHold {
+		return nil
+	}
+	next := c.record
+	next.MayHoldSlot = mayHold
+	if err := next.save(); err != nil {
+		return err
+	}
+	c.record = next
+	return nil
+}
+
+// trackRunningSince returns the time at which this node started running a commit, which is the time of the first call
+// for that commit. The time is reset if the node has left the commit and returned to it.
+func (c *Cluster) trackRunningSince(commit string, lastConfirmed state.Change, now time.Time) time.Time {
+	// A time in the future comes from a clock that was ahead, and is ignored.
+	confirmedAgain := lastConfirmed.Commit == commit && lastConfirmed.Ended.After(c.record.RunningSince) && !lastConfirmed.Ended.After(now)
+	if c.record.RunningCommit == commit && !confirmedAgain {
+		return c.record.RunningSince
+	}
+	c.record.RunningCommit = commit
+	c.record.RunningSince = now.UTC().Truncate(time.Second)
+	if err := c.record.save(); err != nil {
+		c.config.Log.WithError(err).Debug("failed to save the soak start time; the soak will start over if the agent restarts")
+	}
+	return c.record.RunningSince
+}
