@@ -150,7 +150,7 @@ func (d *disaster) waitsForAPI(m *cluster.Member) {
 	before, said := d.commit, len(d.agentLog(m))
 	d.commit = d.change(forward)
 	d.await(3*time.Minute, m.Name+" waits for the cluster", func() bool {
-		return strings.Contains(d.agentLog(m)[said:], "the cluster cannot be asked for a rollout slot")
+		return strings.Contains(d.agentLog(m)[said:], "failed to request a rollout slot from the cluster")
 	})
 	for end := time.Now().Add(15 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		if !m.Runs(before) {

@@ -82,7 +82,7 @@ func (w *world) noAPI(t *testing.T) {
 	w.git.Push("an API server with another flag, while none can start")
 	w.await(3*time.Minute, "all wait for the cluster", func() bool {
 		for _, m := range w.Nodes {
-			if !strings.Contains(w.agentLog(m), "the cluster cannot be asked for a rollout slot") {
+			if !strings.Contains(w.agentLog(m), "failed to request a rollout slot from the cluster") {
 				return false
 			}
 		}

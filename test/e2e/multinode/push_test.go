@@ -53,7 +53,7 @@ func (w *world) onePush(t *testing.T) {
 	o.Stop(t)
 	w.oneByOne(o)
 	for _, m := range w.Nodes {
-		if n := strings.Count(w.agentLog(m), "this node holds a rollout slot"); n != 1 {
+		if n := strings.Count(w.agentLog(m), "acquired rollout slot"); n != 1 {
 			t.Errorf("%s held the slot %d times", m.Name, n)
 		}
 	}

@@ -39,7 +39,7 @@ func whatWasFoundStays(r *rig) {
 	r.edit("node/kube-apiserver.yaml", "    - kube-apiserver\n", "    - kube-apiserver\n    - --event-ttl=2h\n")
 	r.pushed("take over the API server, too, with another flag")
 	r.written("kube-apiserver.yaml", found)
-	s.must(0, "is held there", "rollback", "--reason", "not today")
+	s.must(0, "and be held there", "rollback", "--reason", "not today")
 	r.hasAPIServer(found, "after the rollback")
 
 	reverted := r.git.Revert()

@@ -25,7 +25,7 @@ func apiServerIsRolledBack(r *rig) {
 	s.up()
 	ended := s.begin("rollback", "--reason", "nobody likes it")
 	r.until(3*time.Minute, "the API server answers again", func() bool { return r.n.APIServerReady(r.Context()) == nil })
-	if code, said := ended(); code != 0 || !strings.Contains(said, "is held there") {
+	if code, said := ended(); code != 0 || !strings.Contains(said, "and be held there") {
 		r.Fatalf("exit code %d: %s", code, said)
 	}
 	total, times := downtime()

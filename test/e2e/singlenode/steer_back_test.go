@@ -29,7 +29,7 @@ func steeredOnTheWayBack(s *steered) {
 	}
 	s.cell("rolling back", "hold, hold file", func(s *steered) string {
 		bad := s.bad()
-		s.must(0, "comes to its end", "hold")
+		s.must(0, "will still finish or roll back", "hold")
 		if err := os.WriteFile(s.holdFile(), nil, 0o600); err != nil {
 			s.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func rolledBackBad(s *steered, bad, to past, command ...string) string {
 	ended := s.begin(command...) // it waits until the node is healthy
 	s.untilEvery(20*time.Millisecond, time.Minute, "the hold is on the disk", func() bool { return s.holds().Node != nil })
 	s.health.set(newest.note, false)
-	if code, said := ended(); code != 0 || !strings.Contains(said, "is held there") {
+	if code, said := ended(); code != 0 || !strings.Contains(said, "and be held there") {
 		s.Fatalf("exit code %d: %s", code, said)
 	}
 	s.returns(to)
@@ -134,7 +134,7 @@ func steeredWhenCondemned(s *steered) {
 	s.cell("blocked", "hold", func(s *steered) string {
 		same := s.same("web", "store")
 		s.must(0, "held", "hold")
-		s.must(0, "may be tried again", "retry", bad.digest[:12])
+		s.must(0, "unblocked ", "retry", bad.digest[:12])
 		s.restart()
 		s.waits("hold", bad.note, "held")
 		same()
@@ -145,7 +145,7 @@ func steeredWhenCondemned(s *steered) {
 	s.cell("blocked", "rollback", func(s *steered) string { return rolledBackWhenBlocked(s, bad) })
 	s.cell("blocked", "retry", func(s *steered) string {
 		same := s.same("store")
-		s.must(3, "may be tried again", "retry", "--wait")
+		s.must(3, "unblocked ", "retry", "--wait")
 		if !s.disk().blocked(bad.digest) || !strings.Contains(s.lastSync().Error, "rolled back") {
 			s.Errorf("it was not tried: %s", s.summary())
 		}
@@ -159,12 +159,12 @@ func steeredWhenCondemned(s *steered) {
 func rolledBackWhenBlocked(s *steered, bad past) string {
 	same, newest, older := s.same("store"), s.now, s.before
 	s.must(4, "perch retry "+bad.digest[:12], "rollback", bad.digest)
-	s.must(0, "is held there", "rollback")
+	s.must(0, "and be held there", "rollback")
 	s.returns(older)
 	s.crash()
 	s.must(4, "is blocked", "sync", "--wait")
 	s.mustRun(older.note)
-	s.must(0, "is held there", "rollback", newest.digest)
+	s.must(0, "and be held there", "rollback", newest.digest)
 	s.returns(newest)
 	s.must(4, "is blocked", "release", "--wait")
 	s.mustRun(newest.note)

@@ -72,7 +72,7 @@ func steeredWhileDegraded(s *steered) {
 func retriesWhileDegraded(s *steered) {
 	s.cell("degraded", "retry", func(s *steered) string {
 		bad, attempt := s.degrade(), s.disk().Attempt
-		s.must(5, "may be tried again", "retry", "--wait")
+		s.must(5, "unblocked ", "retry", "--wait")
 		if s.disk().Attempt == attempt {
 			s.Error("it was not tried again")
 		}
@@ -81,7 +81,7 @@ func retriesWhileDegraded(s *steered) {
 	})
 	s.cell("degraded", "retry and kill", func(s *steered) string {
 		bad, attempt := s.degrade(), s.disk().Attempt
-		s.must(0, "may be tried again", "retry")
+		s.must(0, "unblocked ", "retry")
 		s.crash()
 		s.untilEvery(50*time.Millisecond, time.Minute, "it is tried again", func() bool { return s.disk().Attempt > attempt })
 		s.becomesDegraded()
@@ -120,7 +120,7 @@ func leftAlone(s *steered, hold, release func()) string {
 // rolledBackDegraded rolls back to what is in place already, and is unhealthy: that is said. Once it is, the node is held there.
 func rolledBackDegraded(s *steered) string {
 	newest, bad, same := s.now, s.degrade(), s.same("store")
-	s.must(5, "is held there", "rollback")
+	s.must(5, "and be held there", "rollback")
 	s.restart()
 	s.must(5, "degraded", "sync", "--wait")
 	s.recovers(bad)
@@ -140,7 +140,7 @@ func rolledBackDegraded(s *steered) string {
 // rolledBackToHealth names a revision that does not need what the node has lost.
 func rolledBackToHealth(s *steered) string {
 	older, newest, bad, same := s.before, s.now, s.degrade(), s.same("store")
-	s.must(0, "is held there", "rollback", older.digest)
+	s.must(0, "and be held there", "rollback", older.digest)
 	s.returns(older)
 	s.restart()
 	s.must(4, "", "sync", "--wait")

@@ -67,7 +67,7 @@ func (s *steered) soaking() past {
 
 // heldInFlight holds the node in the middle: what is under way lands, and nothing else is begun.
 func heldInFlight(s *steered, next past) string {
-	s.must(0, "a change that is under way comes to its end", "hold")
+	s.must(0, "a change in progress will still finish or roll back", "hold")
 	s.crash()
 	if now := s.disk(); now.InFlight == nil || now.turningBack() {
 		s.Errorf("it does not go on: %s", s.summary())

@@ -107,7 +107,7 @@ func holdFileWhileIdle(s *steered) string {
 // holdPodWhileIdle holds a Pod: what touches it waits as a whole, and what does not goes.
 func holdPodWhileIdle(s *steered) string {
 	same := s.same("web", "store")
-	s.must(4, "it has: kube-system/store, kube-system/web", "hold", "--pod", "nosuch")
+	s.must(4, "known Pods: kube-system/store, kube-system/web", "hold", "--pod", "nosuch")
 	s.must(0, "perch release --pod kube-system/web", "hold", "--pod", "web", "--reason", "backup")
 	note, was := s.next(), s.now.note
 	s.web(note)
@@ -138,7 +138,7 @@ func rollbackWhileIdle(s *steered) string {
 	s.web(note) // so that the one before differs in web alone
 	s.lands(note, s.pushed(note))
 	same, newest := s.same("store"), s.now
-	s.must(0, "is held there", "rollback", "--reason", "slow")
+	s.must(0, "and be held there", "rollback", "--reason", "slow")
 	s.returns(s.before)
 	s.waits("hold", newest.note, "slow")
 	s.restart()
@@ -161,7 +161,7 @@ func rollbackWithoutAnAgent(s *steered) string {
 	s.start()
 	s.up()
 	s.waits("hold", newest.note, "rollback requested")
-	s.must(0, "is held there", "rollback", newest.commit[:12])
+	s.must(0, "and be held there", "rollback", newest.commit[:12])
 	s.returns(newest)
 	s.must(0, "Unchanged", "sync", "--wait")
 	s.must(0, "released", "release", "--wait")
@@ -183,7 +183,7 @@ func rollbackToUnhealthy(s *steered) string {
 	}
 	s.must(4, "perch retry", "rollback", older.digest)
 	s.cure(older.note)
-	s.must(0, "may be tried again", "retry", older.digest[:12], "--wait")
+	s.must(0, "unblocked ", "retry", older.digest[:12], "--wait")
 	s.returns(older)
 	s.must(0, "released", "release", "--wait")
 	s.returns(newest)

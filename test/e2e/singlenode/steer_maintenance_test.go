@@ -36,9 +36,9 @@ func steeredByWindows(s *steered) {
 	})
 	s.cell("closed window", "rollback", func(s *steered) string {
 		newest, before, note := s.now, s.before, s.next()
-		s.must(0, "is held there", "rollback")
+		s.must(0, "and be held there", "rollback")
 		s.returns(before)
-		s.must(0, "is held there", "rollback", newest.digest)
+		s.must(0, "and be held there", "rollback", newest.digest)
 		s.returns(newest)
 		s.must(4, "released", "release", "--wait")
 		s.web(note)

@@ -27,7 +27,7 @@ func steeredWhilePulling(s *steered) {
 	heldWhilePulling(s)
 	s.cell("images are pulled", "rollback", func(s *steered) string {
 		same, next, before := s.same("store"), s.pulling(), s.before
-		s.must(0, "is held there", "rollback")
+		s.must(0, "and be held there", "rollback")
 		s.returns(before)
 		s.waits("hold", next.note, "rollback requested")
 		s.must(0, "released", "release", "--wait")
@@ -64,7 +64,7 @@ func retriedImages(s *steered) string {
 	if err := s.registry.Up(); err != nil {
 		s.Fatal(err)
 	}
-	s.must(0, "asked for again", "retry", "--wait")
+	s.must(0, "image pulls will be retried", "retry", "--wait")
 	s.lands(next.note, next.commit)
 	return "asked for at once"
 }

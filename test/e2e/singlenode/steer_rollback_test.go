@@ -12,7 +12,7 @@ func rollbacksInFlight(s *steered) {
 	s.cell("forward", "rollback OLDER", rolledBackFurther)
 	s.cell("forward", "rollback and kill", func(s *steered) string {
 		return rolledBackLater(s, func() {
-			s.must(0, "is held there", "rollback", "--wait=false")
+			s.must(0, "and be held there", "rollback", "--wait=false")
 			s.crash()
 		})
 	})
@@ -29,7 +29,7 @@ func rollbacksInFlight(s *steered) {
 // rolledBackInFlight rolls a change back: nothing stands against it, the next poll does not begin it again, and release does.
 func rolledBackInFlight(s *steered, next past) string {
 	was, digest, store := s.now.note, s.now.digest, s.pods()["store"].UID
-	s.must(0, "is held there", "rollback", "--reason", "no good")
+	s.must(0, "and be held there", "rollback", "--reason", "no good")
 	state := s.disk()
 	if state.InFlight != nil || state.Confirmed.Digest != digest {
 		s.Fatalf("it was not rolled back: %s", s.summary())
@@ -59,7 +59,7 @@ func rolledBackInFlight(s *steered, next past) string {
 func rolledBackFurther(s *steered) string {
 	older, next := s.before, s.forward()
 	same := s.same("store")
-	s.must(0, "is held there", "rollback", older.digest[:12])
+	s.must(0, "and be held there", "rollback", older.digest[:12])
 	s.returns(older)
 	s.innocent(next.digest)
 	s.waits("hold", next.note, "rollback requested")

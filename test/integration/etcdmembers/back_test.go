@@ -33,7 +33,7 @@ func TestAMemberIsBackWhenItHasWhatTheOthersHave(t *testing.T) {
 	c := newCluster(t, "3.7", "3.7", "3.7")
 	a, b, third := c.members[0], c.members[1], c.members[2]
 	third.kill()
-	third.notBack(t, "nothing listens")
+	third.notBack(t, "not listening")
 	value := strings.Repeat("x", 100<<10)
 	for i := range 300 { // more than --snapshot-count, so that the log that is missing is not kept
 		a.put(t, fmt.Sprint("key-", i%20), fmt.Sprint(i, value))
@@ -49,7 +49,7 @@ func TestAMemberIsBackWhenItHasWhatTheOthersHave(t *testing.T) {
 	b.kill()
 	third.kill()
 	a.unled(t)
-	a.notBack(t, "it has no leader")
+	a.notBack(t, "the member has no leader")
 	b.start(t)
 	if err := a.back(t, time.Minute); err != nil {
 		t.Errorf("two of three are a quorum: %v", err)

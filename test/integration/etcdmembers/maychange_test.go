@@ -70,16 +70,16 @@ func TestThreeMembersSpareOneAtATime(t *testing.T) {
 	for _, m := range c.members {
 		m.may(t, image("3.7.3-0"))
 	}
-	a.mayNot(t, a.pod(image("3.8.0-0")), "", "the new version is 3.8.0", "more than one minor release apart")
+	a.mayNot(t, a.pod(image("3.8.0-0")), "", "the new version is 3.8.0", "more than one minor version apart")
 
 	b.signal(t, syscall.SIGSTOP)
-	a.mayNot(t, a.pod(), "", "member cp-2 is not healthy", "it does not answer")
+	a.mayNot(t, a.pod(), "", "member cp-2 is not healthy", "no response")
 	b.signal(t, syscall.SIGCONT)
 	a.may(t)
 
 	b.kill()
 	eventually(t, "cp-3 has a leader still", func() error { return leads(t, third) })
-	a.mayNot(t, a.pod(), "", "member cp-2 is not healthy", "nothing listens")
+	a.mayNot(t, a.pod(), "", "member cp-2 is not healthy", "not listening")
 	third.mayNot(t, third.pod(), "", "member cp-2 is not healthy")
 	started := time.Now()
 	if err := mayChange(t, c.perch(), b.pod(), b.pod()); err != nil {
@@ -123,7 +123,7 @@ func (m *member) unled(t *testing.T) {
 func TestTwoMembersSpareNone(t *testing.T) {
 	c := newCluster(t, "3.7", "3.7")
 	for _, m := range c.members {
-		m.mayNot(t, m.pod(), "2 members", "of two members both are a quorum")
+		m.mayNot(t, m.pod(), "2 members", "needs both members for a quorum")
 	}
 	c.members[1].signal(t, syscall.SIGSTOP)
 	err := mayChange(t, c.perch(), c.members[0].pod(), nil)
@@ -180,7 +180,7 @@ func TestWhoIsAddedIsWaitedFor(t *testing.T) {
 					return err
 				})
 			})
-			c.members[0].mayNot(t, nil, "", "is a learner still", "etcdctl member promote")
+			c.members[0].mayNot(t, nil, "", "is still a learner", "etcdctl member promote")
 			eventually(t, "the learner is promoted", func() error {
 				return c.members[0].do(func(ctx context.Context, conn *grpc.ClientConn) error {
 					_, err := pb.NewClusterClient(conn).MemberPromote(ctx, &pb.MemberPromoteRequest{ID: id})
@@ -190,7 +190,7 @@ func TestWhoIsAddedIsWaitedFor(t *testing.T) {
 			c.members[0].may(t)
 			continue
 		}
-		c.members[0].mayNot(t, nil, "", m.peerURL(), "was added and has not started")
+		c.members[0].mayNot(t, nil, "", m.peerURL(), "was added but has not started")
 		c.members[0].must(t, func(ctx context.Context, conn *grpc.ClientConn) error {
 			_, err := pb.NewClusterClient(conn).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
 			return err
@@ -219,7 +219,7 @@ func TestAlarms(t *testing.T) {
 			}
 			return nil
 		})
-		c.members[0].mayNot(t, nil, tt.of, "the alarm "+tt.alarm.String()+" is raised")
+		c.members[0].mayNot(t, nil, tt.of, "alarm "+tt.alarm.String()+" is active")
 		alarm(pb.AlarmRequest_DEACTIVATE)
 		c.members[0].may(t)
 	}
@@ -231,17 +231,17 @@ func TestAMemberThatCannotBeAskedIsNoPermission(t *testing.T) {
 	stranger := newAuthority(t, filepath.Join(c.dir, "stranger"))
 	stranger.issue(t, "client")
 	ask := func(edit ...func(*etcd.Config)) error { return mayChange(t, c.perch(edit...), m.pod(), nil) }
-	unclear(t, ask(func(c *etcd.Config) { c.CertificateAuthority = stranger.at("ca.crt") }), "not trusted")
+	unclear(t, ask(func(c *etcd.Config) { c.CertificateAuthority = stranger.at("ca.crt") }), "TLS handshake failed")
 	unclear(t, ask(func(c *etcd.Config) {
 		c.ClientCertificate, c.ClientKey = stranger.at("client.crt"), stranger.at("client.key")
-	}), "not trusted")
+	}), "TLS handshake failed")
 	unclear(t, ask(func(c *etcd.Config) { c.ClientCertificate, c.ClientKey = stranger.at("no.crt"), stranger.at("no.key") }), "no such file")
-	unclear(t, ask(func(c *etcd.Config) { c.Endpoint = "http" + strings.TrimPrefix(m.url(), "https") }), "ask etcd")
-	unclear(t, ask(func(c *etcd.Config) { c.Endpoint = "https://127.0.0.1:1" }), "something does at its peers' address")
+	unclear(t, ask(func(c *etcd.Config) { c.Endpoint = "http" + strings.TrimPrefix(m.url(), "https") }), "query etcd")
+	unclear(t, ask(func(c *etcd.Config) { c.Endpoint = "https://127.0.0.1:1" }), "but the peer address")
 	unclear(t, mayChange(t, c.perch(), m.pod(func(pod *corev1.Pod) { pod.Spec.Containers[0].Args = []string{"--name=cp-9"} }), nil), "the Pod's --name is cp-9")
 	m.signal(t, syscall.SIGSTOP)
 	started := time.Now()
-	unclear(t, ask(), "if it hangs for good, end it")
+	unclear(t, ask(), "if it is hung, stop it")
 	if took := time.Since(started); took > longest {
 		t.Errorf("it took %s", took)
 	}
@@ -266,7 +266,7 @@ func TestAMemberThatStartsWithoutAQuorumMayBeChanged(t *testing.T) {
 			}
 		}
 	})
-	unclear(t, mayChange(t, c.perch(), silent, nil), "something listens there")
+	unclear(t, mayChange(t, c.perch(), silent, nil), "may be starting or overloaded")
 	c.members[1].start(t)
 	m.ready(t)
 	m.mayNot(t, nil, "", "member cp-3 is not healthy")
@@ -281,5 +281,5 @@ func TestNobodyAnswersForAnotherMember(t *testing.T) {
 	for _, m := range c.members {
 		m.ready(t)
 	}
-	c.members[0].mayNot(t, nil, "", "member cp-3 is not healthy", "another member answers there")
+	c.members[0].mayNot(t, nil, "", "member cp-3 is not healthy", "a different member (")
 }

@@ -46,7 +46,7 @@ func TestOneMemberOfAnOldPatchKeepsAllFromTheNextMinor(t *testing.T) {
 	}
 	a.may(t, image("3.6.16-0"))
 	for _, m := range c.members {
-		m.mayNot(t, m.pod(image("3.7.3-0")), "members older than 3.6.11", "member cp-2 runs 3.6.10;", "first take all members to 3.6.11 or later")
+		m.mayNot(t, m.pod(image("3.7.3-0")), "members older than 3.6.11", "member cp-2 runs 3.6.10;", "upgrade all members to 3.6.11 or later")
 	}
 	b.kill()
 	b.program = ""

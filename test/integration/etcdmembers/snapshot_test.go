@@ -146,21 +146,21 @@ func TestADamagedSnapshotIsRefused(t *testing.T) {
 				part.Blob[17] ^= 1
 			}
 			return true
-		}, "its hash is another one"},
-		"the end is missing": {func(part *pb.SnapshotResponse) bool { return parts < 5 }, "not whole"},
+		}, "hash mismatch"},
+		"the end is missing": {func(part *pb.SnapshotResponse) bool { return parts < 5 }, "is incomplete"},
 		"a part is missing": {func(part *pb.SnapshotResponse) bool {
 			if parts == 3 {
 				part.Blob = nil
 			}
 			return true
-		}, "its hash is another one"},
+		}, "hash mismatch"},
 		"all but the hash is missing": {func(part *pb.SnapshotResponse) bool {
 			if len(part.Blob) != sha256.Size {
 				part.Blob = nil
 			}
 			return true
-		}, "not whole"},
-		"nothing comes": {func(part *pb.SnapshotResponse) bool { return false }, "not whole"},
+		}, "is incomplete"},
+		"nothing comes": {func(part *pb.SnapshotResponse) bool { return false }, "is incomplete"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			parts = 0
@@ -215,7 +215,7 @@ func TestADiskThatIsFullKeepsNothingOfASnapshot(t *testing.T) {
 	fill(14) // there are 10 MiB for 8, which is not enough to have some left
 	begun := false
 	_, err = perch.Snapshot(t.Context(), c.members[0].pod(), func(string) { begun = true })
-	if err == nil || begun || !strings.Contains(err.Error(), "make room") {
+	if err == nil || begun || !strings.Contains(err.Error(), "free up space") {
 		t.Errorf("got %v, begun %v", err, begun)
 	}
 	if err := os.Remove(stuff); err != nil {

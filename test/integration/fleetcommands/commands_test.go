@@ -27,7 +27,7 @@ func TestTheAgentsKeepToWhatAnOperatorDoes(t *testing.T) {
 	s.perch(1, "403 Forbidden", "fleet", "status") // and what to do about it
 	s.perch(1, "kubectl apply -k examples/cluster", "fleet", "pause", "--reason", "x")
 	admin := s.Kubeconfig(t, "root", adminName)
-	s.perchOf(admin, 1, "there is no namespace perch-system", "fleet", "status")
+	s.perchOf(admin, 1, "namespace perch-system for the fleet's rollout slots does not exist", "fleet", "status")
 	s.perchOf(admin, 1, "examples/cluster/namespace.yaml", "fleet", "pause", "--reason", "x")
 	s.applyExamples()
 	s.eventually("the rights of operators", func() bool {
@@ -57,19 +57,19 @@ func (s *site) pausing() {
 	s.perch(4, "is not paused", "fleet", "resume")
 	s.perch(4, "the groups are first, rest", "fleet", "pause", "--group", "frist", "--reason", "x")
 	s.perch(0, "all groups are paused", "fleet", "pause", "--reason", "a look at\nthe disks")
-	s.waits("cp-1", "the rollout is paused by olga on ")
-	s.waits("cp-1", ": a look at the disks; `perch fleet resume` lets it go on")
+	s.waits("cp-1", "the rollout was paused by olga on ")
+	s.waits("cp-1", ": a look at the disks; run `perch fleet resume` to continue")
 	s.perch(0, "It was paused already, by olga on", "fleet", "pause", "--reason", "again")
 	s.perch(0, "group first is paused", "fleet", "pause", "--group", "first", "--reason", "x")
 	s.perch(0, "group first is paused by olga", "fleet", "resume") // still
-	s.waits("cp-1", "group \"first\" is paused")
+	s.waits("cp-1", "group \"first\" was paused")
 	s.perch(4, "group rest is not paused", "fleet", "resume", "--group", "rest")
 	s.perch(0, "group first goes on", "fleet", "resume", "--group", "first")
 	if left := s.annotations("fleet"); len(left) != 0 {
 		s.t.Errorf("the control Lease has still %v", left)
 	}
 	s.takes("cp-1")
-	s.waits("cp-2", "waits for group \"first\", which comes first")
+	s.waits("cp-2", "is waiting for earlier group \"first\"")
 }
 
 // status says of each node that waits what its agent says.
@@ -132,13 +132,13 @@ func (s *site) watching() {
 
 func (s *site) unlocking() {
 	s.takes("cp-2")
-	s.waits("cp-3", "node cp-2 holds a rollout slot")
+	s.waits("cp-3", "node cp-2 has held a rollout slot")
 	s.perch(4, "node cp-3 holds no rollout slot", "fleet", "unlock", "cp-3", "--reason", "x")
 	s.perch(4, "node cp-2 holds slot rest-0", "fleet", "unlock", "cp-4", "--reason", "x")
 	s.perch(4, "nobody holds slot first-0", "fleet", "unlock", "first-0", "--reason", "x")
 	s.perch(4, "node cp-2 may be alive (Ready, no outcome known), and changing", "fleet", "unlock", "cp-2", "--reason", "x")
 	s.staleLook()
-	s.waits("cp-3", "node cp-2 holds a rollout slot")
+	s.waits("cp-3", "node cp-2 has held a rollout slot")
 	said := s.perch(0, "slot rest-0 of group rest is free", "fleet", "unlock", "cp-2", "--force", "--reason", "it was looked at")
 	if !strings.Contains(said, "Node cp-2 (Ready, no outcome known) may still be changing") || strings.Contains(said, "No Event") {
 		s.t.Errorf("%s", said)
@@ -211,7 +211,7 @@ func (s *site) retrying() {
 	s.perch(4, "no node wants, runs or has blocked a commit ffff", "retry", "--fleet", "--commit", "ffff", "--reason", "x")
 	s.perch(0, "may be tried again, also on cp-1", "retry", "--fleet", "--commit", "b1b1", "--reason", "the registry was down")
 	s.perch(0, "may be tried again, by olga on ", "fleet", "status")
-	s.waits("cp-3", "waits for group \"first\"") // and is not refused any more
+	s.waits("cp-3", "is waiting for earlier group \"first\"") // and is not refused any more
 	dir := s.t.TempDir()
 	bad.Cluster = s.restarted("cp-1", dir)
 	s.settle("cp-1", true)
@@ -236,7 +236,7 @@ func (s *site) otherWaysToLogIn() {
 	s.perchOf(s.At("not-there")+":"+byProgram, 0, "goes on", "fleet", "resume") // several, as in $KUBECONFIG
 	s.perchOf(s.withUser("token.conf", map[string]any{"token": "s3cret"}), 1, "401 Unauthorized", "fleet", "status")
 	stranger := s.Kubeconfig(s.t, "stranger", strangerName)
-	s.perchOf(stranger, 1, "members of the group perch:operators", "fleet", "resume")
+	s.perchOf(stranger, 1, "membership in the group perch:operators", "fleet", "resume")
 	agents := s.At("agent-cp-3.conf")
 	s.perchOf(agents, 0, "group", "fleet", "status", "-o", "json")
 	s.perchOf(agents, 1, "403 Forbidden", "fleet", "pause", "--reason", "x")

@@ -57,7 +57,7 @@ func (a *asker) askAs(t *testing.T, running, wanted, waits string) bool {
 	now.Waits = &state.Waits{For: waits}
 	err := a.Acquire(t.Context(), now, false)
 	var wait *rule.NotNow
-	if err != nil && (!errors.As(err, &wait) || strings.Contains(err.Error(), "cannot be asked")) {
+	if err != nil && (!errors.As(err, &wait) || strings.Contains(err.Error(), "failed to request a rollout slot")) {
 		t.Errorf("node %s: %v", a.name, err)
 	}
 	return err == nil

@@ -79,17 +79,17 @@ func TestWhyANodeWaits(t *testing.T) {
 		state, why string
 	}{
 		"it is the first": {three(func(*fleet.Fleet) {}), "cp-1", StateWaits, "it is next"},
-		"after others in order, where 10 comes after 2": {three(func(*fleet.Fleet) {}), "cp-10", StateWaits, "waits for a rollout slot: it is after nodes cp-1, cp-2 in group"},
+		"after others in order, where 10 comes after 2": {three(func(*fleet.Fleet) {}), "cp-10", StateWaits, "is waiting for a rollout slot: this node is queued behind nodes cp-1, cp-2 in group"},
 		"another one holds a rollout slot": {three(func(f *fleet.Fleet) {
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-1")}
-		}), "cp-2", StateWaits, "node cp-1 holds a rollout slot since 2026-03-01T11:57:00Z"},
+		}), "cp-2", StateWaits, "node cp-1 has held a rollout slot since 2026-03-01T11:57:00Z"},
 		"it holds a slot itself": {three(func(f *fleet.Fleet) {
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-1")}
 		}), "cp-1", StateHoldsSlot, ""},
 		"it runs the commit": {three(func(f *fleet.Fleet) { runs(&f.Members[0]) }), "cp-1", StateDone, ""},
 		"another node is not ready": {three(func(f *fleet.Fleet) {
 			f.Members[1].Ready = false
-		}), "cp-1", StateWaits, "node cp-2 is not ready, and of group \"cp\" no more than 1"},
+		}), "cp-1", StateWaits, "node cp-2 is not ready, and maxUnavailable of group \"cp\" is 1"},
 		"the holder has no Node any more, so its slot is free": {three(func(f *fleet.Fleet) {
 			f.Slots, f.Gone = []rule.Slot{slot("cp-0", "cp", "cp-9")}, map[string]bool{"cp-9": true}
 		}), "cp-1", StateWaits, "it is next"},
@@ -98,22 +98,22 @@ func TestWhyANodeWaits(t *testing.T) {
 		}), "cp-1", StateWaits, "it is next"},
 		"all is paused": {three(func(f *fleet.Fleet) {
 			f.Control.Paused = new(mark("a look at the disks"))
-		}), "cp-1", StateWaits, "the rollout is paused by admin on ops-1 at 2026-03-01T11:00:00Z: a look at the disks; `perch fleet resume` lets it go on"},
+		}), "cp-1", StateWaits, "the rollout was paused by admin on ops-1 at 2026-03-01T11:00:00Z: a look at the disks; run `perch fleet resume` to continue"},
 		"its group is paused": {three(func(f *fleet.Fleet) {
 			f.Control.Groups = map[string]rule.Mark{"cp": mark("not on a Friday")}
-		}), "cp-1", StateWaits, "group \"cp\" is paused by admin"},
+		}), "cp-1", StateWaits, "group \"cp\" was paused by admin"},
 		"its group is paused in the fleet file": {three(func(f *fleet.Fleet) {
 			for i := range f.Members {
 				f.Members[i].Place.Pause = true
 			}
-		}), "cp-1", StateWaits, "its fleet file has `pause: true`"},
+		}), "cp-1", StateWaits, "its fleet file sets `pause: true`"},
 		"another node has blocked the commit": {three(func(f *fleet.Fleet) {
 			blocks(newCommit)(&f.Members[0])
 			f.Members[1].Waits = "fix"
-		}), "cp-2", StateWaits, "was rolled back on node cp-1 at 2026-03-01T11:00:00Z, and goes no further"},
+		}), "cp-2", StateWaits, "was rolled back on node cp-1 at 2026-03-01T11:00:00Z and will not be rolled out further"},
 		"another node backs off from the commit": {three(func(f *fleet.Fleet) {
 			backsOff(&f.Members[0])
-		}), "cp-2", StateWaits, "waits: it was rolled back on node cp-1 at 2026-03-01T11:00:00Z, and is not known to be to blame"},
+		}), "cp-2", StateWaits, "is waiting: it was rolled back on node cp-1 at 2026-03-01T11:00:00Z but is not known to be the cause"},
 		"it backs off from the commit itself": {three(func(f *fleet.Fleet) {
 			backsOff(&f.Members[0])
 		}), "cp-1", StateBlocked, "was rolled back on this node at 2026-03-01T11:00:00Z, and is not known to be to blame; it is tried again by itself after 2026-03-01T12:10:00Z"},
@@ -129,11 +129,11 @@ func TestWhyANodeWaits(t *testing.T) {
 			}
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-1")}
 			f.Slots[0].Again = true
-		}), "cp-2", StateBlocked, `node cp-1 of group "cp", where it was, too, tries it again`},
+		}), "cp-2", StateBlocked, `node cp-1 in group "cp" also rolled it back and has been retrying it`},
 		"another node has rolled the commit back, and runs a fix": {three(func(f *fleet.Fleet) {
 			f.Members[0].RolledBack = []rule.RolledBack{{Block: rule.Block{Commit: newCommit, Reason: "etcd crashes", Time: ago(time.Hour)}}}
 			f.Members[1].Waits = "fix"
-		}), "cp-2", StateWaits, "was rolled back on node cp-1 at 2026-03-01T11:00:00Z, and goes no further"},
+		}), "cp-2", StateWaits, "was rolled back on node cp-1 at 2026-03-01T11:00:00Z and will not be rolled out further"},
 		"it has blocked the commit itself": {three(func(f *fleet.Fleet) {
 			blocks(newCommit)(&f.Members[0])
 		}), "cp-1", StateBlocked, "was rolled back on this node at 2026-03-01T11:00:00Z: etcd crashes"},
@@ -144,7 +144,7 @@ func TestWhyANodeWaits(t *testing.T) {
 		"the node that blocked the commit before has to fetch this one first": {three(func(f *fleet.Fleet) {
 			blocks(badCommit)(&f.Members[0])
 			f.Members[0].Wanted = badCommit
-		}), "cp-2", StateWaits, "waits until node cp-1 has looked at it"},
+		}), "cp-2", StateWaits, "is waiting to be evaluated by node cp-1"},
 		"it has not fetched the commit": {three(func(f *fleet.Fleet) {
 			f.Members[2].Wanted, f.Members[2].Waits = oldCommit, ""
 		}), "cp-10", StateBehind, "its agent has not fetched commit b1b1b1b1b1b1 yet"},
@@ -232,11 +232,11 @@ func TestGroupsComeOneAfterTheOther(t *testing.T) {
 		done, soaks bool
 		why         string
 	}{
-		"the first has not begun":       {nil, false, false, "waits for group \"canary\", which comes first: node c-1 does not run it yet (it changes, or waits for a rollout slot)"},
-		"the first has not soaked":      {func(m *fleet.Member) { runs(m); m.RunningSince = ago(10 * time.Minute) }, false, true, "waits for group \"canary\" to soak"},
+		"the first has not begun":       {nil, false, false, "is waiting for earlier group \"canary\": node c-1 is not running it yet (it is changing or waiting for a rollout slot)"},
+		"the first has not soaked":      {func(m *fleet.Member) { runs(m); m.RunningSince = ago(10 * time.Minute) }, false, true, "is waiting for group \"canary\" to soak"},
 		"the first is done":             {runs, true, false, "it is next"},
-		"of the first nobody is ready":  {func(m *fleet.Member) { m.Ready = false }, false, false, "no node of it is ready and runs it"}, // though one may be unavailable
-		"the first is paused by itself": {func(m *fleet.Member) { m.Place.Pause = true }, false, false, "does not run it yet"},
+		"of the first nobody is ready":  {func(m *fleet.Member) { m.Ready = false }, false, false, "none of its nodes is ready and running the commit"}, // though one may be unavailable
+		"the first is paused by itself": {func(m *fleet.Member) { m.Place.Pause = true }, false, false, "is not running it yet"},
 		"the first has blocked it too":  {blocks(newCommit), false, false, "was rolled back on node c-1"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -20,7 +20,7 @@ func TestTheNextGroupWaitsForASlotOfTheOneBefore(t *testing.T) {
 		done bool
 		why  string
 	}{
-		"of a node that is off":   {nil, false, "commit b1b1b1b1b1b1 waits for group \"canary\", which comes first: node c-2 holds a rollout slot since 2026-03-01T11:57:00Z"},
+		"of a node that is off":   {nil, false, "commit b1b1b1b1b1b1 is waiting for earlier group \"canary\": node c-2 has held a rollout slot since 2026-03-01T11:57:00Z"},
 		"unless its Node is gone": {map[string]bool{"c-2": true}, true, "it is next, and asks for a rollout slot within seconds"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -36,7 +36,7 @@ func TestTheNextGroupWaitsForASlotOfTheOneBefore(t *testing.T) {
 func TestOfSeveralGroupsTheFirstIsNamedThatIsBehind(t *testing.T) {
 	f := groups(nil)
 	f.Members = append(f.Members, member("z-1", "last", func(m *fleet.Member) { m.Place.Index = 2 }))
-	if why := find(t, Of(f), "z-1").Why; !strings.Contains(why, `waits for group "canary", which comes first`) {
+	if why := find(t, Of(f), "z-1").Why; !strings.Contains(why, `is waiting for earlier group "canary"`) {
 		t.Errorf("%q", why)
 	}
 }
@@ -48,8 +48,8 @@ func TestAGroupThatTheCommitDoesNotChangeOpensNothing(t *testing.T) {
 		canary func(*fleet.Member)
 		why    string
 	}{
-		"while the canary soaks":   {func(m *fleet.Member) { runs(m); m.RunningSince = ago(10 * time.Minute) }, `waits for group "canary" to soak`},
-		"when the canary has died": {func(m *fleet.Member) { m.Ready = false }, `group "canary", which comes first: no node of it is ready and runs it`},
+		"while the canary soaks":   {func(m *fleet.Member) { runs(m); m.RunningSince = ago(10 * time.Minute) }, `is waiting for group "canary" to soak`},
+		"when the canary has died": {func(m *fleet.Member) { m.Ready = false }, `earlier group "canary": none of its nodes is ready and running the commit`},
 		"once the canary is done":  {runs, "it is next"},
 	} {
 		f := groups(c.canary)
