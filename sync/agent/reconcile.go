@@ -110,17 +110,21 @@ func (a *Agent) startAttempt(req *request) {
 	}
 }
 
-// finishAttempt repairs the volumes, and marks the result as superseded if the attempt was canceled for that reason.
+// finishAttempt repairs the volumes, unless the attempt was superseded and another one follows.
 func (a *Agent) finishAttempt(ctx context.Context, req *request, result Result) Result {
-	if err := a.repairVolumes(req.forceRepair); err != nil && result.Outcome == lifecycle.Unchanged && result.Err == nil {
-		result = Result{Outcome: lifecycle.Held, Err: err}
-	}
 	req.supersede(nil)
-	if isSuperseded(ctx) && !result.isSuperseded() {
-		result.Err = errors.Join(result.Err, errSuperseded)
+	if isSuperseded(ctx) || result.isSuperseded() {
+		if req.trigger == TriggerRequeue {
+			req.trigger = TriggerPoll // This attempt may have taken hours, so the next one must not reuse its commit.
+		}
+		if !result.isSuperseded() {
+			result.Err = errors.Join(result.Err, errSuperseded)
+		}
+		return result
 	}
-	if req.trigger == TriggerRequeue {
-		req.trigger = TriggerPoll // This attempt may have taken hours, so another one must not reuse its commit.
+	err := a.repairVolumes(req.forceRepair)
+	if err != nil && result.Outcome == lifecycle.Unchanged && result.Err == nil {
+		return Result{Outcome: lifecycle.Held, Err: err}
 	}
 	return result
 }
