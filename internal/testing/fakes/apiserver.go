@@ -12,8 +12,10 @@ import (
 // APIServers responds to readiness probes for the API servers of a fleet. The node with index i has the address 192.0.2.i+1, like its etcd member.
 type APIServers struct {
 	Kubelets []*Kubelet
-	File     string // of the API server's manifest
-	Local    int    // the index of the node that sends the probes
+	// File is the name of the API server's manifest.
+	File string
+	// Local is the index of the node that sends the probes.
+	Local int
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -25,11 +27,11 @@ func (s APIServers) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 	}
 	kubelet := s.Kubelets[number-1]
-	if err := kubelet.Serves(s.File); err != nil && !errors.Is(err, errBroken) {
+	if err := kubelet.CheckServing(s.File); err != nil && !errors.Is(err, errBroken) {
 		return nil, syscall.ECONNREFUSED
 	}
 	status := http.StatusOK
-	if kubelet.Healthy(s.File) != nil {
+	if kubelet.CheckHealth(s.File) != nil {
 		status = http.StatusInternalServerError
 	}
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(""))}, nil

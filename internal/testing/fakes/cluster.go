@@ -15,73 +15,75 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// The paths of what a Cluster keeps.
+// These constants are the API paths of the collections that a Cluster can list.
 const (
 	Nodes  = "/api/v1/nodes"
 	Leases = "/apis/coordination.k8s.io/v1/namespaces/perch-system/leases"
 )
 
-// Cluster keeps objects as an API server does: each change has a new resourceVersion, and one that names an older one is refused.
+// Cluster is a fake API server. Each change gets a new resourceVersion, and an update with an outdated one is rejected.
 type Cluster struct {
-	mutex   sync.Mutex
-	objects map[string]map[string]any // by path
-	texts   map[string][]byte         // the same in JSON, of those that were asked for since they were changed
+	mutex sync.Mutex
+	// objects holds the objects, keyed by API path.
+	objects map[string]map[string]any
+	// encoded caches the JSON of the objects that have been read since their last change.
+	encoded map[string][]byte
 	version int
 }
 
-// NewCluster makes one with Nodes that are Ready.
+// NewCluster returns a cluster in which the given Nodes are Ready.
 func NewCluster(nodes ...string) *Cluster {
-	c := &Cluster{objects: map[string]map[string]any{}, texts: map[string][]byte{}}
+	c := &Cluster{objects: map[string]map[string]any{}, encoded: map[string][]byte{}}
 	for i, name := range nodes {
 		c.Register(name, i)
 	}
 	return c
 }
 
-// Register makes the Node of a machine, counted from 0, if there is none.
-func (c *Cluster) Register(name string, machine int) {
+// Register creates a Node unless it exists. The index, starting at 0, determines its address.
+func (c *Cluster) Register(name string, index int) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	if at := Nodes + "/" + name; c.objects[at] == nil {
-		c.put(at, map[string]any{"metadata": map[string]any{"name": name}, "status": map[string]any{
+	if key := Nodes + "/" + name; c.objects[key] == nil {
+		c.put(key, map[string]any{"metadata": map[string]any{"name": name}, "status": map[string]any{
 			"conditions": []any{map[string]any{"type": "Ready", "status": "True"}},
-			"addresses":  []any{map[string]any{"type": "InternalIP", "address": fmt.Sprintf("192.0.2.%d", machine+1)}}}})
+			"addresses":  []any{map[string]any{"type": "InternalIP", "address": fmt.Sprintf("192.0.2.%d", index+1)}}}})
 	}
 }
 
-func (c *Cluster) put(at string, object map[string]any) {
+func (c *Cluster) put(key string, object map[string]any) {
 	c.version++
 	object["metadata"].(map[string]any)["resourceVersion"] = strconv.Itoa(c.version)
-	c.objects[at] = object
-	delete(c.texts, at)
+	c.objects[key] = object
+	delete(c.encoded, key)
 }
 
-func (c *Cluster) text(at string) []byte {
-	if c.texts[at] == nil {
-		c.texts[at], _ = json.Marshal(c.objects[at])
+func (c *Cluster) encode(key string) []byte {
+	if c.encoded[key] == nil {
+		c.encoded[key], _ = json.Marshal(c.objects[key])
 	}
-	return c.texts[at]
+	return c.encoded[key]
 }
 
-// Patch changes an object by a merge patch, if there is one.
-func (c *Cluster) Patch(at string, patch map[string]any) {
+// Patch applies a merge patch to an object if it exists.
+func (c *Cluster) Patch(key string, patch map[string]any) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	if object := c.objects[at]; object != nil {
-		merge(object, patch)
-		c.put(at, object)
+	if object := c.objects[key]; object != nil {
+		applyMergePatch(object, patch)
+		c.put(key, object)
 	}
 }
 
 // Delete removes an object.
-func (c *Cluster) Delete(at string) {
+func (c *Cluster) Delete(key string) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	delete(c.objects, at)
-	delete(c.texts, at)
+	delete(c.objects, key)
+	delete(c.encoded, key)
 }
 
-// Holder is who holds a Lease, if there is one.
+// Holder returns the holder of a Lease, or an empty string if there is none.
 func (c *Cluster) Holder(lease string) string {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -90,26 +92,26 @@ func (c *Cluster) Holder(lease string) string {
 	return holder
 }
 
-// Holds reports whether somebody holds a Lease.
-func (c *Cluster) Holds(who string) bool {
+// HoldsLease reports whether an identity holds any Lease.
+func (c *Cluster) HoldsLease(identity string) bool {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	for _, object := range c.objects {
-		if spec, _ := object["spec"].(map[string]any); spec["holderIdentity"] == who {
+		if spec, _ := object["spec"].(map[string]any); spec["holderIdentity"] == identity {
 			return true
 		}
 	}
 	return false
 }
 
-// Label is what an object says by a label; empty if it has none.
+// Label returns the value of an object's label, or an empty string if it is not set.
 func (c *Cluster) Label(object, label string) string {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	if c.objects[object] == nil {
 		return ""
 	}
-	return texts(c.objects[object], "labels").Get(label)
+	return getMetadataMap(c.objects[object], "labels").Get(label)
 }
 
 // ServeHTTP implements http.Handler.
@@ -123,37 +125,38 @@ func (c *Cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	at, object := r.URL.Path, c.objects[r.URL.Path]
+	key := r.URL.Path
+	object := c.objects[key]
 	switch {
-	case r.Method == http.MethodGet && (at == Nodes || at == Leases):
+	case r.Method == http.MethodGet && (key == Nodes || key == Leases):
 		c.list(w, r)
 		return
-	case r.Method == http.MethodPost && path.Base(at) == "selfsubjectreviews":
+	case r.Method == http.MethodPost && path.Base(key) == "selfsubjectreviews":
 		_, _ = io.WriteString(w, `{"status":{"userInfo":{"username":"ada"}}}`)
 		return
 	case r.Method == http.MethodPost:
-		if at += "/" + fmt.Sprint(body["metadata"].(map[string]any)["name"]); c.objects[at] != nil {
-			answer(w, http.StatusConflict)
+		if key += "/" + fmt.Sprint(body["metadata"].(map[string]any)["name"]); c.objects[key] != nil {
+			writeStatus(w, http.StatusConflict)
 			return
 		}
-		c.put(at, body)
+		c.put(key, body)
 	case object == nil:
-		answer(w, http.StatusNotFound)
+		writeStatus(w, http.StatusNotFound)
 		return
 	case r.Method == http.MethodPut:
 		if body["metadata"].(map[string]any)["resourceVersion"] != object["metadata"].(map[string]any)["resourceVersion"] {
-			answer(w, http.StatusConflict)
+			writeStatus(w, http.StatusConflict)
 			return
 		}
-		c.put(at, body)
+		c.put(key, body)
 	case r.Method == http.MethodPatch:
-		merge(object, body)
-		c.put(at, object)
+		applyMergePatch(object, body)
+		c.put(key, object)
 	}
-	_, _ = w.Write(c.text(at))
+	_, _ = w.Write(c.encode(key))
 }
 
-func answer(w http.ResponseWriter, code int) {
+func writeStatus(w http.ResponseWriter, code int) {
 	w.WriteHeader(code)
 	fmt.Fprintf(w, `{"kind":"Status","apiVersion":"v1","message":%q}`, http.StatusText(code))
 }
@@ -161,46 +164,47 @@ func answer(w http.ResponseWriter, code int) {
 func (c *Cluster) list(w http.ResponseWriter, r *http.Request) {
 	selector, err := labels.Parse(r.URL.Query().Get("labelSelector"))
 	if err != nil {
-		answer(w, http.StatusBadRequest)
+		writeStatus(w, http.StatusBadRequest)
 		return
 	}
 	var items [][]byte
 	for _, name := range slices.Sorted(maps.Keys(c.objects)) {
-		if path.Dir(name) == r.URL.Path && selector.Matches(texts(c.objects[name], "labels")) {
-			items = append(items, c.text(name))
+		if path.Dir(name) == r.URL.Path && selector.Matches(getMetadataMap(c.objects[name], "labels")) {
+			items = append(items, c.encode(name))
 		}
 	}
-	more := ""
-	begin, _ := strconv.Atoi(r.URL.Query().Get("continue"))
-	items = items[min(begin, len(items)):]
+	continueToken := ""
+	offset, _ := strconv.Atoi(r.URL.Query().Get("continue"))
+	items = items[min(offset, len(items)):]
 	if limit, err := strconv.Atoi(r.URL.Query().Get("limit")); err == nil && limit < len(items) {
-		items, more = items[:limit], strconv.Itoa(begin+limit)
+		items = items[:limit]
+		continueToken = strconv.Itoa(offset + limit)
 	}
-	fmt.Fprintf(w, `{"metadata":{"continue":%q},"items":[%s]}`, more, bytes.Join(items, []byte(",")))
+	fmt.Fprintf(w, `{"metadata":{"continue":%q},"items":[%s]}`, continueToken, bytes.Join(items, []byte(",")))
 }
 
-// merge is RFC 7396.
-func merge(into, patch map[string]any) {
+// applyMergePatch implements RFC 7396.
+func applyMergePatch(target, patch map[string]any) {
 	for key, value := range patch {
-		inner, is := value.(map[string]any)
+		nested, isMap := value.(map[string]any)
 		switch {
 		case value == nil:
-			delete(into, key)
-		case is:
-			if _, has := into[key].(map[string]any); !has {
-				into[key] = map[string]any{}
+			delete(target, key)
+		case isMap:
+			if _, exists := target[key].(map[string]any); !exists {
+				target[key] = map[string]any{}
 			}
-			merge(into[key].(map[string]any), inner)
+			applyMergePatch(target[key].(map[string]any), nested)
 		default:
-			into[key] = value
+			target[key] = value
 		}
 	}
 }
 
-func texts(object map[string]any, field string) labels.Set {
+func getMetadataMap(object map[string]any, field string) labels.Set {
 	all := labels.Set{}
-	of, _ := object["metadata"].(map[string]any)[field].(map[string]any)
-	for key, value := range of {
+	values, _ := object["metadata"].(map[string]any)[field].(map[string]any)
+	for key, value := range values {
 		all[key] = fmt.Sprint(value)
 	}
 	return all

@@ -1,3 +1,3 @@
-// Package fakes has what surrounds an agent: a kubelet, an API server, etcd and Git, each as small as it can be, for tests in virtual time
-// (testing/synctest). What a real one does that matters here is shown on the real node.
+// Package fakes provides minimal fakes of a kubelet, an API server, etcd and a Git server, for tests that run in
+// virtual time (testing/synctest). The end-to-end tests verify the modeled behavior on real nodes.
 package fakes

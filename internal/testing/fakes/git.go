@@ -16,20 +16,22 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Store keeps real commits, for any number of repositories.
-type Store struct {
-	repo   *gittest.Repo
-	hashes sync.Map  // of files and folders that are in it, by what is in them
-	opened sync.Pool // of *gitsrc.Repository that nobody uses now, and that know what they have read
+// ObjectStore holds real Git objects for any number of fake repositories.
+type ObjectStore struct {
+	repo *gittest.Repo
+	// hashes maps the kind and content of each stored blob and tree to its hash.
+	hashes sync.Map
+	// idleRepositories holds unused *gitsrc.Repository values, so that their caches are reused.
+	idleRepositories sync.Pool
 }
 
-// NewStore keeps them in a repository.
-func NewStore(repo *gittest.Repo) *Store { return &Store{repo: repo} }
+// NewObjectStore returns a store that writes its objects to the given repository.
+func NewObjectStore(repo *gittest.Repo) *ObjectStore { return &ObjectStore{repo: repo} }
 
-// keep stores what many worlds have in their repositories.
-func (s *Store) keep(kind, content string) string {
+// storeObject stores an object once, however many repositories contain it, and returns its hash.
+func (s *ObjectStore) storeObject(kind, content string) string {
 	key := [2]string{kind, content}
-	if hash, is := s.hashes.Load(key); is {
+	if hash, ok := s.hashes.Load(key); ok {
 		return hash.(string)
 	}
 	hash := s.repo.Store(kind, content)
@@ -37,26 +39,31 @@ func (s *Store) keep(kind, content string) string {
 	return hash
 }
 
-// Git is a repository whose branch main people push to.
+// Git is a fake Git server with one repository and the branch main.
 type Git struct {
-	store *Store
+	store *ObjectStore
 
-	mutex   sync.Mutex
-	main    string
-	folders map[string]map[string]string // of each commit the trees of its folders
-	left    []string                     // what main has named, and does not lead to any more
-	parents map[string][]string          // of each commit
-	down    bool
-	slow    time.Duration // an answer takes so much longer
-	changed time.Time     // when either was set last
+	mutex sync.Mutex
+	main  string
+	// trees maps each commit to the tree hashes of its top-level directories.
+	trees map[string]map[string]string
+	// abandoned lists the commits that a force push has removed from main.
+	abandoned []string
+	// parents maps each commit to its parents.
+	parents map[string][]string
+	isDown  bool
+	// latency is added to each response.
+	latency time.Duration
+	// faultChangedAt is when isDown or latency was last set.
+	faultChangedAt time.Time
 }
 
-// NewGit makes an empty one.
-func NewGit(store *Store) *Git {
-	return &Git{store: store, parents: map[string][]string{}, folders: map[string]map[string]string{}}
+// NewGit returns a server with an empty repository.
+func NewGit(store *ObjectStore) *Git {
+	return &Git{store: store, parents: map[string][]string{}, trees: map[string]map[string]string{}}
 }
 
-// Push publishes a commit with these files alone, and returns its hash.
+// Push adds a commit that contains exactly the given files, and returns its hash.
 func (g *Git) Push(subject string, files map[string]string) string {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
@@ -64,122 +71,128 @@ func (g *Git) Push(subject string, files map[string]string) string {
 	if g.main != "" {
 		parents = []string{g.main}
 	}
-	return g.commit(subject, files, parents)
+	return g.createCommit(subject, files, parents)
 }
 
-// ForcePush publishes one in the place of the newest.
+// ForcePush replaces the newest commit, and returns the hash of the replacement.
 func (g *Git) ForcePush(subject string, files map[string]string) string {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	g.left = append(g.left, g.main)
-	return g.commit(subject, files, g.parents[g.main])
+	g.abandoned = append(g.abandoned, g.main)
+	return g.createCommit(subject, files, g.parents[g.main])
 }
 
-// Merge publishes one that descends from all that main has ever named.
+// Merge adds a commit that descends from every commit that main has ever pointed to, and returns its hash.
 func (g *Git) Merge(subject string, files map[string]string) string {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	parents := append([]string{g.main}, g.left...)
-	g.left = nil
-	return g.commit(subject, files, parents)
+	parents := append([]string{g.main}, g.abandoned...)
+	g.abandoned = nil
+	return g.createCommit(subject, files, parents)
 }
 
-func (g *Git) commit(subject string, content map[string]string, parents []string) string {
-	above := ""
+func (g *Git) createCommit(subject string, content map[string]string, parents []string) string {
+	parentLines := ""
 	for _, parent := range parents {
-		above += "parent " + parent + "\n"
+		parentLines += "parent " + parent + "\n"
 	}
-	at := fmt.Sprintf("Ada <ada@example.com> %d +0000\n", time.Now().Unix())
-	files, folders := g.store.tree(content)
-	hash := g.store.repo.Store("commit", "tree "+files+"\n"+above+"author "+at+"committer "+at+"\n"+subject+"\n")
-	g.main, g.parents[hash], g.folders[hash] = hash, parents, folders
+	signature := fmt.Sprintf("Ada <ada@example.com> %d +0000\n", time.Now().Unix())
+	root, subtrees := g.store.storeTree(content)
+	hash := g.store.repo.Store("commit", "tree "+root+"\n"+parentLines+"author "+signature+"committer "+signature+"\n"+subject+"\n")
+	g.main = hash
+	g.parents[hash] = parents
+	g.trees[hash] = subtrees
 	return hash
 }
 
-// Descends reports whether ancestor is the commit or in its history.
-func (g *Git) Descends(commit, ancestor string) bool {
+// IsDescendant reports whether ancestor is commit itself or in its history.
+func (g *Git) IsDescendant(commit, ancestor string) bool {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	return g.descends(commit, ancestor)
+	return g.isDescendant(commit, ancestor)
 }
 
-func (g *Git) descends(commit, ancestor string) bool {
-	return commit == ancestor || slices.ContainsFunc(g.parents[commit], func(parent string) bool { return g.descends(parent, ancestor) })
+func (g *Git) isDescendant(commit, ancestor string) bool {
+	return commit == ancestor || slices.ContainsFunc(g.parents[commit], func(parent string) bool { return g.isDescendant(parent, ancestor) })
 }
 
-// tree stores files, given by their paths, as Git's trees: that of all, and those of the folders in it.
-func (s *Store) tree(files map[string]string) (all string, of map[string]string) {
-	of = map[string]string{}
-	folders := map[string]map[string]string{}
-	entries := map[string]string{} // by the name that Git sorts by
+// storeTree stores files, keyed by path, as Git trees. It returns the hashes of the root and of its subdirectories.
+func (s *ObjectStore) storeTree(files map[string]string) (root string, subtrees map[string]string) {
+	subtrees = map[string]string{}
+	dirs := map[string]map[string]string{}
+	// The keys are the names by which Git sorts the entries of a tree.
+	entries := map[string]string{}
 	for name, content := range files {
-		if folder, rest, inside := strings.Cut(name, "/"); inside {
-			if folders[folder] == nil {
-				folders[folder] = map[string]string{}
+		if dir, rest, isNested := strings.Cut(name, "/"); isNested {
+			if dirs[dir] == nil {
+				dirs[dir] = map[string]string{}
 			}
-			folders[folder][rest] = content
+			dirs[dir][rest] = content
 			continue
 		}
-		entries[name] = "100644 " + name + "\x00" + raw(s.keep("blob", content))
+		entries[name] = "100644 " + name + "\x00" + decodeHash(s.storeObject("blob", content))
 	}
-	for folder, inside := range folders {
-		of[folder], _ = s.tree(inside)
-		entries[folder+"/"] = "40000 " + folder + "\x00" + raw(of[folder])
+	for dir, dirFiles := range dirs {
+		subtrees[dir], _ = s.storeTree(dirFiles)
+		entries[dir+"/"] = "40000 " + dir + "\x00" + decodeHash(subtrees[dir])
 	}
 	var text strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		text.WriteString(entries[name])
 	}
-	return s.keep("tree", text.String()), of
+	return s.storeObject("tree", text.String()), subtrees
 }
 
-func raw(hash string) string {
+func decodeHash(hash string) string {
 	var bytes []byte
 	_, _ = fmt.Sscanf(hash, "%x", &bytes)
 	return string(bytes)
 }
 
-// Fail has the server be away, or back.
-func (g *Git) Fail(down bool) {
+// SetDown makes the server unavailable, or available again.
+func (g *Git) SetDown(down bool) {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	g.down, g.changed = down, time.Now()
+	g.isDown = down
+	g.faultChangedAt = time.Now()
 }
 
-// Slow has each answer take so much longer.
-func (g *Git) Slow(by time.Duration) {
+// SetLatency adds a delay to each response.
+func (g *Git) SetLatency(latency time.Duration) {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	g.slow, g.changed = by, time.Now()
+	g.latency = latency
+	g.faultChangedAt = time.Now()
 }
 
-// AnswersSince reports whether the server has been neither down nor slow since then.
-func (g *Git) AnswersSince(then time.Time) bool {
+// IsHealthySince reports whether the server has been neither down nor slow since the given time.
+func (g *Git) IsHealthySince(since time.Time) bool {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	return !g.down && g.slow == 0 && g.changed.Before(then)
+	return !g.isDown && g.latency == 0 && g.faultChangedAt.Before(since)
 }
 
-// Newest is the commit that main names; empty if nodes may refuse it, since it does not descend from all that main has named.
-func (g *Git) Newest() string {
+// AcceptableHead returns the commit that main points to. The result is empty if nodes may refuse that commit because of
+// a force push.
+func (g *Git) AcceptableHead() string {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	if len(g.left) > 0 {
+	if len(g.abandoned) > 0 {
 		return ""
 	}
 	return g.main
 }
 
-// answers waits until the server does.
-func (g *Git) answers(ctx context.Context) error {
+// waitForResponse sleeps for the duration of one request.
+func (g *Git) waitForResponse(ctx context.Context) error {
 	time.Sleep(50 * time.Millisecond)
 	g.mutex.Lock()
-	slow := g.slow
+	latency := g.latency
 	g.mutex.Unlock()
-	if slow > 0 {
+	if latency > 0 {
 		select {
 		case <-ctx.Done():
-		case <-time.After(slow):
+		case <-time.After(latency):
 		}
 	}
 	if ctx.Err() != nil {
@@ -188,70 +201,75 @@ func (g *Git) answers(ctx context.Context) error {
 	return nil
 }
 
-// Source is what one node sees of it.
+// Source is one node's client of the fake Git server.
 type Source struct {
-	git  *Git
-	repo *gitsrc.Repository
-	cut  func() bool
-	last *gitsrc.Commit
+	git           *Git
+	repo          *gitsrc.Repository
+	isPartitioned func() bool
+	lastCommit    *gitsrc.Commit
 }
 
-// Source reads it for a node that is cut off from it whenever cut says so.
-func (g *Git) Source(cut func() bool) (*Source, error) {
-	if repo, is := g.store.opened.Get().(*gitsrc.Repository); is {
-		return &Source{git: g, repo: repo, cut: cut}, nil
+// NewSource returns a client whose fetches fail whenever isPartitioned returns true.
+func (g *Git) NewSource(isPartitioned func() bool) (*Source, error) {
+	if repo, ok := g.store.idleRepositories.Get().(*gitsrc.Repository); ok {
+		return &Source{git: g, repo: repo, isPartitioned: isPartitioned}, nil
 	}
 	repo, err := gitsrc.OpenRepository(g.store.repo.Dir, gitsrc.Limits{})
-	return &Source{git: g, repo: repo, cut: cut}, err
+	return &Source{git: g, repo: repo, isPartitioned: isPartitioned}, err
 }
 
-// Close lets another Source use what this one has read. Nobody may use a commit of it any more.
-func (s *Source) Close() { s.git.store.opened.Put(s.repo) }
+// Close releases the repository and its cache for reuse. Commits from this Source must not be used afterward.
+func (s *Source) Close() { s.git.store.idleRepositories.Put(s.repo) }
 
-// Main is what a Source follows.
-const Main = "refs/heads/main"
+// MainRef is the ref that every Source follows.
+const MainRef = "refs/heads/main"
 
 // Follows implements agent.Source.
-func (s *Source) Follows() string { return Main }
+func (s *Source) Follows() string { return MainRef }
 
 // AskAnew implements agent.Source.
 func (s *Source) AskAnew() {}
 
-var errAway = errors.New("the Git server does not answer")
+var errGitUnavailable = errors.New("the Git server is unavailable")
 
 // Fetch implements agent.Source.
 func (s *Source) Fetch(ctx context.Context, after gitsrc.Accepted) (*gitsrc.Commit, error) {
-	if err := s.git.answers(ctx); err != nil {
+	if err := s.git.waitForResponse(ctx); err != nil {
 		return nil, err
 	}
 	s.git.mutex.Lock()
 	defer s.git.mutex.Unlock()
-	if s.git.down || s.cut() {
-		return nil, errAway
+	if s.git.isDown || s.isPartitioned() {
+		return nil, errGitUnavailable
 	}
 	newest := s.git.main
+	hasAcceptedCommit := after.Commit != "" && after.Follows == MainRef
 	switch {
 	case newest == "":
 		return nil, gitsrc.ErrNoRef
-	case after.Commit != "" && after.Follows == Main && !s.git.descends(newest, after.Commit):
+	case hasAcceptedCommit && !s.git.isDescendant(newest, after.Commit):
 		return nil, &gitsrc.Refusal{Reason: gitsrc.ReasonDiverged, Commit: newest, Text: "it does not descend from " + after.Commit}
 	}
-	if s.last == nil || s.last.Hash != newest {
+	if s.lastCommit == nil || s.lastCommit.Hash != newest {
 		commit, err := s.repo.Commit(newest)
 		if err != nil {
 			return nil, err
 		}
-		commit.Accepted, s.last = gitsrc.Accepted{Commit: commit.Hash, Follows: Main}, commit
+		commit.Accepted = gitsrc.Accepted{Commit: commit.Hash, Follows: MainRef}
+		s.lastCommit = commit
 	}
-	return s.last, nil
+	return s.lastCommit, nil
 }
 
-var rendered sync.Map // what many worlds have in their repositories, by the tree of an overlay and the node
+// renderCache holds rendered manifests, keyed by the overlay's tree hash and the node name.
+var renderCache sync.Map
 
-// Render implements agent.Renderer. It is the product's own renderer, which makes the same of the same overlay, whatever is beside it.
+// Render implements agent.Renderer. It caches the real renderer's output for each overlay, which does not depend on the
+// other overlays.
 func (s *Source) Render(ctx context.Context, files fs.FS, overlays []string, node string) (render.Manifests, error) {
 	s.git.mutex.Lock()
-	last, trees := s.last, s.git.folders[s.last.Hash]
+	last := s.lastCommit
+	trees := s.git.trees[last.Hash]
 	s.git.mutex.Unlock()
 	if last.FS() != files {
 		return render.Overlays(ctx, files, overlays, node)
@@ -259,15 +277,15 @@ func (s *Source) Render(ctx context.Context, files fs.FS, overlays []string, nod
 	var all render.Manifests
 	for _, overlay := range overlays {
 		key := trees[overlay] + node
-		known, is := rendered.Load(key)
-		if !is {
+		cached, ok := renderCache.Load(key)
+		if !ok {
 			manifests, err := render.Overlays(ctx, files, []string{overlay}, node)
 			if err != nil {
 				return nil, err
 			}
-			known, _ = rendered.LoadOrStore(key, manifests)
+			cached, _ = renderCache.LoadOrStore(key, manifests)
 		}
-		all = append(all, known.(render.Manifests)...)
+		all = append(all, cached.(render.Manifests)...)
 	}
 	all.Sort()
 	return all, nil

@@ -10,59 +10,65 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// This file has what the kubelet makes of a manifest that names the UID of a Pod which runs: it updates that one.
-
-// uidOf is the one that a manifest names, else that of its content (pkg/kubelet/config/common.go, applyDefaults).
-func uidOf(manifest render.Manifest, content string) string {
+// computeUID returns the UID in a manifest, or derives one from its content (pkg/kubelet/config/common.go,
+// applyDefaults).
+func computeUID(manifest render.Manifest, content string) string {
 	if uid := manifest.Stamp.UID; uid != "" {
 		return uid
 	}
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(manifest.File+content)))[:32]
 }
 
-// updates takes over what there is of the same Pod with an earlier manifest. Only another image has its container made anew, which then has all that the
-// manifest says (pkg/kubelet/container/helpers.go, pickFieldsToHash). A Pod that was not admitted stays so.
-func (p *pod) updates(old *pod, now time.Time) {
-	p.before, p.started, p.serves, p.refused, p.updated = old.before, old.started, old.serves, old.refused, old.updated
+// updateInPlace takes over the state of the Pod with the same UID. Only a new image recreates the container, which then
+// reflects the whole manifest (pkg/kubelet/container/helpers.go, pickFieldsToHash). A rejected Pod stays rejected.
+func (p *pod) updateInPlace(old *pod, now time.Time) {
+	p.predecessorEndsAt = old.predecessorEndsAt
+	p.predecessorServesUntil = old.predecessorServesUntil
+	p.startsAt = old.startsAt
+	p.isRejected = old.isRejected
+	p.isUpdatedInPlace = old.isUpdatedInPlace
 	switch {
-	case now.Before(old.started): // there is no container yet
-	case imageOf(old.made) == imageOf(p.Manifest):
-		p.made = old.made
+	case now.Before(old.startsAt): // There is no container yet.
+	case firstImage(old.containerManifest) == firstImage(p.Manifest):
+		p.containerManifest = old.containerManifest
 	default:
-		p.started, p.updated = now.Add(ending), true
-		if old.up() == nil {
-			p.serves = now.Add(ending / 2)
+		p.startsAt = now.Add(terminationDelay)
+		p.isUpdatedInPlace = true
+		if old.checkStarted() == nil {
+			p.predecessorServesUntil = now.Add(terminationDelay / 2)
 		}
 	}
 }
 
-func imageOf(m render.Manifest) string { return m.Pod.Spec.Containers[0].Image }
+func firstImage(m render.Manifest) string { return m.Pod.Spec.Containers[0].Image }
 
-// UpdatableUID is health.Node.UpdatableUID.
+// UpdatableUID returns the UID of the Pod that runs the given manifest, or an error if it cannot be updated in place.
 func (k *Kubelet) UpdatableUID(ctx context.Context, inPlace render.Manifest) (string, error) {
 	if err := k.Answers(ctx, nil); err != nil {
 		return "", err
 	}
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.observe()
+	k.syncPods()
 	p := k.pods[inPlace.File]
+	isExpected := p != nil && p.Digest == inPlace.Digest && p.Stamp == inPlace.Stamp
 	switch {
-	case p == nil || p.Digest != inPlace.Digest || p.Stamp != inPlace.Stamp:
-		return "", errors.New("another Pod runs")
-	case p.refused || time.Now().Before(p.started):
-		return "", fmt.Errorf("the Pod %s is not Running, or still has a container from before", p)
+	case !isExpected:
+		return "", errors.New("a different version of the Pod is running")
+	case p.isRejected || time.Now().Before(p.startsAt):
+		return "", fmt.Errorf("the Pod %s is not Running, or still has its previous container", p)
 	}
 	return p.uid, nil
 }
 
-// shows reports whether the kubelet and the container runtime say of a Pod that it has this manifest. Of one that was updated they know no more than the image of its container.
-func (p *pod) shows(manifest render.Manifest) bool {
+// matchesManifest reports whether the kubelet and the container runtime show the Pod as running a manifest. After an
+// in-place update, they show only the container's image.
+func (p *pod) matchesManifest(manifest render.Manifest) bool {
 	if p.Stamp != manifest.Stamp {
 		return false
 	}
 	if manifest.Stamp.UID != "" {
-		return p.uid == manifest.Stamp.UID && imageOf(p.made) == imageOf(manifest)
+		return p.uid == manifest.Stamp.UID && firstImage(p.containerManifest) == firstImage(manifest)
 	}
 	return p.Digest == manifest.Digest
 }

@@ -13,303 +13,353 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// How long things take on a simulated node.
+// These constants are the durations of events on a simulated node.
 const (
-	ending   = 2 * time.Second  // of a Pod
-	requeue  = 12 * time.Second // until the kubelet looks again at a Pod that waits for its predecessor
-	starting = 5 * time.Second
-	slowly   = time.Minute
+	// terminationDelay is how long a Pod takes to terminate.
+	terminationDelay = 2 * time.Second
+	// requeueDelay is when the kubelet retries a Pod that waits for its predecessor.
+	requeueDelay     = 12 * time.Second
+	startupDelay     = 5 * time.Second
+	slowStartupDelay = time.Minute
 )
 
-// Behaves is the environment variable of a Pod's first container that says how the Pod fares: bad or slow. Any other becomes healthy. The image says it as
-// well, by the name of its registry: v2-bad.example.com.
-const Behaves = "BEHAVES"
+// BehaviorVariable is the environment variable of a Pod's first container that selects the Pod's behavior: "bad" or
+// "slow". A Pod with any other value becomes healthy. The registry in the image name can select it too, as in
+// v2-bad.example.com.
+const BehaviorVariable = "BEHAVES"
 
-// Half is what is left of a manifest that somebody has broken by hand.
-const Half = "apiVersion: v1\nkind: Pod\nmetadata: {"
+// TruncatedManifest is the content of a manifest that a manual edit has broken.
+const TruncatedManifest = "apiVersion: v1\nkind: Pod\nmetadata: {"
 
-// Kubelet runs the Pods of a folder.
+// Kubelet is a fake kubelet and container runtime that runs the Pods in a manifest directory.
 type Kubelet struct {
-	// Needs says what besides itself keeps a Pod from being healthy, like an etcd that it stores in. Nil: nothing does.
-	Needs func(render.Manifest) error
-	// Slower is by how much longer each thing takes than on other machines: else two of them do something at the very same moment, and it is by chance who is first.
-	Slower time.Duration
-	// Inodes says that each file of the folder has one that no other has had. Then only those are read that are new.
-	Inodes bool
+	// CheckDependencies, if not nil, returns an error if a dependency of a Pod, such as etcd, keeps it from being
+	// healthy.
+	CheckDependencies func(render.Manifest) error
+	// ExtraDelay is added to each wait. It must differ between nodes, because the order of simultaneous events is not
+	// deterministic.
+	ExtraDelay time.Duration
+	// HasUniqueInodes is true if the file system never reuses an inode number. Only new files are then read.
+	HasUniqueInodes bool
 
-	changes atomic.Int64 // of the folder
+	// changes counts the changes of the manifest directory.
+	changes atomic.Int64
 
-	mutex      sync.Mutex
-	dir        string // staticPodPath
-	files      map[string]file
-	pods       map[string]*pod
-	off        bool
-	leaving    bool // the machine shuts down
-	stale      bool // the folder has changed since it was read
-	mistakes   []string
-	images     map[string]bool      // that are on the machine, by the digest of a Pod that needs them
-	pulled     []string             // files of Pods that were started before their images were there
-	port       port                 // the one that Pods take which take any
-	mirrored   int                  // how many mirror Pods it has made
-	unmirrored map[string]time.Time // when somebody has last deleted that of a file
-	ended      []sandbox            // of Pods that may not have ended yet
+	mutex sync.Mutex
+	// dir is the manifest directory.
+	dir            string
+	files          map[string]cachedFile
+	pods           map[string]*pod
+	isStopped      bool
+	isShuttingDown bool
+	// isStale is true if the manifest directory has changed since it was last read.
+	isStale    bool
+	violations []string
+	// images holds the digests of the manifests whose images are on the node.
+	images map[string]bool
+	// latePulls lists the files of Pods that were started before their images were pulled.
+	latePulls []string
+	// port is the only host port, which all Pods that declare a port compete for.
+	port hostPort
+	// mirrorCount is the number of mirror Pods that have been created.
+	mirrorCount int
+	// mirrorDeletedAt holds, by file, when the mirror Pod was last deleted.
+	mirrorDeletedAt map[string]time.Time
+	// terminating lists the sandboxes that may still be running.
+	terminating []sandbox
 
 	normalPod normalPod
 
-	pulling    int       // how many ask for images now
-	noImages   time.Time // until when none can be had
-	broken     time.Time // until when Pods are unhealthy, whatever is in them
-	brokenFile string    // of the only one; empty: all are
+	activePulls       int
+	registryDownUntil time.Time
+	// brokenUntil is the end of an outage that makes Pods unhealthy regardless of their manifests.
+	brokenUntil time.Time
+	// brokenFile limits that outage to one Pod. If it is empty, all Pods are affected.
+	brokenFile string
 }
 
-// port is one of the machine's.
-type port struct {
-	of    string    // the file of the Pod that has it, or had it
-	until time.Time // when that one has ended; zero: it runs
+// hostPort is a port of the node.
+type hostPort struct {
+	// owner is the file of the Pod that holds the port, or held it last.
+	owner string
+	// releasedAt is when the owner has terminated. It is zero while the owner is running.
+	releasedAt time.Time
 }
 
-// freeFor reports whether the Pod of a file can have it.
-func (p port) freeFor(file string, now time.Time) bool {
-	return p.of == "" || p.of == file || !p.until.IsZero() && !now.Before(p.until)
+// isFreeFor reports whether the Pod in a file can take the port.
+func (p hostPort) isFreeFor(file string, now time.Time) bool {
+	isReleased := !p.releasedAt.IsZero() && !now.Before(p.releasedAt)
+	return p.owner == "" || p.owner == file || isReleased
 }
 
-// file is one of the folder as it was read last.
-type file struct {
+// cachedFile is a file of the manifest directory as it was last read.
+type cachedFile struct {
 	fs.FileInfo
 	content string
 }
 
 type pod struct {
 	render.Manifest
-	uid     string
-	made    render.Manifest // what its container was made of
-	updated bool            // that container took the place of another one
-	content string
-	started time.Time
-	before  time.Time // when its predecessor has ended
-	serves  time.Time // until when that one answers still
-	refused bool      // its port was taken: the kubelet does not look at it again (kubernetes#138391)
-	mirror  mirror
+	uid string
+	// containerManifest is the manifest from which the container was created.
+	containerManifest render.Manifest
+	// isUpdatedInPlace is true if the container has replaced another one in the same Pod.
+	isUpdatedInPlace       bool
+	content                string
+	startsAt               time.Time
+	predecessorEndsAt      time.Time
+	predecessorServesUntil time.Time
+	// isRejected is true if the port was in use. The kubelet never retries such a Pod (kubernetes#138391).
+	isRejected bool
+	mirror     mirror
 }
 
-// takesPort reports whether the Pod takes the port.
-func (p *pod) takesPort() bool { return len(p.Pod.Spec.Containers[0].Ports) > 0 }
+// hasHostPort reports whether the Pod needs the host port.
+func (p *pod) hasHostPort() bool { return len(p.Pod.Spec.Containers[0].Ports) > 0 }
 
-// Backup is how the name of a copy ends that somebody has left beside a manifest. The real kubelet runs one of the two.
-const Backup = ".bak"
+// BackupSuffix marks a manual copy of a manifest. The fake ignores such copies; a real kubelet runs either the copy or
+// the original.
+const BackupSuffix = ".bak"
 
-// NewKubelet starts one.
+// NewKubelet returns a running kubelet for a manifest directory.
 func NewKubelet(dir string) *Kubelet {
-	return &Kubelet{dir: dir, files: map[string]file{}, pods: map[string]*pod{}, images: map[string]bool{}, unmirrored: map[string]time.Time{}, stale: true}
+	return &Kubelet{dir: dir, files: map[string]cachedFile{}, pods: map[string]*pod{}, images: map[string]bool{}, mirrorDeletedAt: map[string]time.Time{}, isStale: true}
 }
 
-// NotifyChange is to be called after each change of the folder.
+// NotifyChange must be called after each change of the manifest directory.
 func (k *Kubelet) NotifyChange() {
 	k.changes.Add(1)
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.stale = true
+	k.isStale = true
 }
 
-// Changes is how many it was told of.
-func (k *Kubelet) Changes() int64 { return k.changes.Load() }
+// CountChanges returns how often NotifyChange has been called.
+func (k *Kubelet) CountChanges() int64 { return k.changes.Load() }
 
-// Follow has it read another folder, whose Pods are the same.
-func (k *Kubelet) Follow(dir string) {
+// SetDir switches to a copy of the manifest directory without restarting any Pod.
+func (k *Kubelet) SetDir(dir string) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.dir, k.stale = dir, true
+	k.dir = dir
+	k.isStale = true
 }
 
-// Stop stops the kubelet, and leaves its Pods running.
-func (k *Kubelet) Stop(off bool) {
+// SetStopped stops or starts the kubelet. Its Pods keep running.
+func (k *Kubelet) SetStopped(stopped bool) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.observe()
-	if k.off && !off {
-		k.port = port{} // it knows of no Pod from before
+	k.syncPods()
+	if k.isStopped && !stopped {
+		// A restarted kubelet has no record of earlier Pods.
+		k.port = hostPort{}
 	}
-	k.off = off
+	k.isStopped = stopped
 }
 
-// Shutdown has the kubelet end all Pods, since the machine shuts down. That lasts until Reboot.
+// Shutdown terminates all Pods, as during a node shutdown, until Reboot is called.
 func (k *Kubelet) Shutdown() {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.leaving = true
+	k.isShuttingDown = true
 }
 
-// Reboot ends all Pods and starts them anew.
+// Reboot restarts all Pods.
 func (k *Kubelet) Reboot() {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.leaving = false
+	k.isShuttingDown = false
 	clear(k.pods)
-	k.stale, k.port = true, port{}
-	k.observe()
+	k.isStale = true
+	k.port = hostPort{}
+	k.syncPods()
 }
 
-// Break has the Pod of a file be unhealthy for a while, whatever is in it. Without a file all Pods on the machine are: its disk hangs, or something else that all of them need.
-func (k *Kubelet) Break(file string, lasts time.Duration) {
+// Break makes the Pod in a file unhealthy for the given time, regardless of its manifest. An empty file name affects
+// all Pods, as a hanging disk would.
+func (k *Kubelet) Break(file string, duration time.Duration) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.brokenFile, k.broken = file, time.Now().Add(lasts)
+	k.brokenFile = file
+	k.brokenUntil = time.Now().Add(duration)
 }
 
-// NoImages takes the registry away for a while.
-func (k *Kubelet) NoImages(lasts time.Duration) {
+// DisableRegistry makes image pulls fail for the given time.
+func (k *Kubelet) DisableRegistry(duration time.Duration) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.noImages = time.Now().Add(lasts)
+	k.registryDownUntil = time.Now().Add(duration)
 }
 
-// NoImagesUntil is when that ends or has ended.
-func (k *Kubelet) NoImagesUntil() time.Time {
+// RegistryDownUntil returns the end of the last registry outage.
+func (k *Kubelet) RegistryDownUntil() time.Time {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	return k.noImages
+	return k.registryDownUntil
 }
 
-// IsBusy reports whether somebody waits for images, or the machine shuts down.
+// IsBusy reports whether images are being pulled or the node is shutting down.
 func (k *Kubelet) IsBusy() bool {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	return k.pulling > 0 || k.leaving
+	return k.activePulls > 0 || k.isShuttingDown
 }
 
-func (k *Kubelet) pulls(more int) {
+func (k *Kubelet) addActivePulls(delta int) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.pulling += more
+	k.activePulls += delta
 }
 
-// BrokenUntil is when that ends or has ended.
+// BrokenUntil returns the end of the last outage that Break has caused.
 func (k *Kubelet) BrokenUntil() time.Time {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	return k.broken
+	return k.brokenUntil
 }
 
-// Pulled returns the files of Pods that have waited for their images since it was asked last.
-func (k *Kubelet) Pulled() []string {
+// TakeLatePulls returns the files of the Pods that had to wait for their images since the last call.
+func (k *Kubelet) TakeLatePulls() []string {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.observe()
-	pulled := k.pulled
-	k.pulled = nil
-	return pulled
+	k.syncPods()
+	files := k.latePulls
+	k.latePulls = nil
+	return files
 }
 
-// Pods is how many it runs.
-func (k *Kubelet) Pods() int {
+// CountPods returns the number of Pods that the kubelet runs.
+func (k *Kubelet) CountPods() int {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.observe()
+	k.syncPods()
 	return len(k.pods)
 }
 
-// Mistakes are what it has met in its folder that no kubelet should.
-func (k *Kubelet) Mistakes() []string {
+// Violations returns the problems that the kubelet has found in the manifest directory, such as invalid or duplicate
+// manifests.
+func (k *Kubelet) Violations() []string {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.observe()
-	return k.mistakes
+	k.syncPods()
+	return k.violations
 }
 
-// observe brings the Pods up to date with the folder.
-func (k *Kubelet) observe() {
-	if k.off || !k.stale {
+// syncPods reconciles the Pods with the manifest directory. The mutex must be held.
+func (k *Kubelet) syncPods() {
+	if k.isStopped || !k.isStale {
 		return
 	}
-	k.stale = false
+	k.isStale = false
 	entries, err := os.ReadDir(k.dir)
 	if err != nil {
-		k.mistakes = append(k.mistakes, err.Error())
+		k.violations = append(k.violations, err.Error())
 		return
 	}
-	now, there, names := time.Now(), map[string]bool{}, map[string]string{}
-	taken := k.port // as it was: of what changes at the same moment nobody can say what the kubelet sees first
+	now := time.Now()
+	present := map[string]bool{}
+	fileByPod := map[string]string{}
+	// A real kubelet sees simultaneous changes in any order, so a port that this pass releases is not free yet.
+	portBefore := k.port
 	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), ".") || strings.HasSuffix(entry.Name(), Backup) {
+		file := entry.Name()
+		if strings.HasPrefix(file, ".") || strings.HasSuffix(file, BackupSuffix) {
 			continue
 		}
-		content, err := k.read(entry)
+		content, err := k.readFile(entry)
 		if err != nil {
-			continue // it was removed just now
+			continue // The file has just been removed.
 		}
-		if content == Half {
-			continue // the real one logs it, and ends the Pod
+		if content == TruncatedManifest {
+			continue // A real kubelet logs the error and terminates the Pod.
 		}
-		there[entry.Name()] = true
-		old := k.pods[entry.Name()]
-		if old == nil || old.content != content {
-			manifest, err := Parse(entry.Name(), []byte(content))
-			if err != nil {
-				k.mistakes = append(k.mistakes, err.Error())
+		present[file] = true
+		if old := k.pods[file]; old == nil || old.content != content {
+			if err := k.applyManifest(file, content, portBefore, now); err != nil {
+				k.violations = append(k.violations, err.Error())
 				continue
 			}
-			next := &pod{Manifest: manifest, uid: uidOf(manifest, content), made: manifest, content: content, started: now}
-			switch {
-			case old == nil:
-			case old.uid == next.uid:
-				next.updates(old, now)
-			case now.Before(old.before): // it waits for the same one
-				next.before, next.started, next.serves = old.before, old.before.Add(requeue), old.serves
-			case now.Before(old.started) && !old.updated: // the other one has ended, and this one is looked at anew
-			default:
-				next.before, next.started = now.Add(ending), now.Add(ending+requeue)
-				if old.up() == nil {
-					next.serves = now.Add(ending / 2)
-				}
-			}
-			if old == nil || old.uid != next.uid {
-				k.frees(entry.Name(), now)
-				k.ends(old, now)
-			}
-			k.mirrors(next, old, now)
-			if next.takesPort() && !next.refused {
-				if next.refused = !taken.freeFor(entry.Name(), now); !next.refused {
-					k.port.of, k.port.until = entry.Name(), time.Time{}
-				}
-			}
-			if !k.images[manifest.Digest] {
-				k.pulled = append(k.pulled, entry.Name())
-			}
-			k.pods[entry.Name()], k.images[manifest.Digest] = next, true
-			old = next
 		}
-		if twice := names[old.String()]; twice != "" {
-			k.mistakes = append(k.mistakes, fmt.Sprintf("%s and %s are both Pod %s", twice, entry.Name(), old))
+		name := k.pods[file].String()
+		if other := fileByPod[name]; other != "" {
+			k.violations = append(k.violations, fmt.Sprintf("%s and %s both define Pod %s", other, file, name))
 		}
-		names[old.String()] = entry.Name()
+		fileByPod[name] = file
 	}
 	for file := range k.pods {
-		if !there[file] {
-			k.frees(file, now)
-			k.ends(k.pods[file], now)
+		if !present[file] {
+			k.releasePort(file, now)
+			k.terminatePod(k.pods[file], now)
 			delete(k.pods, file)
 		}
 	}
 }
 
-func (k *Kubelet) read(entry fs.DirEntry) (string, error) {
+// applyManifest starts, replaces or updates the Pod of a new or changed file.
+func (k *Kubelet) applyManifest(file, content string, portBefore hostPort, now time.Time) error {
+	manifest, err := Parse(file, []byte(content))
+	if err != nil {
+		return err
+	}
+	old := k.pods[file]
+	next := &pod{Manifest: manifest, uid: computeUID(manifest, content), containerManifest: manifest, content: content, startsAt: now}
+	switch {
+	case old == nil:
+	case old.uid == next.uid:
+		next.updateInPlace(old, now)
+	case now.Before(old.predecessorEndsAt):
+		// The new Pod waits for the same predecessor as the old one.
+		next.predecessorEndsAt = old.predecessorEndsAt
+		next.predecessorServesUntil = old.predecessorServesUntil
+		next.startsAt = old.predecessorEndsAt.Add(requeueDelay)
+	case now.Before(old.startsAt) && !old.isUpdatedInPlace:
+		// The predecessor has terminated and the old Pod never started, so the new Pod starts at once.
+	default:
+		next.predecessorEndsAt = now.Add(terminationDelay)
+		next.startsAt = now.Add(terminationDelay + requeueDelay)
+		if old.checkStarted() == nil {
+			next.predecessorServesUntil = now.Add(terminationDelay / 2)
+		}
+	}
+	if old == nil || old.uid != next.uid {
+		k.releasePort(file, now)
+		k.terminatePod(old, now)
+	}
+	k.assignMirror(next, old, now)
+	if next.hasHostPort() && !next.isRejected {
+		next.isRejected = !portBefore.isFreeFor(file, now)
+		if !next.isRejected {
+			k.port = hostPort{owner: file}
+		}
+	}
+	if !k.images[manifest.Digest] {
+		k.latePulls = append(k.latePulls, file)
+	}
+	k.pods[file] = next
+	k.images[manifest.Digest] = true
+	return nil
+}
+
+func (k *Kubelet) readFile(entry fs.DirEntry) (string, error) {
 	info, err := entry.Info()
 	if err != nil {
 		return "", err
 	}
-	if before, is := k.files[entry.Name()]; is && k.Inodes && os.SameFile(before.FileInfo, info) {
-		return before.content, nil
+	cached, isCached := k.files[entry.Name()]
+	isUnchanged := isCached && k.HasUniqueInodes && os.SameFile(cached.FileInfo, info)
+	if isUnchanged {
+		return cached.content, nil
 	}
 	content, err := os.ReadFile(filepath.Join(k.dir, entry.Name()))
 	if err == nil {
-		k.files[entry.Name()] = file{info, string(content)}
+		k.files[entry.Name()] = cachedFile{info, string(content)}
 	}
 	return string(content), err
 }
 
-// frees has the Pod of a file give the port back, if it has it.
-func (k *Kubelet) frees(file string, now time.Time) {
-	if k.port.of == file && k.port.until.IsZero() {
-		k.port.until = now.Add(ending)
+// releasePort releases the host port if the Pod in the file holds it.
+func (k *Kubelet) releasePort(file string, now time.Time) {
+	if k.port.owner == file && k.port.releasedAt.IsZero() {
+		k.port.releasedAt = now.Add(terminationDelay)
 	}
 }

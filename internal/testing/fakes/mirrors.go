@@ -9,88 +9,91 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// This file has the Pods by which the API server shows those of the folder.
-
-// When the kubelet makes a mirror Pod anew that somebody has deleted: with the next change of its manifest, if it has heard of the deletion by then, else when it
-// looks at the Pod by itself.
+// The kubelet recreates a deleted mirror Pod at the next change of its manifest if mirrorWatchDelay has passed since
+// the deletion, and otherwise after mirrorResyncInterval.
 const (
-	hearing     = 300 * time.Millisecond
-	byItselfFor = 90 * time.Second
+	mirrorWatchDelay     = 300 * time.Millisecond
+	mirrorResyncInterval = 90 * time.Second
 )
 
-// mirror is such a Pod.
+// mirror is the mirror Pod that represents a static Pod in the API server.
 type mirror struct {
-	uid     string // empty: somebody has deleted it
-	of      render.Manifest
-	deleted time.Time
+	// uid is empty if the mirror Pod has been deleted.
+	uid       string
+	manifest  render.Manifest
+	deletedAt time.Time
 }
 
-// mirrors gives a Pod its mirror. One that is updated in place keeps that of its earlier manifest.
-func (k *Kubelet) mirrors(next, old *pod, now time.Time) {
-	if old != nil && old.uid == next.uid && (old.mirror.uid != "" || now.Sub(old.mirror.deleted) < hearing) {
+// assignMirror creates the mirror of a Pod. A Pod that is updated in place keeps the mirror of its previous manifest.
+func (k *Kubelet) assignMirror(next, old *pod, now time.Time) {
+	isSamePod := old != nil && old.uid == next.uid
+	if isSamePod && (old.mirror.uid != "" || now.Sub(old.mirror.deletedAt) < mirrorWatchDelay) {
 		next.mirror = old.mirror
 		return
 	}
-	k.mirrored++
-	next.mirror = mirror{uid: fmt.Sprint("mirror-", k.mirrored), of: next.Manifest}
+	k.mirrorCount++
+	next.mirror = mirror{uid: fmt.Sprint("mirror-", k.mirrorCount), manifest: next.Manifest}
 }
 
-// Mirrored is the manifest that the API server shows of a file's Pod; empty if it shows none.
-func (k *Kubelet) Mirrored(file string) render.Manifest {
+// MirroredManifest returns the manifest that the mirror of a file's Pod shows. It is empty if there is no mirror.
+func (k *Kubelet) MirroredManifest(file string) render.Manifest {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	return k.mirrorOf(file).of
+	return k.getMirror(file).manifest
 }
 
-// Renews reports whether a file may be written for the sake of its mirror Pod alone: who has deleted that has the kubelet look again for a moment, also if no API
-// server says that there is another one. A slow disk makes the write late.
-func (k *Kubelet) Renews(file string, late time.Duration) bool {
+// IsRenewingMirror reports whether an agent may rewrite a file only to have its mirror Pod recreated. The agent does so
+// for a short time after deleting the mirror, even if no API server confirms the new one. A slow disk extends that time
+// by writeDelay.
+func (k *Kubelet) IsRenewingMirror(file string, writeDelay time.Duration) bool {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	const moment = 31 * time.Second
-	return k.mirrorOf(file).uid == "" || time.Since(k.unmirrored[file]) < moment+late
+	const renewalTimeout = 31 * time.Second
+	return k.getMirror(file).uid == "" || time.Since(k.mirrorDeletedAt[file]) < renewalTimeout+writeDelay
 }
 
-func (k *Kubelet) mirrorOf(file string) mirror {
-	k.observe()
+func (k *Kubelet) getMirror(file string) mirror {
+	k.syncPods()
 	p := k.pods[file]
 	if p == nil {
 		return mirror{}
 	}
-	if now := time.Now(); p.mirror.uid == "" && !k.off && now.Sub(p.mirror.deleted) > byItselfFor {
-		k.mirrors(p, p, now)
+	now := time.Now()
+	isResyncDue := !k.isStopped && now.Sub(p.mirror.deletedAt) > mirrorResyncInterval
+	if p.mirror.uid == "" && isResyncDue {
+		k.assignMirror(p, p, now)
 	}
 	return p.mirror
 }
 
-// Mirrors is rollout.Mirrors: what a kubelet's credential may do to its mirror Pods.
-type Mirrors struct{ Of *Kubelet }
+// Mirrors implements rollout.Mirrors with the permissions that a kubelet's credential has on its mirror Pods.
+type Mirrors struct{ Kubelet *Kubelet }
 
-// Renewable is rollout.Mirrors.Renewable.
+// Renewable implements rollout.Mirrors.
 func (Mirrors) Renewable() error { return nil }
 
-// Find is rollout.Mirrors.Find. An API server of the same machine has to answer for it.
+// Find implements rollout.Mirrors. It fails while an API server on the same node is unhealthy.
 func (m Mirrors) Find(_ context.Context, manifest render.Manifest) (uid, digest string, err error) {
 	const apiServer = "kube-apiserver.yaml"
-	if runs, _ := m.Of.Runs(apiServer); runs.Pod != nil && m.Of.Healthy(apiServer) != nil {
-		return "", "", errors.New("the API server does not answer")
+	if running, _ := m.Kubelet.RunningManifest(apiServer); running.Pod != nil && m.Kubelet.CheckHealth(apiServer) != nil {
+		return "", "", errors.New("the API server is unavailable")
 	}
-	m.Of.mutex.Lock()
-	defer m.Of.mutex.Unlock()
-	found := m.Of.mirrorOf(manifest.File)
+	m.Kubelet.mutex.Lock()
+	defer m.Kubelet.mutex.Unlock()
+	found := m.Kubelet.getMirror(manifest.File)
 	if found.uid == "" {
 		return "", "", errors.New("403 Forbidden")
 	}
-	return found.uid, found.of.Stamp.Digest, nil
+	return found.uid, found.manifest.Stamp.Digest, nil
 }
 
-// Delete is rollout.Mirrors.Delete.
+// Delete implements rollout.Mirrors.
 func (m Mirrors) Delete(_ context.Context, manifest render.Manifest, uid string) error {
-	m.Of.mutex.Lock()
-	defer m.Of.mutex.Unlock()
-	if m.Of.mirrorOf(manifest.File).uid == uid {
-		m.Of.unmirrored[manifest.File] = time.Now()
-		m.Of.pods[manifest.File].mirror = mirror{deleted: time.Now()}
+	m.Kubelet.mutex.Lock()
+	defer m.Kubelet.mutex.Unlock()
+	if m.Kubelet.getMirror(manifest.File).uid == uid {
+		m.Kubelet.mirrorDeletedAt[manifest.File] = time.Now()
+		m.Kubelet.pods[manifest.File].mirror = mirror{deletedAt: time.Now()}
 	}
 	return nil
 }

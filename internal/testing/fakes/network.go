@@ -10,54 +10,59 @@ import (
 	"time"
 )
 
-// Network carries requests to a handler, without a socket.
+// Network is an http.RoundTripper that delivers requests to a handler without a socket.
 type Network struct {
 	To http.Handler
-	// Takes is how long a request is on its way. Who asks beside others needs another time than they: else it is by chance who is first.
-	Takes time.Duration
-	// Fate says what becomes of a request. Nil: it arrives, and so does its answer.
+	// Latency is how long a request is in flight. Concurrent clients need different latencies, because the order of
+	// simultaneous requests is not deterministic.
+	Latency time.Duration
+	// InjectFault, if not nil, returns the fault that affects a request.
 	Fate func(*http.Request) Fate
 }
 
-// Fate is what becomes of a request.
+// Fault describes how the network mishandles one request. The zero value delivers the request and its response.
 type Fate struct {
-	Lost       bool          // it does not arrive
-	Unanswered bool          // its answer does not
-	Late       time.Duration // by how much longer it is on its way; at most Latest
+	// RequestLost drops the request.
+	Lost bool
+	// ResponseLost delivers the request, but drops its response.
+	ResponseLost bool
+	// Delay is added to the latency. It must not exceed MaxDelay.
+	Delay time.Duration
 }
 
-// Latest is after what time everything has arrived.
-const Latest = time.Minute
+// MaxDelay is the time after which every request has been delivered.
+const MaxDelay = time.Minute
 
-var errLost = errors.New("connection reset by peer")
+var errConnectionReset = errors.New("connection reset by peer")
 
 // RoundTrip implements http.RoundTripper.
 func (n Network) RoundTrip(r *http.Request) (*http.Response, error) {
-	time.Sleep(n.Takes)
-	var fate Fate
+	time.Sleep(n.Latency)
+	var fault Fate
 	if n.Fate != nil {
-		fate = n.Fate(r)
+		fault = n.Fate(r)
 	}
 	if err := r.Context().Err(); err != nil {
 		return nil, err
 	}
-	if fate.Lost {
-		return nil, errLost
+	if fault.Lost {
+		return nil, errConnectionReset
 	}
-	answer, err := n.carry(r, fate.Late)
-	if err == nil && fate.Unanswered {
-		return nil, errLost
+	response, err := n.deliver(r, fault.Delay)
+	if err == nil && fault.ResponseLost {
+		return nil, errConnectionReset
 	}
-	return answer, err
+	return response, err
 }
 
-// carry has a request arrive, if it is late even where nobody waits for its answer any more.
-func (n Network) carry(r *http.Request, late time.Duration) (*http.Response, error) {
+// deliver passes a request to the handler. A delayed request is delivered even if the client has stopped waiting for
+// it.
+func (n Network) deliver(r *http.Request, delay time.Duration) (*http.Response, error) {
 	if r.Body == nil {
 		r.Body = http.NoBody
 	}
-	if late == 0 {
-		return n.answer(r), nil
+	if delay == 0 {
+		return n.serve(r), nil
 	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -65,20 +70,20 @@ func (n Network) carry(r *http.Request, late time.Duration) (*http.Response, err
 	}
 	sent := r.Clone(context.WithoutCancel(r.Context()))
 	sent.Body = io.NopCloser(bytes.NewReader(body))
-	answered := make(chan *http.Response, 1)
+	responses := make(chan *http.Response, 1)
 	go func() {
-		time.Sleep(late)
-		answered <- n.answer(sent)
+		time.Sleep(delay)
+		responses <- n.serve(sent)
 	}()
 	select {
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
-	case answer := <-answered:
-		return answer, nil
+	case response := <-responses:
+		return response, nil
 	}
 }
 
-func (n Network) answer(r *http.Request) *http.Response {
+func (n Network) serve(r *http.Request) *http.Response {
 	recorder := httptest.NewRecorder()
 	n.To.ServeHTTP(recorder, r)
 	return recorder.Result()

@@ -40,8 +40,8 @@ func (k *Kubelet) NormalPods(context.Context, standin.Rule, bool) (standin.Facts
 	facts, _ := k.NormalPodState()
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	if k.off && !facts.Kept {
-		return standin.Facts{}, errBlind
+	if k.isStopped && !facts.Kept {
+		return standin.Facts{}, errKubeletUnreachable
 	}
 	return facts, nil
 }

@@ -8,32 +8,31 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// This file says which folders containers mount in place of ConfigMaps.
-
-// sandbox is one whose containers are ending.
+// sandbox is the sandbox of a terminating Pod.
 type sandbox struct {
-	until   time.Time
-	volumes []string // digests of the folders that they mount in place of ConfigMaps
+	endsAt time.Time
+	// volumes lists the digests of the volumes that its containers mount.
+	volumes []string
 }
 
-// ends notes that the containers of a Pod have a moment left.
-func (k *Kubelet) ends(p *pod, now time.Time) {
+// terminatePod records that a Pod's volumes stay in use until its containers have terminated.
+func (k *Kubelet) terminatePod(p *pod, now time.Time) {
 	if p == nil {
 		return
 	}
 	if mounts := configmap.Named(p.Data); len(mounts) > 0 {
-		k.ended = append(k.ended, sandbox{now.Add(ending), mounts})
+		k.terminating = append(k.terminating, sandbox{now.Add(terminationDelay), mounts})
 	}
 }
 
-// Volumes is health.Node.Volumes.
+// Volumes returns the digests of the volumes that running or terminating Pods mount.
 func (k *Kubelet) Volumes(context.Context) (digests []string, err error) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	k.observe()
+	k.syncPods()
 	now := time.Now()
-	k.ended = slices.DeleteFunc(k.ended, func(s sandbox) bool { return !now.Before(s.until) })
-	for _, s := range k.ended {
+	k.terminating = slices.DeleteFunc(k.terminating, func(s sandbox) bool { return !now.Before(s.endsAt) })
+	for _, s := range k.terminating {
 		digests = append(digests, s.volumes...)
 	}
 	for _, p := range k.pods {

@@ -14,13 +14,13 @@ import (
 	"testing"
 )
 
-var execPath = sync.OnceValue(func() string {
+var gitExecPath = sync.OnceValue(func() string {
 	out, _ := exec.Command(Binary, "--exec-path").Output()
 	return strings.TrimSpace(string(out))
 })
 
-// Backend is git http-backend for the folder that the repository lies in: it is at /fleet/.git. With version 0 git does not
-// hear that the client speaks version 2.
+// Backend returns a git http-backend handler that serves the repository at /fleet/.git. With version 0, the client's
+// request for protocol version 2 is dropped.
 func (r *Repo) Backend(version int) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		protocol := req.Header.Get("Git-Protocol")
@@ -29,7 +29,7 @@ func (r *Repo) Backend(version int) http.Handler {
 			req.Header.Del("Git-Protocol")
 		}
 		backend := cgi.Handler{
-			Path:   filepath.Join(execPath(), "git-http-backend"),
+			Path:   filepath.Join(gitExecPath(), "git-http-backend"),
 			Env:    append([]string{"GIT_PROJECT_ROOT=" + filepath.Dir(r.Dir), "GIT_HTTP_EXPORT_ALL=1", "GIT_PROTOCOL=" + protocol}, Env...),
 			Stderr: io.Discard,
 			Logger: log.New(io.Discard, "", 0),
@@ -38,7 +38,7 @@ func (r *Repo) Backend(version int) http.Handler {
 	})
 }
 
-// Serve runs a real HTTP server at a free port until the test ends.
+// Serve runs a real HTTP server on a free port until the test ends.
 func Serve(t testing.TB, ip string, h http.Handler) (url string, wire *Wire) {
 	t.Helper()
 	l, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
@@ -46,13 +46,13 @@ func Serve(t testing.TB, ip string, h http.Handler) (url string, wire *Wire) {
 		t.Fatal(err)
 	}
 	wire = &Wire{}
-	s := &httptest.Server{Listener: counted{l, wire}, Config: &http.Server{Handler: h, ErrorLog: log.New(io.Discard, "", 0)}}
+	s := &httptest.Server{Listener: countingListener{l, wire}, Config: &http.Server{Handler: h, ErrorLog: log.New(io.Discard, "", 0)}}
 	s.Start()
 	t.Cleanup(func() { s.CloseClientConnections(); s.Close() })
 	return s.URL, wire
 }
 
-// Serve serves the repository, and returns its URL.
+// Serve serves the repository over HTTP, and returns its URL and its traffic counter.
 func (r *Repo) Serve(ip string) (url string, wire *Wire) {
 	r.T.Helper()
 	url, wire = Serve(r.T, ip, r.Backend(2))

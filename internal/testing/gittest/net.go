@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Listen accepts connections and hands each to serve, until the test ends.
+// Listen accepts connections on loopback until the test ends, and passes each one to serve.
 func Listen(t testing.TB, serve func(net.Conn)) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -28,7 +28,7 @@ func Listen(t testing.TB, serve func(net.Conn)) (addr string) {
 	return l.Addr().String()
 }
 
-// Trickle sends text a byte at a time, and then the last byte for ever.
+// Trickle returns a handler that slowly sends text one byte at a time, and then repeats the last byte forever.
 func Trickle(text string) func(net.Conn) {
 	return func(conn net.Conn) {
 		for i := 0; ; i++ {
@@ -40,15 +40,15 @@ func Trickle(text string) func(net.Conn) {
 	}
 }
 
-// ErrorSays expects an error that says all of these.
-func ErrorSays(t testing.TB, err error, says ...string) {
+// AssertErrorContains fails the test unless the error's message contains all the substrings.
+func ErrorSays(t testing.TB, err error, substrings ...string) {
 	t.Helper()
 	if err == nil {
-		t.Fatalf("there is no error; it should say %q", says)
+		t.Fatalf("got no error, want one that contains %q", substrings)
 	}
-	for _, want := range says {
+	for _, want := range substrings {
 		if !strings.Contains(err.Error(), want) {
-			t.Errorf("the error does not say %q: %v", want, err)
+			t.Errorf("error does not contain %q: %v", want, err)
 		}
 	}
 }

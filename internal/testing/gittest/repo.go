@@ -1,6 +1,6 @@
-// Package gittest gives tests real Git repositories, and servers for them: git http-backend behind HTTP, and OpenSSH's.
+// Package gittest provides real Git repositories for tests, and serves them through git http-backend and OpenSSH.
 //
-// Most of what such a test costs is the start of processes. So nothing here starts one that it can do without.
+// Starting processes dominates the cost of such tests, so this package avoids it wherever possible.
 package gittest
 
 import (
@@ -17,27 +17,28 @@ import (
 	"testing"
 )
 
-// Binary is git's path, found before any test changes PATH.
+// Binary is the path of git, resolved before any test changes PATH.
 var Binary, _ = exec.LookPath("git")
 
-// Env makes git the same for everybody, and keeps it from asking a person.
+// Env isolates git from the user's configuration, and disables prompts.
 var Env = []string{
 	"GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_SYSTEM=/dev/null", "LC_ALL=C", "GIT_TERMINAL_PROMPT=0",
 	"GIT_AUTHOR_NAME=Ada", "GIT_AUTHOR_EMAIL=ada@example.com",
 	"GIT_COMMITTER_NAME=Ada", "GIT_COMMITTER_EMAIL=ada@example.com",
 }
 
-// Repo is a repository with a work tree, in which the git binary works.
+// Repo is a repository with a working tree, operated through the git binary.
 type Repo struct {
 	T   testing.TB
 	Dir string
-	Env []string // of git, besides Env
+	// Env is added to git's environment after the package's Env.
+	Env []string
 }
 
-// config keeps git from starting another git after each commit, to see whether there is something to tidy up.
-const config = "[core]\n\trepositoryformatversion = 0\n\tbare = false\n\tlogallrefupdates = true\n[gc]\n\tauto = 0\n[maintenance]\n\tauto = false\n"
+// repositoryConfig disables automatic maintenance, which would start another process after each commit.
+const repositoryConfig = "[core]\n\trepositoryformatversion = 0\n\tbare = false\n\tlogallrefupdates = true\n[gc]\n\tauto = 0\n[maintenance]\n\tauto = false\n"
 
-// New makes an empty repository with the branch main, as git init does.
+// New creates an empty repository with the branch main, as git init does.
 func New(t testing.TB) *Repo {
 	t.Helper()
 	r := &Repo{T: t, Dir: filepath.Join(t.TempDir(), "fleet")}
@@ -47,22 +48,22 @@ func New(t testing.TB) *Repo {
 		}
 	}
 	r.Write(".git/HEAD", "ref: refs/heads/main\n")
-	r.Write(".git/config", config)
+	r.Write(".git/config", repositoryConfig)
 	return r
 }
 
-// With is the same repository for a git with more in its environment.
+// WithEnv returns a handle to the same repository that runs git with additional environment variables.
 func (r *Repo) With(env ...string) *Repo {
 	return &Repo{r.T, r.Dir, append(slices.Clip(r.Env), env...)}
 }
 
-// Git runs git in the work tree and returns what it printed.
+// Git runs git in the working tree and returns its trimmed output. It fails the test on an error.
 func (r *Repo) Git(args ...string) string {
 	r.T.Helper()
 	return r.GitIn("", args...)
 }
 
-// GitIn is Git with an input.
+// GitWithInput is like Git, but passes stdin to the command.
 func (r *Repo) GitIn(stdin string, args ...string) string {
 	r.T.Helper()
 	out, err := r.Try(stdin, args...)
@@ -72,7 +73,7 @@ func (r *Repo) GitIn(stdin string, args ...string) string {
 	return strings.TrimSpace(out)
 }
 
-// Try returns exactly what git printed, or what it says is wrong.
+// TryGit runs git and returns its exact output. An error includes the command's standard error.
 func (r *Repo) Try(stdin string, args ...string) (string, error) {
 	cmd := exec.Command(Binary, args...)
 	cmd.Dir = r.Dir
@@ -87,7 +88,7 @@ func (r *Repo) Try(stdin string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// Write writes a file of the work tree.
+// Write writes a file in the working tree.
 func (r *Repo) Write(name, content string) {
 	r.T.Helper()
 	path := filepath.Join(r.Dir, name)
@@ -99,17 +100,17 @@ func (r *Repo) Write(name, content string) {
 	}
 }
 
-// Edit replaces text in a file of the work tree.
-func (r *Repo) Edit(name, old, next string) {
+// Edit replaces the first occurrence of a text in a file of the working tree.
+func (r *Repo) Edit(name, old, replacement string) {
 	r.T.Helper()
 	text, err := os.ReadFile(filepath.Join(r.Dir, name))
 	if err != nil || !strings.Contains(string(text), old) {
 		r.T.Fatalf("%s does not contain %q: %v", name, old, err)
 	}
-	r.Write(name, strings.Replace(string(text), old, next, 1))
+	r.Write(name, strings.Replace(string(text), old, replacement, 1))
 }
 
-// CommitAll commits all that has changed in the work tree, and returns the commit's hash.
+// CommitAll commits all changes in the working tree, and returns the commit's hash.
 func (r *Repo) CommitAll(subject string) string {
 	r.T.Helper()
 	r.Git("add", "-A")
@@ -117,26 +118,26 @@ func (r *Repo) CommitAll(subject string) string {
 	return r.Head()
 }
 
-// Revert takes the newest commit back, by another commit whose hash it returns.
+// Revert reverts the newest commit, and returns the hash of the new commit.
 func (r *Repo) Revert() string {
 	r.T.Helper()
 	r.Git("revert", "--no-edit", "HEAD")
 	return r.Head()
 }
 
-// Commit writes one file, commits all that is new, and returns the commit's hash.
+// Commit writes one file, commits it with any other changes, and returns the commit's hash.
 func (r *Repo) Commit(name, content string) string {
 	r.T.Helper()
 	_, err := os.Lstat(filepath.Join(r.Dir, name))
 	r.Write(name, content)
-	if err != nil { // which commit -a would pass over
+	if err != nil { // The file is new, so git commit -a would skip it.
 		r.Git("add", "-A")
 	}
 	r.Git("commit", "-q", "-a", "-m", "Write "+name)
 	return r.Head()
 }
 
-// Head is the hash of the newest commit, for which no git has to run.
+// Head returns the hash of the newest commit without starting git.
 func (r *Repo) Head() string {
 	r.T.Helper()
 	name := "HEAD"
@@ -145,18 +146,18 @@ func (r *Repo) Head() string {
 		if err != nil {
 			r.T.Fatal(err)
 		}
-		target, more := strings.CutPrefix(strings.TrimSpace(string(text)), "ref: ")
-		if !more {
+		target, isSymbolic := strings.CutPrefix(strings.TrimSpace(string(text)), "ref: ")
+		if !isSymbolic {
 			return target
 		}
 		name = target
 	}
 }
 
-// packers are kept, since each of them takes a megabyte.
-var packers = sync.Pool{New: func() any { return zlib.NewWriter(nil) }}
+// zlibWriters pools the writers, because each one allocates a megabyte.
+var zlibWriters = sync.Pool{New: func() any { return zlib.NewWriter(nil) }}
 
-// Store writes an object, whatever is in it, and returns its hash.
+// StoreObject writes a loose object without validating its content, and returns its hash.
 func (r *Repo) Store(kind, content string) string {
 	r.T.Helper()
 	object := fmt.Appendf(nil, "%s %d\x00%s", kind, len(content), content)
@@ -165,12 +166,12 @@ func (r *Repo) Store(kind, content string) string {
 	if _, err := os.Stat(filepath.Join(r.Dir, name)); err == nil {
 		return hash
 	}
-	var packed strings.Builder
-	w := packers.Get().(*zlib.Writer)
-	defer packers.Put(w)
-	w.Reset(&packed)
+	var compressed strings.Builder
+	w := zlibWriters.Get().(*zlib.Writer)
+	defer zlibWriters.Put(w)
+	w.Reset(&compressed)
 	_, _ = w.Write(object)
 	_ = w.Close()
-	r.Write(name, packed.String())
+	r.Write(name, compressed.String())
 	return hash
 }

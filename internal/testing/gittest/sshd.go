@@ -16,22 +16,25 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// SSHD is OpenSSH's server on loopback. Each connection gets a process, as from inetd, and there is no other.
+// SSHD is an OpenSSH server on loopback. It starts one process for each connection, as inetd does, and has no daemon.
 type SSHD struct {
 	Addr, User string
 	HostKey    ssh.PublicKey
-	Client     ed25519.PrivateKey // of the one who may log in
-	Authorized string             // the file that says who may
+	// ClientKey is the private key that is authorized to log in.
+	Client ed25519.PrivateKey
+	// AuthorizedKeysFile is the path of the server's authorized_keys file.
+	Authorized string
 	*sessions
 }
 
 type sessions struct {
-	mu  sync.Mutex
-	all []*exec.Cmd
+	mu        sync.Mutex
+	processes []*exec.Cmd
 }
 
-// settings are those of every server. HOME keeps what a shell reads at its start out of the sessions: that can take it a second.
-const settings = `
+// baseSSHDConfig applies to every server. Setting HOME keeps the shell from reading its startup files, which can take a
+// second.
+const baseSSHDConfig = `
 PidFile none
 StrictModes no
 UsePAM no
@@ -40,7 +43,8 @@ PermitRootLogin prohibit-password
 SetEnv HOME=/nonexistent
 `
 
-// StartSSHD starts a server for Git with keys of its own. With version 0 git does not hear that the client speaks version 2.
+// StartSSHD starts a server for Git with newly generated keys. With version 0, the client's request for protocol
+// version 2 is dropped.
 func StartSSHD(t testing.TB, version int) *SSHD {
 	t.Helper()
 	host, hostKey := NewKey(t)
@@ -50,39 +54,41 @@ func StartSSHD(t testing.TB, version int) *SSHD {
 	if version == 2 {
 		config += "AcceptEnv GIT_PROTOCOL\n"
 	}
-	write(t, filepath.Join(dir, "host"), PEM(t, hostKey))
+	writeFile(t, filepath.Join(dir, "host"), PEM(t, hostKey))
 	authorized := filepath.Join(dir, "authorized")
-	write(t, authorized, string(ssh.MarshalAuthorizedKey(client.PublicKey())))
+	writeFile(t, authorized, string(ssh.MarshalAuthorizedKey(client.PublicKey())))
 	d := ServeSSH(t, config)
-	d.HostKey, d.Client, d.Authorized = host.PublicKey(), clientKey, authorized
+	d.HostKey = host.PublicKey()
+	d.Client = clientKey
+	d.Authorized = authorized
 	return d
 }
 
-// KnownHost is the server's line of a known_hosts file.
+// KnownHostsLine returns the server's entry for a known_hosts file.
 func (d *SSHD) KnownHost() string {
 	host, port, _ := net.SplitHostPort(d.Addr)
 	return fmt.Sprintf("[%s]:%s %s", host, port, ssh.MarshalAuthorizedKey(d.HostKey))
 }
 
-// Files makes a folder with what a client needs: its key in "key", and the server's in "known_hosts".
+// WriteClientFiles creates a directory with the client's private key in "key" and the host key in "known_hosts".
 func (d *SSHD) Files(t testing.TB) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	write(t, filepath.Join(dir, "key"), PEM(t, d.Client))
-	write(t, filepath.Join(dir, "known_hosts"), d.KnownHost())
+	writeFile(t, filepath.Join(dir, "key"), PEM(t, d.Client))
+	writeFile(t, filepath.Join(dir, "known_hosts"), d.KnownHost())
 	return dir
 }
 
-// ServeSSH starts a server, whose configuration has to name its HostKey and AuthorizedKeysFile.
+// ServeSSH starts a server with the given configuration, which must set HostKey and AuthorizedKeysFile.
 func ServeSSH(t testing.TB, config string) *SSHD {
 	t.Helper()
 	if _, err := os.Stat("/usr/sbin/sshd"); err != nil {
 		t.Fatalf("%v: install the package openssh-server", err)
 	}
 	if os.Geteuid() == 0 {
-		_ = os.MkdirAll("/run/sshd", 0o755) // its privilege separation folder
+		_ = os.MkdirAll("/run/sshd", 0o755) // This is the privilege separation directory of sshd.
 	}
-	me, err := user.Current()
+	currentUser, err := user.Current()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +97,8 @@ func ServeSSH(t testing.TB, config string) *SSHD {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "sshd_config")
-	write(t, path, config+settings)
-	d := &SSHD{Addr: l.Addr().String(), User: me.Username, sessions: &sessions{}}
+	writeFile(t, path, config+baseSSHDConfig)
+	d := &SSHD{Addr: l.Addr().String(), User: currentUser.Username, sessions: &sessions{}}
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {
@@ -100,7 +106,7 @@ func ServeSSH(t testing.TB, config string) *SSHD {
 			if err != nil {
 				return
 			}
-			if session := d.start(t, conn.(*net.TCPConn), path); session != nil {
+			if session := d.startSession(t, conn.(*net.TCPConn), path); session != nil {
 				running.Go(func() { _ = session.Wait() })
 			}
 		}
@@ -109,14 +115,14 @@ func ServeSSH(t testing.TB, config string) *SSHD {
 		_ = l.Close()
 		running.Wait()
 		if log, err := os.ReadFile(path + ".log"); err == nil && t.Failed() {
-			t.Logf("sshd says:\n%s", log)
+			t.Logf("sshd log:\n%s", log)
 		}
 	})
 	return d
 }
 
-// start hands a connection to a process, which ends with the test.
-func (s *sessions) start(t testing.TB, conn *net.TCPConn, config string) *exec.Cmd {
+// startSession passes a connection to a new sshd process, which is killed when the test ends.
+func (s *sessions) startSession(t testing.TB, conn *net.TCPConn, config string) *exec.Cmd {
 	defer conn.Close()
 	socket, err := conn.File()
 	if err != nil {
@@ -130,30 +136,30 @@ func (s *sessions) start(t testing.TB, conn *net.TCPConn, config string) *exec.C
 	if session.Start() != nil {
 		return nil
 	}
-	s.all = append(s.all, session)
+	s.processes = append(s.processes, session)
 	return session
 }
 
-// Connections is how many there have been.
+// Connections returns the number of connections that have been accepted.
 func (s *sessions) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.all)
+	return len(s.processes)
 }
 
-// KillConnections ends them all without a word.
+// KillConnections kills the processes of all connections, without a clean disconnect.
 func (s *sessions) KillConnections() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, session := range s.all {
+	for _, session := range s.processes {
 		_ = session.Process.Kill()
 	}
 }
 
-// URL is that of a repository.
+// URL returns the SSH URL of the repository in a directory.
 func (d *SSHD) URL(dir string) string { return "ssh://" + d.User + "@" + d.Addr + dir }
 
-// NewKey makes a key.
+// NewKey generates an Ed25519 key.
 func NewKey(t testing.TB) (ssh.Signer, ed25519.PrivateKey) {
 	t.Helper()
 	_, private, err := ed25519.GenerateKey(rand.Reader)
@@ -167,7 +173,7 @@ func NewKey(t testing.TB) (ssh.Signer, ed25519.PrivateKey) {
 	return signer, private
 }
 
-// PEM is what a file with the key holds.
+// EncodePEM returns a private key in the OpenSSH file format.
 func PEM(t testing.TB, key ed25519.PrivateKey) string {
 	t.Helper()
 	block, err := ssh.MarshalPrivateKey(key, "")
@@ -177,7 +183,7 @@ func PEM(t testing.TB, key ed25519.PrivateKey) string {
 	return string(pem.EncodeToMemory(block))
 }
 
-func write(t testing.TB, path, text string) {
+func writeFile(t testing.TB, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-// Package testutil has what the tests of several packages need: a log, processes and goroutines.
+// Package testutil provides test helpers for logs, processes and goroutines.
 package testutil
 
 import (
@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Buffer collects text. Safe for concurrent use.
+// Buffer collects text. It is safe for concurrent use.
 type Buffer struct {
 	mutex sync.Mutex
 	text  strings.Builder
@@ -30,35 +30,37 @@ func (b *Buffer) String() string {
 	return b.text.String()
 }
 
-// NoGoroutinesLeak waits until no more run than before.
+// AssertNoGoroutineLeak waits until the number of goroutines has dropped to before, and fails the test if it does not.
 func NoGoroutinesLeak(t testing.TB, before int) {
 	t.Helper()
-	for range 3000 { // those of clients take a moment
+	// The goroutines of network clients take a moment to exit.
+	for range 3000 {
 		if runtime.NumGoroutine() <= before {
 			return
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 	stacks := make([]byte, 1<<20)
-	t.Errorf("%d goroutines became %d:\n%s", before, runtime.NumGoroutine(), stacks[:runtime.Stack(stacks, true)])
+	t.Errorf("the number of goroutines grew from %d to %d:\n%s", before, runtime.NumGoroutine(), stacks[:runtime.Stack(stacks, true)])
 }
 
-// StartKubelet starts a shell in a folder that looks like a kubelet: it has its name and arguments, and listens at address. It runs
-// until the test or the returned func ends it.
-func StartKubelet(t testing.TB, shell, folder, address string, arguments ...string) (at string, end func()) {
+// StartKubelet starts a shell in dir that can be mistaken for a kubelet: it has the kubelet's name and the given
+// arguments, and listens on address. It runs until the test ends or stop is called.
+func StartKubelet(t testing.TB, shell, dir, address string, arguments ...string) (listenAddress string, stop func()) {
 	t.Helper()
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer listener.Close() //nolint:errcheck // the process has it
+	defer listener.Close() //nolint:errcheck // The child process has its own descriptor.
 	socket, err := listener.(*net.TCPListener).File()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer socket.Close() //nolint:errcheck // likewise
+	defer socket.Close() //nolint:errcheck // The child process has its own descriptor.
 	kubelet := exec.Command(shell, append([]string{"-c", "read _", "kubelet"}, arguments...)...)
-	kubelet.Dir, kubelet.ExtraFiles = folder, []*os.File{socket}
+	kubelet.Dir = dir
+	kubelet.ExtraFiles = []*os.File{socket}
 	stdin, err := kubelet.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -66,10 +68,10 @@ func StartKubelet(t testing.TB, shell, folder, address string, arguments ...stri
 	if err := kubelet.Start(); err != nil {
 		t.Fatal(err)
 	}
-	end = func() {
-		stdin.Close()  //nolint:errcheck // it ends by that
-		kubelet.Wait() //nolint:errcheck // by itself
+	stop = func() {
+		stdin.Close()  //nolint:errcheck // Closing the input makes the shell exit.
+		kubelet.Wait() //nolint:errcheck // The exit status is irrelevant.
 	}
-	t.Cleanup(end)
-	return listener.Addr().String(), end
+	t.Cleanup(stop)
+	return listener.Addr().String(), stop
 }

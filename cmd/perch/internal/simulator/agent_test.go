@@ -16,8 +16,10 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -65,7 +67,7 @@ func (n *simNode) runAgent() {
 	c, configErr := n.loadConfig()
 	n.mutex.Unlock()
 	n.dates()
-	source, sourceErr := w.git.Source(n.isAlone)
+	source, sourceErr := w.git.NewSource(n.isAlone)
 	if err := errors.Join(configErr, sourceErr); err != nil {
 		w.t.Error(err)
 		w.cancel()
@@ -107,24 +109,24 @@ func (p *process) newOptions(source *fakes.Source) assembly.Options {
 		Dependencies: assembly.Dependencies{
 			Source:      source,
 			Kubelet:     kubelet{Kubelet: n.kubelet},
-			Mirrors:     fakes.Mirrors{Of: n.kubelet},
+			Mirrors:     fakes.Mirrors{Kubelet: n.kubelet},
 			DialEtcd:    fakes.Refuse,
 			ConnectEtcd: w.etcd.Connect(n.index),
 			ClusterTransport: clusterTransport{
-				loop:   fakes.Network{To: http.HandlerFunc(n.serve), Takes: n.takes(5 * time.Millisecond), Fate: p.asksAPIServer},
-				events: fakes.Network{To: w.cluster, Takes: n.takes(7300 * time.Microsecond), Fate: p.asksAPIServer},
+				loop:   fakes.Network{To: http.HandlerFunc(n.serve), Latency: n.takes(5 * time.Millisecond), Fate: p.asksAPIServer},
+				events: fakes.Network{To: w.cluster, Latency: n.takes(7300 * time.Microsecond), Fate: p.asksAPIServer},
 			},
 			PeerTransport:         n.newPeerTransport(),
-			NotificationTransport: fakes.Network{To: http.HandlerFunc(n.hear), Takes: n.takes(3100 * time.Microsecond), Fate: p.notifies},
+			NotificationTransport: fakes.Network{To: http.HandlerFunc(n.hear), Latency: n.takes(3100 * time.Microsecond), Fate: p.notifies},
 			PollRandom:            n.chance(3),
 			ClusterRandom:         n.chance(1),
 			WatchManifests:        n.watch,
 		},
-		Caches: assembly.Caches{Render: source.Render, ParseManifest: fakes.Parse, EncodeManifest: fakes.Text},
+		Caches: assembly.Caches{Render: source.Render, ParseManifest: fakes.Parse, EncodeManifest: fakes.Encode},
 		Limits: w.begin.limits,
 	}
 	if w.inodes {
-		options.Caches.CountManifestChanges = n.kubelet.Changes
+		options.Caches.CountManifestChanges = n.kubelet.CountChanges
 	}
 	return options
 }
@@ -165,14 +167,20 @@ func (t clusterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.loop.RoundTrip(r)
 }
 
-// kubelet completes the fake kubelet with no-op implementations of the methods that it does not model.
-type kubelet struct {
-	kubeletDefaults
-	*fakes.Kubelet
-}
+// kubelet completes the fake kubelet with no-op implementations of the methods that it does not model. It does not embed
+// rollout.Unchecked, which would silently replace a method of the fake whose name no longer matches.
+type kubelet struct{ *fakes.Kubelet }
 
-// kubeletDefaults adds a level of embedding, so that the methods of the fake kubelet take precedence.
-type kubeletDefaults struct{ rollout.Unchecked }
+func (kubelet) Evidence() string                                                    { return "" }
+func (kubelet) KubeletVersion(context.Context) (string, error)                      { return "", nil }
+func (kubelet) APIServerVersion(context.Context, render.Manifest) (string, error)   { return "", nil }
+func (kubelet) FromURL(context.Context, render.Manifests) (render.Manifests, error) { return nil, nil }
+func (kubelet) Notice(context.Context, render.Manifests)                            {}
+func (kubelet) Interrupt(context.Context, render.Manifest) error                    { return nil }
+
+func (kubelet) MeterAPIServer(context.Context, bool, ...render.Manifests) func() health.Away {
+	return func() health.Away { return health.Away{} }
+}
 
 // asksLess has a node that has asked others a few times whether it may change ask them ever less often, in most of the worlds: else most of what a fleet does is to
 // ask whether anything has happened. Instead it hears soon of a slot that is free.

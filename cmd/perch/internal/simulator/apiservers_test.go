@@ -48,7 +48,7 @@ func (r probeRecorder) RoundTrip(request *http.Request) (*http.Response, error) 
 // wait then, and the rollback that it was to replace continues.
 func (n *simNode) mustWaitForPeers(next content, pushed time.Time) bool {
 	interrupts := slices.ContainsFunc([]string{"etcd", "kube-apiserver"}, func(pod string) bool {
-		runs, _ := n.kubelet.Runs(pod + ".yaml")
+		runs, _ := n.kubelet.RunningManifest(pod + ".yaml")
 		return next[pod] != "" && next[pod] != versionOf(runs)
 	})
 	return interrupts && n.sawUnreadyPeer.Load() >= pushed.UnixNano()
@@ -57,7 +57,7 @@ func (n *simNode) mustWaitForPeers(next content, pushed time.Time) bool {
 // hasSlots reports whether the nodes have a kubeconfig with which they take rollout slots.
 func (w *world) hasSlots() bool { return len(w.nodes) > 1 && !w.begin.noKubeconfig }
 
-func (n *simNode) isAPIServerReady() bool { return n.kubelet.Healthy(apiServerFile) == nil }
+func (n *simNode) isAPIServerReady() bool { return n.kubelet.CheckHealth(apiServerFile) == nil }
 
 // checkAPIServerRestart is called before an agent changes the manifest of the API server or of etcd. A ready API server may be interrupted only while no
 // other one is down because its agent has restarted it. With three nodes, agents therefore never take away the last one.
@@ -69,7 +69,7 @@ func (n *simNode) checkAPIServerRestart(p *process, file string) {
 	}
 	endsRollback := change.From.Digest == change.To.Digest && len(change.Left) > 0
 	hasStalled := n.drags("manifests/"+file) > 0 || n.drags("state/state.json") > 0 // then the write comes long after the check
-	member, _ := n.kubelet.Runs("etcd.yaml")
+	member, _ := n.kubelet.RunningManifest("etcd.yaml")
 	if endsRollback || hasStalled || member.Pod == nil {
 		return
 	}
@@ -143,7 +143,7 @@ func TestFleet_RestartsAPIServersOneAtATimeWithoutAKubeconfig(t *testing.T) {
 					}
 				}
 				for _, n := range w.nodes {
-					if runs, err := n.kubelet.Runs(apiServerFile); err != nil || versionOf(runs) != test.want {
+					if runs, err := n.kubelet.RunningManifest(apiServerFile); err != nil || versionOf(runs) != test.want {
 						t.Errorf("node %s runs API server %q (%v), want %q\n%s", n.name, versionOf(runs), err, test.want, w.told())
 					}
 				}
@@ -166,7 +166,7 @@ func TestFleet_StopsWaitingForAnAPIServerThatIsGone(t *testing.T) {
 		dead.kubelet.Break("", time.Hour)
 		wantVersion := func(want string) {
 			t.Helper()
-			if runs, _ := first.kubelet.Runs(apiServerFile); versionOf(runs) != want {
+			if runs, _ := first.kubelet.RunningManifest(apiServerFile); versionOf(runs) != want {
 				t.Fatalf("node %s runs API server %q, want %q\n%s", first.name, versionOf(runs), want, w.told())
 			}
 		}

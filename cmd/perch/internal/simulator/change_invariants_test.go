@@ -20,7 +20,7 @@ func (n *simNode) begins(p *process, file string) {
 	w, stored := n.world, p.state()
 	inProgress := stored.InProgress
 	if inProgress == nil {
-		if !n.kubelet.Renews(file, n.drags("state/state.json")+n.drags("manifests/"+file)) {
+		if !n.kubelet.IsRenewingMirror(file, n.drags("state/state.json")+n.drags("manifests/"+file)) {
 			w.fault("recorded: node %s changes a manifest, and no change is under way", n.name)
 		}
 		return
@@ -63,10 +63,10 @@ func (n *simNode) begins(p *process, file string) {
 		w.fault("blocked: node %s begins revision %s again, which it has blocked itself", n.name, inProgress.To.Short())
 	}
 	n.again(stored)
-	if begun != "" && !w.git.Descends(inProgress.To.Commit, begun) {
+	if begun != "" && !w.git.IsDescendant(inProgress.To.Commit, begun) {
 		w.fault("accepted: node %s begins commit %s, which does not descend from %s", n.name, inProgress.To.Commit, begun)
 	}
-	if accepted, err := p.store().Accepted(fakes.Main); err == nil && !w.git.Descends(accepted.Commit, inProgress.To.Commit) {
+	if accepted, err := p.store().Accepted(fakes.MainRef); err == nil && !w.git.IsDescendant(accepted.Commit, inProgress.To.Commit) {
 		w.fault("accepted: node %s begins commit %s, and has accepted %s", n.name, inProgress.To.Commit, accepted.Commit)
 	}
 	w.mutex.Lock()

@@ -19,14 +19,14 @@ import (
 func (w *world) calm() {
 	w.happened.Add(1)
 	w.calms.Store(true)
-	w.git.Fail(false)
-	w.git.Slow(0)
+	w.git.SetDown(false)
+	w.git.SetLatency(0)
 	for _, n := range w.nodes {
 		n.mends()
 		time.Sleep(apart)
 	}
 	commit := w.newest
-	if !w.begin.done || w.content.bad() || w.git.Newest() != commit || slices.ContainsFunc(w.nodes, (*simNode).refusesNewest) || w.dropsEtcd() {
+	if !w.begin.done || w.content.bad() || w.git.AcceptableHead() != commit || slices.ContainsFunc(w.nodes, (*simNode).refusesNewest) || w.dropsEtcd() {
 		w.content = w.final()
 		commit = w.merge("the last commit")
 	}
@@ -192,7 +192,7 @@ func (n *simNode) check(last string) {
 			want = found
 		}
 		n.mutex.Unlock()
-		manifest, err := n.kubelet.Runs(pod + ".yaml")
+		manifest, err := n.kubelet.RunningManifest(pod + ".yaml")
 		got := versionOf(manifest)
 		if want == "" && slices.Contains(n.unsure, pod) {
 			continue // what may be somebody else's stays
@@ -231,8 +231,8 @@ func (n *simNode) check(last string) {
 // unmirrored says which Pod the API server shows as it was before an update in place; empty: none.
 func (n *simNode) unmirrored() string {
 	for _, pod := range pods {
-		runs, _ := n.kubelet.Runs(pod + ".yaml")
-		if shown := n.kubelet.Mirrored(pod + ".yaml"); shown.Digest != runs.Digest && n.world.content.on(n.name)[pod] != "" {
+		runs, _ := n.kubelet.RunningManifest(pod + ".yaml")
+		if shown := n.kubelet.MirroredManifest(pod + ".yaml"); shown.Digest != runs.Digest && n.world.content.on(n.name)[pod] != "" {
 			return "the API server shows " + versionOf(shown) + " of " + pod
 		}
 	}
@@ -338,7 +338,7 @@ func (w *world) returns() {
 func (n *simNode) keepsQuorum() bool {
 	seen, err := state.ReadLastSync(n.state())
 	return err == nil && seen != nil && seen.Waits != nil && seen.Waits.For == rollout.ForEtcd && slices.ContainsFunc(n.world.nodes, func(other *simNode) bool {
-		runs, _ := other.kubelet.Runs("etcd.yaml")
+		runs, _ := other.kubelet.RunningManifest("etcd.yaml")
 		return runs.Pod == nil
 	})
 }

@@ -163,12 +163,12 @@ var outages = []happening{
 		n.operate(n.steer().Hold([]string{"", pod}[e.b%2], ""))
 		n.edit(pod, fmt.Sprint("hand", e.b%3))
 	}},
-	{what: "take the registry away", odds: 3, on: func(_ *world, n *simNode, e event) { n.kubelet.NoImages(time.Duration(1+e.a%25) * time.Minute) }},
+	{what: "take the registry away", odds: 3, on: func(_ *world, n *simNode, e event) { n.kubelet.DisableRegistry(time.Duration(1+e.a%25) * time.Minute) }},
 	{what: "stop the kubelet", odds: 2, on: func(_ *world, n *simNode, _ event) { n.stopKubelet(true) }},
 	{what: "start the kubelet", odds: 3, on: func(_ *world, n *simNode, _ event) { n.stopKubelet(false) }},
-	{what: "stop Git", odds: 3, do: func(w *world, _ event) { w.git.Fail(true) }},
-	{what: "start Git", odds: 3, do: func(w *world, _ event) { w.git.Fail(false) }},
-	{what: "slow Git", odds: 3, do: func(w *world, e event) { w.git.Slow(time.Duration(e.a%60) * time.Second) }},
+	{what: "stop Git", odds: 3, do: func(w *world, _ event) { w.git.SetDown(true) }},
+	{what: "start Git", odds: 3, do: func(w *world, _ event) { w.git.SetDown(false) }},
+	{what: "slow Git", odds: 3, do: func(w *world, e event) { w.git.SetLatency(time.Duration(e.a%60) * time.Second) }},
 	{what: "cut off from Git", odds: 2, on: func(_ *world, n *simNode, e event) { n.inject(func(f *faults) { f.alone = e.a%2 == 0 }) }},
 	{what: "notify nobody", odds: 5, on: func(_ *world, n *simNode, e event) { n.inject(func(f *faults) { f.deaf = e.a%3 > 0 }) }},
 }
@@ -181,7 +181,7 @@ var clusterEvents = []happening{
 		n.inject(func(f *faults) { f.flaky, f.loses = time.Now().Add(time.Duration(1+e.a%20)*time.Minute), 3+e.b%10 })
 	}},
 	{what: "reach the API server late", many: true, odds: 2, on: func(_ *world, n *simNode, e event) {
-		n.inject(func(f *faults) { f.late = fakes.Latest / 1000 * time.Duration(e.a) })
+		n.inject(func(f *faults) { f.late = fakes.MaxDelay / 1000 * time.Duration(e.a) })
 	}},
 	{what: "not hear whether a change was made in the cluster", many: true, odds: 3, on: func(_ *world, n *simNode, e event) {
 		n.inject(func(f *faults) { f.changes = 1 + e.a%6 })

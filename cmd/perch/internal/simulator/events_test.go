@@ -147,7 +147,7 @@ func (w *world) retryCommit(commit string) {
 
 // fleet is how an operator reaches it.
 func (w *world) fleet() fleet.Config {
-	return fleet.Config{Namespace: "perch-system", Transport: fakes.Network{To: w.cluster, Takes: 4 * time.Millisecond, Fate: func(*http.Request) fakes.Fate { return fakes.Fate{Lost: !w.answers()} }}}
+	return fleet.Config{Namespace: "perch-system", Transport: fakes.Network{To: w.cluster, Latency: 4 * time.Millisecond, Fate: func(*http.Request) fakes.Fate { return fakes.Fate{Lost: !w.answers()} }}}
 }
 
 // resume ends all pauses.
@@ -169,6 +169,6 @@ func (n *simNode) stopKubelet(off bool) {
 		n.off, n.missed = off, time.Now()
 	}
 	n.mutex.Unlock()
-	n.kubelet.Stop(off)
+	n.kubelet.SetStopped(off)
 	n.world.cluster.Patch(fakes.Nodes+"/"+n.name, map[string]any{"status": map[string]any{"conditions": []any{map[string]any{"type": "Ready", "status": map[bool]string{true: "Unknown", false: "True"}[off]}}}})
 }

@@ -51,7 +51,7 @@ func (p *process) asksAPIServer(r *http.Request) fakes.Fate {
 	if !up {
 		n.unserved = time.Now()
 	}
-	return fakes.Fate{Lost: !up || n.cut || p.dead || flaky && n.asked%n.loses == 0, Unanswered: unheard || flaky && n.asked%n.loses == n.loses/2, Late: n.late}
+	return fakes.Fate{Lost: !up || n.cut || p.dead || flaky && n.asked%n.loses == 0, ResponseLost: unheard || flaky && n.asked%n.loses == n.loses/2, Delay: n.late}
 }
 
 // notifies says that nobody hears of a dead agent any more.
@@ -129,6 +129,6 @@ func (n *simNode) meanwhile(path string) {
 		n.writing.Store(true)
 		n.world.do(e)
 		n.writing.Store(false)
-		n.kubelet.Pulled() // what somebody does by hand waits for its images
+		n.kubelet.TakeLatePulls() // what somebody does by hand waits for its images
 	}
 }

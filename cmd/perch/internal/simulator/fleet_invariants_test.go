@@ -35,7 +35,7 @@ func (n *simNode) holdsSlot(inProgress state.Transaction) {
 	if len(w.nodes) == 1 || len(inProgress.Left) > 0 || inProgress.From.Digest == empty || w.lost(n.name) || inProgress.Started.Before(n.unlockedAt().Add(time.Minute)) {
 		return
 	}
-	if !w.cluster.Holds(n.name) {
+	if !w.cluster.HoldsLease(n.name) {
 		w.fault("slots: node %s begins revision %s, and holds no rollout slot", n.name, inProgress.To.Short())
 	}
 }
@@ -47,7 +47,7 @@ func (n *simNode) besides(inProgress state.Transaction, other *simNode, theirs s
 		!w.lifts(other, state.Rejection{Origin: change.To, RejectedAt: change.Back.Time}) {
 		w.fault("warned: node %s begins revision %s, from which %s is just returning", n.name, inProgress.To.Short(), other.name)
 	}
-	repairsAlone := change != nil && len(change.Left) > 0 && !w.cluster.Holds(other.name) // after a heal that has left it degraded
+	repairsAlone := change != nil && len(change.Left) > 0 && !w.cluster.HoldsLease(other.name) // after a heal that has left it degraded
 	if change != nil && !repairsAlone && change.From.Digest != change.To.Digest && len(inProgress.Left) == 0 && !(w.begin.wide && w.groupOf(n.name) == "then") && !change.Kept && !w.lost(other.name) && change.Started.After(other.unlockedAt()) && w.groupOf(other.name) == w.groupOf(n.name) {
 		w.fault("at once: node %s begins while %s changes", n.name, other.name)
 	}

@@ -90,7 +90,7 @@ func (n *simNode) spoil(pod string) {
 	if _, err := os.Stat(filepath.Join(n.folder(), pod+".yaml")); err != nil || found {
 		return
 	}
-	n.write(pod+".yaml", fakes.Half)
+	n.write(pod+".yaml", fakes.TruncatedManifest)
 	n.lessened.Store(time.Now().Unix())
 	n.touch()
 }
@@ -101,7 +101,7 @@ func (n *simNode) copy(pod string) {
 	if err != nil || n.isHis(pod) {
 		return
 	}
-	n.write(pod+".yaml"+fakes.Backup, string(data))
+	n.write(pod+".yaml"+fakes.BackupSuffix, string(data))
 	n.mutex.Lock()
 	n.copies[pod] = time.Now()
 	n.mutex.Unlock()
@@ -113,7 +113,7 @@ func (n *simNode) tidy() {
 	stored, err := state.Read(n.state())
 	for _, pod := range pods {
 		file := filepath.Join(n.folder(), pod+".yaml")
-		if text, _ := os.ReadFile(file); string(text) != fakes.Half || err != nil {
+		if text, _ := os.ReadFile(file); string(text) != fakes.TruncatedManifest || err != nil {
 			continue
 		}
 		if stored.Confirmed == nil || n.world.names(stored.Confirmed.Commit).on(n.name)[pod] == "" { // it was broken before it came to be perch's for good
@@ -126,7 +126,7 @@ func (n *simNode) tidy() {
 		n.mine = slices.Delete(n.mine, at, at+1)
 	}
 	for pod := range n.copies {
-		os.Remove(filepath.Join(n.folder(), pod+".yaml"+fakes.Backup)) //nolint:errcheck // perch is found out where it has done so
+		os.Remove(filepath.Join(n.folder(), pod+".yaml"+fakes.BackupSuffix)) //nolint:errcheck // perch is found out where it has done so
 	}
 	clear(n.copies)
 	n.lessened.Store(time.Now().Unix())
@@ -176,7 +176,7 @@ func (n *simNode) strangers() {
 		}
 	}
 	for pod := range n.copies {
-		files = append(files, pod+".yaml"+fakes.Backup)
+		files = append(files, pod+".yaml"+fakes.BackupSuffix)
 	}
 	for _, file := range files {
 		if _, err := os.Stat(filepath.Join(n.folder(), file)); err != nil {

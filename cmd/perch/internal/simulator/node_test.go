@@ -78,8 +78,8 @@ func newSimNode(w *world, index int, name string) *simNode {
 		n.inherits()
 	}
 	n.kubelet = fakes.NewKubelet(n.folder())
-	n.kubelet.Inodes = w.inodes
-	n.kubelet.Needs, n.kubelet.Slower = w.needs, []time.Duration{1013, 1729, 2351}[index]*time.Microsecond // which have nothing in common
+	n.kubelet.HasUniqueInodes = w.inodes
+	n.kubelet.CheckDependencies, n.kubelet.ExtraDelay = w.needs, []time.Duration{1013, 1729, 2351}[index]*time.Microsecond // which have nothing in common
 	w.etcd.Add(n.kubelet, "etcd.yaml")
 	return n
 }
@@ -128,7 +128,7 @@ func (n *simNode) write(file, content string) {
 func (n *simNode) touch() {
 	n.traceManifests("manual ")
 	n.kubelet.NotifyChange()
-	n.kubelet.Pods() // it reads the folder at once
+	n.kubelet.CountPods() // it reads the folder at once
 	select {
 	case n.changed <- struct{}{}:
 	default:

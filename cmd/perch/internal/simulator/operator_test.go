@@ -71,7 +71,7 @@ func (n *simNode) heeds(p *process, target state.Origin, late bool) {
 		time.AfterFunc(patience+aside, func() { n.heeds(p, target, false) })
 		return
 	}
-	if _, err := n.kubelet.Runs("etcd.yaml"); err != nil && !late {
+	if _, err := n.kubelet.RunningManifest("etcd.yaml"); err != nil && !late {
 		time.AfterFunc(quorumChecks, func() { n.heeds(p, target, true) })
 		return
 	}
@@ -85,7 +85,7 @@ func refused(n *simNode) bool {
 	if err == nil && seen != nil && seen.Refused != nil && seen.Refused.Reason == state.ReasonSecret {
 		return true
 	}
-	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both use host port", "conflicts with Pod", "the registry does not answer", "input/output error"}, says)
+	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both use host port", "conflicts with Pod", "the registry is unavailable", "input/output error"}, says)
 }
 
 // retry has an operator want what was rolled back to be tried again: all of it, or one revision.

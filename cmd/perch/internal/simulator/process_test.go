@@ -61,7 +61,7 @@ func (p *process) writes(path string) error {
 	switch {
 	case path == "manifests/"+standInFile:
 		n.checkStandInStart()
-		n.kubelet.Pulled()
+		n.kubelet.TakeLatePulls()
 		n.pods = 0 // The normal Pod replaces a stand-in that stops.
 		if p.state().InProgress != nil {
 			n.manifests.Add(1)
@@ -120,7 +120,7 @@ func (n *simNode) die() {
 	if err := os.CopyFS(n.disk(), os.DirFS(before)); err != nil {
 		n.world.t.Error(err)
 	}
-	n.kubelet.Follow(n.folder())
+	n.kubelet.SetDir(n.folder())
 	n.world.say(n.name, "the agent dies") // before it has a word about that
 	p.cancel()
 }
@@ -181,7 +181,9 @@ func (n *simNode) start() {
 }
 
 // takes is how long something is on its way from a node, of which no two are equally far away.
-func (n *simNode) takes(usually time.Duration) time.Duration { return usually + n.kubelet.Slower/100 }
+func (n *simNode) takes(usually time.Duration) time.Duration {
+	return usually + n.kubelet.ExtraDelay/100
+}
 
 // chance is the same each time that a sequence is played, for one life of an agent, and each of those who draw from it.
 func (n *simNode) chance(who uint64) *rand.Rand {

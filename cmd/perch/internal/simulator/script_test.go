@@ -30,7 +30,7 @@ func TestASimulatedNodeFaresAsARealOne(t *testing.T) {
 			}
 			n.play(step)
 			newest = n.outcome(newest)
-			runs, _ := n.kubelet.Runs("web.yaml")
+			runs, _ := n.kubelet.RunningManifest("web.yaml")
 			if got := versionOf(runs); string(newest.Outcome) != outcome || got != version {
 				t.Fatalf("%s: %s, and version %s runs; want %s and %s\n%s", step, newest.Outcome, got, outcome, version, w.told())
 			}

@@ -154,9 +154,9 @@ type lab struct {
 
 	mutex  sync.Mutex
 	worlds int
-	store  *fakes.Store // of the commits
-	dir    string       // where it lies
-	before string       // and the one before
+	store  *fakes.ObjectStore // of the commits
+	dir    string             // where it lies
+	before string             // and the one before
 }
 
 func newLab(t *testing.T) *lab {
@@ -172,14 +172,14 @@ func newLab(t *testing.T) *lab {
 
 // place is where the next world has its disks and its commits. The latter lie elsewhere now and then, else a million worlds would fill the memory; the place before may
 // be in use still.
-func (l *lab) place() (disks string, commits *fakes.Store) {
+func (l *lab) place() (disks string, commits *fakes.ObjectStore) {
 	const few = 5000 // worlds
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
 	if l.worlds++; l.worlds%few == 1 {
 		os.RemoveAll(l.before) //nolint:errcheck // it goes with the test
 		repo := gittest.New(l.t)
-		l.store, l.before, l.dir = fakes.NewStore(repo), l.dir, repo.Dir
+		l.store, l.before, l.dir = fakes.NewObjectStore(repo), l.dir, repo.Dir
 	}
 	return filepath.Join(l.root, fmt.Sprint("w", l.worlds)), l.store
 }

@@ -99,7 +99,7 @@ func (n *simNode) learns(stored state.State) {
 			n.doubts(pod)
 		}
 	}
-	if asked && stored.Confirmed.Commit == n.world.git.Newest() { // Git names it, too, which counts from the next poll on
+	if asked && stored.Confirmed.Commit == n.world.git.AcceptableHead() { // Git names it, too, which counts from the next poll on
 		asked = false
 		n.doubts(slices.Collect(maps.Keys(n.found))...)
 	}
@@ -182,7 +182,7 @@ func (n *simNode) proves(change state.Record) {
 		return
 	}
 	for _, pod := range pods {
-		if runs, _ := n.kubelet.Runs(pod + ".yaml"); runs.Pod != nil && runs.Stamp.Attempt > n.flew.Attempt && strings.HasSuffix(versionOf(runs), ":bad") {
+		if runs, _ := n.kubelet.RunningManifest(pod + ".yaml"); runs.Pod != nil && runs.Stamp.Attempt > n.flew.Attempt && strings.HasSuffix(versionOf(runs), ":bad") {
 			n.world.fault("proved: node %s confirms revision %s, whose Pod %s is unhealthy", n.name, change.Short(), pod)
 		}
 	}

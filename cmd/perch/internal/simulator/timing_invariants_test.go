@@ -25,7 +25,7 @@ func (w *world) hastens() {
 			fit = fit && n.heldUntil.Before(pushed) && !n.wasKeyUnusable
 			n.mutex.Unlock()
 			fit = fit && (next["dns"] == "" || !n.isHis("dns")) // else somebody's own Pod is in the way of the fix
-			if p == nil || !fit || n.kubelet.NoImagesUntil().After(pushed) || w.git.Newest() != commit || !w.git.AnswersSince(pushed) || w.ctx.Err() != nil {
+			if p == nil || !fit || n.kubelet.RegistryDownUntil().After(pushed) || w.git.AcceptableHead() != commit || !w.git.IsHealthySince(pushed) || w.ctx.Err() != nil {
 				continue
 			}
 			holds, failing := state.ReadHolds(n.state(), ""), p.failing()
@@ -43,7 +43,7 @@ func (w *world) hastens() {
 				continue
 			}
 			returns := func(pod string) bool { // to what the fix says
-				runs, _ := n.kubelet.Runs(pod + ".yaml")
+				runs, _ := n.kubelet.RunningManifest(pod + ".yaml")
 				want := next.on(n.name)[pod]
 				return want == versionOf(runs) || want+w.names(failing.Change.From.Commit).on(n.name)[pod] == ""
 			}
@@ -82,7 +82,7 @@ func (n *simNode) mended(pod, version string) {
 	if last := len(stored.Records) - 1; last >= 0 && time.Since(stored.Records[last].Ended) < 3*time.Minute {
 		return
 	}
-	if runs, _ := n.kubelet.Runs(pod + ".yaml"); versionOf(runs) == version && n.world.names(stored.Confirmed.Commit).on(n.name)[pod] != "" {
+	if runs, _ := n.kubelet.RunningManifest(pod + ".yaml"); versionOf(runs) == version && n.world.names(stored.Confirmed.Commit).on(n.name)[pod] != "" {
 		n.world.fault("mended: on node %s somebody has edited %s two minutes ago, and it is left so", n.name, pod)
 	}
 }

@@ -166,7 +166,7 @@ func newWorld(t *testing.T, l *lab, begin start, aloud bool) *world {
 func (w *world) end() {
 	w.cancel()
 	w.running.Wait()
-	time.Sleep(fakes.Latest) // what is on its way arrives
+	time.Sleep(fakes.MaxDelay) // what is on its way arrives
 	worlds.Delete(filepath.Base(w.root))
 	os.RemoveAll(w.root) //nolint:errcheck // the test's own folder goes, too
 }
@@ -243,7 +243,7 @@ func (w *world) files() map[string]string {
 	}
 	files["perch.yaml"] = fmt.Sprintf(fleetFile, strings.Join(overlays, ", "), w.begin.groups, atOnce)
 	if w.letsPod() != "" {
-		files["perch.yaml"] += fmt.Sprintf("overrides: [{guard: ForeignFile, of: %s.yaml%s}]\n", w.letsPod(), fakes.Backup)
+		files["perch.yaml"] += fmt.Sprintf("overrides: [{guard: ForeignFile, of: %s.yaml%s}]\n", w.letsPod(), fakes.BackupSuffix)
 	}
 	return files
 }
@@ -280,13 +280,13 @@ func (w *world) names(commit string) content {
 
 // answers reports whether some API server does.
 func (w *world) answers() bool {
-	return slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.kubelet.Healthy("kube-apiserver.yaml") == nil })
+	return slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.kubelet.CheckHealth("kube-apiserver.yaml") == nil })
 }
 
 // needs is what a Pod of the control plane needs to be healthy.
 func (w *world) needs(m render.Manifest) error {
-	here := slices.ContainsFunc(w.nodes, func(n *simNode) bool { runs, _ := n.kubelet.Runs("etcd.yaml"); return runs.Pod != nil }) // else it is elsewhere
-	if m.Name == "kube-apiserver" && here && !w.etcd.Led() {
+	here := slices.ContainsFunc(w.nodes, func(n *simNode) bool { runs, _ := n.kubelet.RunningManifest("etcd.yaml"); return runs.Pod != nil }) // else it is elsewhere
+	if m.Name == "kube-apiserver" && here && !w.etcd.HasLeader() {
 		return errors.New("etcd has no leader")
 	}
 	return nil

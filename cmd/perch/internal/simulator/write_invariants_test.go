@@ -17,8 +17,8 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 	if inProgress != nil {
 		n.manifests.Add(1)
 	}
-	n.kubelet.Pulled() // whatever was put there by hand
-	n.pods = n.kubelet.Pods()
+	n.kubelet.TakeLatePulls() // whatever was put there by hand
+	n.pods = n.kubelet.CountPods()
 	n.leavesHeld(inProgress, pod)
 	if pod == "etcd" && inProgress != nil && (inProgress.RolledBack() || n.world.lost(n.name)) { // a way back asks nobody, and whoever has taken its slot may ask at this very moment
 		n.mutex.Lock()
@@ -53,7 +53,7 @@ func (n *simNode) spares(p *process) {
 	if slices.ContainsFunc(n.world.nodes, (*simNode).justEnded) {
 		return
 	}
-	if inProgress != nil && !inProgress.RolledBack() && p.failing() == nil && n.world.etcd.RestsOn(n.index) {
+	if inProgress != nil && !inProgress.RolledBack() && p.failing() == nil && n.world.etcd.IsNeededForQuorum(n.index) {
 		n.world.fault("quorum: node %s takes down a member of etcd that a quorum rests on", n.name)
 	}
 }
@@ -74,10 +74,10 @@ func (n *simNode) snapshots(inProgress state.Transaction) {
 	if full || starts || inProgress.Started.After(time.Now()) { // the latter by a clock that was ahead
 		return
 	}
-	if _, err := n.kubelet.Runs("etcd.yaml"); err != nil || inProgress.Before["etcd.yaml"] != "" || n.kubelet.BrokenUntil().After(soon) {
+	if _, err := n.kubelet.RunningManifest("etcd.yaml"); err != nil || inProgress.Before["etcd.yaml"] != "" || n.kubelet.BrokenUntil().After(soon) {
 		return
 	}
-	if taken := n.world.etcd.Copied(n.index); taken.Before(soon) {
+	if taken := n.world.etcd.LastSnapshotTime(n.index); taken.Before(soon) {
 		n.world.fault("copied: node %s changes etcd, and has kept no copy of its data", n.name)
 	}
 }
@@ -91,7 +91,7 @@ func (n *simNode) oneMember(started time.Time) {
 		if other == n || err != nil || theirs == nil || theirs.Kept || len(theirs.Left) > 0 || theirs.From.Digest == theirs.To.Digest || !theirs.Started.After(other.unlockedAt()) || !started.After(n.unlockedAt()) {
 			continue
 		}
-		if runs, _ := other.kubelet.Runs("etcd.yaml"); runs.Pod != nil && runs.Stamp.Attempt > theirs.Attempt && other.changesEtcd(*theirs) {
+		if runs, _ := other.kubelet.RunningManifest("etcd.yaml"); runs.Pod != nil && runs.Stamp.Attempt > theirs.Attempt && other.changesEtcd(*theirs) {
 			n.world.fault("members: node %s changes its member of etcd, and so does %s", n.name, other.name)
 		}
 	}
@@ -104,12 +104,12 @@ func (n *simNode) changesEtcd(change state.Transaction) bool {
 
 // waits sees that a change goes no further while a Pod is unhealthy that it has brought. A fix that cannot be rolled back goes on to a Pod that is down anyway.
 func (n *simNode) waits(inProgress state.Transaction, next string) {
-	if runs, _ := n.kubelet.Runs(next + ".yaml"); runs.Pod != nil && n.kubelet.Healthy(next+".yaml") != nil && len(inProgress.Left) > 0 && inProgress.From.Digest == render.Manifests(nil).Digest() {
+	if runs, _ := n.kubelet.RunningManifest(next + ".yaml"); runs.Pod != nil && n.kubelet.CheckHealth(next+".yaml") != nil && len(inProgress.Left) > 0 && inProgress.From.Digest == render.Manifests(nil).Digest() {
 		return
 	}
 	brings := n.world.names(inProgress.To.Commit).on(n.name)
 	for _, pod := range pods {
-		runs, _ := n.kubelet.Runs(pod + ".yaml")
+		runs, _ := n.kubelet.RunningManifest(pod + ".yaml")
 		if pod != next && runs.Pod != nil && runs.Stamp.Attempt > inProgress.Attempt && versionOf(runs) == brings[pod] && strings.HasSuffix(brings[pod], ":bad") {
 			n.world.fault("waits: node %s changes %s, while %s is unhealthy, which it has just changed", n.name, next, pod)
 		}
@@ -118,7 +118,7 @@ func (n *simNode) waits(inProgress state.Transaction, next string) {
 
 // leaves sees that a Pod which is healthy, and that a new revision does not change, is not restarted for it.
 func (n *simNode) leaves(inProgress state.Transaction, pod string) {
-	runs, err := n.kubelet.Runs(pod + ".yaml")
+	runs, err := n.kubelet.RunningManifest(pod + ".yaml")
 	if next := n.world.names(inProgress.To.Commit).on(n.name)[pod]; err == nil && next != "" && versionOf(runs) == next {
 		n.world.fault("restarts: node %s restarts %s, which runs and does not change", n.name, pod)
 	}
@@ -126,16 +126,16 @@ func (n *simNode) leaves(inProgress state.Transaction, pod string) {
 
 // carried is called once an agent has changed something in the folder, as the kubelet sees it then.
 func (n *simNode) carried(p *process) {
-	if mistakes := n.kubelet.Mistakes(); len(mistakes) > 0 {
+	if mistakes := n.kubelet.Violations(); len(mistakes) > 0 {
 		n.world.fault("valid: on node %s the kubelet met %s", n.name, mistakes[0])
 	}
 	inProgress := p.state().InProgress
-	late := slices.DeleteFunc(n.kubelet.Pulled(), func(file string) bool { return file == standInFile }) // A stand-in starts whenever it is needed.
+	late := slices.DeleteFunc(n.kubelet.TakeLatePulls(), func(file string) bool { return file == standInFile }) // A stand-in starts whenever it is needed.
 	if inProgress != nil && !inProgress.RolledBack() && inProgress.From.Digest != inProgress.To.Digest && len(late) > 0 {
 		n.world.fault("pulled: node %s has ended a Pod before it had the images for the next one, of %s", n.name, late[0])
 	}
 	sudden := time.Since(time.Unix(n.lessened.Load(), 0)) < n.drags("manifests/")+time.Second // somebody has spoiled the other Pod within this very write
-	if n.kubelet.Pods() == 0 && n.pods > 0 && len(n.copies) == 0 && !sudden {                 // a copy is a Pod, too
+	if n.kubelet.CountPods() == 0 && n.pods > 0 && len(n.copies) == 0 && !sudden {            // a copy is a Pod, too
 		n.world.fault("empty: node %s has left its kubelet without a Pod", n.name)
 	}
 	n.strangers()

@@ -5,29 +5,29 @@ import (
 	"sync/atomic"
 )
 
-// Wire counts what goes over the connections of one server: the bytes that TCP carries, so those of TLS, SSH and HTTP
-// headers too, and not those of TCP and IP themselves.
+// TrafficCounter counts the connections of one server and their TCP payload. The payload includes TLS, SSH and HTTP
+// headers, but not TCP and IP headers.
 type Wire struct{ bytes, connections atomic.Int64 }
 
-// Bytes is what went over the wire so far, both ways.
+// Bytes returns the number of bytes transferred so far in both directions.
 func (w *Wire) Bytes() int64 { return w.bytes.Load() }
 
-// Connections is how many have been accepted so far.
+// Connections returns the number of connections accepted so far.
 func (w *Wire) Connections() int64 { return w.connections.Load() }
 
-// Count counts a connection, and what goes over it.
+// Count counts a connection, and returns a wrapper that counts its bytes.
 func (w *Wire) Count(c net.Conn) CountedConn {
 	w.connections.Add(1)
 	return CountedConn{c, w}
 }
 
-// counted is a listener whose connections are counted.
-type counted struct {
+// countingListener counts the connections that it accepts.
+type countingListener struct {
 	net.Listener
 	wire *Wire
 }
 
-func (l counted) Accept() (net.Conn, error) {
+func (l countingListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func (l counted) Accept() (net.Conn, error) {
 	return l.wire.Count(c), nil
 }
 
-// CountedConn is a connection of the server.
+// CountedConn is a server-side connection whose bytes are counted.
 type CountedConn struct {
 	net.Conn
 	wire *Wire
@@ -48,6 +48,7 @@ func (c CountedConn) Read(p []byte) (int, error) {
 }
 
 func (c CountedConn) Write(p []byte) (int, error) {
-	c.wire.bytes.Add(int64(len(p))) // before the other side can have seen them
+	// The bytes are counted before the client can receive them.
+	c.wire.bytes.Add(int64(len(p)))
 	return c.Conn.Write(p)
 }

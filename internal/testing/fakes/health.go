@@ -1,0 +1,159 @@
+package fakes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
+)
+
+// These constants correspond to the health settings of an agent configuration.
+const (
+	checkInterval      = 5 * time.Second
+	soakDuration       = 10 * time.Second
+	healthTimeout      = 2 * time.Minute
+	unreachableTimeout = 4 * time.Minute
+)
+
+var (
+	errRegistryUnavailable = errors.New("the registry is unavailable")
+	errKubeletUnreachable  = errors.New("the kubelet is unreachable")
+	errBroken              = errors.New("the Pod is unhealthy because of an outage on the node")
+	errShuttingDown        = errors.New("the node is shutting down")
+)
+
+// pullDuration is how long it takes to pull the images of one Pod.
+const pullDuration = 12 * time.Second
+
+// Pull fakes images.Puller.Ensure.
+func (k *Kubelet) Pull(ctx context.Context, manifests render.Manifests) error {
+	k.addActivePulls(1)
+	defer k.addActivePulls(-1)
+	for _, manifest := range manifests {
+		k.mutex.Lock()
+		k.syncPods()
+		isPresent := k.images[manifest.Digest]
+		k.mutex.Unlock()
+		if isPresent {
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(pullDuration + k.ExtraDelay):
+		}
+		k.mutex.Lock()
+		isRegistryDown := time.Now().Before(k.registryDownUntil)
+		k.images[manifest.Digest] = k.images[manifest.Digest] || !isRegistryDown
+		k.mutex.Unlock()
+		if isRegistryDown {
+			return fmt.Errorf("pull the images of Pod %s: %w", manifest, errRegistryUnavailable)
+		}
+	}
+	return nil
+}
+
+// Answers returns an error if the kubelet is stopped or the node is shutting down.
+func (k *Kubelet) Answers(context.Context, render.Manifests) error {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	switch {
+	case k.isStopped:
+		return errKubeletUnreachable
+	case k.isShuttingDown:
+		return errShuttingDown
+	}
+	return nil
+}
+
+// UnhealthyPods returns, by file, why each of the given Pods is unhealthy.
+func (k *Kubelet) UnhealthyPods(ctx context.Context, manifests render.Manifests) (map[string]string, error) {
+	if err := k.Answers(ctx, nil); err != nil {
+		return nil, err
+	}
+	unhealthy := map[string]string{}
+	for _, manifest := range manifests {
+		if err := k.checkPod(manifest); err != nil {
+			unhealthy[manifest.File] = err.Error()
+		}
+	}
+	return unhealthy, nil
+}
+
+func (k *Kubelet) checkPod(manifest render.Manifest) error {
+	k.mutex.Lock()
+	k.syncPods()
+	p := k.pods[manifest.File]
+	isExpected := p != nil && p.matchesManifest(manifest)
+	k.mutex.Unlock()
+	if !isExpected {
+		return fmt.Errorf("the expected version of Pod %s is not running", manifest)
+	}
+	return k.CheckHealth(manifest.File)
+}
+
+// Wait blocks until the desired Pods have been healthy for soakDuration, or a timeout expires.
+func (k *Kubelet) Wait(ctx context.Context, want health.Want) error {
+	maxUnhealthy := healthTimeout + want.Ending
+	maxUnreachable := unreachableTimeout
+	if want.Patience > 0 {
+		maxUnhealthy = want.Patience + want.Ending
+		maxUnreachable = maxUnhealthy
+	}
+	var unhealthyFor, unreachableFor, healthyFor time.Duration
+	for {
+		problem := k.Answers(ctx, nil)
+		if problem != nil {
+			unreachableFor += checkInterval
+			healthyFor = 0
+			if unreachableFor >= maxUnreachable {
+				return problem
+			}
+		} else if problem = k.checkPods(want); problem != nil {
+			unhealthyFor += checkInterval
+			healthyFor = 0
+			if unhealthyFor >= maxUnhealthy {
+				return &health.UnhealthyError{Reason: fmt.Sprintf("not healthy after %s: %v", maxUnhealthy, problem)}
+			}
+		} else if healthyFor += checkInterval; healthyFor > soakDuration {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(checkInterval + k.ExtraDelay):
+		}
+	}
+}
+
+func (k *Kubelet) checkPods(want health.Want) error {
+	for _, manifest := range want.Running {
+		if err := k.checkPod(manifest); err != nil {
+			return err
+		}
+	}
+	for _, manifest := range want.Gone {
+		if found, _ := k.RunningManifest(manifest.File); found.Digest == manifest.Digest && found.Stamp == manifest.Stamp {
+			return fmt.Errorf("the old Pod %s has not terminated", manifest)
+		}
+	}
+	return nil
+}
+
+// Ending calls write, which replaces a Pod's manifest, and reports whether the old Pod was seen to terminate.
+func (k *Kubelet) Ending(ctx context.Context, old render.Manifest, write func() error) (bool, error) {
+	found, _ := k.RunningManifest(old.File)
+	if err := write(); err != nil || found.Stamp != old.Stamp {
+		return false, err
+	}
+	k.RunningManifest(old.File) //nolint:errcheck // This call only makes the kubelet read the new manifest.
+	select {
+	case <-ctx.Done():
+		return false, nil
+	case <-time.After(terminationDelay + k.ExtraDelay):
+		return k.Answers(ctx, nil) == nil, nil
+	}
+}

@@ -1,0 +1,83 @@
+package fakes
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+)
+
+// RunningManifest returns the manifest from which the container of a file's Pod was created, and an error if that
+// container is not up. It ignores the Pod's dependencies.
+func (k *Kubelet) RunningManifest(file string) (render.Manifest, error) {
+	k.mutex.Lock()
+	k.syncPods()
+	p := k.pods[file]
+	isShuttingDown := k.isShuttingDown
+	isBroken := time.Now().Before(k.brokenUntil) && (k.brokenFile == "" || k.brokenFile == file)
+	k.mutex.Unlock()
+	switch {
+	case p == nil:
+		return render.Manifest{}, fmt.Errorf("%s has no Pod", file)
+	case isBroken:
+		return p.runningManifest(), errBroken
+	case isShuttingDown:
+		return p.runningManifest(), errShuttingDown
+	}
+	return p.runningManifest(), p.checkStarted()
+}
+
+// runningManifest returns the manifest from which the container was created, with the Pod's current stamp.
+func (p *pod) runningManifest() render.Manifest {
+	manifest := p.containerManifest
+	manifest.Stamp = p.Stamp
+	return manifest
+}
+
+// CheckServing returns nil if a Pod responds on its port. A Pod that is being replaced keeps responding briefly, so its
+// peers consider it healthy.
+func (k *Kubelet) CheckServing(file string) error {
+	_, err := k.RunningManifest(file)
+	if err == nil || errors.Is(err, errBroken) || errors.Is(err, errShuttingDown) {
+		return err
+	}
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	if p := k.pods[file]; p != nil && time.Now().Before(p.predecessorServesUntil) {
+		return nil
+	}
+	return err
+}
+
+func (p *pod) checkStarted() error {
+	delay := startupDelay
+	behavior := ""
+	container := p.containerManifest.Pod.Spec.Containers[0]
+	for _, variable := range container.Env {
+		if variable.Name == BehaviorVariable {
+			behavior = variable.Value
+		}
+	}
+	if host, _, _ := strings.Cut(container.Image, "."); behavior == "" {
+		_, behavior, _ = strings.Cut(host, "-")
+	}
+	if behavior == "slow" {
+		delay = slowStartupDelay
+	}
+	neverStarts := p.isRejected || behavior == "bad"
+	if neverStarts || time.Now().Before(p.startsAt.Add(delay)) {
+		return fmt.Errorf("the Pod %s is not ready", p)
+	}
+	return nil
+}
+
+// CheckHealth returns nil if the Pod in a file is ready, and otherwise the reason why it is not.
+func (k *Kubelet) CheckHealth(file string) error {
+	manifest, err := k.RunningManifest(file)
+	if err == nil && k.CheckDependencies != nil {
+		err = k.CheckDependencies(manifest)
+	}
+	return err
+}
