@@ -41,7 +41,7 @@ state: {dir: "$work/state", volumes: "$work/volumes"}
 YAML
 "$perch" run --config "$work/perch.yaml" 2> "$work/log" &
 agent=$!
-for _ in $(seq 100); do grep -q 'perch runs' "$work/log" && break; sleep 0.1; done
+for _ in $(seq 100); do grep -q 'agent started' "$work/log" && break; sleep 0.1; done
 sync_
 show ls "$work/manifests"
 status

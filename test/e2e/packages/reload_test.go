@@ -24,7 +24,7 @@ func reloaded(r *rig) {
 	r.do("systemctl", "reload", "perch")
 	r.until(20*time.Second, "the journal says what is wrong with a broken one, and that the one before stays in force", func() bool {
 		said := r.journal(mark)
-		return strings.Contains(said, "colour") && strings.Contains(said, "stays in force")
+		return strings.Contains(said, "colour") && strings.Contains(said, "keeping the previous one")
 	})
 	r.git.Edit("node/web.yaml", "--note=3", "--note=4")
 	r.commit = r.git.CommitAll("web: a note, for an agent with a broken configuration")

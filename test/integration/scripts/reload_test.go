@@ -17,7 +17,7 @@ func TestAReload(t *testing.T) {
 		s.answers("state.sock")
 		s.configure("perch.yaml", "next", "state", "")
 		agent.signal(syscall.SIGHUP)
-		agent.says(`"msg":"the configuration was read again"`, 1)
+		agent.says(`"msg":"reloaded the agent configuration"`, 1)
 		agent.says(`"source":"next"`, 1)
 		s.answers("state.sock")
 		agent.signal(syscall.SIGUSR1)
@@ -34,7 +34,7 @@ func TestAReload(t *testing.T) {
 		s.runs("1")
 		s.configure("perch.yaml", "main", "state", "drift: perhaps\n")
 		agent.signal(syscall.SIGHUP)
-		agent.says("the one before stays in force", 1)
+		agent.says("failed to reload the agent configuration; keeping the previous one", 1)
 		if log := s.read(agent.log); !strings.Contains(log, s.work+"/perch.yaml") || !strings.Contains(log, "line 9: drift: ") {
 			t.Errorf("the log does not say where the mistake is:\n%s", log)
 		}
@@ -44,27 +44,27 @@ func TestAReload(t *testing.T) {
 		s.runs("2")
 		s.configure("perch.yaml", "main", "state", "drift: report\n") // mended
 		agent.signal(syscall.SIGHUP)
-		agent.says("the configuration was read again", 1)
+		agent.says("reloaded the agent configuration", 1)
 		s.answers("state.sock")
 	})
 	t.Run("to a configuration that cannot be run goes back to the one before", func(t *testing.T) {
 		s := newSite(t, bin)
 		s.configure("other.yaml", "main", "taken", "")
 		other := s.run("other.yaml")
-		other.says("perch runs", 1)
+		other.says("agent started", 1)
 		s.configure("perch.yaml", "main", "state", "")
 		agent := s.run("perch.yaml")
-		agent.says("perch runs", 1)
+		agent.says("agent started", 1)
 		s.answers("state.sock")
 		s.configure("perch.yaml", "main", "taken", "") // whose lock another agent has
 		agent.signal(syscall.SIGHUP)
-		agent.says("going on with the one before", 1)
-		agent.says("perch runs", 2)
+		agent.says("failed to start with the new agent configuration; keeping the previous one", 1)
+		agent.says("agent started", 2)
 		s.answers("state.sock")
 		s.configure("perch.yaml", "main", "taken", "") // and once more
 		agent.signal(syscall.SIGHUP)
-		agent.says("going on with the one before", 2)
-		agent.says("perch runs", 3)
+		agent.says("failed to start with the new agent configuration; keeping the previous one", 2)
+		agent.says("agent started", 3)
 		s.answers("state.sock")
 		agent.signal(syscall.SIGTERM)
 		if code := agent.end(); code != 0 {

@@ -165,7 +165,7 @@ func TestNothingThatPerchWritesOrSaysHoldsASecret(t *testing.T) {
 	v.write(encryption, v.fixture("first.yaml"))
 	v.sh("cd fleet; git add -A; git commit -q -m first; git push -q origin HEAD:main")
 	v.agent = v.run("perch.yaml")
-	v.agent.says("perch runs", 1)
+	v.agent.says("agent started", 1)
 	v.answers("state.sock")
 	v.asks("perch sync --wait")
 	if got := v.mounted("password"); got != "hunter2-password\n" {
@@ -235,7 +235,7 @@ func TestSecretManifest_OnANode(t *testing.T) {
 	v.write(secret, v.fixture("manifest.yaml"))
 	v.sh("cd fleet; git add -A; git commit -q -m first; git push -q origin HEAD:main")
 	v.agent = v.run("perch.yaml")
-	v.agent.says("perch runs", 1)
+	v.agent.says("agent started", 1)
 	v.answers("state.sock")
 	v.asks("perch sync --wait")
 	manifest := v.read("manifests/a.yaml")

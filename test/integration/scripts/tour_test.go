@@ -149,7 +149,7 @@ func TestGettingStartedAsItIsWritten(t *testing.T) {
 	}
 	says(t, s.tour(before), "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "[exit code 6]", "Confirmed: this node runs")
 	agent := s.run("perch.yaml")
-	agent.says("perch runs", 1)
+	agent.says("agent started", 1)
 	s.answers("state.sock")
 	says(t, s.tour(after), "accepted: the agent polls Git now", "the node runs what Git names")
 }
@@ -197,7 +197,7 @@ func TestOperationsAsTheyAreWritten(t *testing.T) {
 	says(t, s.tour(block("Hold a node")), "held: no new changes will start", "released: ", "held: changes that affect Pod kube-system/etcd", "released Pod kube-system/etcd")
 	says(t, s.tour(block("Retry a revision")), "nothing was rolled back on this node", "Unchanged: this node runs")
 	says(t, s.tour(block("Change the agent's configuration")), "perch.yaml: good: node cp-1 follows")
-	agent.says("the configuration was read again", 1)
-	agent.says("perch runs", 2)
+	agent.says("reloaded the agent configuration", 1)
+	agent.says("agent started", 2)
 	s.answers("state.sock")
 }
