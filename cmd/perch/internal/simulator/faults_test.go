@@ -100,6 +100,19 @@ func (n *simNode) refuses(path string) error {
 // sync.Mutex around writes, and synctest does not advance the time while a goroutine waits for a mutex.
 func (w *world) canWritesBlock() bool { return !w.begin.hasStandIn }
 
+// nextEventOffset separates the events that writes trigger at the same instant, because timers that expire together fire in any order.
+func (n *simNode) nextEventOffset() time.Duration {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if now := time.Now(); now.Equal(n.lastEventAt) {
+		n.eventOffset += time.Microsecond
+	} else {
+		n.lastEventAt = now
+		n.eventOffset = 0
+	}
+	return n.eventOffset
+}
+
 // meanwhile has happen what is to happen with this write. An operator's own, who has a lock meanwhile, does not count: he would wait for himself.
 func (n *simNode) meanwhile(path string) {
 	if path == "state" || path == "state/holds.json" || path == "state/retries.json" {
@@ -122,7 +135,7 @@ func (n *simNode) meanwhile(path string) {
 	for _, e := range now {
 		if !n.world.canWritesBlock() {
 			n.world.say(n.name, "right after that: %s", e)
-			n.world.later(0, func() { n.world.do(e) })
+			n.world.later(n.nextEventOffset(), func() { n.world.do(e) })
 			continue
 		}
 		n.world.say(n.name, "in the middle of that: %s", e)

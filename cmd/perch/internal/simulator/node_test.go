@@ -50,6 +50,9 @@ type simNode struct {
 	heard
 	keyState
 
+	lastEventAt time.Time // See nextEventOffset.
+	eventOffset time.Duration
+
 	trace nodeTrace
 
 	reading sync.Mutex  // guards the rest
