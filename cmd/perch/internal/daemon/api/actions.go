@@ -12,7 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/control"
 )
 
-// Request is the body of a POST. Which fields count depends on the path.
+// Request is the body of a POST request. The route determines which fields are used.
 type Request struct {
 	Pod       string                `json:"pod,omitempty"`
 	Reason    string                `json:"reason,omitempty"`
@@ -21,10 +21,11 @@ type Request struct {
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 }
 
-// operatorHeader names the operator. It is no field of Request, since agents of older versions refuse unknown fields.
+// operatorHeader carries the operator's name. It is a header rather than a Request field because older agents reject
+// unknown fields.
 const operatorHeader = "Perch-Operator"
 
-// Response says what was done. If the client waits, it has the result of the next sync.
+// Response describes the effect of a command. If the client set wait=true, it also holds the result of the next sync.
 type Response struct {
 	control.Done
 	Result *Result `json:"result,omitempty"`
@@ -32,58 +33,64 @@ type Response struct {
 
 const maxRequestBytes = 64 << 10
 
-// command carries out a request on a node that knows the operator's name, for its records.
-type command func(control.Node, Request) (control.Done, error)
+// commandFunc executes a request. The node carries the operator's name, which is stored in its records.
+type commandFunc func(control.Node, Request) (control.Done, error)
 
-func (h handler) actions() map[string]command {
-	return map[string]command{
-		"/v1/hold":     func(n control.Node, o Request) (control.Done, error) { return n.Hold(o.Pod, o.Reason) },
-		"/v1/release":  func(n control.Node, o Request) (control.Done, error) { return n.Release(o.Pod) },
-		"/v1/rollback": func(n control.Node, o Request) (control.Done, error) { return n.Rollback(o.To, o.Reason, o.Overrides) },
-		"/v1/retry": func(n control.Node, o Request) (control.Done, error) {
-			done, err := n.Retry(o.Digest)
+func (h handler) commands() map[string]commandFunc {
+	return map[string]commandFunc{
+		"/v1/hold":    func(n control.Node, req Request) (control.Done, error) { return n.Hold(req.Pod, req.Reason) },
+		"/v1/release": func(n control.Node, req Request) (control.Done, error) { return n.Release(req.Pod) },
+		"/v1/rollback": func(n control.Node, req Request) (control.Done, error) {
+			return n.Rollback(req.To, req.Reason, req.Overrides)
+		},
+		"/v1/retry": func(n control.Node, req Request) (control.Done, error) {
+			result, err := n.Retry(req.Digest)
 			if err == nil {
 				h.RetryImages()
 			}
-			return done, err
+			return result, err
 		},
 	}
 }
 
-// action carries out a command and requests a sync, so that the status is soon up to date.
-func (h handler) action(act command) http.Handler {
+// newCommandHandler returns a handler that runs a command and then requests a sync, so that the status is updated
+// promptly.
+func (h handler) newCommandHandler(run commandFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		is, ok := boolParameters(w, r, "wait")
+		params, ok := parseBoolParams(w, r, "wait")
 		if !ok {
 			return
 		}
 		var request Request
 		decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes))
 		decoder.DisallowUnknownFields()
-		if err := decoder.Decode(&request); err != nil && !errors.Is(err, io.EOF) { // the body is optional
-			writeJSON(w, http.StatusBadRequest, errorBody{fmt.Sprintf("the request's body is not valid: %v", err)})
+		// The body is optional, so io.EOF is not an error.
+		if err := decoder.Decode(&request); err != nil && !errors.Is(err, io.EOF) {
+			writeJSON(w, http.StatusBadRequest, errorResponse{fmt.Sprintf("invalid request body: %v", err)})
 			return
 		}
 		node := h.Node
 		node.By = sanitize.Text(r.Header.Get(operatorHeader), 64)
-		done, err := act(node, request)
+		result, err := run(node, request)
 		switch {
 		case errors.As(err, new(*control.ConflictError)):
-			writeJSON(w, http.StatusConflict, errorBody{err.Error()})
+			writeJSON(w, http.StatusConflict, errorResponse{err.Error()})
 			return
 		case err != nil:
-			writeJSON(w, http.StatusInternalServerError, errorBody{err.Error()})
+			writeJSON(w, http.StatusInternalServerError, errorResponse{err.Error()})
 			return
 		}
-		waiter := h.Syncs.subscribe() // only now: a sync that began meanwhile may have missed it
+		// Subscribe only after the command has run, because a sync that started earlier may have missed its effect.
+		waiter := h.Syncs.subscribe()
 		defer h.Syncs.unsubscribe(waiter)
-		if done.Target != nil { // a rollback: a sync in progress begins anew for it
+		// Only a rollback sets a target. It restarts any sync that is in progress.
+		if result.Target != nil {
 			h.RecheckHolds()
 		}
 		h.RequestSync()
-		response := Response{Done: done}
-		if is["wait"] {
-			if response.Result = await(w, r, waiter); response.Result == nil {
+		response := Response{Done: result}
+		if params["wait"] {
+			if response.Result = awaitResult(w, r, waiter); response.Result == nil {
 				return
 			}
 		}

@@ -19,17 +19,17 @@ import (
 )
 
 const (
-	answerBytes = 8 << 20
-	dialWait    = 5 * time.Second
+	maxResponseBytes = 8 << 20
+	dialTimeout      = 5 * time.Second
 )
 
-// ErrNoAgent means that nobody answers at the socket.
-var ErrNoAgent = errors.New("no agent answers")
+// ErrNoAgent indicates that no agent is listening on the socket.
+var ErrNoAgent = errors.New("no agent is listening")
 
-// ErrSilent means that the agent is there but does not respond.
-var ErrSilent = errors.New("did not answer to the end")
+// ErrNoResponse indicates that the agent's socket exists but the agent did not send a complete response.
+var ErrSilent = errors.New("did not send a complete response")
 
-// ErrRefused means that the agent refused a command, since it would not have the desired effect.
+// ErrRefused indicates that the agent refused a command because it would not have the desired effect.
 var ErrRefused = errors.New("refused")
 
 // Client sends requests to the agent's socket, each over its own connection.
@@ -38,9 +38,9 @@ type Client struct {
 	http *http.Client
 }
 
-// Dial returns a client. It does not connect yet.
+// NewClient returns a client for the socket at path. It does not connect until the first request.
 func Dial(path string) *Client {
-	dialer := &net.Dialer{Timeout: dialWait}
+	dialer := &net.Dialer{Timeout: dialTimeout}
 	return &Client{path: path, http: &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -49,73 +49,76 @@ func Dial(path string) *Client {
 	}}}
 }
 
-// Sync makes the agent poll Git. Without wait it returns nil once the agent has accepted. With wait it returns the result of
-// the first sync that begins after the call. If the context ends, the sync goes on.
+// Sync requests an immediate sync. If wait is false, it returns a nil result once the agent has accepted the request.
+// Otherwise it returns the result of the first sync that starts after the call. Canceling ctx does not cancel the sync.
 //
-// How adds options: Alone or PutBack. Agents of older versions may not know them.
-func (c *Client) Sync(ctx context.Context, wait bool, how ...string) (*Result, error) {
+// The valid options are OptionSkipSlot and OptionRepairDrift. Older agents may not support them.
+func (c *Client) Sync(ctx context.Context, wait bool, options ...string) (*Result, error) {
 	path := "/v1/sync?"
-	for _, flag := range how {
-		path += flag + "=true&"
+	for _, option := range options {
+		path += option + "=true&"
 	}
 	if !wait {
-		return nil, c.ask(ctx, http.MethodPost, path, nil, false, new(accepted))
+		return nil, c.doJSON(ctx, http.MethodPost, path, nil, false, new(acceptedResponse))
 	}
 	result := &Result{}
-	if err := c.ask(ctx, http.MethodPost, path, nil, true, result); err != nil {
+	if err := c.doJSON(ctx, http.MethodPost, path, nil, true, result); err != nil {
 		return nil, err
 	}
 	if result.Outcome == "" {
-		return nil, fmt.Errorf("the agent at %s answered with something else than a result", c.path)
+		return nil, fmt.Errorf("unexpected response from the agent at %s", c.path)
 	}
 	return result, nil
 }
 
-// The options of Client.Sync.
+// These options can be passed to Client.Sync.
 const (
-	Alone   = "alone"   // do not wait for a rollout slot
-	PutBack = "putBack" // undo manual changes, versions of the control plane included
+	// OptionSkipSlot syncs without waiting for a rollout slot.
+	Alone = "alone"
+	// OptionRepairDrift reverts manual edits, including changes to control plane versions.
+	PutBack = "putBack"
 )
 
-// Do carries out a command: hold, release, retry or rollback. With wait the response has the result of the next sync.
-func (c *Client) Do(ctx context.Context, what string, order Request, wait bool) (Response, error) {
-	body, err := json.Marshal(order)
+// Do runs a command (hold, release, retry or rollback). If wait is true, the response includes the result of the next
+// sync.
+func (c *Client) Do(ctx context.Context, command string, request Request, wait bool) (Response, error) {
+	body, err := json.Marshal(request)
 	if err != nil {
 		return Response{}, err
 	}
-	var answer Response
-	err = c.ask(ctx, http.MethodPost, "/v1/"+what+"?", body, wait, &answer)
-	return answer, err
+	var response Response
+	err = c.doJSON(ctx, http.MethodPost, "/v1/"+command+"?", body, wait, &response)
+	return response, err
 }
 
-// Get reads status or history.
-func (c *Client) Get(ctx context.Context, what string, into any) error {
-	return c.ask(ctx, http.MethodGet, "/v1/"+what, nil, false, into)
+// Get fetches a resource ("status" or "history") and decodes it into out.
+func (c *Client) Get(ctx context.Context, resource string, out any) error {
+	return c.doJSON(ctx, http.MethodGet, "/v1/"+resource, nil, false, out)
 }
 
-// Watch calls show with each new status until the context ends, the agent stops or show returns an error.
-func (c *Client) Watch(ctx context.Context, show func(json.RawMessage) error) error {
-	answer, err := c.send(ctx, http.MethodGet, "/v1/status?watch=true", nil)
+// Watch calls onStatus for each status update until ctx is canceled, the agent stops or onStatus returns an error.
+func (c *Client) Watch(ctx context.Context, onStatus func(json.RawMessage) error) error {
+	response, err := c.sendRequest(ctx, http.MethodGet, "/v1/status?watch=true", nil)
 	if err != nil {
-		return c.explain(ctx, err)
+		return c.wrapConnectionError(ctx, err)
 	}
-	defer answer.Body.Close() //nolint:errcheck // it was read
-	if answer.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(answer.Body, answerBytes))
-		return c.refused(answer, text)
+	defer response.Body.Close() //nolint:errcheck // The body is only read.
+	if response.StatusCode != http.StatusOK {
+		data, _ := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+		return c.responseError(response, data)
 	}
-	for decoder := json.NewDecoder(answer.Body); ; {
+	for decoder := json.NewDecoder(response.Body); ; {
 		var status json.RawMessage
 		if err := decoder.Decode(&status); err != nil {
-			return c.explain(ctx, err)
+			return c.wrapConnectionError(ctx, err)
 		}
-		if err := show(status); err != nil {
+		if err := onStatus(status); err != nil {
 			return err
 		}
 	}
 }
 
-func (c *Client) send(ctx context.Context, method, path string, body []byte) (*http.Response, error) {
+func (c *Client) sendRequest(ctx context.Context, method, path string, body []byte) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://perch"+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -124,55 +127,55 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte) (*h
 	return c.http.Do(request)
 }
 
-// ask decodes the response to one request. Only a request that waits for a sync may take long; its path takes one more
-// parameter.
-func (c *Client) ask(ctx context.Context, method, path string, body []byte, wait bool, into any) error {
-	asking := ctx
+// doJSON sends one request and decodes the response into out. If wait is true, it appends wait=true to the path and
+// applies no timeout, because a sync can take arbitrarily long.
+func (c *Client) doJSON(ctx context.Context, method, path string, body []byte, wait bool, out any) error {
+	requestCtx := ctx
 	if wait {
 		path += "wait=true"
 	} else {
 		var cancel context.CancelFunc
-		asking, cancel = context.WithTimeout(ctx, httpserver.AnswerWait)
+		requestCtx, cancel = context.WithTimeout(ctx, httpserver.AnswerWait)
 		defer cancel()
 	}
-	answer, err := c.send(asking, method, path, body)
+	response, err := c.sendRequest(requestCtx, method, path, body)
 	if err != nil {
-		return c.explain(ctx, err)
+		return c.wrapConnectionError(ctx, err)
 	}
-	defer answer.Body.Close() //nolint:errcheck // it was read
-	text, err := io.ReadAll(io.LimitReader(answer.Body, answerBytes))
+	defer response.Body.Close() //nolint:errcheck // The body is only read.
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
 	if err != nil {
-		return c.explain(ctx, err)
+		return c.wrapConnectionError(ctx, err)
 	}
-	if answer.StatusCode != http.StatusOK && (wait || answer.StatusCode != http.StatusAccepted) {
-		return c.refused(answer, text)
+	if response.StatusCode != http.StatusOK && (wait || response.StatusCode != http.StatusAccepted) {
+		return c.responseError(response, data)
 	}
-	if err := json.Unmarshal(text, into); err != nil {
-		return fmt.Errorf("the agent at %s answered with something else than a result: %.100q", c.path, text)
+	if err := json.Unmarshal(data, out); err != nil {
+		return fmt.Errorf("unexpected response from the agent at %s: %.100q", c.path, data)
 	}
 	return nil
 }
 
-// explain adds what to do about an agent that does not respond.
-func (c *Client) explain(ctx context.Context, err error) error {
+// wrapConnectionError adds a troubleshooting hint to a connection error.
+func (c *Client) wrapConnectionError(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("stopped waiting for the agent, whose sync goes on: %w", ctx.Err())
+		return fmt.Errorf("stopped waiting for the agent (the sync continues): %w", ctx.Err())
 	case errors.Is(err, os.ErrPermission):
-		return fmt.Errorf("the agent at %s answers root only: try again with sudo", c.path)
+		return fmt.Errorf("permission denied: only root can connect to the agent at %s; retry with sudo", c.path)
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%w at %s: is it running? systemctl status perch; `perch once` syncs without it", ErrNoAgent, c.path)
+		return fmt.Errorf("%w at %s: check `systemctl status perch`, or run `perch once` to sync without the agent", ErrNoAgent, c.path)
 	}
-	return fmt.Errorf("the agent at %s %w: %w; it may have stopped: systemctl status perch", c.path, ErrSilent, err)
+	return fmt.Errorf("the agent at %s %w: %w; it may have stopped, check `systemctl status perch`", c.path, ErrSilent, err)
 }
 
-func (c *Client) refused(answer *http.Response, text []byte) error {
-	var said errorBody
-	if json.Unmarshal(text, &said) != nil || said.Error == "" {
-		said.Error = strings.TrimSpace(fmt.Sprintf("%.200q", text))
+func (c *Client) responseError(response *http.Response, data []byte) error {
+	var payload errorResponse
+	if json.Unmarshal(data, &payload) != nil || payload.Error == "" {
+		payload.Error = strings.TrimSpace(fmt.Sprintf("%.200q", data))
 	}
-	if answer.StatusCode == http.StatusConflict {
-		return fmt.Errorf("%w: %s", ErrRefused, said.Error)
+	if response.StatusCode == http.StatusConflict {
+		return fmt.Errorf("%w: %s", ErrRefused, payload.Error)
 	}
-	return fmt.Errorf("the agent at %s says %s: %s", c.path, answer.Status, said.Error)
+	return fmt.Errorf("the agent at %s returned %s: %s", c.path, response.Status, payload.Error)
 }

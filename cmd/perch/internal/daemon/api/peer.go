@@ -7,36 +7,38 @@ import (
 	"syscall"
 )
 
-// Accept returns the next connection of root or of the agent's own user, and closes those of others, whatever the socket's mode is.
+// Accept returns the next connection from root or from the agent's own user. It closes connections from other users
+// regardless of the socket's file mode.
 func (l *listener) Accept() (net.Conn, error) {
 	for {
 		connection, err := l.AcceptUnix()
 		if err != nil {
 			return nil, err
 		}
-		if err = admit(connection); err == nil {
+		if err = authorizePeer(connection); err == nil {
 			return connection, nil
 		}
-		l.log.WithError(err).Warn("a connection to the agent's socket was refused")
-		connection.Close() //nolint:errcheck // it is a stranger's
+		l.log.WithError(err).Warn("rejected a connection to the agent socket")
+		connection.Close() //nolint:errcheck // The connection is rejected either way.
 	}
 }
 
-// admit asks the kernel which user opened the connection: SO_PEERCRED, see unix(7).
-func admit(connection *net.UnixConn) error {
+// authorizePeer returns an error unless the peer is root or the agent's own user. It reads the peer's credentials with
+// SO_PEERCRED; see unix(7).
+func authorizePeer(connection *net.UnixConn) error {
 	raw, err := connection.SyscallConn()
 	if err != nil {
 		return err
 	}
 	var peer *syscall.Ucred
-	var asked error
+	var sockoptErr error
 	if err := raw.Control(func(fd uintptr) {
-		peer, asked = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
+		peer, sockoptErr = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
 	}); err != nil {
 		return err
 	}
-	if asked != nil {
-		return fmt.Errorf("ask the kernel who connects: %w", asked)
+	if sockoptErr != nil {
+		return fmt.Errorf("get peer credentials: %w", sockoptErr)
 	}
 	if peer.Uid != 0 && int(peer.Uid) != os.Geteuid() {
 		return fmt.Errorf("user %d (process %d) is not root", peer.Uid, peer.Pid)
@@ -44,7 +46,7 @@ func admit(connection *net.UnixConn) error {
 	return nil
 }
 
-func ownedByRootOrAgent(info os.FileInfo) bool {
+func isOwnedByRootOrAgent(info os.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && (stat.Uid == 0 || int(stat.Uid) == os.Geteuid())
 }

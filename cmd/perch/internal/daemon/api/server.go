@@ -1,22 +1,24 @@
-// Package api is the agent's socket: HTTP and JSON for root on this machine.
+// Package api implements the HTTP/JSON API on the agent's Unix socket, and a client for it.
 //
-//	GET  /v1/status             200 and what `perch status -o json` prints
-//	GET  /v1/status?watch=true  the same, again and again: a line of JSON whenever something is new
-//	GET  /v1/history            200 and what `perch history -o json` prints
-//	POST /v1/sync               202: the agent polls Git; with ?alone=true without waiting for a rollout slot,
-//	                            with ?putBack=true undoing manual changes, versions of the control plane included
-//	POST /v1/hold               {"pod": "", "reason": ""}: 200 and a Response; an empty pod is the whole node
-//	POST /v1/release            {"pod": ""}
-//	POST /v1/retry              {"digest": ""}: empty means all that were rolled back
-//	POST /v1/rollback           {"to": "", "reason": "", "overrides": []}: empty means the previous revision
-//	GET  /metrics               what the agent has counted, for Prometheus
-//	GET  /healthz               200: the agent answers
-//	GET  /readyz                200: the agent works, and the last sync succeeded; else 503 and why
+//	GET  /v1/status             Returns the output of `perch status -o json`.
+//	GET  /v1/status?watch=true  Streams one line of JSON each time the status changes.
+//	GET  /v1/history            Returns the output of `perch history -o json`.
+//	POST /v1/sync               Requests a sync and returns 202. ?alone=true skips the wait for a rollout slot.
+//	                            ?putBack=true repairs drift, including changes to control plane versions.
+//	POST /v1/hold               Takes {"pod": "", "reason": ""}. An empty pod holds the whole node.
+//	POST /v1/release            Takes {"pod": ""}.
+//	POST /v1/retry              Takes {"digest": ""}. An empty digest retries all rolled-back revisions.
+//	POST /v1/rollback           Takes {"to": "", "reason": "", "overrides": []}. The default is the previous revision.
+//	GET  /metrics               Returns Prometheus metrics.
+//	GET  /healthz               Returns 200 while the agent is running.
+//	GET  /readyz                Returns 200 if the agent is live and the last sync succeeded, or 503 with the reasons.
 //
-// The POSTs take ?wait=true and answer then with a Result, too: that of the sync which began after the request. 409 means that a command
-// would not have the desired effect, 500 that it failed. Either has {"error": ""}.
+// Hold, release, retry and rollback return 200 and a Response. With ?wait=true, every POST also returns the Result of
+// the first sync that starts after the request. Status 409 means that a command would not have the desired effect, and
+// 500 means that it failed. Both have the body {"error": ""}.
 //
-// Whoever can connect may do all of that. The socket is root's alone, by its mode and by the kernel's word on who connects.
+// Any client that can connect may use every route. The socket's file mode and a peer credential check restrict access
+// to root.
 package api
 
 import (
@@ -35,39 +37,50 @@ import (
 // DefaultPath is the default path of the agent's socket.
 const DefaultPath = "/run/perch/perch.sock"
 
-const requestWait = 30 * time.Second
+const readTimeout = 30 * time.Second
 
-// Options connect the socket to the agent.
+// Options configures the API server.
 type Options struct {
 	Path string
-	// RequestSync makes a sync begin after the call. It does not wait.
+	// RequestSync schedules a sync that starts after the call. It does not block.
 	RequestSync func()
-	Syncs       *Syncs       // learns from the agent when a sync begins and ends
-	Metrics     http.Handler // nil: none are served
-	Ready       http.Handler // nil: it is not served
-	Log         logrus.FieldLogger
+	// Syncs is notified by the agent when a sync starts and finishes.
+	Syncs *Syncs
+	// Metrics serves /metrics. If it is nil, the route is disabled.
+	Metrics http.Handler
+	// Ready serves /readyz. If it is nil, the route is disabled.
+	Ready http.Handler
+	Log   logrus.FieldLogger
 
-	Node         control.Node
-	RecheckHolds func()                             // makes a sync in progress read the holds again
-	SkipSlot     func()                             // lets the next sync go on without a rollout slot
-	UndoDrift    func()                             // lets the next sync undo manual changes
-	RetryImages  func()                             // lets the next sync ask again for images that could not be pulled
-	Status       func(context.Context) (any, error) // what status prints
-	History      func() (any, error)                // what history prints
+	Node control.Node
+	// RecheckHolds makes a sync in progress reload the holds.
+	RecheckHolds func()
+	// SkipSlot lets the next sync proceed without a rollout slot.
+	SkipSlot func()
+	// RepairDrift lets the next sync revert manual edits.
+	UndoDrift func()
+	// RetryImages lets the next sync retry failed image pulls.
+	RetryImages func()
+	// Status returns the document that `perch status` prints.
+	Status func(context.Context) (any, error)
+	// History returns the document that `perch history` prints.
+	History func() (any, error)
 }
 
-// Listen creates the socket, and replaces one that an agent left when it died. The caller calls Serve. When that ends, waiting clients
-// learn that the agent stops.
+// Listen creates the socket, replacing a stale one left by a crashed agent. The caller must call Serve. On shutdown,
+// clients that are waiting for a sync receive an error response.
 func Listen(o Options) (*httpserver.Listener, error) {
-	socket, err := makeSocket(o.Path, o.Log)
+	socket, err := createSocket(o.Path, o.Log)
 	if err != nil {
-		return nil, fmt.Errorf("make the agent's socket: %w", err)
+		return nil, fmt.Errorf("create agent socket: %w", err)
 	}
 	return newServer(o, socket), nil
 }
 
 func newServer(o Options, socket net.Listener) *httpserver.Listener {
-	l := httpserver.New("the agent's socket", socket, newHandler(o))
-	l.Server.ReadTimeout, l.Server.WriteTimeout, l.CancelsRequests = requestWait, 0, true // waiting for a sync has no time limit
+	l := httpserver.New("agent socket", socket, newHandler(o))
+	l.Server.ReadTimeout = readTimeout
+	l.Server.WriteTimeout = 0 // A client may wait indefinitely for a sync.
+	l.CancelsRequests = true
 	return l
 }

@@ -22,17 +22,17 @@ func TestWhatTheSocketAnswers(t *testing.T) {
 	}{
 		{"POST", "/v1/sync", 202, "{\"accepted\":true}\n"},
 		{"POST", "/v1/sync?wait=false", 202, "{\"accepted\":true}\n"},
-		{"POST", "/v1/sync?wait=perhaps", 400, "{\"error\":\"wait is \\\"perhaps\\\", must be true or false\"}\n"},
+		{"POST", "/v1/sync?wait=perhaps", 400, "{\"error\":\"parameter wait must be true or false, got \\\"perhaps\\\"\"}\n"},
 		{"POST", "/v1/sync?alone=true", 202, "{\"accepted\":true}\n"},
 		{"POST", "/v1/sync?putBack=true", 202, "{\"accepted\":true}\n"},
-		{"POST", "/v1/sync?alone=perhaps", 400, "{\"error\":\"alone is \\\"perhaps\\\", must be true or false\"}\n"},
-		{"GET", "/v1/sync", 405, "{\"error\":\"/v1/sync takes POST, not GET\"}\n"},
+		{"POST", "/v1/sync?alone=perhaps", 400, "{\"error\":\"parameter alone must be true or false, got \\\"perhaps\\\"\"}\n"},
+		{"GET", "/v1/sync", 405, "{\"error\":\"/v1/sync requires method POST, got GET\"}\n"},
 		{"GET", "/metrics", 200, "perch_up 1\n"},
-		{"POST", "/metrics", 405, "{\"error\":\"/metrics takes GET, not POST\"}\n"},
+		{"POST", "/metrics", 405, "{\"error\":\"/metrics requires method GET, got POST\"}\n"},
 		{"GET", "/healthz", 200, "ok\n"},
-		{"GET", "/", 404, "{\"error\":\"/ is not known to this agent; is the command of another version?\"}\n"},
-		{"POST", "/v1/sync/all", 404, "{\"error\":\"/v1/sync/all is not known to this agent; is the command of another version?\"}\n"},
-		{"POST", "/v2/sync", 404, "{\"error\":\"/v2/sync is not known to this agent; is the command of another version?\"}\n"},
+		{"GET", "/", 404, "{\"error\":\"unknown path /; check that the CLI and the agent have the same version\"}\n"},
+		{"POST", "/v1/sync/all", 404, "{\"error\":\"unknown path /v1/sync/all; check that the CLI and the agent have the same version\"}\n"},
+		{"POST", "/v2/sync", 404, "{\"error\":\"unknown path /v2/sync; check that the CLI and the agent have the same version\"}\n"},
 	} {
 		t.Run(c.method+" "+c.path, func(t *testing.T) {
 			s := listen(t)
@@ -173,7 +173,7 @@ func TestWaitersLearnThatTheAgentStops(t *testing.T) {
 	}()
 	<-s.asked
 	s.stop()
-	if err := <-got; err == nil || !strings.Contains(err.Error(), "the agent stops") {
+	if err := <-got; err == nil || !strings.Contains(err.Error(), "the agent is shutting down") {
 		t.Errorf("%v", err)
 	}
 }
@@ -188,7 +188,7 @@ func TestACancelledWaiterIsRemoved(t *testing.T) {
 	}()
 	<-s.asked
 	cancel()
-	if err := <-got; !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "goes on") {
+	if err := <-got; !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "the sync continues") {
 		t.Errorf("%v", err)
 	}
 	s.syncs.Began() // and nothing blocks
@@ -197,7 +197,7 @@ func TestACancelledWaiterIsRemoved(t *testing.T) {
 
 func TestWithoutAnAgentTheErrorSaysWhatToDo(t *testing.T) {
 	s := newSite(t)
-	want := "no agent answers at " + s.path + ": is it running? systemctl status perch; `perch once` syncs without it"
+	want := "no agent is listening at " + s.path + ": check `systemctl status perch`, or run `perch once` to sync without the agent"
 	if _, err := api.Dial(s.path).Sync(t.Context(), false); err == nil || err.Error() != want {
 		t.Errorf("nobody was ever there: %v", err)
 	}
@@ -210,11 +210,11 @@ func TestWithoutAnAgentTheErrorSaysWhatToDo(t *testing.T) {
 // Another program may listen at the path.
 func TestAnInvalidResponseIsAnError(t *testing.T) {
 	for _, c := range []struct{ name, answer, want string }{
-		{"nothing", "", "did not answer to the end"},
-		{"half", "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{", "did not answer to the end"},
-		{"another language", "SSH-2.0-x\r\n", "did not answer to the end"},
-		{"no JSON", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi", "something else than a result"},
-		{"no outcome", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", "something else than a result"},
+		{"nothing", "", "did not send a complete response"},
+		{"half", "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{", "did not send a complete response"},
+		{"another language", "SSH-2.0-x\r\n", "did not send a complete response"},
+		{"no JSON", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi", "unexpected response from the agent"},
+		{"no outcome", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", "unexpected response from the agent"},
 		{"an error", "HTTP/1.1 404 Not Found\r\nContent-Length: 15\r\n\r\n{\"error\":\"why\"}", "404 Not Found: why"},
 		{"a page", "HTTP/1.1 502 Bad Gateway\r\nContent-Length: 6\r\n\r\n<html>", "502 Bad Gateway: \"<html>\""},
 		{"accepted, but not waited for", "HTTP/1.1 202 Accepted\r\nContent-Length: 2\r\n\r\n{}", "202 Accepted"},

@@ -11,68 +11,71 @@ import (
 	"github.com/sirupsen/logrus"
 )
 
-const maxSocketPath = 107 // bytes in the path of a unix socket: sun_path, without its end; see unix(7)
+// maxSocketPathBytes is the size of sun_path without the terminating NUL; see unix(7).
+const maxSocketPathBytes = 107
 
-// makeSocket creates a socket that only this user can open. It is created in a private folder, and moved to its path once
-// its mode is right. Setting the mode afterwards, or a umask, which is process-wide, would leave a moment in which others
-// could connect.
-func makeSocket(path string, log logrus.FieldLogger) (*listener, error) {
+// createSocket creates a socket that only the current user can open. It binds the socket in a private directory, sets
+// its mode and then moves it to path. Setting the mode in place would leave a window in which other users could
+// connect, and the umask is not an option because it is process-wide.
+func createSocket(path string, log logrus.FieldLogger) (*listener, error) {
 	if err := preparePath(path); err != nil {
 		return nil, err
 	}
-	private, err := os.MkdirTemp(filepath.Dir(path), ".p") // 0700; the name is short since a socket's path must be
+	// MkdirTemp uses mode 0700. The name is short because the length of a socket path is limited.
+	tempDir, err := os.MkdirTemp(filepath.Dir(path), ".p")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(private) //nolint:errcheck // at worst an empty folder stays in /run until the machine starts again
-	born := filepath.Join(private, "s")
-	if len(born) > maxSocketPath {
-		return nil, fmt.Errorf("%s is too long for a socket's path: at most %d bytes", path, maxSocketPath-len(born)+len(path))
+	defer os.RemoveAll(tempDir) //nolint:errcheck // At worst, an empty directory stays in /run until reboot.
+	tempPath := filepath.Join(tempDir, "s")
+	if len(tempPath) > maxSocketPathBytes {
+		return nil, fmt.Errorf("socket path %s exceeds %d bytes", path, maxSocketPathBytes-len(tempPath)+len(path))
 	}
-	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: born, Net: "unix"})
+	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: tempPath, Net: "unix"})
 	if err != nil {
 		return nil, err
 	}
-	socket.SetUnlinkOnClose(false) // its name changes below
-	file, err := publish(born, path)
+	socket.SetUnlinkOnClose(false) // The socket is renamed below.
+	fileInfo, err := publishSocket(tempPath, path)
 	if err != nil {
 		return nil, errors.Join(err, socket.Close())
 	}
-	return &listener{socket, path, file, log}, nil
+	return &listener{socket, path, fileInfo, log}, nil
 }
 
 // listener is the agent's socket.
 type listener struct {
 	*net.UnixListener
 	path string
-	file os.FileInfo // of the path, to remove no other agent's socket
-	log  logrus.FieldLogger
+	// fileInfo identifies the socket file, so that Close does not remove another agent's socket.
+	fileInfo os.FileInfo
+	log      logrus.FieldLogger
 }
 
-// Close removes the path before it closes the socket: whoever finds the path can connect.
+// Close unlinks the socket before closing it, so that the path never refers to a closed socket.
 func (l *listener) Close() error {
-	if info, err := os.Lstat(l.path); err == nil && os.SameFile(info, l.file) { // it is still the one that was made
-		os.Remove(l.path) //nolint:errcheck // the next start replaces it
+	if info, err := os.Lstat(l.path); err == nil && os.SameFile(info, l.fileInfo) {
+		os.Remove(l.path) //nolint:errcheck // The next start replaces a stale socket.
 	}
 	return l.UnixListener.Close()
 }
 
-func publish(born, path string) (os.FileInfo, error) {
-	if err := os.Chmod(born, 0o600); err != nil {
+func publishSocket(tempPath, path string) (os.FileInfo, error) {
+	if err := os.Chmod(tempPath, 0o600); err != nil {
 		return nil, err
 	}
-	if err := os.Rename(born, path); err != nil {
+	if err := os.Rename(tempPath, path); err != nil {
 		return nil, err
 	}
 	return os.Lstat(path)
 }
 
-// preparePath creates the folder if it is missing. It refuses anything at the path but the socket of a dead agent.
+// preparePath creates the parent directory if needed. It fails if path exists and is not a stale socket.
 func preparePath(path string) error {
 	if !filepath.IsAbs(path) {
 		return fmt.Errorf("%q must be an absolute path", path)
 	}
-	if err := checkOwner(filepath.Dir(path)); err != nil {
+	if err := ensureSecureDir(filepath.Dir(path)); err != nil {
 		return err
 	}
 	info, err := os.Lstat(path)
@@ -83,22 +86,22 @@ func preparePath(path string) error {
 		return err
 	}
 	if info.Mode().Type() != os.ModeSocket {
-		return fmt.Errorf("%s is there and no socket: remove it, or set another socket", path)
+		return fmt.Errorf("%s exists and is not a socket: remove it or configure a different socket path", path)
 	}
 	if connection, err := net.DialTimeout("unix", path, time.Second); err == nil {
-		connection.Close() //nolint:errcheck // that it can be opened is all
-		return fmt.Errorf("another agent answers at %s: stop it, or set another socket", path)
+		connection.Close() //nolint:errcheck // The connection is only a probe.
+		return fmt.Errorf("another agent is listening at %s: stop it or configure a different socket path", path)
 	}
 	return nil
 }
 
-// checkOwner refuses a folder in which others could replace the socket.
-func checkOwner(dir string) error {
+// ensureSecureDir creates dir if needed and verifies that other users cannot replace a socket in it.
+func ensureSecureDir(dir string) error {
 	if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
-		if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // what is in it is closed; the umask is not asked
+		if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // This overrides the umask; the socket itself is 0600.
 			return err
 		}
 	}
@@ -107,9 +110,9 @@ func checkOwner(dir string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%s is no folder", dir)
-	case info.Mode().Perm()&0o022 != 0 || !ownedByRootOrAgent(info):
-		return fmt.Errorf("others can write to %s (mode %04o): it must be root's alone: chown root %s && chmod 755 %s", dir, info.Mode().Perm(), dir, dir)
+		return fmt.Errorf("%s is not a directory", dir)
+	case info.Mode().Perm()&0o022 != 0 || !isOwnedByRootOrAgent(info):
+		return fmt.Errorf("%s is writable by other users (mode %04o); run: chown root %s && chmod 755 %s", dir, info.Mode().Perm(), dir, dir)
 	}
 	return nil
 }

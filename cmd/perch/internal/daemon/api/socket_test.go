@@ -174,7 +174,7 @@ func TestASocketOfADeadAgentIsReplaced(t *testing.T) {
 
 func TestASocketOfALivingAgentIsLeftAlone(t *testing.T) {
 	s := listen(t)
-	if server, err := api.Listen(s.options()); server != nil || err == nil || !strings.Contains(err.Error(), "another agent answers at "+s.path) {
+	if server, err := api.Listen(s.options()); server != nil || err == nil || !strings.Contains(err.Error(), "another agent is listening at "+s.path) {
 		t.Errorf("%v, %v", server, err)
 	}
 	if _, err := api.Dial(s.path).Sync(t.Context(), false); err != nil {
@@ -211,31 +211,31 @@ func TestWhereNoSocketIsMade(t *testing.T) {
 		{"a file is there", func(dir string) string {
 			os.WriteFile(dir+"/perch.sock", nil, 0o600) //nolint:errcheck // the test tells
 			return dir + "/perch.sock"
-		}, "no socket"},
+		}, "is not a socket"},
 		{"a link is there", func(dir string) string {
 			os.Symlink("elsewhere", dir+"/perch.sock") //nolint:errcheck // the test tells
 			return dir + "/perch.sock"
-		}, "no socket"},
+		}, "is not a socket"},
 		{"others write to the folder", func(dir string) string {
 			os.Chmod(dir, 0o777) //nolint:errcheck // the test tells
 			return dir + "/perch.sock"
-		}, "others can write"},
+		}, "is writable by other users"},
 		{"a group writes to the folder", func(dir string) string {
 			os.Chmod(dir, 0o775) //nolint:errcheck // the test tells
 			return dir + "/perch.sock"
-		}, "others can write"},
+		}, "is writable by other users"},
 		{"the folder is a link", func(dir string) string {
 			os.Symlink(dir, dir+"/link") //nolint:errcheck // the test tells
 			return dir + "/link/perch.sock"
-		}, "no folder"},
+		}, "is not a directory"},
 		{"the folder is a file", func(dir string) string {
 			os.WriteFile(dir+"/file", nil, 0o600) //nolint:errcheck // the test tells
 			return dir + "/file/perch.sock"
-		}, "no folder"},
+		}, "is not a directory"},
 		{"a relative path", func(string) string { return "perch.sock" }, "absolute"},
 		{"a long path", func(dir string) string {
 			return dir + "/" + strings.Repeat("x", 60) + "/" + strings.Repeat("y", 60) + "/s"
-		}, "too long"},
+		}, "exceeds"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSite(t)
@@ -255,7 +255,7 @@ func TestAFolderOfAnotherUserIsRefused(t *testing.T) {
 	if err := os.Chown(filepath.Dir(s.path), nobody, nobody); err != nil {
 		t.Fatal(err)
 	}
-	if server, err := api.Listen(s.options()); server != nil || err == nil || !strings.Contains(err.Error(), "others can write") {
+	if server, err := api.Listen(s.options()); server != nil || err == nil || !strings.Contains(err.Error(), "is writable by other users") {
 		t.Errorf("%v, %v", server, err)
 	}
 }

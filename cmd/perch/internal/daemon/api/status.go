@@ -8,50 +8,51 @@ import (
 	"time"
 )
 
-// watchInterval is how often a changed status is sent.
+// watchInterval is how often a watch checks the status for changes.
 const watchInterval = time.Second
 
-func (h handler) status(w http.ResponseWriter, r *http.Request) {
-	is, ok := boolParameters(w, r, "watch")
+func (h handler) serveStatus(w http.ResponseWriter, r *http.Request) {
+	params, ok := parseBoolParams(w, r, "watch")
 	switch {
 	case !ok:
-	case is["watch"]:
-		h.watch(w, r)
+	case params["watch"]:
+		h.streamStatus(w, r)
 	default:
-		answer(w, func() (any, error) { return h.Status(r.Context()) })
+		writeResult(w, func() (any, error) { return h.Status(r.Context()) })
 	}
 }
 
-func (h handler) history(w http.ResponseWriter, _ *http.Request) {
-	answer(w, h.History)
+func (h handler) serveHistory(w http.ResponseWriter, _ *http.Request) {
+	writeResult(w, h.History)
 }
 
-func answer(w http.ResponseWriter, ask func() (any, error)) {
-	what, err := ask()
+func writeResult(w http.ResponseWriter, load func() (any, error)) {
+	result, err := load()
 	if err != nil {
-		writeJSON(w, http.StatusInternalServerError, errorBody{err.Error()})
+		writeJSON(w, http.StatusInternalServerError, errorResponse{err.Error()})
 		return
 	}
-	writeJSON(w, http.StatusOK, what)
+	writeJSON(w, http.StatusOK, result)
 }
 
-// watch sends each new status until the client disconnects or the agent stops.
-func (h handler) watch(w http.ResponseWriter, r *http.Request) {
+// streamStatus sends each new status until the client disconnects or the agent stops.
+func (h handler) streamStatus(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	tick := time.NewTicker(watchInterval)
-	defer tick.Stop()
+	ticker := time.NewTicker(watchInterval)
+	defer ticker.Stop()
 	var last []byte
 	for {
 		status, err := h.Status(r.Context())
 		line, encodeErr := json.Marshal(status)
 		if err = errors.Join(err, encodeErr); err != nil || r.Context().Err() != nil {
-			if last == nil && err != nil { // else whoever watches asks again, and learns it then
-				writeJSON(w, http.StatusInternalServerError, errorBody{err.Error()})
+			// Once the stream has started, the client receives the error when it reconnects.
+			if last == nil && err != nil {
+				writeJSON(w, http.StatusInternalServerError, errorResponse{err.Error()})
 			}
 			return
 		}
 		if !bytes.Equal(line, last) {
-			limitWrite(w)
+			setWriteDeadline(w)
 			if _, err := w.Write(append(line, '\n')); err != nil {
 				return
 			}
@@ -63,7 +64,7 @@ func (h handler) watch(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():
 			return
-		case <-tick.C:
+		case <-ticker.C:
 		}
 	}
 }

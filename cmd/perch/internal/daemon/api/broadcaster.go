@@ -17,20 +17,23 @@ type Result struct {
 	Error   string            `json:"error,omitempty"`
 	// Health is the health of the running revision.
 	Health status.Health `json:"health,omitempty"`
-	// Newest is the commit that Git names, even if it cannot be used.
+	// Newest is the latest commit fetched from Git, even if the node cannot use it.
 	Newest *state.Newest `json:"newest,omitempty"`
-	// Fallback says why a mirror was followed, which may be behind; empty if none was.
+	// Fallback is the reason the sync used a mirror, which may be out of date. It is empty if no mirror was used.
 	Fallback string `json:"fallback,omitempty"`
 }
 
-// Syncs lets clients wait for the agent's syncs. The zero value is ready to use. Safe for concurrent use.
+// SyncBroadcaster delivers sync results to waiting clients. The zero value is ready to use, and it is safe for
+// concurrent use.
 type Syncs struct {
-	mutex   sync.Mutex
-	next    []chan Result // of those who wait for the next sync
-	current []chan Result // of those who wait for the sync in progress
+	mutex sync.Mutex
+	// next holds the clients that are waiting for the next sync.
+	next []chan Result
+	// current holds the clients that are waiting for the sync in progress.
+	current []chan Result
 }
 
-// Began says that a sync begins. All current waiters get its result.
+// NotifyStarted marks the start of a sync. All existing subscribers will receive its result.
 func (s *Syncs) Began() {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -38,7 +41,7 @@ func (s *Syncs) Began() {
 	s.next = nil
 }
 
-// Ended passes on the result of the sync that began last.
+// NotifyFinished delivers the result of the most recently started sync to its subscribers.
 func (s *Syncs) Ended(r Result) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -48,7 +51,8 @@ func (s *Syncs) Ended(r Result) {
 	s.current = nil
 }
 
-// subscribe waits for the first sync that begins after the call. One in progress may have polled Git already.
+// subscribe returns a channel for the result of the first sync that starts after the call. A sync in progress is
+// skipped because it may already have polled Git.
 func (s *Syncs) subscribe() chan Result {
 	waiter := make(chan Result, 1)
 	s.mutex.Lock()
@@ -60,6 +64,7 @@ func (s *Syncs) subscribe() chan Result {
 func (s *Syncs) unsubscribe(waiter chan Result) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	is := func(other chan Result) bool { return other == waiter }
-	s.next, s.current = slices.DeleteFunc(s.next, is), slices.DeleteFunc(s.current, is)
+	isWaiter := func(other chan Result) bool { return other == waiter }
+	s.next = slices.DeleteFunc(s.next, isWaiter)
+	s.current = slices.DeleteFunc(s.current, isWaiter)
 }
