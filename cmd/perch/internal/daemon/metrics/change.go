@@ -9,68 +9,82 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// change is a change of this node that has ended.
-type change struct {
-	outcome  string        // one of Changes
-	took     time.Duration // from its first write
-	downtime *state.Away   // of the API server; nil if it was not measured
+// completedChange describes a change that has finished on this node.
+type completedChange struct {
+	// outcome is one of ChangeOutcomes.
+	outcome string
+	// duration is measured from the change's first write.
+	duration time.Duration
+	// downtime is the API server's downtime, or nil if it was not measured.
+	downtime *state.Away
 }
 
-// changes finds the changes that have ended, each once. One that leaves the node degraded counts at that moment.
-type changes struct {
-	initialized bool               // if not, the records were counted by an earlier process
-	newest      state.Record       // the newest record that was counted
-	degraded    *state.Transaction // the change that was counted as degraded
-	last        time.Time          // when a change last ended; zero: none is on record
+// changeTracker detects each completed change exactly once. A change that leaves the node degraded is counted when the
+// node becomes degraded.
+type changeTracker struct {
+	// initialized is false until the first update, whose records were counted by an earlier process.
+	initialized bool
+	// lastRecord is the most recent record that was counted.
+	lastRecord state.Record
+	// degraded is the change that was counted as degraded.
+	degraded *state.Transaction
+	// lastCompletedAt is when the last change finished. It is zero if no change is recorded.
+	lastCompletedAt time.Time
 }
 
-// ended returns the changes that have ended since the last call.
-func (c *changes) ended(now status.Node, at time.Time) []change {
-	var found []change
-	for _, r := range slices.Backward(now.Records) {
-		if !c.initialized || same(r, c.newest) {
+// collectCompleted returns the changes that have finished since the last call.
+func (c *changeTracker) collectCompleted(node status.Node, now time.Time) []completedChange {
+	var completed []completedChange
+	for _, r := range slices.Backward(node.Records) {
+		if !c.initialized || isSameRecord(r, c.lastRecord) {
 			break
 		}
-		if r.Outcome != lifecycle.Adopted && !c.wasCounted(r.Digest, r.Started) {
-			found = append(found, change{outcomeOf(r), r.Ended.Sub(r.Started), r.Away})
+		if r.Outcome != lifecycle.Adopted && !c.isCounted(r.Digest, r.Started) {
+			completed = append(completed, completedChange{changeOutcome(r), r.Ended.Sub(r.Started), r.Away})
 		}
 	}
-	slices.Reverse(found)
-	if n := len(now.Records); n > 0 && !same(now.Records[n-1], c.newest) {
-		c.newest, c.last = now.Records[n-1], now.Records[n-1].Ended
+	slices.Reverse(completed)
+	if n := len(node.Records); n > 0 && !isSameRecord(node.Records[n-1], c.lastRecord) {
+		c.lastRecord = node.Records[n-1]
+		c.lastCompletedAt = node.Records[n-1].Ended
 	}
-	if inProgress := now.InProgress; inProgress != nil && !now.Changes() && !c.wasCounted(inProgress.To.Digest, inProgress.Started) {
+	inProgress := node.InProgress
+	isDegraded := inProgress != nil && !node.Changes()
+	if isDegraded && !c.isCounted(inProgress.To.Digest, inProgress.Started) {
 		if c.initialized {
-			found, c.last = append(found, change{string(lifecycle.Degraded), at.Sub(inProgress.Started), inProgress.Away}), at
+			completed = append(completed, completedChange{string(lifecycle.Degraded), now.Sub(inProgress.Started), inProgress.Away})
+			c.lastCompletedAt = now
 		}
 		c.degraded = inProgress
 	}
 	c.initialized = true
-	return found
+	return completed
 }
 
-// wasCounted reports whether a change was counted when it left the node degraded.
-func (c *changes) wasCounted(digest string, started time.Time) bool {
+// isCounted reports whether a change was counted when it left the node degraded.
+func (c *changeTracker) isCounted(digest string, started time.Time) bool {
 	return c.degraded != nil && c.degraded.To.Digest == digest && c.degraded.Started.Equal(started)
 }
 
-func same(a, b state.Record) bool {
+func isSameRecord(a, b state.Record) bool {
 	return a.Digest == b.Digest && a.Outcome == b.Outcome && a.Started.Equal(b.Started) && a.Ended.Equal(b.Ended)
 }
 
-// outcomeOf returns how a change ended, as one of Changes.
-func outcomeOf(r state.Record) string {
+// changeOutcome maps a history record to one of ChangeOutcomes.
+func changeOutcome(r state.Record) string {
 	if r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Healed {
 		return string(lifecycle.Confirmed)
 	}
-	return string(lifecycle.RolledBack) // or replaced by a newer commit during the rollback
+	// This includes changes that a newer commit replaced during the rollback.
+	return string(lifecycle.RolledBack)
 }
 
-// Changes are the ways in which a change ends.
+// ChangeOutcomes lists the possible outcomes of a change.
 var Changes = []string{string(lifecycle.Confirmed), string(lifecycle.RolledBack), string(lifecycle.Degraded)}
 
-// In seconds. A change of one Pod takes at least its soak of 30 s, a control plane some minutes, and a rollback as long again. An
-// API server that is replaced is down for a minute, one that is interrupted for seconds.
+// The histogram buckets are in seconds. Changing one Pod takes at least the 30s soak, changing a control plane takes
+// several minutes, and a rollback doubles that. An API server is down for about a minute when it is replaced, and for
+// seconds when it is interrupted.
 var (
 	changeBuckets   = []float64{1, 5, 15, 30, 60, 120, 180, 300, 600, 1200, 1800, 3600}
 	downtimeBuckets = []float64{1, 2, 5, 10, 20, 30, 45, 60, 90, 120, 180, 300, 600}

@@ -32,33 +32,33 @@ func TestEachChangeIsCountedOnceItHasEnded(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		states []state.State // a minute apart, the first at noon
-		want   []change
+		want   []completedChange
 		last   time.Time
 	}{
 		{"nothing has ever happened", []state.State{{}, {}}, nil, time.Time{}},
 		{"nothing new happens", []state.State{ended("a", "Confirmed"), ended("a", "Confirmed")}, nil, minute(1)},
 		{"one is in progress", []state.State{{}, changing("b", "")}, nil, time.Time{}},
-		{"confirmed", []state.State{changing("b", ""), ended("b", "Confirmed"), ended("b", "Confirmed")}, []change{{"Confirmed", time.Minute, nil}}, minute(1)},
-		{"manifests are put right", []state.State{{}, ended("a", string(lifecycle.Healed))}, []change{{"Confirmed", time.Minute, nil}}, minute(1)},
+		{"confirmed", []state.State{changing("b", ""), ended("b", "Confirmed"), ended("b", "Confirmed")}, []completedChange{{"Confirmed", time.Minute, nil}}, minute(1)},
+		{"manifests are put right", []state.State{{}, ended("a", string(lifecycle.Healed))}, []completedChange{{"Confirmed", time.Minute, nil}}, minute(1)},
 		{"manifests are found", []state.State{{}, ended("a", string(lifecycle.Adopted))}, nil, minute(1)},
-		{"rolled back", []state.State{changing("b", ""), ended("b", "RolledBack")}, []change{{"RolledBack", time.Minute, nil}}, minute(1)},
+		{"rolled back", []state.State{changing("b", ""), ended("b", "RolledBack")}, []completedChange{{"RolledBack", time.Minute, nil}}, minute(1)},
 		{"replaced by a fix", []state.State{changing("b", ""), ended("b", string(lifecycle.Replaced), "c", "Confirmed")},
-			[]change{{"RolledBack", time.Minute, nil}, {"Confirmed", 2 * time.Minute, nil}}, minute(2)},
+			[]completedChange{{"RolledBack", time.Minute, nil}, {"Confirmed", 2 * time.Minute, nil}}, minute(2)},
 		{"degraded, and healthy later", []state.State{changing("b", ""), changing("b", "no disk"), changing("b", "no disk still"), ended("b", "RolledBack")},
-			[]change{{"Degraded", time.Minute, nil}}, minute(1)},
+			[]completedChange{{"Degraded", time.Minute, nil}}, minute(1)},
 		{"degraded already when the agent started", []state.State{changing("b", "no disk"), ended("b", "RolledBack")}, nil, minute(1)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var all changes
-			var got []change
+			var all changeTracker
+			var got []completedChange
 			for i, stored := range c.states {
-				got = append(got, all.ended(status.Of(stored, state.Holds{}, nil), minute(i))...)
+				got = append(got, all.collectCompleted(status.Of(stored, state.Holds{}, nil), minute(i))...)
 			}
 			if !slices.Equal(got, c.want) {
 				t.Errorf("got %v, want %v", got, c.want)
 			}
-			if !all.last.Equal(c.last) {
-				t.Errorf("the last change ended %s", all.last)
+			if !all.lastCompletedAt.Equal(c.last) {
+				t.Errorf("the last change ended %s", all.lastCompletedAt)
 			}
 		})
 	}

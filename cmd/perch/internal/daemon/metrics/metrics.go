@@ -1,7 +1,8 @@
-// Package metrics counts what the agent does, in a registry of its own and with labels that cannot grow.
+// Package metrics defines the agent's Prometheus metrics. It uses a private registry and labels with bounded
+// cardinality.
 //
-// Users' alert rules depend on names and on values of labels, so these never change; examples/monitoring lists them all. Each series
-// exists from the start with 0: an alert rule on a rate would miss the first event otherwise.
+// Metric names and label values are stable because users' alert rules depend on them; examples/monitoring lists them
+// all. Every series is initialized to 0 so that rate-based alerts do not miss the first event.
 package metrics
 
 import (
@@ -22,162 +23,168 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Other replaces a value that is in none of the lists, so that labels stay bounded.
+// Other is the label value that replaces any unlisted value, which keeps cardinality bounded.
 const Other = "other"
 
-// The values of the labels.
+// These are the label values of the counters.
 var (
-	// Outcomes are of one sync.
+	// SyncOutcomes lists the possible outcomes of a sync.
 	Outcomes = []string{string(lifecycle.Unchanged), string(lifecycle.Confirmed), string(lifecycle.RolledBack), string(lifecycle.Refused),
 		string(lifecycle.Degraded), string(lifecycle.Held), string(lifecycle.Failed), string(lifecycle.Interrupted)}
-	// Reasons say why this node does not use what Git names: its signature (the first nine), its history, or what it is.
+	// RefusalReasons lists the reasons for refusing a commit or tag. The first nine concern its signature, and the rest
+	// concern its history or content.
 	Reasons = []string{"unsigned", "unknown-key", "expired", "revoked", "not-yet-valid", "broken", "not-allowed", "unsupported", "keys",
 		"rewind", "diverged", "tag-moved", "tag-name", "below-minimum", "not-a-commit",
 		state.ReasonLimit, state.ReasonCorrupt, state.ReasonNoRef, state.ReasonContent, state.ReasonElsewhere}
-	// Polls are the results of polling Git.
+	// PollResults lists the possible results of a Git poll.
 	Polls = []string{"unchanged", "new", "refused", "failed"}
-	// Webhooks are the results of requests to the webhook. The first three were authenticated.
+	// WebhookResults lists the possible results of a webhook request. The first three apply to authenticated requests.
 	Webhooks = []string{"push", "ping", "ignored", "method", "rate", "signature", "size", "broken", "secret"}
 
-	// Notifications are the results of trying to deliver one.
+	// NotificationResults lists the possible results of a delivery attempt.
 	Notifications = []string{"delivered", "retried", "dropped"}
 
-	// Fallbacks say why a mirror is followed.
+	// FallbackReasons lists the reasons for falling back to a mirror.
 	Fallbacks = []string{"failed", "refused"}
 
 	directions = []string{"sent", "received"}
 )
 
-// Metrics are the metrics of one agent. Safe for concurrent use.
+// Metrics holds the metrics of one agent. It is safe for concurrent use.
 type Metrics struct {
-	registry  *prometheus.Registry // perch's own
-	process   *prometheus.Registry // of any Go program
-	syncs     counters
-	refusals  counters
-	polls     counters
-	webhooks  counters
-	notified  counters
-	bytes     counters
-	changes   *prometheus.HistogramVec
-	downtimes prometheus.Histogram
-	current   current
+	// registry holds the perch_* metrics.
+	registry *prometheus.Registry
+	// processRegistry holds the standard Go runtime and process metrics.
+	processRegistry  *prometheus.Registry
+	syncs            boundedCounter
+	refusals         boundedCounter
+	polls            boundedCounter
+	webhooks         boundedCounter
+	notifications    boundedCounter
+	transferredBytes boundedCounter
+	changeDurations  *prometheus.HistogramVec
+	downtimes        prometheus.Histogram
+	collector        snapshotCollector
 }
 
-// maxScrapes is how many scrapes are answered at once; further ones are refused.
-const maxScrapes = 4
+// maxConcurrentScrapes limits concurrent scrapes. Further scrapes are rejected.
+const maxConcurrentScrapes = 4
 
-// New returns the metrics of an agent of this version, all of them 0.
+// New returns zeroed metrics for an agent of the given version.
 func New(version string) *Metrics {
-	m := &Metrics{registry: prometheus.NewRegistry(), process: prometheus.NewRegistry()}
-	m.syncs = m.counters("perch_syncs_total", "Syncs that have ended.", "outcome", Outcomes)
-	m.refusals = m.counters("perch_refusals_total", "Syncs that did not use what Git names, by why.", "reason", Reasons)
-	m.polls = m.counters("perch_source_polls_total", "Times that Git was asked for the newest commit.", "result", Polls)
-	m.webhooks = m.counters("perch_webhook_requests_total", "Requests to the webhook.", "result", Webhooks)
-	m.notified = m.counters("perch_notifications_total", "Tries to deliver a notification to a target.", "result", Notifications)
-	m.bytes = m.counters("perch_source_bytes_total", "Bytes exchanged with the Git server.", "direction", directions)
-	m.changes = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "perch_change_duration_seconds",
-		Help: "How long changes of this node took, from their first write to their end.", Buckets: changeBuckets}, []string{"outcome"})
+	m := &Metrics{registry: prometheus.NewRegistry(), processRegistry: prometheus.NewRegistry()}
+	m.syncs = m.registerCounter("perch_syncs_total", "Total number of completed syncs, by outcome.", "outcome", Outcomes)
+	m.refusals = m.registerCounter("perch_refusals_total", "Total number of syncs that refused the fetched commit, by reason.", "reason", Reasons)
+	m.polls = m.registerCounter("perch_source_polls_total", "Total number of Git polls, by result.", "result", Polls)
+	m.webhooks = m.registerCounter("perch_webhook_requests_total", "Total number of webhook requests, by result.", "result", Webhooks)
+	m.notifications = m.registerCounter("perch_notifications_total", "Total number of notification delivery attempts, by result.", "result", Notifications)
+	m.transferredBytes = m.registerCounter("perch_source_bytes_total", "Total number of bytes exchanged with the Git server, by direction.", "direction", directions)
+	m.changeDurations = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "perch_change_duration_seconds",
+		Help: "Duration of changes on this node in seconds, from the first write to completion.", Buckets: changeBuckets}, []string{"outcome"})
 	for _, outcome := range append(slices.Clone(Changes), Other) {
-		m.changes.WithLabelValues(outcome)
+		m.changeDurations.WithLabelValues(outcome)
 	}
 	m.downtimes = prometheus.NewHistogram(prometheus.HistogramOpts{Name: "perch_apiserver_unavailable_seconds",
-		Help: "How long the API server did not answer during a change.", Buckets: downtimeBuckets})
-	info := prometheus.NewGauge(prometheus.GaugeOpts{Name: "perch_build_info", Help: "The agent's version; always 1.",
+		Help: "Time in seconds for which the API server was unavailable during a change.", Buckets: downtimeBuckets})
+	info := prometheus.NewGauge(prometheus.GaugeOpts{Name: "perch_build_info", Help: "Agent build information. The value is always 1.",
 		ConstLabels: prometheus.Labels{"version": version}})
 	info.Set(1)
-	m.registry.MustRegister(m.changes, m.downtimes, &m.current, info)
-	m.process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.registry.MustRegister(m.changeDurations, m.downtimes, &m.collector, info)
+	m.processRegistry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
-// Publish replaces the state that is shown, and counts what has ended since. Synced says that a sync has.
-func (m *Metrics) Publish(now status.Node, synced bool) {
-	var ended []change
-	m.current.change(func(s *snapshot) {
-		at := time.Now()
-		s.node, ended = now, s.changes.ended(now, at)
+// Publish updates the exported node status and records the changes that have finished since the last call. If synced is
+// true, it also records a completed sync.
+func (m *Metrics) Publish(node status.Node, synced bool) {
+	var completed []completedChange
+	m.collector.update(func(s *snapshot) {
+		now := time.Now()
+		s.node = node
+		completed = s.changes.collectCompleted(node, now)
 		if synced {
-			s.syncedAt = at
+			s.syncedAt = now
 		}
-		if synced && succeeded(now.LastSync.Outcome) {
-			s.succeeded = at
+		if synced && isSuccessful(node.LastSync.Outcome) {
+			s.succeededAt = now
 		}
 	})
-	for _, c := range ended {
-		m.changes.WithLabelValues(c.outcome).Observe(max(0, c.took).Seconds())
+	for _, c := range completed {
+		m.changeDurations.WithLabelValues(c.outcome).Observe(max(0, c.duration).Seconds())
 		if c.downtime != nil {
 			m.downtimes.Observe(c.downtime.Total.Duration().Seconds())
 		}
 	}
 	if synced {
-		m.count(*now.LastSync)
+		m.recordSync(*node.LastSync)
 	}
 }
 
-func (m *Metrics) count(last state.LastSync) {
+func (m *Metrics) recordSync(last state.LastSync) {
 	m.syncs.add(string(last.Outcome), 1)
-	m.refused(last.Refused)
+	m.recordRefusal(last.Refused)
 	if last.Polled == "" {
 		return
 	}
 	m.polls.add(last.Polled, 1)
-	if why := fallbackOf(last); why != "" { // the server before the mirror was polled as well
-		m.polls.add(why, 1)
-		m.refused(last.FallbackRefused)
+	// The primary server was polled before the mirror, so count that poll too.
+	if reason := fallbackReason(last); reason != "" {
+		m.polls.add(reason, 1)
+		m.recordRefusal(last.FallbackRefused)
 	}
 }
 
-// refused counts a sync that did not use what Git names. A refusal by the node itself is in the outcome.
-func (m *Metrics) refused(r *state.Refusal) {
+// recordRefusal counts a refused commit. Refusals that originate on the node itself are counted only as a sync outcome.
+func (m *Metrics) recordRefusal(r *state.Refusal) {
 	if r != nil && !r.OfNode() {
 		m.refusals.add(r.Reason, 1)
 	}
 }
 
-// fallbackOf returns why a mirror is followed, as one of Fallbacks; empty if none is. A server without a valid repository
-// counts as failed.
-func fallbackOf(last state.LastSync) string {
-	refused := last.FallbackRefused
+// fallbackReason returns one of FallbackReasons, or an empty string if no mirror is in use. A server without a valid
+// repository counts as failed.
+func fallbackReason(last state.LastSync) string {
+	refusal := last.FallbackRefused
 	switch {
 	case last.Fallback == "":
 		return ""
-	case refused == nil, slices.Contains([]string{state.ReasonLimit, state.ReasonCorrupt, state.ReasonNoRef}, refused.Reason):
+	case refusal == nil, slices.Contains([]string{state.ReasonLimit, state.ReasonCorrupt, state.ReasonNoRef}, refusal.Reason):
 		return "failed"
 	}
 	return "refused"
 }
 
-// Webhook counts a request to the webhook: one of Webhooks.
+// RecordWebhook counts a webhook request. The result is one of WebhookResults.
 func (m *Metrics) Webhook(result string) { m.webhooks.add(result, 1) }
 
-// Notified counts a try to deliver a notification: one of Notifications.
-func (m *Metrics) Notified(result string) { m.notified.add(result, 1) }
+// RecordNotification counts a delivery attempt. The result is one of NotificationResults.
+func (m *Metrics) Notified(result string) { m.notifications.add(result, 1) }
 
-// Transferred counts bytes exchanged with the Git server. It ignores negative numbers.
+// RecordTransfer counts bytes exchanged with the Git server. It ignores negative numbers.
 func (m *Metrics) Transferred(sent, received int64) {
-	m.bytes.add("sent", float64(max(0, sent)))
-	m.bytes.add("received", float64(max(0, received)))
+	m.transferredBytes.add("sent", float64(max(0, sent)))
+	m.transferredBytes.add("received", float64(max(0, received)))
 }
 
-// Alive says that the agent's loop runs, and within what time it calls again, at the latest. An agent that never calls it is not judged
-// by that.
+// RecordHeartbeat records that the reconcile loop is live and will send its next heartbeat within the given time. Stall
+// detection is disabled until the first call.
 func (m *Metrics) Alive(within time.Duration) {
-	m.current.change(func(s *snapshot) { s.alive = time.Now().Add(within) })
+	m.collector.update(func(s *snapshot) { s.heartbeatDeadline = time.Now().Add(within) })
 }
 
-// Certificate sets the certificate that has to be renewed first. The zero value means that none is known.
+// SetCertificate sets the certificate that is next due for renewal. The zero value means that there is none.
 func (m *Metrics) Certificate(c certificates.Certificate) {
-	m.current.change(func(s *snapshot) { s.certificate = c })
+	m.collector.update(func(s *snapshot) { s.certificate = c })
 }
 
-// Handler serves the metrics to Prometheus.
+// Handler returns the Prometheus scrape handler. Compression is disabled because responses never leave the machine.
 func (m *Metrics) Handler() http.Handler {
-	return promhttp.HandlerFor(prometheus.Gatherers{m.registry, m.process},
-		promhttp.HandlerOpts{DisableCompression: true, MaxRequestsInFlight: maxScrapes}) // uncompressed: it does not leave the machine
+	return promhttp.HandlerFor(prometheus.Gatherers{m.registry, m.processRegistry},
+		promhttp.HandlerOpts{DisableCompression: true, MaxRequestsInFlight: maxConcurrentScrapes})
 }
 
-// WriteText writes perch's own metrics for another exporter. It omits those of the process: node_exporter has metrics of the same
-// names, drops ours, and logs an error at each scrape.
+// WriteText writes the perch_* metrics in the Prometheus text format. It omits the process metrics because
+// node_exporter exports the same names, and would drop the duplicates and log an error on every scrape.
 func (m *Metrics) WriteText(out io.Writer) error {
 	families, err := m.registry.Gather()
 	if err != nil {
@@ -191,14 +198,14 @@ func (m *Metrics) WriteText(out io.Writer) error {
 	return nil
 }
 
-// counters has a counter for each value of a label.
-type counters struct {
+// boundedCounter is a counter vector with one label and a fixed set of label values.
+type boundedCounter struct {
 	vector *prometheus.CounterVec
 	values []string
 }
 
-func (m *Metrics) counters(name, help, label string, values []string) counters {
-	c := counters{prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{label}), append(slices.Clone(values), Other)}
+func (m *Metrics) registerCounter(name, help, label string, values []string) boundedCounter {
+	c := boundedCounter{prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{label}), append(slices.Clone(values), Other)}
 	for _, value := range c.values {
 		c.vector.WithLabelValues(value)
 	}
@@ -206,7 +213,7 @@ func (m *Metrics) counters(name, help, label string, values []string) counters {
 	return c
 }
 
-func (c counters) add(value string, n float64) {
+func (c boundedCounter) add(value string, n float64) {
 	if !slices.Contains(c.values, value) {
 		value = Other
 	}
