@@ -9,34 +9,35 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Config is `metrics` of the agent's configuration.
+// Config is the `metrics` section of the agent configuration.
 type Config struct {
-	// Listen is a loopback address and a port; empty: there is no server. A port alone, "9435" or ":9435", means 127.0.0.1. Port 0 means
-	// any free one. Other machines need a proxy with authentication, or node_exporter.
+	// Listen is the loopback address and port of the metrics server. If it is empty, the server is disabled. A bare
+	// port ("9435" or ":9435") binds to 127.0.0.1, and port 0 selects a free port. Remote access requires an
+	// authenticating proxy or node_exporter.
 	Listen string `json:"listen,omitempty"`
-	// Textfile is a file for node_exporter's collector of that name; empty: there is none.
+	// Textfile is the path of a file for node_exporter's textfile collector. If it is empty, no file is written.
 	Textfile string `json:"textfile,omitempty"`
 }
 
-// extension is what node_exporter's collector reads.
-const extension = ".prom"
+// textfileExtension is the only file extension that node_exporter's textfile collector reads.
+const textfileExtension = ".prom"
 
-// Validate returns every mistake.
-func (c Config) Validate() (found strictyaml.Problems) {
-	if _, err := c.address(); c.Listen != "" && err != nil {
-		found.Add("listen", "is %q, %v", c.Listen, err)
+// Validate returns all validation errors in the configuration.
+func (c Config) Validate() (problems strictyaml.Problems) {
+	if _, err := c.parseAddress(); c.Listen != "" && err != nil {
+		problems.Add("listen", "is %q, %v", c.Listen, err)
 	}
 	file := filepath.Base(c.Textfile)
 	switch {
 	case c.Textfile == "":
 	case !filepath.IsAbs(c.Textfile):
-		found.Add("textfile", "is %q, must be an absolute path", c.Textfile)
-	case !strings.HasSuffix(file, extension) || strings.HasPrefix(file, ".") || strings.HasSuffix(c.Textfile, "/"):
-		found.Add("textfile", "is %q, must be a file whose name ends in %[2]s, like perch%[2]s: node_exporter reads no other", c.Textfile, extension)
+		problems.Add("textfile", "is %q, must be an absolute path", c.Textfile)
+	case !strings.HasSuffix(file, textfileExtension) || strings.HasPrefix(file, ".") || strings.HasSuffix(c.Textfile, "/"):
+		problems.Add("textfile", "is %q, must be a file name ending in %[2]s, such as perch%[2]s; node_exporter ignores other files", c.Textfile, textfileExtension)
 	}
-	return found
+	return problems
 }
 
-func (c Config) address() (netip.AddrPort, error) {
-	return httpserver.Loopback(c.Listen, 9435, "with a proxy with authentication before it, or set metrics.textfile for node_exporter")
+func (c Config) parseAddress() (netip.AddrPort, error) {
+	return httpserver.Loopback(c.Listen, 9435, "behind an authenticating proxy, or set metrics.textfile for node_exporter")
 }

@@ -1,10 +1,10 @@
-// Package monitor serves the agent's metrics: at a loopback port, and in a file for node_exporter.
+// Package monitor exposes the agent's metrics on a loopback port and in a file for node_exporter.
 //
-//	GET /metrics   what the agent has counted, for Prometheus
-//	GET /healthz   200: the process answers
-//	GET /readyz    200: the last sync succeeded and the agent's loop runs; 503 and a JSON list of reasons
+//	GET /metrics   Returns Prometheus metrics.
+//	GET /healthz   Returns 200 while the process is running.
+//	GET /readyz    Returns 200 if the reconcile loop is live and the last sync succeeded, or 503 with the reasons.
 //
-// They contain no secret and change nothing: any user of the machine may read them.
+// The endpoints are read-only and expose no secrets, so any local user may access them.
 package monitor
 
 import (
@@ -16,12 +16,12 @@ import (
 	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
-// connections are answered at once; further ones wait in the kernel.
-const connections = 32
+// maxConnections limits concurrent connections. Further connections wait in the kernel's accept queue.
+const maxConnections = 32
 
-// Listen opens the address. The caller calls Serve.
+// Listen binds the configured address. The caller must call Serve.
 func Listen(c Config, metrics, ready http.Handler) (*httpserver.Listener, error) {
-	address, err := c.address()
+	address, err := c.parseAddress()
 	if err != nil {
 		return nil, fmt.Errorf("metrics.listen is %q, %w", c.Listen, err)
 	}
@@ -33,5 +33,5 @@ func Listen(c Config, metrics, ready http.Handler) (*httpserver.Listener, error)
 	mux.Handle("/metrics", metrics)
 	mux.Handle("/readyz", ready)
 	mux.Handle("/healthz", httpserver.Healthz)
-	return httpserver.New("metrics", netutil.LimitListener(socket, connections), httpserver.ReadOnly(mux)), nil
+	return httpserver.New("metrics", netutil.LimitListener(socket, maxConnections), httpserver.ReadOnly(mux)), nil
 }

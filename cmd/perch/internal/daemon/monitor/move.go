@@ -11,25 +11,26 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-// lastPathFile is a file in the agent's state folder. It has the last path of metrics.textfile.
+// lastPathFile is the file in the state directory that stores the previous value of metrics.textfile.
 const lastPathFile = "textfile"
 
-// Move moves the file of metrics to its configured path, or removes it if there is none. An old file would show old values for ever. And
-// node_exporter shows no metrics that are in two files of one folder.
-func Move(state, path string) error {
-	remembered := filepath.Join(state, lastPathFile)
-	data, err := os.ReadFile(remembered)
+// MoveTextfile moves the metrics file from its previous location to path, or removes it if path is empty. A leftover
+// file would export stale values forever, and node_exporter drops metrics that appear in two files in one directory.
+func Move(stateDir, path string) error {
+	recordPath := filepath.Join(stateDir, lastPathFile)
+	data, err := os.ReadFile(recordPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	before := strings.TrimSuffix(string(data), "\n")
-	if before == path {
+	previousPath := strings.TrimSuffix(string(data), "\n")
+	if previousPath == path {
 		return nil
 	}
-	if before != "" && (path == "" || os.Rename(before, path) != nil) { // which fails from one file system to another
-		if err := os.Remove(before); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("remove the old metrics.textfile: %w", err)
+	// Rename fails across file systems. In that case, remove the old file instead.
+	if previousPath != "" && (path == "" || os.Rename(previousPath, path) != nil) {
+		if err := os.Remove(previousPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("remove previous metrics.textfile: %w", err)
 		}
 	}
-	return durable.WriteFile(remembered, []byte(path+"\n"))
+	return durable.WriteFile(recordPath, []byte(path+"\n"))
 }

@@ -15,70 +15,72 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-// writeInterval is how often the file is written without a change. It is as short as the usual scrape interval of node_exporter, so
-// that the age of the file (node_textfile_mtime_seconds) shows whether an agent runs.
+// writeInterval is how often the file is rewritten when nothing has changed. It matches the typical node_exporter
+// scrape interval, so the file's age (node_textfile_mtime_seconds) indicates whether the agent is running.
 const writeInterval = 15 * time.Second
 
-// Textfile keeps a file of metrics up to date.
+// Textfile keeps a node_exporter metrics file up to date.
 type Textfile struct {
-	Path  string
-	Write func(io.Writer) error // the metrics
+	Path string
+	// Write writes the current metrics.
+	Write func(io.Writer) error
 	Log   logrus.FieldLogger
 
-	reported string // the last error that was logged; empty: it works
+	// lastError is the most recently logged error. It is empty while writes succeed.
+	lastError string
 }
 
-// Run writes the file now, at each change, and every 15 s, until the context ends. The file stays then, and grows old: it is the last
-// known state of this node, and removing it would end the alerts about it.
+// Run writes the file immediately, on every change and every writeInterval until ctx is canceled. It leaves the file in
+// place on exit because the file holds the node's last known state, and removing it would resolve the node's alerts.
 func (t *Textfile) Run(ctx context.Context, changed <-chan struct{}) {
 	for {
-		t.report(t.replace())
+		t.logResult(t.replaceFile())
 		if !wait.Until(ctx, writeInterval, changed) {
 			return
 		}
 	}
 }
 
-// report logs an error once, and its end.
-func (t *Textfile) report(err error) {
+// logResult logs each distinct error once, and logs the recovery when writes succeed again.
+func (t *Textfile) logResult(err error) {
 	switch {
-	case err == nil && t.reported != "":
-		t.Log.Info("metrics.textfile is written again")
-		t.reported = ""
-	case err != nil && err.Error() != t.reported:
-		t.Log.WithError(err).Error("metrics.textfile is not written; the agent goes on without it")
-		t.reported = err.Error()
+	case err == nil && t.lastError != "":
+		t.Log.Info("resumed writing metrics.textfile")
+		t.lastError = ""
+	case err != nil && err.Error() != t.lastError:
+		t.Log.WithError(err).Error("failed to write metrics.textfile; continuing without it")
+		t.lastError = err.Error()
 	}
 }
 
-// replace renames a new file to the path of the old one. It is not fsynced: after a power cut the next start writes it again,
-// and etcd's disk must not wait for it every few seconds.
+// replaceFile atomically replaces the metrics file. It skips fsync because the file is rewritten on the next start, and
+// frequent syncs would add latency to etcd's disk.
 //
-// The folder may belong to another user, as on Fedora. So the new file is created, never opened through a link. Its name is
-// always the same, so that crashes leave one file at most. It begins with a dot and does not end in .prom, so that node_exporter
-// does not read a partial file.
-func (t *Textfile) replace() error {
+// The directory may belong to another user, as on Fedora, so the temporary file is created exclusively and never opened
+// through a link. Its name is fixed so that crashes leave at most one file behind. The name starts with a dot and does
+// not end in .prom, which keeps node_exporter from reading a partial file.
+func (t *Textfile) replaceFile() error {
 	dir, name := filepath.Split(t.Path)
-	temporary := filepath.Join(dir, "."+name+".new")
-	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	tempPath := filepath.Join(dir, "."+name+".new")
+	if err := os.Remove(tempPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // node_exporter is another user
+	file, err := os.OpenFile(tempPath, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // node_exporter runs as a different user.
 	if err != nil {
 		return err
 	}
-	err = errors.Join(t.fill(file), file.Close())
+	err = errors.Join(t.writeMetrics(file), file.Close())
 	if err == nil {
-		err = os.Rename(temporary, t.Path)
+		err = os.Rename(tempPath, t.Path)
 	}
 	if err != nil {
-		err = errors.Join(err, os.Remove(temporary))
+		err = errors.Join(err, os.Remove(tempPath))
 	}
 	return err
 }
 
-func (t *Textfile) fill(file *os.File) error {
-	if err := file.Chmod(0o644); err != nil { // the umask must not count
+func (t *Textfile) writeMetrics(file *os.File) error {
+	if err := file.Chmod(0o644); err != nil { // Override the umask.
 		return err
 	}
 	buffered := bufio.NewWriter(file)
