@@ -16,93 +16,100 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Config is one of `notifications` of the agent's configuration.
+// Config configures one notification target, an entry of `notifications` in the agent configuration.
 type Config struct {
-	// URL is where notifications are posted to: https, or http on this machine. If the URL itself is a secret, as Slack's is,
-	// URLFile names the file that holds it.
-	URL     string `json:"url,omitempty"`
+	// URL is the endpoint that notifications are posted to. It must use https, or http with a loopback address.
+	URL string `json:"url,omitempty"`
+	// URLFile is the path of a file that contains the URL. Use it instead of URL if the URL is a secret, as with Slack.
 	URLFile string `json:"urlFile,omitempty"`
-	Format  string `json:"format,omitempty"` // json or slack; json
-	Events  []Kind `json:"events,omitempty"` // all but Confirmed
+	// Format is the payload format, json (the default) or slack.
+	Format string `json:"format,omitempty"`
+	// Events lists the event kinds to send. The default is every kind except Confirmed.
+	Events []Kind `json:"events,omitempty"`
 
-	SecretFile      string          `json:"secretFile,omitempty"`      // its HMAC-SHA256 over the body is sent as X-Hub-Signature-256
-	BearerTokenFile string          `json:"bearerTokenFile,omitempty"` // sent as Authorization: Bearer
-	CAFile          string          `json:"caFile,omitempty"`          // in place of the system's
-	Timeout         metav1.Duration `json:"timeout,omitempty"`         // of one attempt; 10s
+	// SecretFile holds the key for the HMAC-SHA256 of the body, which is sent in the X-Hub-Signature-256 header.
+	SecretFile string `json:"secretFile,omitempty"`
+	// BearerTokenFile holds the bearer token for the Authorization header.
+	BearerTokenFile string `json:"bearerTokenFile,omitempty"`
+	// CAFile holds CA certificates that replace the system roots.
+	CAFile string `json:"caFile,omitempty"`
+	// Timeout limits each delivery attempt. The default is 10s.
+	Timeout metav1.Duration `json:"timeout,omitempty"`
 }
 
 const (
 	defaultTimeout = 10 * time.Second
-	longestTimeout = time.Minute
-	// MaxTargets bounds the cost of notifications for this node.
+	maxTimeout     = time.Minute
+	// MaxTargets limits the number of targets, which bounds the resources that notifications use.
 	MaxTargets = 16
 )
 
-// Validate returns every mistake of the targets; a field is named like [0].url. It does not read files.
-func Validate(targets []Config) (found strictyaml.Problems) {
-	wrong := found.Add
+// Validate returns all validation errors in targets, with field paths such as [0].url. It does not read any files.
+func Validate(targets []Config) (problems strictyaml.Problems) {
+	addProblem := problems.Add
 	if len(targets) > MaxTargets {
-		wrong("", "names %d targets, must be at most %d", len(targets), MaxTargets)
+		addProblem("", "has %d targets, must have at most %d", len(targets), MaxTargets)
 	}
-	at := map[string]int{}
+	indexByID := map[string]int{}
 	for i, c := range targets {
 		c.validate(func(field, format string, args ...any) {
-			wrong(strings.TrimSuffix(fmt.Sprintf("[%d].%s", i, field), "."), format, args...)
+			addProblem(strings.TrimSuffix(fmt.Sprintf("[%d].%s", i, field), "."), format, args...)
 		})
-		if first, twice := at[c.id()]; twice {
-			wrong(fmt.Sprintf("[%d]", i), "is the same target as [%d]; put all its events there", first)
+		if first, isDuplicate := indexByID[c.targetID()]; isDuplicate {
+			addProblem(fmt.Sprintf("[%d]", i), "duplicates target [%d]; merge their events into one entry", first)
 		} else {
-			at[c.id()] = i
+			indexByID[c.targetID()] = i
 		}
 	}
-	return found
+	return problems
 }
 
-func (c Config) validate(wrong func(field, format string, args ...any)) {
+func (c Config) validate(addProblem func(field, format string, args ...any)) {
 	switch {
 	case c.URL != "" && c.URLFile != "":
-		wrong("urlFile", "cannot be used together with url; keep one of them")
+		addProblem("urlFile", "must not be set together with url")
 	case c.URL == "" && c.URLFile == "":
-		wrong("", "has no url, which says where to post to; one that is a secret belongs into a file that urlFile names")
+		addProblem("", "must set url, or urlFile if the URL is a secret")
 	case c.URL != "":
 		if _, err := parseURL(c.URL); err != nil {
-			wrong("url", "%v", err)
+			addProblem("url", "%v", err)
 		}
 	}
-	if _, known := formats[c.format()]; !known {
-		wrong("format", "is %q, must be json or slack", c.Format)
+	if _, known := formatters[c.formatOrDefault()]; !known {
+		addProblem("format", "is %q, must be json or slack", c.Format)
 	}
 	for i, kind := range c.Events {
 		if !slices.Contains(Kinds, kind) {
-			wrong(fmt.Sprintf("events[%d]", i), "is %q, must be one of %s", kind, strings.Trim(fmt.Sprint(Kinds), "[]"))
+			addProblem(fmt.Sprintf("events[%d]", i), "is %q, must be one of %s", kind, strings.Trim(fmt.Sprint(Kinds), "[]"))
 		}
 	}
 	for _, file := range []struct{ field, name string }{{"urlFile", c.URLFile}, {"secretFile", c.SecretFile}, {"bearerTokenFile", c.BearerTokenFile}, {"caFile", c.CAFile}} {
 		if err := secretfile.Validate(file.name); file.name != "" && err != nil {
-			wrong(file.field, "%v", err)
+			addProblem(file.field, "%v", err)
 		}
 	}
-	if d := c.Timeout.Duration; d < 0 || d > longestTimeout {
-		wrong("timeout", "is %s, must be from 0s to %s", d, longestTimeout)
+	if d := c.Timeout.Duration; d < 0 || d > maxTimeout {
+		addProblem("timeout", "is %s, must be between 0s and %s", d, maxTimeout)
 	}
 }
 
-// parseURL omits the URL from its errors: it may be a secret.
-func parseURL(text string) (*url.URL, error) {
-	u, err := url.Parse(text)
+// parseURL parses and validates a target URL. Its errors omit the URL, which may be a secret.
+func parseURL(rawURL string) (*url.URL, error) {
+	u, err := url.Parse(rawURL)
+	isHTTP := err == nil && (u.Scheme == "https" || u.Scheme == "http")
 	switch {
-	case err != nil || u.Hostname() == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.ContainsFunc(text, sanitize.IsControl):
-		return nil, fmt.Errorf("must be a URL like https://hooks.example.com/perch")
+	case !isHTTP || u.Hostname() == "" || strings.ContainsFunc(rawURL, sanitize.IsControl):
+		return nil, fmt.Errorf("must be a URL such as https://hooks.example.com/perch")
 	case u.User != nil:
-		return nil, fmt.Errorf("holds a user or password, which everybody could read; use bearerTokenFile, or urlFile for a URL that is a secret")
+		return nil, fmt.Errorf("must not contain a username or password, which any user could read; use bearerTokenFile, or urlFile if the URL is a secret")
 	case u.Scheme == "http" && !access.IsLoopback(u.Host):
-		return nil, fmt.Errorf("would send what it says over the network unencrypted; write https")
+		return nil, fmt.Errorf("must use https; http would send notifications over the network unencrypted")
 	}
 	return u, nil
 }
 
-func (c Config) format() string { return cmp.Or(c.Format, "json") }
+func (c Config) formatOrDefault() string { return cmp.Or(c.Format, "json") }
 
-func (c Config) wants(kind Kind) bool {
+func (c Config) isSubscribedTo(kind Kind) bool {
 	return len(c.Events) == 0 && kind != Confirmed || slices.Contains(c.Events, kind)
 }

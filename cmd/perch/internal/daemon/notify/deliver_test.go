@@ -62,7 +62,7 @@ func TestTextForSlackIsEscaped(t *testing.T) {
 	if err := json.Unmarshal([]byte(server.got()[0].body), &got); err != nil {
 		t.Fatal(err)
 	}
-	want := "*Refused*: node cp-1 does not run what Git names; nothing was changed (unsigned)\ncommit 0123456789ab &lt;!channel&gt; hi\nno &amp; &lt;b&gt;"
+	want := "*Refused*: node cp-1 refused the desired revision; nothing was changed (unsigned)\ncommit 0123456789ab &lt;!channel&gt; hi\nno &amp; &lt;b&gt;"
 	if len(got) != 1 || got["text"] != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -78,7 +78,7 @@ func TestACommitsSubjectMentionsNobody(t *testing.T) {
 		"clone git@git.example.com:x/y": "clone git@git.example.com:x/y",
 	} {
 		e := newEvent("cp-1", Refused, time.Now(), "", "", &Revision{Commit: "0123456789abcdef", Subject: subject}, nil)
-		if text := slackText("cp-1", e); !strings.HasSuffix(text, "\ncommit 0123456789ab "+want) {
+		if text := formatSlackText("cp-1", e); !strings.HasSuffix(text, "\ncommit 0123456789ab "+want) {
 			t.Errorf("%q is told as %q, want %q", subject, text, want)
 		}
 	}
@@ -106,12 +106,12 @@ func TestAServerThatHangsDelaysNoOtherTarget(t *testing.T) {
 	dropped := s.results[Dropped]
 	s.mutex.Unlock()
 	s.Notifier.mutex.Lock()
-	waiting := s.targets[0].waiting
+	waiting := s.targets[0].queue
 	s.Notifier.mutex.Unlock()
-	if len(waiting) != maxQueued || dropped == 0 {
+	if len(waiting) != maxQueuedEvents || dropped == 0 {
 		t.Fatalf("%d wait, %d were dropped", len(waiting), dropped)
 	}
-	if waiting[0].Kind != Degraded || waiting[maxQueued-1].Kind != Recovered || waiting[maxQueued-2].Message != "199" {
+	if waiting[0].Kind != Degraded || waiting[maxQueuedEvents-1].Kind != Recovered || waiting[maxQueuedEvents-2].Message != "199" {
 		t.Errorf("what waits is not the first of its kind and the newest: %v", waiting)
 	}
 	stopped := make(chan struct{})
@@ -177,10 +177,10 @@ func TestRejectedAndExpiredEventsAreDropped(t *testing.T) {
 	s.stop()
 
 	old := event(RolledBack, "old")
-	old.Time = old.Time.Add(-maxAge - time.Minute)
+	old.Time = old.Time.Add(-maxEventAge - time.Minute)
 	dir := t.TempDir()
 	c := Config{URL: server.URL}
-	before := record{APIVersion: APIVersion, Kind: fileKind, Memory: &Memory{}, Waiting: map[string][]Event{c.id(): {old, event(Degraded, "new")}}}
+	before := storedState{APIVersion: APIVersion, Kind: fileKind, Memory: &Memory{}, Waiting: map[string][]Event{c.targetID(): {old, event(Degraded, "new")}}}
 	if err := durable.WriteJSON(filepath.Join(dir, fileName), before); err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func TestRejectedAndExpiredEventsAreDropped(t *testing.T) {
 	s.Publish(Memory{Stale: true}, []Event{another})
 	eventually(t, "the new one", func() bool { return s.result(Delivered) >= 1 })
 	s.stop()
-	if s.result(Dropped) != 1 || !strings.Contains(s.log.String(), "dropped") {
+	if s.result(Dropped) != 1 || !strings.Contains(s.log.String(), "dropping it") {
 		t.Errorf("results %v\n%s", s.results, s.log.String())
 	}
 	for _, r := range server.got()[3:] {
@@ -215,12 +215,12 @@ func TestCredentialsGoNowhereElse(t *testing.T) {
 		Config{URLFile: file(t, "url", "https://127.0.0.1:1/path-secret", 0o600)}, Config{URL: other.URL, SecretFile: open},
 		Config{URLFile: file(t, "bad", "http://hooks.example.com/path-secret", 0o600)}, Config{URLFile: file(t, "worse", "https://u:path-secret@h\x00", 0o600)})
 	s.Publish(Memory{}, []Event{event(RolledBack, "m")})
-	eventually(t, "every target has failed", func() bool { return strings.Count(s.log.String(), "not be delivered yet") == 6 })
+	eventually(t, "every target has failed", func() bool { return strings.Count(s.log.String(), "failed to deliver notification; will retry") == 6 })
 	if n := len(other.got()); n != 0 {
 		t.Errorf("%d requests to where nobody sent them", n)
 	}
 	log := s.log.String()
-	for _, want := range []string{"307 Temporary Redirect, a redirect, which is not followed", "certificate", "connection refused", "has mode 0644", "unencrypted"} {
+	for _, want := range []string{"307 Temporary Redirect: redirects are not followed", "certificate", "connection refused", "has mode 0644", "unencrypted"} {
 		if !strings.Contains(log, want) {
 			t.Errorf("%q is missing in\n%s", want, log)
 		}
@@ -290,7 +290,7 @@ func TestTheEnvironmentsProxyIsUsed(t *testing.T) {
 	case <-time.After(2 * time.Minute):
 		t.Fatal("the proxy was not asked")
 	}
-	eventually(t, "it is said", func() bool { return strings.Contains(s.log.String(), "not be delivered yet") })
+	eventually(t, "it is said", func() bool { return strings.Contains(s.log.String(), "failed to deliver notification; will retry") })
 	if strings.Contains(s.log.String(), "pr0xy-pass") {
 		t.Errorf("the proxy's password is shown: %s", s.log.String())
 	}
@@ -317,7 +317,7 @@ func TestAnEndlessAnswerIsNotRead(t *testing.T) {
 func TestRetryAfter(t *testing.T) {
 	for header, want := range map[string]time.Duration{"": 0, "5": 5 * time.Second, "-5": 0, "999999999": time.Hour, "99999999999999999999": 0, "soon": 0,
 		start.Add(time.Minute).Format(http.TimeFormat): time.Minute, start.Add(-time.Minute).Format(http.TimeFormat): 0, start.Add(9000 * time.Hour).Format(http.TimeFormat): time.Hour} {
-		if got := retryAfter(header, start); got != want {
+		if got := parseRetryAfter(header, start); got != want {
 			t.Errorf("%q: %s, want %s", header, got, want)
 		}
 	}

@@ -10,80 +10,100 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// Kind is what happened to the node, in one word. Receivers depend on it, so it never changes.
+// Kind is the type of an event. The values are stable because receivers depend on them.
 type Kind string
 
-// The kinds of events.
+// These are the event kinds.
 const (
-	Confirmed  Kind = "Confirmed"  // the node runs another revision than before; only sent to targets that ask for it
-	RolledBack Kind = "RolledBack" // a revision did not get healthy, and was rolled back
-	Degraded   Kind = "Degraded"   // the node is unhealthy, and its last good revision does not help
-	Recovered  Kind = "Recovered"  // it is no longer degraded
-	Refused    Kind = "Refused"    // this node does not use what Git names, and nothing was changed
-	Stale      Kind = "Stale"      // there was no acceptable commit for too long, or the newest is too old
-	Warning    Kind = "Warning"    // the node has a new lasting problem that does not stop it from following Git
+	// Confirmed means that the node runs a new revision. It is sent only to targets that subscribe to it.
+	Confirmed Kind = "Confirmed"
+	// RolledBack means that a revision failed its health check and was rolled back.
+	RolledBack Kind = "RolledBack"
+	// Degraded means that the node is unhealthy even with its last good revision.
+	Degraded Kind = "Degraded"
+	// Recovered means that the node is no longer degraded.
+	Recovered Kind = "Recovered"
+	// Refused means that the node refused the desired revision and made no changes.
+	Refused Kind = "Refused"
+	// Stale means that no acceptable commit was fetched in time, or that the latest commit is too old.
+	Stale Kind = "Stale"
+	// Warning means that the node has a new persistent problem that does not prevent syncing.
+	Warning Kind = "Warning"
 )
 
-// Kinds are all of them.
+// Kinds lists all event kinds.
 var Kinds = []Kind{Confirmed, RolledBack, Degraded, Recovered, Refused, Stale, Warning}
 
-// The bounds of text written by others, in bytes.
+// These limits apply to untrusted text in events.
 const (
-	mostMessage = 1500
-	mostSubject = 200
-	mostLines   = 20
+	maxMessageBytes = 1500
+	maxFieldBytes   = 200
+	maxMessageLines = 20
 )
 
-// Event is something that happened to the node.
+// Event describes a change in the node's state.
 type Event struct {
-	ID        string    `json:"id"` // the same if the event is sent twice
-	Kind      Kind      `json:"event"`
-	Time      time.Time `json:"time"`
-	Reason    string    `json:"reason,omitempty"`    // of a refusal, or the kind of a warning, in a word
-	Message   string    `json:"message,omitempty"`   // for a person: what `perch status` says
-	Revision  *Revision `json:"revision,omitempty"`  // that it is about, where it is known
-	Confirmed *Revision `json:"confirmed,omitempty"` // that the node runs, or is to run
+	// ID is stable across redeliveries of the same event.
+	ID   string    `json:"id"`
+	Kind Kind      `json:"event"`
+	Time time.Time `json:"time"`
+	// Reason is the machine-readable reason for a refusal, or the kind of a warning.
+	Reason string `json:"reason,omitempty"`
+	// Message is the human-readable text that `perch status` also prints.
+	Message string `json:"message,omitempty"`
+	// Revision is the revision that the event refers to, if known.
+	Revision *Revision `json:"revision,omitempty"`
+	// Confirmed is the node's confirmed revision.
+	Confirmed *Revision `json:"confirmed,omitempty"`
 }
 
-// Revision is a node's set of manifests, and the commit that it came from.
+// Revision identifies a node's set of manifests and the commit that they were rendered from.
 type Revision struct {
-	Digest  string `json:"digest,omitempty"`
-	Commit  string `json:"commit,omitempty"` // empty for what was found on the node
+	Digest string `json:"digest,omitempty"`
+	// Commit is empty for manifests that were adopted from the node.
+	Commit  string `json:"commit,omitempty"`
 	Subject string `json:"subject,omitempty"`
 	Author  string `json:"author,omitempty"`
 }
 
-// newEvent bounds the texts and sets the ID.
-func newEvent(node string, kind Kind, at time.Time, reason, message string, about, confirmed *Revision) Event {
-	e := Event{Kind: kind, Time: at.UTC(), Reason: sanitize.Text(reason, mostSubject), Message: text(message), Revision: about.bounded(), Confirmed: confirmed.bounded()}
-	named := []string{node, string(kind), e.Time.Format(time.RFC3339Nano), e.Reason}
+// newEvent returns an event with sanitized, truncated text and a deterministic ID.
+func newEvent(node string, kind Kind, at time.Time, reason, message string, revision, confirmed *Revision) Event {
+	e := Event{
+		Kind:      kind,
+		Time:      at.UTC(),
+		Reason:    sanitize.Text(reason, maxFieldBytes),
+		Message:   sanitizeMessage(message),
+		Revision:  revision.sanitizedCopy(),
+		Confirmed: confirmed.sanitizedCopy(),
+	}
+	idParts := []string{node, string(kind), e.Time.Format(time.RFC3339Nano), e.Reason}
 	if e.Revision != nil {
-		named = append(named, e.Revision.Digest, e.Revision.Commit)
+		idParts = append(idParts, e.Revision.Digest, e.Revision.Commit)
 	}
-	if kind == Warning { // one sync can raise several warnings of one kind
-		named = append(named, e.Message)
+	if kind == Warning { // One sync can raise several warnings of the same kind.
+		idParts = append(idParts, e.Message)
 	}
-	sum := sha256.Sum256([]byte(strings.Join(named, "\x00")))
+	sum := sha256.Sum256([]byte(strings.Join(idParts, "\x00")))
 	e.ID = hex.EncodeToString(sum[:16])
 	return e
 }
 
-func (r *Revision) bounded() *Revision {
+func (r *Revision) sanitizedCopy() *Revision {
 	if r == nil || *r == (Revision{}) {
 		return nil
 	}
-	return &Revision{sanitize.Text(r.Digest, mostSubject), sanitize.Text(r.Commit, mostSubject), sanitize.Text(r.Subject, mostSubject), sanitize.Text(r.Author, mostSubject)}
+	return &Revision{sanitize.Text(r.Digest, maxFieldBytes), sanitize.Text(r.Commit, maxFieldBytes), sanitize.Text(r.Subject, maxFieldBytes), sanitize.Text(r.Author, maxFieldBytes)}
 }
 
-// text keeps the lines of a message, and removes characters that hide or reorder others.
-func text(message string) string {
+// sanitizeMessage truncates a message and removes characters that hide or reorder text. It preserves line breaks.
+func sanitizeMessage(message string) string {
 	lines := strings.Split(message, "\n")
-	if len(lines) > mostLines {
-		const half = mostLines / 2
+	if len(lines) > maxMessageLines {
+		const half = maxMessageLines / 2
 		lines = slices.Concat(lines[:half], []string{"…"}, lines[len(lines)-half:])
 	}
 	for i, line := range lines {
-		lines[i] = sanitize.Message(line, mostMessage)
+		lines[i] = sanitize.Message(line, maxMessageBytes)
 	}
-	return sanitize.Middle(strings.TrimSpace(strings.Join(lines, "\n")), mostMessage)
+	return sanitize.Middle(strings.TrimSpace(strings.Join(lines, "\n")), maxMessageBytes)
 }

@@ -1,10 +1,10 @@
 package notify
 
-// Limits lowers the bounds of this package's collections, so that a short simulation reaches them. A zero field keeps
-// the default.
+// Limits overrides the size limits of this package so that a short simulation can reach them. A zero field selects the
+// default.
 type Limits struct {
-	// QueuedEvents bounds the undelivered events of one target.
+	// QueuedEvents is the maximum number of undelivered events per target.
 	QueuedEvents int
-	// Refusals bounds the refusals that a Watcher remembers having reported.
+	// Refusals is the maximum number of reported refusals that a Watcher tracks.
 	Refusals int
 }

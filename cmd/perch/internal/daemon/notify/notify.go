@@ -1,8 +1,8 @@
 // Package notify sends notifications about this node without ever blocking the agent.
 //
-// A Watcher derives events from the agent's status. A Notifier delivers them to every target that wants them, each at its own
-// pace. It retries less and less often, and gives up after a day. A small file keeps undelivered events, and what was reported.
-// After a crash an event may be sent twice, with the same ID, but none is lost.
+// A Watcher derives events from the node's status. A Notifier delivers them to each subscribed target independently,
+// retrying with exponential backoff for up to a day. Undelivered events and the record of reported events are persisted
+// in a small file. Delivery is at least once: after a crash, an event may be sent again with the same ID.
 package notify
 
 import (
@@ -18,115 +18,126 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-// The results of a delivery.
+// These are the results of a delivery attempt.
 const (
-	Delivered = "delivered" // it has arrived
-	Retried   = "retried"   // an attempt failed; another will follow
-	Dropped   = "dropped"   // it was given up
+	Delivered = "delivered" // The target accepted the event.
+	Retried   = "retried"   // The attempt failed and will be retried.
+	Dropped   = "dropped"   // The event was discarded.
 )
 
 const (
-	maxQueued  = 32             // events of one target
-	maxAge     = 24 * time.Hour // after that an event is dropped
-	writeRetry = time.Minute    // after the file could not be written
+	maxQueuedEvents   = 32             // This limit applies per target.
+	maxEventAge       = 24 * time.Hour // Undelivered events expire after this time.
+	saveRetryInterval = time.Minute    // A failed save is retried after this time.
 )
 
-type intervals struct {
-	first, longest time.Duration // before another attempt; it doubles each time
-	shutdown       time.Duration // for first attempts when the agent stops
+type timing struct {
+	// The retry delay starts at initialBackoff and doubles up to maxBackoff.
+	initialBackoff, maxBackoff time.Duration
+	// shutdownTimeout limits the time spent on first delivery attempts during shutdown.
+	shutdownTimeout time.Duration
 }
 
-var usual = intervals{first: 2 * time.Second, longest: 10 * time.Minute, shutdown: 2 * time.Second}
+var defaultTiming = timing{initialBackoff: 2 * time.Second, maxBackoff: 10 * time.Minute, shutdownTimeout: 2 * time.Second}
 
-// Options connect a Notifier to the agent.
+// Options configures a Notifier.
 type Options struct {
 	Node, Version string
-	Dir           string // the agent's state.dir
-	Log           logrus.FieldLogger
-	Result        func(result string) // gets the result of each attempt: Delivered, Retried or Dropped
-	Transport     http.RoundTripper   // sends the events; nil: over the network
-	Limits        Limits
+	// Dir is the agent's state directory.
+	Dir string
+	Log logrus.FieldLogger
+	// OnResult is called with the result of each attempt: Delivered, Retried or Dropped.
+	Result func(result string)
+	// Transport overrides the HTTP transport if it is not nil.
+	Transport http.RoundTripper
+	Limits    Limits
 }
 
-// Notifier delivers events. Publish may be called at any time; Serve runs once.
+// Notifier delivers events to targets. Publish may be called at any time, and Serve must be called only once.
 type Notifier struct {
 	options Options
-	pace    intervals
+	timing  timing
 	targets []*target
 	memory  *Memory
-	dirty   chan struct{} // has a value if the file is to be written
-	mutex   sync.Mutex    // guards memory and the targets' queues
+	// dirty is signaled when the state file needs to be saved.
+	dirty chan struct{}
+	// mutex guards memory and the targets' queues.
+	mutex sync.Mutex
 }
 
 type target struct {
 	Config
-	waiting []Event
-	wake    chan struct{} // has a value if there is work
-	log     logrus.FieldLogger
+	queue []Event
+	// wake is signaled when an event is queued.
+	wake chan struct{}
+	log  logrus.FieldLogger
 }
 
-// New continues with what an earlier agent left in the state folder. If that cannot be read, it is logged, and New starts
-// without it. Targets have to be valid.
+// New returns a Notifier that resumes from the state file in o.Dir. If the file cannot be read, New logs a warning and
+// starts with empty state. The targets must be valid.
 func New(targets []Config, o Options) *Notifier {
-	n := &Notifier{options: o, pace: usual, dirty: make(chan struct{}, 1)}
-	before, err := load(o.Dir)
+	n := &Notifier{options: o, timing: defaultTiming, dirty: make(chan struct{}, 1)}
+	stored, err := loadState(o.Dir)
 	if err != nil {
-		o.Log.WithError(err).Warn("it is not known what was reported before: an event may be reported twice, or not at all")
+		o.Log.WithError(err).Warn("failed to load notification state; events may be duplicated or lost")
 	}
-	n.memory = before.Memory
-	waiting := before.waitingFor(targets)
+	n.memory = stored.Memory
+	pending := stored.pendingEvents(targets)
 	for i, c := range targets {
 		t := &target{Config: c, wake: make(chan struct{}, 1), log: o.Log.WithField("notification", i)}
-		t.waiting = slices.Clone(waiting[c.id()])
-		t.waiting = t.waiting[max(0, len(t.waiting)-cmp.Or(o.Limits.QueuedEvents, maxQueued)):]
-		if _, err := c.request(context.Background(), o.Node, o.Version, Event{}); err != nil {
-			t.log.WithError(err).Warn("nobody can be notified there")
+		t.queue = slices.Clone(pending[c.targetID()])
+		t.queue = t.queue[max(0, len(t.queue)-cmp.Or(o.Limits.QueuedEvents, maxQueuedEvents)):]
+		if _, err := c.newRequest(context.Background(), o.Node, o.Version, Event{}); err != nil {
+			t.log.WithError(err).Warn("notification target is misconfigured")
 		}
 		n.targets = append(n.targets, t)
-		delete(waiting, c.id())
+		delete(pending, c.targetID())
 	}
-	for _, events := range waiting {
-		o.Log.Warnf("%d notifications waited for a target that is not configured any more, and are dropped", len(events))
+	for _, events := range pending {
+		o.Log.Warnf("dropping %d queued notifications for a target that is no longer configured", len(events))
 		for range events {
 			n.options.Result(Dropped)
 		}
-		wait.End(n.dirty) // else the next agent logs it again
+		// Save the state so that the warning is not repeated after a restart.
+		wait.End(n.dirty)
 	}
 	return n
 }
 
-// Drop ends what an earlier agent has left for its targets, now that there are none. Without such events it writes nothing.
+// DropPending discards the events that a previous run left queued. It is used when no targets are configured, and
+// writes nothing if there are no such events.
 func Drop(o Options) {
 	n := New(nil, o)
 	select {
 	case <-n.dirty:
-		if err := n.save(); err != nil {
-			o.Log.WithError(err).Warn("the dropped notifications are still on the disk")
+		if err := n.saveState(); err != nil {
+			o.Log.WithError(err).Warn("failed to remove dropped notifications from disk")
 		}
 	default:
 	}
 }
 
-// Memory returns what was reported before, for NewWatcher; nil if that is not known.
+// Memory returns the record of reported events to pass to NewWatcher, or nil if there is none.
 func (n *Notifier) Memory() *Memory {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	return n.memory
 }
 
-// Serve delivers until the context ends, and briefly continues with events that were not tried yet. It leaves no goroutine behind.
+// Serve delivers events until ctx is canceled, then allows a short grace period for events that have not been
+// attempted. It waits for all of its goroutines before returning.
 func (n *Notifier) Serve(ctx context.Context) {
-	long, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	sendCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(n.pace.shutdown, cancel) })()
-	var running, writing sync.WaitGroup
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(n.timing.shutdownTimeout, cancel) })()
+	var senders, saver sync.WaitGroup
 	for _, t := range n.targets {
-		running.Go(func() { n.serve(ctx, long, t) })
+		senders.Go(func() { n.runDeliveryLoop(ctx, sendCtx, t) })
 	}
-	end, stop := context.WithCancel(context.WithoutCancel(ctx))
-	writing.Go(func() { n.write(end) })
+	saveCtx, stopSaving := context.WithCancel(context.WithoutCancel(ctx))
+	saver.Go(func() { n.runSaveLoop(saveCtx) })
 	<-ctx.Done()
-	running.Wait()
-	stop()
-	writing.Wait()
+	senders.Wait()
+	stopSaving()
+	saver.Wait()
 }

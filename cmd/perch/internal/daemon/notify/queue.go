@@ -9,17 +9,17 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-// Publish queues events, and records that they were reported. It does not block.
+// Publish queues events for delivery and records them as reported. It does not block.
 func (n *Notifier) Publish(memory Memory, events []Event) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	if len(events) == 0 && n.memory != nil && reflect.DeepEqual(*n.memory, memory) {
-		return // an idle node writes nothing
+		return // Avoid disk writes while the node is idle.
 	}
 	n.memory = &memory
 	for _, t := range n.targets {
 		for _, e := range events {
-			if t.wants(e.Kind) && time.Since(e.Time) <= maxAge {
+			if t.isSubscribedTo(e.Kind) && time.Since(e.Time) <= maxEventAge {
 				n.enqueue(t, e)
 			}
 		}
@@ -27,45 +27,46 @@ func (n *Notifier) Publish(memory Memory, events []Event) {
 	wait.End(n.dirty)
 }
 
-// enqueue drops an older event if the queue is full: the newest of a kind says more.
+// enqueue adds an event to a target's queue. If the queue is full, it evicts an older event, because the newest event
+// of a kind is the most informative.
 func (n *Notifier) enqueue(t *target, e Event) {
-	if len(t.waiting) >= cmp.Or(n.options.Limits.QueuedEvents, maxQueued) {
-		i := superseded(t.waiting, e.Kind)
-		t.log.WithField("event", t.waiting[i].Kind).Warn("too many notifications wait there: an older one is dropped for a newer one")
+	if len(t.queue) >= cmp.Or(n.options.Limits.QueuedEvents, maxQueuedEvents) {
+		i := indexToEvict(t.queue, e.Kind)
+		t.log.WithField("event", t.queue[i].Kind).Warn("notification queue is full; dropping an older event")
 		n.options.Result(Dropped)
-		t.waiting = slices.Delete(t.waiting, i, i+1)
+		t.queue = slices.Delete(t.queue, i, i+1)
 	}
-	t.waiting = append(t.waiting, e)
+	t.queue = append(t.queue, e)
 	wait.End(t.wake)
 }
 
-// superseded finds the event to drop: the oldest of the same kind, or else of the most frequent kind. An event that is
-// the only one of its kind stays.
-func superseded(waiting []Event, kind Kind) int {
+// indexToEvict returns the index of the oldest event of the given kind or, if there is none, of the most frequent kind.
+// This keeps at least one event of each kind in the queue.
+func indexToEvict(queue []Event, kind Kind) int {
 	count := map[Kind]int{}
-	for _, e := range waiting {
+	for _, e := range queue {
 		count[e.Kind]++
 	}
 	if count[kind] == 0 {
-		kind = slices.MaxFunc(waiting, func(a, b Event) int { return count[a.Kind] - count[b.Kind] }).Kind
+		kind = slices.MaxFunc(queue, func(a, b Event) int { return count[a.Kind] - count[b.Kind] }).Kind
 	}
-	return slices.IndexFunc(waiting, func(e Event) bool { return e.Kind == kind })
+	return slices.IndexFunc(queue, func(e Event) bool { return e.Kind == kind })
 }
 
-func (n *Notifier) first(t *target) (Event, bool) {
+func (n *Notifier) peekEvent(t *target) (Event, bool) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	if len(t.waiting) == 0 {
+	if len(t.queue) == 0 {
 		return Event{}, false
 	}
-	return t.waiting[0], true
+	return t.queue[0], true
 }
 
-// done removes an event from the queue, if it is still there.
-func (n *Notifier) done(t *target, e Event, result string) {
+// finishEvent removes an event from the queue if it is still present, and reports the result.
+func (n *Notifier) finishEvent(t *target, e Event, result string) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	t.waiting = slices.DeleteFunc(t.waiting, func(w Event) bool { return w.ID == e.ID })
+	t.queue = slices.DeleteFunc(t.queue, func(w Event) bool { return w.ID == e.ID })
 	n.options.Result(result)
 	wait.End(n.dirty)
 }

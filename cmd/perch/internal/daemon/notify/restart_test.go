@@ -43,7 +43,7 @@ func TestUndeliveredEventsSurviveARestart(t *testing.T) {
 			s.stop()
 			s.options.Dir = dir
 			n := New([]Config{target}, s.options)
-			if got := n.targets[0].waiting; len(got) != 1 || got[0].ID != e.ID || got[0].Message != e.Message {
+			if got := n.targets[0].queue; len(got) != 1 || got[0].ID != e.ID || got[0].Message != e.Message {
 				t.Errorf("%+v waits", got)
 			}
 			if got := n.Memory(); got == nil || !reflect.DeepEqual(*got, memory) {
@@ -91,7 +91,7 @@ func TestEventsOfARemovedTargetAreDropped(t *testing.T) {
 	for start, want := range []int{1, 0} {
 		s = serve(t, dir, Config{URL: fine.URL})
 		s.stop()
-		if said := strings.Count(s.log.String(), "is not configured any more"); said != want || s.result(Dropped) != want {
+		if said := strings.Count(s.log.String(), "is no longer configured"); said != want || s.result(Dropped) != want {
 			t.Errorf("at start %d it is said %d times, and %d are counted; want %d", start, said, s.result(Dropped), want)
 		}
 	}
@@ -138,7 +138,7 @@ func TestADamagedFileStopsNoNotification(t *testing.T) {
 			}
 			server := receive(t)
 			s := serve(t, dir, Config{URL: server.URL})
-			if s.Memory() != nil || !strings.Contains(s.log.String(), "not known") {
+			if s.Memory() != nil || !strings.Contains(s.log.String(), "failed to load notification state") {
 				t.Errorf("memory %+v\n%s", s.Memory(), s.log.String())
 			}
 			s.Publish(Memory{}, []Event{event(RolledBack, "m")})
@@ -160,7 +160,7 @@ func TestAWriteErrorIsLoggedOnce(t *testing.T) {
 	s.Publish(Memory{Stale: true}, []Event{event(Stale, "m")})
 	eventually(t, "another", func() bool { return s.result(Delivered) == 2 })
 	s.stop()
-	if n := strings.Count(s.log.String(), "cannot be recorded"); n != 1 {
+	if n := strings.Count(s.log.String(), "failed to save notification state"); n != 1 {
 		t.Errorf("said %d times:\n%s", n, s.log.String())
 	}
 }
@@ -172,7 +172,7 @@ func TestWhatCouldNotBeRecordedIsRecordedWhenTheAgentStops(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "later")
 	s := serve(t, dir, Config{URL: server.URL})
 	s.Publish(Memory{}, []Event{event(RolledBack, "while the disk was full")})
-	eventually(t, "an error", func() bool { return strings.Contains(s.log.String(), "cannot be recorded") })
+	eventually(t, "an error", func() bool { return strings.Contains(s.log.String(), "failed to save notification state") })
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -21,25 +21,29 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
-// attempt is the result of one attempt.
-type attempt struct {
-	err        error         // nil: delivered
-	permanent  bool          // the same body would fail again
-	retryAfter time.Duration // for how long the server asks to wait
+// deliveryResult is the result of one delivery attempt.
+type deliveryResult struct {
+	// err is nil if the event was delivered.
+	err error
+	// permanent is true if retrying the same body would fail again.
+	permanent bool
+	// retryAfter is the delay that the server requested.
+	retryAfter time.Duration
 }
 
-// send posts one event over a new connection: notifications are rare, and renewed certificates and secrets count at once. It
-// does not read the response's body. No error holds a secret, nor the URL, which may be one.
-func (c Config) send(ctx context.Context, o Options, e Event) attempt {
+// sendEvent posts one event. It uses a new connection each time, because notifications are rare and rotated
+// certificates and secrets then take effect immediately. Errors never include secrets or the URL, which may itself be a
+// secret.
+func (c Config) sendEvent(ctx context.Context, o Options, e Event) deliveryResult {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.Timeout.Duration, defaultTimeout))
 	defer cancel()
-	request, err := c.request(ctx, o.Node, o.Version, e)
+	request, err := c.newRequest(ctx, o.Node, o.Version, e)
 	if err != nil {
-		return attempt{err: err}
+		return deliveryResult{err: err}
 	}
-	client, err := c.client()
+	client, err := c.newClient()
 	if err != nil {
-		return attempt{err: err}
+		return deliveryResult{err: err}
 	}
 	if o.Transport != nil {
 		client.Transport = o.Transport
@@ -47,25 +51,25 @@ func (c Config) send(ctx context.Context, o Options, e Event) attempt {
 	defer client.CloseIdleConnections()
 	response, err := client.Do(request)
 	if err != nil {
-		return attempt{err: withoutURL(err)}
+		return deliveryResult{err: redactURL(err)}
 	}
-	_ = response.Body.Close() // a connection of its own: nothing is lost by not reading it
-	got := attemptOf(response)
+	_ = response.Body.Close() // The connection is not reused, so the body need not be drained.
+	result := classifyResponse(response)
 	if slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone}, response.StatusCode) {
-		got.err = secretfile.Refused(got.err, c.URLFile, c.SecretFile, c.BearerTokenFile)
+		result.err = secretfile.Refused(result.err, c.URLFile, c.SecretFile, c.BearerTokenFile)
 	}
-	return got
+	return result
 }
 
-func (c Config) request(ctx context.Context, node, version string, e Event) (*http.Request, error) {
-	to, err := c.url()
+func (c Config) newRequest(ctx context.Context, node, version string, e Event) (*http.Request, error) {
+	targetURL, err := c.resolveURL()
 	if err != nil {
 		return nil, err
 	}
-	content := body(c.format(), node, e)
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to.String(), bytes.NewReader(content))
+	content := encodeBody(c.formatOrDefault(), node, e)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, targetURL.String(), bytes.NewReader(content))
 	if err != nil {
-		return nil, withoutURL(err)
+		return nil, redactURL(err)
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "perch/"+version)
@@ -90,39 +94,39 @@ func (c Config) request(ctx context.Context, node, version string, e Event) (*ht
 	return request, nil
 }
 
-func (c Config) url() (*url.URL, error) {
+func (c Config) resolveURL() (*url.URL, error) {
 	if c.URLFile == "" {
 		return parseURL(c.URL)
 	}
-	text, err := ReadURL(c.URLFile)
+	rawURL, err := ReadURL(c.URLFile)
 	if err != nil {
 		return nil, fmt.Errorf("urlFile: %w", err)
 	}
-	return parseURL(string(text))
+	return parseURL(string(rawURL))
 }
 
-// ReadURL reads a file with a URL to post to.
+// ReadURL reads and validates a target URL from a file.
 func ReadURL(file string) ([]byte, error) {
-	text, err := secretfile.Read(file)
+	rawURL, err := secretfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := parseURL(string(text)); err != nil {
-		return nil, fmt.Errorf("what is in %s %w", file, err)
+	if _, err := parseURL(string(rawURL)); err != nil {
+		return nil, fmt.Errorf("the content of %s %w", file, err)
 	}
-	return text, nil
+	return rawURL, nil
 }
 
-func (c Config) client() (*http.Client, error) {
-	trust := &tls.Config{MinVersion: tls.VersionTLS12}
+func (c Config) newClient() (*http.Client, error) {
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.CAFile != "" {
 		pem, err := secretfile.ReadPublic(c.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("caFile: %w", err)
 		}
-		trust.RootCAs = x509.NewCertPool()
-		if !trust.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("caFile: file %q: holds no PEM certificate", c.CAFile)
+		tlsConfig.RootCAs = x509.NewCertPool()
+		if !tlsConfig.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("caFile: no PEM certificates found in %q", c.CAFile)
 		}
 	}
 	proxy, err := access.Proxy()
@@ -130,12 +134,12 @@ func (c Config) client() (*http.Client, error) {
 		return nil, err
 	}
 	return &http.Client{
-		// Redirects are not followed: the event is for the configured host only.
+		// Do not follow redirects, because the event must go only to the configured host.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
 			Proxy:                  func(r *http.Request) (*url.URL, error) { return proxy(r.URL) },
 			OnProxyConnectResponse: access.ProxyAnswered,
-			TLSClientConfig:        trust,
+			TLSClientConfig:        tlsConfig,
 			DisableKeepAlives:      true,
 			DisableCompression:     true,
 			MaxResponseHeaderBytes: 64 << 10,
@@ -143,44 +147,44 @@ func (c Config) client() (*http.Client, error) {
 	}, nil
 }
 
-// withoutURL removes the URL that net/http puts before its errors.
-func withoutURL(err error) error {
-	if named, is := errors.AsType[*url.Error](err); is {
-		err = named.Err
+// redactURL strips the URL that net/http includes in its errors.
+func redactURL(err error) error {
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		err = urlErr.Err
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return errors.New("there was no answer in time")
+		return errors.New("request timed out")
 	}
 	return err
 }
 
-// attemptOf judges a response. If the event itself is refused, it is not tried again. If the target's settings are wrong, it is:
-// somebody may correct them.
-func attemptOf(response *http.Response) attempt {
+// classifyResponse converts a response to a delivery result. A rejected payload is a permanent failure. Errors caused
+// by the target's configuration are retried, because an operator may fix them.
+func classifyResponse(response *http.Response) deliveryResult {
 	code := response.StatusCode
-	failure := fmt.Errorf("the answer is %d %s", code, http.StatusText(code))
+	failure := fmt.Errorf("server returned %d %s", code, http.StatusText(code))
 	switch {
 	case code >= 200 && code < 300:
-		return attempt{}
+		return deliveryResult{}
 	case code >= 300 && code < 400:
-		return attempt{err: fmt.Errorf("%w, a redirect, which is not followed: write down where it leads to", failure)}
+		return deliveryResult{err: fmt.Errorf("%w: redirects are not followed; configure the final URL", failure)}
 	case code == http.StatusUnauthorized || code == http.StatusForbidden:
-		failure = fmt.Errorf("%w: compare secretFile or bearerTokenFile with what the receiver expects", failure)
+		failure = fmt.Errorf("%w: check that secretFile or bearerTokenFile matches the receiver's configuration", failure)
 	case code == http.StatusBadRequest || code == http.StatusRequestEntityTooLarge || code == http.StatusUnprocessableEntity:
-		return attempt{err: fmt.Errorf("%w: does the receiver understand this format?", failure), permanent: true}
+		return deliveryResult{err: fmt.Errorf("%w: check that the receiver supports the configured format", failure), permanent: true}
 	}
-	return attempt{err: failure, retryAfter: retryAfter(response.Header.Get("Retry-After"), time.Now())}
+	return deliveryResult{err: failure, retryAfter: parseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
 }
 
-// longestRetryAfter bounds what a server may ask for.
-const longestRetryAfter = time.Hour
+// maxRetryAfter caps the delay that a server can request with Retry-After.
+const maxRetryAfter = time.Hour
 
-func retryAfter(header string, now time.Time) time.Duration {
-	wait := time.Duration(0)
+func parseRetryAfter(header string, now time.Time) time.Duration {
+	delay := time.Duration(0)
 	if seconds, err := strconv.Atoi(header); err == nil {
-		wait = time.Duration(min(max(seconds, 0), int(longestRetryAfter/time.Second))) * time.Second
+		delay = time.Duration(min(max(seconds, 0), int(maxRetryAfter/time.Second))) * time.Second
 	} else if at, err := http.ParseTime(header); err == nil {
-		wait = at.Sub(now)
+		delay = at.Sub(now)
 	}
-	return min(max(wait, 0), longestRetryAfter)
+	return min(max(delay, 0), maxRetryAfter)
 }

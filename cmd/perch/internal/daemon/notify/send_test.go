@@ -14,7 +14,7 @@ func TestAProxyThatRefusesIsNamed(t *testing.T) {
 	for name, value := range map[string]string{"HTTPS_PROXY": proxy.URL, "https_proxy": "", "NO_PROXY": "", "no_proxy": ""} {
 		t.Setenv(name, value)
 	}
-	got := Config{URL: "https://hooks.example.com/perch"}.send(t.Context(), Options{}, event(Degraded, ""))
+	got := Config{URL: "https://hooks.example.com/perch"}.sendEvent(t.Context(), Options{}, event(Degraded, ""))
 	if got.err == nil || !strings.Contains(got.err.Error(), "proxy "+proxy.Listener.Addr().String()+" returned status 403") || !strings.Contains(got.err.Error(), "NO_PROXY") {
 		t.Errorf("got %v", got.err)
 	}
@@ -29,7 +29,7 @@ func TestOfARefusedCredentialOfSystemdItIsSaidWhenANewOneCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]bool{"hook": true, path: false} {
-		got := Config{URL: receive(t, code(http.StatusUnauthorized)).URL, BearerTokenFile: name}.send(t.Context(), Options{}, event(Degraded, ""))
+		got := Config{URL: receive(t, code(http.StatusUnauthorized)).URL, BearerTokenFile: name}.sendEvent(t.Context(), Options{}, event(Degraded, ""))
 		if got.err == nil || strings.Contains(got.err.Error(), "systemctl restart perch") != want {
 			t.Errorf("of %s: %v", name, got.err)
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
-var quick = intervals{first: 20 * time.Millisecond, longest: 50 * time.Millisecond, shutdown: 200 * time.Millisecond}
+var quick = timing{initialBackoff: 20 * time.Millisecond, maxBackoff: 50 * time.Millisecond, shutdownTimeout: 200 * time.Millisecond}
 
 // receiver is a server that keeps its requests, and responds as the test says.
 type receiver struct {
@@ -107,7 +107,7 @@ func serve(t *testing.T, dir string, targets ...Config) *site {
 		defer s.mutex.Unlock()
 		s.results[r]++
 	}})
-	s.pace = quick
+	s.timing = quick
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
@@ -120,7 +120,7 @@ func serve(t *testing.T, dir string, targets ...Config) *site {
 }
 
 func event(kind Kind, message string) Event {
-	return newEvent("cp-1", kind, time.Now(), "", message, revisionOf(origin("b")), revisionOf(origin("a")))
+	return newEvent("cp-1", kind, time.Now(), "", message, newRevision(origin("b")), newRevision(origin("a")))
 }
 
 func eventually(t *testing.T, what string, is func() bool) {

@@ -19,41 +19,44 @@ import (
 )
 
 const (
-	fileName = "notifications.json"
-	fileKind = "Notifications"
-	maxFile  = 8 << 20
+	fileName     = "notifications.json"
+	fileKind     = "Notifications"
+	maxFileBytes = 8 << 20
 )
 
-// record is the content of the file: what was reported, and what was not delivered yet. They are in one file, so that a crash
-// in between neither loses an event nor counts it as reported. Changes are rare, so each is made durable.
-type record struct {
-	APIVersion string             `json:"apiVersion"`
-	Kind       string             `json:"kind"`
-	Memory     *Memory            `json:"memory,omitempty"`
-	Waiting    map[string][]Event `json:"waiting,omitempty"` // by target
-	Targets    []string           `json:"targets,omitempty"` // as they were configured
+// storedState is the content of the state file. It keeps reported and undelivered events in one file, so that a crash
+// cannot mark an event as reported without queuing it. Updates are rare, so each one is written durably.
+type storedState struct {
+	APIVersion string  `json:"apiVersion"`
+	Kind       string  `json:"kind"`
+	Memory     *Memory `json:"memory,omitempty"`
+	// Waiting maps target IDs to their undelivered events.
+	Waiting map[string][]Event `json:"waiting,omitempty"`
+	// Targets lists the target IDs in configuration order.
+	Targets []string `json:"targets,omitempty"`
 }
 
-// waitingFor returns the undelivered events of the configured targets. A target whose URL was corrected gets the events of the one that was
-// in its place.
-func (r record) waitingFor(targets []Config) map[string][]Event {
-	waiting := maps.Clone(r.Waiting)
-	for i, before := range r.Targets {
-		if i >= len(targets) || len(waiting[before]) == 0 {
+// pendingEvents returns the undelivered events by target ID. A target whose URL has changed inherits the events of the
+// target that previously had its position in the list.
+func (r storedState) pendingEvents(targets []Config) map[string][]Event {
+	pending := maps.Clone(r.Waiting)
+	for i, oldID := range r.Targets {
+		if i >= len(targets) || len(pending[oldID]) == 0 {
 			continue
 		}
-		now := targets[i].id()
-		isGone := !slices.ContainsFunc(targets, func(c Config) bool { return c.id() == before })
-		if isGone && !slices.Contains(r.Targets, now) {
-			waiting[now] = waiting[before]
-			delete(waiting, before)
+		newID := targets[i].targetID()
+		isRemoved := !slices.ContainsFunc(targets, func(c Config) bool { return c.targetID() == oldID })
+		if isRemoved && !slices.Contains(r.Targets, newID) {
+			pending[newID] = pending[oldID]
+			delete(pending, oldID)
 		}
 	}
-	return waiting
+	return pending
 }
 
-// load returns an empty record and an error if the file cannot be used. The agent does not stop for that.
-func load(dir string) (r record, err error) {
+// loadState reads the state file. If the file is unusable, it returns empty state and an error, which is not fatal to
+// the agent.
+func loadState(dir string) (r storedState, err error) {
 	if err := durable.Sweep(dir, fileName); err != nil {
 		return r, err
 	}
@@ -64,60 +67,61 @@ func load(dir string) (r record, err error) {
 	if err != nil {
 		return r, err
 	}
-	defer file.Close() //nolint:errcheck // only read
-	data, err := io.ReadAll(io.LimitReader(file, maxFile))
+	defer file.Close() //nolint:errcheck // The file is only read.
+	data, err := io.ReadAll(io.LimitReader(file, maxFileBytes))
 	if err != nil {
 		return r, err
 	}
 	if err := json.Unmarshal(data, &r); err != nil {
-		return record{}, fmt.Errorf("%s is damaged: %w", file.Name(), err)
+		return storedState{}, fmt.Errorf("%s is corrupt: %w", file.Name(), err)
 	}
 	if r.APIVersion != APIVersion || r.Kind != fileKind {
-		return record{}, fmt.Errorf("%s is %q %q, this perch reads %q %q", file.Name(), r.APIVersion, r.Kind, APIVersion, fileKind)
+		return storedState{}, fmt.Errorf("%s has unsupported apiVersion %q and kind %q, expected %q and %q", file.Name(), r.APIVersion, r.Kind, APIVersion, fileKind)
 	}
 	return r, nil
 }
 
-// id names a target in the file, without its URL, which may be a secret.
-func (c Config) id() string {
-	sum := sha256.Sum256([]byte(c.format() + "\x00" + c.URL + "\x00" + c.URLFile))
+// targetID identifies a target in the state file without revealing its URL, which may be a secret.
+func (c Config) targetID() string {
+	sum := sha256.Sum256([]byte(c.formatOrDefault() + "\x00" + c.URL + "\x00" + c.URLFile))
 	return hex.EncodeToString(sum[:8])
 }
 
-// write keeps the file up to date, until the context ends and the last change is written.
-func (n *Notifier) write(ctx context.Context) {
-	mute := false
+// runSaveLoop saves the state whenever it changes. When ctx is canceled, it saves any pending change and returns.
+func (n *Notifier) runSaveLoop(ctx context.Context) {
+	isFailing := false
 	for {
 		select {
 		case <-ctx.Done():
 			select {
 			case <-n.dirty:
-				n.save() //nolint:errcheck // it has been said, or was healthy a moment ago
+				n.saveState() //nolint:errcheck // A persistent failure has already been logged.
 			default:
 			}
 			return
 		case <-n.dirty:
 		}
-		err := n.save()
-		if err != nil && !mute {
-			n.options.Log.WithError(err).Warn("what was reported cannot be recorded: after a restart an event may be reported twice")
+		err := n.saveState()
+		if err != nil && !isFailing {
+			n.options.Log.WithError(err).Warn("failed to save notification state; events may be sent again after a restart")
 		}
-		if mute = err != nil; mute {
-			wait.End(n.dirty) // still
-			wait.For(ctx, writeRetry)
+		isFailing = err != nil
+		if isFailing {
+			wait.End(n.dirty) // The state still needs to be saved.
+			wait.For(ctx, saveRetryInterval)
 		}
 	}
 }
 
-func (n *Notifier) save() error {
+func (n *Notifier) saveState() error {
 	n.mutex.Lock()
-	now := record{APIVersion: APIVersion, Kind: fileKind, Memory: n.memory, Waiting: map[string][]Event{}}
+	stored := storedState{APIVersion: APIVersion, Kind: fileKind, Memory: n.memory, Waiting: map[string][]Event{}}
 	for _, t := range n.targets {
-		now.Targets = append(now.Targets, t.id())
-		if len(t.waiting) > 0 {
-			now.Waiting[t.id()] = slices.Clone(t.waiting)
+		stored.Targets = append(stored.Targets, t.targetID())
+		if len(t.queue) > 0 {
+			stored.Waiting[t.targetID()] = slices.Clone(t.queue)
 		}
 	}
 	n.mutex.Unlock()
-	return durable.WriteJSON(filepath.Join(n.options.Dir, fileName), now)
+	return durable.WriteJSON(filepath.Join(n.options.Dir, fileName), stored)
 }

@@ -10,131 +10,148 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Memory is what a watcher has reported. It outlives the agent, so that the next one neither repeats nor misses an
-// event.
+// Memory records the events that a Watcher has reported. It is persisted so that events are neither repeated nor missed
+// after a restart.
 type Memory struct {
-	Confirmed  string          `json:"confirmed,omitempty"` // a digest
-	Since      time.Time       `json:"since,omitzero"`      // when the change to it ended, by the node's records
-	Found      bool            `json:"found,omitempty"`     // that was found on the node, and no commit had named it yet
-	Degraded   bool            `json:"degraded,omitempty"`
-	Stale      bool            `json:"stale,omitempty"`
-	RolledBack []string        `json:"back,omitempty"`    // keys of what was rolled back
-	Refused    []refused       `json:"refused,omitempty"` // the newest last
-	Standing   status.Standing `json:"standing"`
+	// Confirmed is the digest of the last reported confirmed revision.
+	Confirmed string `json:"confirmed,omitempty"`
+	// ConfirmedAt is when that revision was confirmed, according to the node's history.
+	Since time.Time `json:"since,omitzero"`
+	// Adopted is true if that revision was adopted from the node and does not have a commit yet.
+	Found    bool `json:"found,omitempty"`
+	Degraded bool `json:"degraded,omitempty"`
+	Stale    bool `json:"stale,omitempty"`
+	// RolledBack holds the rejectionKey of each reported rollback.
+	RolledBack []string `json:"back,omitempty"`
+	// Refused lists the reported refusals, oldest first.
+	Refused  []reportedRefusal `json:"refused,omitempty"`
+	Standing status.Standing   `json:"standing"`
 
 	Warnings []state.Warning `json:"warnings,omitempty"`
 }
 
-type refused struct {
+type reportedRefusal struct {
 	Reason string    `json:"reason"`
 	Commit string    `json:"commit,omitempty"`
 	Time   time.Time `json:"time"`
 }
 
 const (
-	// maxRefused bounds the refusals in memory.
-	maxRefused = 32
-	// repeatAfter is when a refusal may be reported again that names no commit, or that is one of repeatable. Git must have worked
-	// in between.
-	repeatAfter = time.Hour
+	// maxRememberedRefusals limits the length of Memory.Refused.
+	maxRememberedRefusals = 32
+	// refusalRepeatInterval is the time after which a refusal may be reported again if it has no commit or its reason
+	// is in repeatableReasons. A successful poll must have occurred in between.
+	refusalRepeatInterval = time.Hour
 )
 
-// repeatable are the refusals of a branch or tag that was moved: that can happen again with the same commit.
-var repeatable = []string{"rewind", "diverged", "tag-moved"}
+// repeatableReasons lists the refusals caused by a moved branch or tag, which can recur with the same commit.
+var repeatableReasons = []string{"rewind", "diverged", "tag-moved"}
 
-// Watcher derives events from the node's status after each sync. It is pure: it has no clock and no side effects. Not safe for concurrent
-// use.
+// Watcher derives events from the node's status after each sync. It does not read the clock and has no side effects. It
+// is not safe for concurrent use.
 type Watcher struct {
 	Limits Limits
 
 	memory Memory
-	now    status.Node
+	node   status.Node
 	events []Event
 }
 
-// NewWatcher continues after what was reported. Without a memory it reports no revision and no rollback from before, but what
-// is wrong with the node now.
-func NewWatcher(memory *Memory, now status.Node) *Watcher {
-	w := &Watcher{now: now}
+// NewWatcher returns a Watcher that resumes from memory. If memory is nil, the Watcher reports the node's current
+// problems but no past confirmations or rollbacks.
+func NewWatcher(memory *Memory, node status.Node) *Watcher {
+	w := &Watcher{node: node}
 	if memory != nil {
 		w.memory = *memory
 		return w
 	}
-	w.memory.Confirmed, w.memory.Since = digestOf(now.Confirmed), w.since()
-	for _, back := range w.rolledBackRevisions() {
-		w.memory.RolledBack = append(w.memory.RolledBack, keyOf(back))
+	w.memory.Confirmed = digestOrEmpty(node.Confirmed)
+	w.memory.Since = w.lastConfirmedAt()
+	for _, rejection := range w.rolledBackRevisions() {
+		w.memory.RolledBack = append(w.memory.RolledBack, rejectionKey(rejection))
 	}
 	return w
 }
 
-// Memory returns what was reported until now. The caller must not change it.
+// Memory returns the record of the events reported so far. The caller must not modify it.
 func (w *Watcher) Memory() Memory { return w.memory }
 
-// Next returns the events since the last call, in their order. An interrupted sync says nothing about the node.
-func (w *Watcher) Next(now status.Node) []Event {
-	if now.LastSync.Outcome == lifecycle.Interrupted {
+// Next returns the events that occurred since the last call, in order. It ignores interrupted syncs, which are
+// inconclusive.
+func (w *Watcher) Next(node status.Node) []Event {
+	if node.LastSync.Outcome == lifecycle.Interrupted {
 		return nil
 	}
-	w.now, w.events = now, nil
-	reported, since := w.memory.Confirmed, w.memory.Since
-	w.rolledBack()
-	w.confirmed()
-	w.health()
-	w.refusals()
-	w.staleness()
+	w.node = node
+	w.events = nil
+	reported := w.memory.Confirmed
+	since := w.memory.Since
+	w.emitRollbacks()
+	w.emitConfirmation()
+	w.emitHealthTransition()
+	w.emitRefusals()
+	w.emitStaleAlarm()
 	w.emitNewWarnings()
-	w.updateStanding()
-	return append(w.missed(reported, since), w.events...)
+	w.updateSummary()
+	return append(w.findMissedConfirmations(reported, since), w.events...)
 }
 
-func (w *Watcher) emit(kind Kind, at time.Time, reason, message string, about *Revision) {
-	w.events = append(w.events, newEvent(w.now.Name, kind, at, reason, message, about, revisionOf(w.now.Confirmed)))
+func (w *Watcher) emit(kind Kind, at time.Time, reason, message string, revision *Revision) {
+	w.events = append(w.events, newEvent(w.node.Name, kind, at, reason, message, revision, newRevision(w.node.Confirmed)))
 }
 
-func (w *Watcher) at() time.Time { return w.now.LastSync.Time }
+func (w *Watcher) syncTime() time.Time { return w.node.LastSync.Time }
 
-// rolledBackRevisions returns the revisions that were rolled back here, the oldest first.
+// rolledBackRevisions returns the revisions that were rolled back on this node, oldest first.
 func (w *Watcher) rolledBackRevisions() []status.Rejection {
-	all := slices.Concat(w.now.Rejected, w.now.Deferred)
+	all := slices.Concat(w.node.Rejected, w.node.Deferred)
 	slices.SortStableFunc(all, func(a, b status.Rejection) int { return a.Time.Compare(b.Time) })
 	return all
 }
 
-func keyOf(r status.Rejection) string { return r.Digest + "@" + r.Time.UTC().Format(time.RFC3339) }
+func rejectionKey(r status.Rejection) string {
+	return r.Digest + "@" + r.Time.UTC().Format(time.RFC3339)
+}
 
-// rolledBack reports revisions by their records, so that a rollback just before a crash is not missed. While a change is in progress it may
-// have a record, but has not ended.
-func (w *Watcher) rolledBack() {
+// emitRollbacks emits an event for each new rollback. It uses the stored rejections so that a rollback just before a
+// crash is not missed. It skips the change in progress, which can have a rejection before it finishes.
+func (w *Watcher) emitRollbacks() {
 	var keys []string
 	for _, r := range w.rolledBackRevisions() {
-		if change := w.now.InProgress; change != nil && change.To.Digest == r.Digest {
+		if change := w.node.InProgress; change != nil && change.To.Digest == r.Digest {
 			continue
 		}
-		keys = append(keys, keyOf(r))
-		if slices.Contains(w.memory.RolledBack, keyOf(r)) {
+		keys = append(keys, rejectionKey(r))
+		if slices.Contains(w.memory.RolledBack, rejectionKey(r)) {
 			continue
 		}
 		w.emit(RolledBack, r.Time, "", r.Reason, &Revision{r.Digest, r.Commit, r.Subject, r.Author})
-		w.remember(refused{state.ReasonRolledBack, r.Commit, w.at()})
+		w.rememberRefusal(reportedRefusal{state.ReasonRolledBack, r.Commit, w.syncTime()})
 	}
 	w.memory.RolledBack = keys
 }
 
-// confirmed reports that the node runs another revision. If a rollback led there, that is the event. A fix that replaces a rolled-back
-// revision is an event of its own, and the last one. Manifests found on the node are no event, unless an operator rolled back to them.
-func (w *Watcher) confirmed() {
-	runs := w.now.Confirmed
-	isNew := runs != nil && (runs.Digest != w.memory.Confirmed || w.memory.Found && runs.Commit != "")
-	if isNew && (w.wentForward() || runs.Commit != "" && w.emitted(RolledBack) == nil) {
-		w.emit(Confirmed, w.at(), "", w.unchecked(), revisionOf(runs))
+// emitConfirmation emits Confirmed when the node runs a new revision, unless a rollback led to that revision. A fix
+// that replaces a rolled-back revision gets its own event after the rollback. Adopted manifests produce no event unless
+// an operator rolled back to them.
+func (w *Watcher) emitConfirmation() {
+	confirmed := w.node.Confirmed
+	hasCommit := confirmed != nil && confirmed.Commit != ""
+	gainedCommit := w.memory.Found && hasCommit
+	isNew := confirmed != nil && (confirmed.Digest != w.memory.Confirmed || gainedCommit)
+	isCommitWithoutRollback := hasCommit && w.findEmitted(RolledBack) == nil
+	if isNew && (w.isLastChangeConfirmed() || isCommitWithoutRollback) {
+		w.emit(Confirmed, w.syncTime(), "", w.healthCheckNotice(), newRevision(confirmed))
 	}
-	w.memory.Confirmed, w.memory.Found = digestOf(runs), runs != nil && runs.Commit == ""
-	w.memory.Since = w.since()
+	w.memory.Confirmed = digestOrEmpty(confirmed)
+	w.memory.Found = confirmed != nil && confirmed.Commit == ""
+	w.memory.Since = w.lastConfirmedAt()
 }
 
-// since returns when the node last came to run a revision. The remembered time stands in once that record has left the history.
-func (w *Watcher) since() time.Time {
-	for _, r := range slices.Backward(w.now.Records) {
+// lastConfirmedAt returns when the node last confirmed or adopted a revision. It falls back to the stored time if that
+// record has been pruned from the history.
+func (w *Watcher) lastConfirmedAt() time.Time {
+	for _, r := range slices.Backward(w.node.Records) {
 		if r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Adopted {
 			return r.Ended
 		}
@@ -142,152 +159,161 @@ func (w *Watcher) since() time.Time {
 	return w.memory.Since
 }
 
-// missed returns the events for revisions that were confirmed after the one reported last, and have none yet, the oldest first: an agent may die
-// before it reports one, and the next agent goes on to a newer commit.
-func (w *Watcher) missed(reported string, since time.Time) (missed []Event) {
-	runs := digestOf(w.now.Confirmed)
-	if reported == runs {
-		return w.roundTrip(runs, since)
+// findMissedConfirmations returns events for the unreported revisions that were confirmed after the last reported one,
+// oldest first. This happens when the agent crashes before reporting a revision and applies a newer commit after the
+// restart.
+func (w *Watcher) findMissedConfirmations(reported string, since time.Time) (missed []Event) {
+	confirmed := digestOrEmpty(w.node.Confirmed)
+	if reported == confirmed {
+		return w.findRevertedConfirmations(confirmed, since)
 	}
-	for _, r := range slices.Backward(w.now.Records) {
-		if r.Outcome == lifecycle.Confirmed && r.Digest != reported && (r.Digest != runs || w.emitted(Confirmed) == nil) {
-			missed = slices.Insert(missed, 0, w.eventOf(r))
+	for _, r := range slices.Backward(w.node.Records) {
+		if r.Outcome == lifecycle.Confirmed && r.Digest != reported && (r.Digest != confirmed || w.findEmitted(Confirmed) == nil) {
+			missed = slices.Insert(missed, 0, w.newConfirmedEvent(r))
 		}
 		if r.Digest == reported || r.From == reported {
 			return missed
 		}
 	}
-	if reported != "" { // the records do not say what came after it
+	if reported != "" { // The history does not reach back to the reported revision.
 		return nil
 	}
 	return missed
 }
 
-// roundTrip is missed for a node that runs the revision reported last. It may have run another one since, which a revert has undone.
-func (w *Watcher) roundTrip(runs string, since time.Time) (missed []Event) {
-	at := slices.IndexFunc(w.now.Records, func(r state.Record) bool { return r.Digest == runs && r.Ended.Equal(since) })
-	later := w.now.Records[at+1:]
-	isKnown := at >= 0 || w.historyStartsAfter(since)
-	if !isKnown || !slices.ContainsFunc(later, func(r state.Record) bool { return r.Outcome == lifecycle.Confirmed && r.Digest != runs }) {
+// findRevertedConfirmations returns the missed events for a node that runs the last reported revision. The node may
+// have run another revision in the meantime that has since been reverted.
+func (w *Watcher) findRevertedConfirmations(confirmed string, since time.Time) (missed []Event) {
+	at := slices.IndexFunc(w.node.Records, func(r state.Record) bool { return r.Digest == confirmed && r.Ended.Equal(since) })
+	later := w.node.Records[at+1:]
+	isKnown := at >= 0 || w.isHistoryNewerThan(since)
+	if !isKnown || !slices.ContainsFunc(later, func(r state.Record) bool { return r.Outcome == lifecycle.Confirmed && r.Digest != confirmed }) {
 		return nil
 	}
 	for _, r := range later {
-		if r.Outcome == lifecycle.Confirmed && (r.Digest != runs || w.emitted(Confirmed) == nil) {
-			missed = append(missed, w.eventOf(r))
+		if r.Outcome == lifecycle.Confirmed && (r.Digest != confirmed || w.findEmitted(Confirmed) == nil) {
+			missed = append(missed, w.newConfirmedEvent(r))
 		}
 	}
 	return missed
 }
 
-// historyStartsAfter reports whether every record in the history is newer than a known time.
-func (w *Watcher) historyStartsAfter(since time.Time) bool {
-	return !since.IsZero() && len(w.now.Records) > 0 && w.now.Records[0].Ended.After(since)
+// isHistoryNewerThan reports whether every record in the history is newer than since. It returns
+// false if since is zero.
+func (w *Watcher) isHistoryNewerThan(since time.Time) bool {
+	return !since.IsZero() && len(w.node.Records) > 0 && w.node.Records[0].Ended.After(since)
 }
 
-func (w *Watcher) eventOf(confirmed state.Record) Event {
-	ran := revisionOf(&confirmed.Origin)
-	return newEvent(w.now.Name, Confirmed, confirmed.Ended, "", w.unchecked(), ran, ran)
+func (w *Watcher) newConfirmedEvent(confirmed state.Record) Event {
+	revision := newRevision(&confirmed.Origin)
+	return newEvent(w.node.Name, Confirmed, confirmed.Ended, "", w.healthCheckNotice(), revision, revision)
 }
 
-// wentForward reports whether the last change reached its target, and was not rolled back.
-func (w *Watcher) wentForward() bool {
-	if len(w.now.Records) == 0 {
+// isLastChangeConfirmed reports whether the last change reached its target without being rolled back.
+func (w *Watcher) isLastChangeConfirmed() bool {
+	if len(w.node.Records) == 0 {
 		return false
 	}
-	last := w.now.Records[len(w.now.Records)-1]
-	return last.Outcome == lifecycle.Confirmed && last.Digest == w.now.Confirmed.Digest
+	last := w.node.Records[len(w.node.Records)-1]
+	return last.Outcome == lifecycle.Confirmed && last.Digest == w.node.Confirmed.Digest
 }
 
-func (w *Watcher) unchecked() string {
-	if w.now.Health == status.NotChecked {
-		return "its health is not checked: health.mode is none"
+func (w *Watcher) healthCheckNotice() string {
+	if w.node.Health == status.NotChecked {
+		return "health checks are disabled (health.mode is none)"
 	}
 	return ""
 }
 
 func (w *Watcher) isDegraded() bool {
-	return w.now.LastSync.Outcome == lifecycle.Degraded || w.now.State == lifecycle.PhaseDegraded
+	return w.node.LastSync.Outcome == lifecycle.Degraded || w.node.State == lifecycle.PhaseDegraded
 }
 
 func (w *Watcher) degradedReason() string {
-	if w.now.LastSync.Outcome == lifecycle.Degraded {
-		return w.now.LastSync.Error
+	if w.node.LastSync.Outcome == lifecycle.Degraded {
+		return w.node.LastSync.Error
 	}
-	return w.now.InProgress.Problem()
+	return w.node.InProgress.Problem()
 }
 
-// health reports that the node became degraded, once, and that it recovered. While a change is in progress it has not.
-func (w *Watcher) health() {
-	change := w.now.InProgress
+// emitHealthTransition emits Degraded when the node becomes degraded and Recovered when it recovers. A node does not
+// count as recovered while a change is in progress.
+func (w *Watcher) emitHealthTransition() {
+	change := w.node.InProgress
 	switch {
 	case w.isDegraded() && !w.memory.Degraded:
 		w.memory.Degraded = true
-		var tried *state.Origin
+		var attempted *state.Origin
 		if change != nil {
-			tried = &change.To
-			w.remember(refused{state.ReasonRolledBack, tried.Commit, w.at()}) // the sync that then refuses this revision is no further event
+			attempted = &change.To
+			// Suppress the Refused event of the later sync that refuses this revision.
+			w.rememberRefusal(reportedRefusal{state.ReasonRolledBack, attempted.Commit, w.syncTime()})
 		}
-		w.emit(Degraded, w.at(), "", w.degradedReason(), revisionOf(tried))
+		w.emit(Degraded, w.syncTime(), "", w.degradedReason(), newRevision(attempted))
 	case !w.isDegraded() && w.memory.Degraded && change == nil:
 		w.memory.Degraded = false
-		w.emit(Recovered, w.at(), "", "", revisionOf(w.now.Confirmed))
+		w.emit(Recovered, w.syncTime(), "", "", newRevision(w.node.Confirmed))
 	}
 }
 
-// refusals reports each commit and reason once. What the Git server names is refused even if a mirror has something better.
-func (w *Watcher) refusals() {
-	last := w.now.LastSync
-	if last.Refused == nil && last.FallbackRefused == nil && (last.Polled == "new" || last.Polled == "unchanged") {
-		w.memory.Refused = slices.DeleteFunc(slices.Clone(w.memory.Refused), func(t refused) bool {
-			longAgo := w.at().Sub(t.Time).Abs() > repeatAfter // or reported while the clock was years ahead
-			return longAgo && (t.Commit == "" || slices.Contains(repeatable, t.Reason))
+// emitRefusals emits one event per refused commit and reason. A refusal of the primary server's commit is reported even
+// if a mirror provides an acceptable one.
+func (w *Watcher) emitRefusals() {
+	last := w.node.LastSync
+	pollSucceeded := last.Polled == "new" || last.Polled == "unchanged"
+	hasRefusal := last.Refused != nil || last.FallbackRefused != nil
+	if pollSucceeded && !hasRefusal {
+		w.memory.Refused = slices.DeleteFunc(slices.Clone(w.memory.Refused), func(t reportedRefusal) bool {
+			// Abs also expires refusals that were recorded while the clock was far ahead.
+			isExpired := w.syncTime().Sub(t.Time).Abs() > refusalRepeatInterval
+			return isExpired && (t.Commit == "" || slices.Contains(repeatableReasons, t.Reason))
 		})
 	}
-	w.refusal(last.Refused, last.Error)
-	w.refusal(last.FallbackRefused, last.Fallback)
+	w.emitRefusal(last.Refused, last.Error)
+	w.emitRefusal(last.FallbackRefused, last.Fallback)
 }
 
-func (w *Watcher) refusal(r *state.Refusal, message string) {
+func (w *Watcher) emitRefusal(r *state.Refusal, message string) {
 	if r == nil {
 		return
 	}
-	if this := (refused{r.Reason, r.Commit, w.at()}); !w.isKnown(this) {
-		w.emit(Refused, w.at(), r.Reason, message, &Revision{Commit: r.Commit})
-		w.remember(this)
+	if refusal := (reportedRefusal{r.Reason, r.Commit, w.syncTime()}); !w.isReported(refusal) {
+		w.emit(Refused, w.syncTime(), r.Reason, message, &Revision{Commit: r.Commit})
+		w.rememberRefusal(refusal)
 	}
 }
 
-func (w *Watcher) isKnown(this refused) bool {
-	return slices.ContainsFunc(w.memory.Refused, func(t refused) bool { return t.Reason == this.Reason && t.Commit == this.Commit })
+func (w *Watcher) isReported(refusal reportedRefusal) bool {
+	return slices.ContainsFunc(w.memory.Refused, func(t reportedRefusal) bool { return t.Reason == refusal.Reason && t.Commit == refusal.Commit })
 }
 
-func (w *Watcher) remember(this refused) {
-	if !w.isKnown(this) {
-		all := append(slices.Clone(w.memory.Refused), this)
-		w.memory.Refused = all[max(0, len(all)-cmp.Or(w.Limits.Refusals, maxRefused)):]
+func (w *Watcher) rememberRefusal(refusal reportedRefusal) {
+	if !w.isReported(refusal) {
+		all := append(slices.Clone(w.memory.Refused), refusal)
+		w.memory.Refused = all[max(0, len(all)-cmp.Or(w.Limits.Refusals, maxRememberedRefusals)):]
 	}
 }
 
-func (w *Watcher) staleness() {
-	alarm := w.now.LastSync.Alarm
+func (w *Watcher) emitStaleAlarm() {
+	alarm := w.node.LastSync.Alarm
 	if alarm != "" && !w.memory.Stale {
-		w.emit(Stale, w.at(), "", alarm, nil)
+		w.emit(Stale, w.syncTime(), "", alarm, nil)
 	}
 	w.memory.Stale = alarm != ""
 }
 
-// emitNewWarnings reports each warning once for as long as it lasts.
+// emitNewWarnings emits an event for each warning that was not present in the previous sync.
 func (w *Watcher) emitNewWarnings() {
-	for _, warning := range w.now.LastSync.Warnings {
+	for _, warning := range w.node.LastSync.Warnings {
 		if !slices.Contains(w.memory.Warnings, warning) {
-			w.emit(Warning, w.at(), string(warning.Kind), warning.Message, nil)
+			w.emit(Warning, w.syncTime(), string(warning.Kind), warning.Message, nil)
 		}
 	}
-	w.memory.Warnings = w.now.LastSync.Warnings
+	w.memory.Warnings = w.node.LastSync.Warnings
 }
 
-// emitted returns the last event of a kind in this sync, or nil.
-func (w *Watcher) emitted(kind Kind) *Event {
+// findEmitted returns the last event of a kind in this sync, or nil.
+func (w *Watcher) findEmitted(kind Kind) *Event {
 	for i := len(w.events) - 1; i >= 0; i-- {
 		if w.events[i].Kind == kind {
 			return &w.events[i]
@@ -296,14 +322,14 @@ func (w *Watcher) emitted(kind Kind) *Event {
 	return nil
 }
 
-func digestOf(o *state.Origin) string {
+func digestOrEmpty(o *state.Origin) string {
 	if o == nil {
 		return ""
 	}
 	return o.Digest
 }
 
-func revisionOf(o *state.Origin) *Revision {
+func newRevision(o *state.Origin) *Revision {
 	if o == nil {
 		return nil
 	}

@@ -256,7 +256,7 @@ func TestUncheckedIsNotHealthy(t *testing.T) {
 	now.Health = status.NotChecked
 	w := NewWatcher(nil, healthy("a").Node)
 	events := w.Next(now.Node)
-	if len(events) != 1 || !strings.Contains(events[0].Message, "not checked") || !strings.Contains(w.Standing().Message, "not checked") {
+	if len(events) != 1 || !strings.Contains(events[0].Message, "health checks are disabled") || !strings.Contains(w.Standing().Message, "health checks are disabled") {
 		t.Errorf("told %+v, and the node stands at %+v", events, w.Standing())
 	}
 }
@@ -319,24 +319,24 @@ func TestTextOfOthersIsBounded(t *testing.T) {
 	for i := range 1000 {
 		w.Next(healthy("a").refuses("unsigned", fmt.Sprint("c-", i)).Node)
 	}
-	if n := len(w.Memory().Refused); n != maxRefused {
+	if n := len(w.Memory().Refused); n != maxRememberedRefusals {
 		t.Errorf("%d refusals are remembered", n)
 	}
 	s := healthy("a").unhealthy("b")
 	s.LastSync.Error = strings.Repeat("ä\n", 5000) + "\x1b[31m"
 	s.InProgress.To.Subject = strings.Repeat("x", 5000) + "\u202e"
 	e := w.Next(s.Node)[0]
-	if len(e.Message) > mostMessage || len(e.Revision.Subject) > mostSubject || strings.Count(e.Message, "\n") > mostLines {
+	if len(e.Message) > maxMessageBytes || len(e.Revision.Subject) > maxFieldBytes || strings.Count(e.Message, "\n") > maxMessageLines {
 		t.Errorf("a message of %d bytes, a subject of %d", len(e.Message), len(e.Revision.Subject))
 	}
-	if len(w.Standing().Message) > mostMessage {
+	if len(w.Standing().Message) > maxMessageBytes {
 		t.Errorf("a standing of %d bytes", len(w.Standing().Message))
 	}
 	s.LastSync.Error = strings.Repeat(strings.Repeat("ä", 500)+"\n", 10) + strings.Repeat("\n", 50) + "why"
-	if got := NewWatcher(nil, healthy("a").Node).Next(s.Node)[0].Message; len(got) > mostMessage || !strings.Contains(got, "ä … ") || !strings.HasSuffix(got, "why") {
+	if got := NewWatcher(nil, healthy("a").Node).Next(s.Node)[0].Message; len(got) > maxMessageBytes || !strings.Contains(got, "ä … ") || !strings.HasSuffix(got, "why") {
 		t.Errorf("%d bytes that end in %q", len(got), got[len(got)-5:])
 	}
-	if got := text("one\x1b[31m\n  - two: \u202ex"); got != "one[31m\n- two: x" {
+	if got := sanitizeMessage("one\x1b[31m\n  - two: \u202ex"); got != "one[31m\n- two: x" {
 		t.Errorf("%q", got)
 	}
 }
