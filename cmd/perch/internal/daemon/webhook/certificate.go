@@ -13,68 +13,73 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
-const fileBytes = 256 << 10 // of a certificate with its chain
+// maxCertificateBytes limits the size of a certificate file, including its chain.
+const maxCertificateBytes = 256 << 10
 
-// keyPair is a certificate and its key. They are read at each handshake, so that a renewal needs no restart.
-type keyPair struct {
-	certificate, key string
-	log              logrus.FieldLogger
+// keyPairLoader reloads a certificate and its key on every handshake, so that rotation does not require a restart.
+type keyPairLoader struct {
+	certificateFile, keyFile string
+	log                      logrus.FieldLogger
 
 	mutex sync.Mutex
-	last  *tls.Certificate // during a renewal the two files may not match; no push must be lost for that
-	said  bool
+	// lastValid is served while the two files do not match during a rotation, so that no push event is lost.
+	lastValid *tls.Certificate
+	warned    bool
 }
 
-// get returns the pair on disk, else the last good one.
-func (p *keyPair) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+// getCertificate returns the key pair on disk, or the last valid pair if loading fails.
+func (p *keyPairLoader) getCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	pair, err := load(p.certificate, p.key)
+	pair, err := loadKeyPair(p.certificateFile, p.keyFile)
 	switch {
 	case err == nil:
-		p.last, p.said = &pair, false
-	case p.last == nil:
+		p.lastValid = &pair
+		p.warned = false
+	case p.lastValid == nil:
 		return nil, err
-	case !p.said:
-		p.log.WithError(err).Warn("the webhook goes on with its last certificate")
-		p.said = true
+	case !p.warned:
+		p.log.WithError(err).Warn("failed to reload the webhook certificate; using the previous one")
+		p.warned = true
 	}
-	return p.last, nil
+	return p.lastValid, nil
 }
 
-func load(certificate, key string) (tls.Certificate, error) {
-	chain, err := ReadCertificate(certificate)
+func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
+	chain, err := ReadCertificate(certificateFile)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("read certificateFile: %w", err)
 	}
-	private, err := secretfile.Read(key)
+	privateKey, err := secretfile.Read(keyFile)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("read keyFile: %w", err)
 	}
-	pair, err := tls.X509KeyPair(chain, private)
+	pair, err := tls.X509KeyPair(chain, privateKey)
 	if err != nil {
-		return pair, fmt.Errorf("certificateFile %s and keyFile %s: %w", certificate, key, err)
+		return pair, fmt.Errorf("certificateFile %s and keyFile %s: %w", certificateFile, keyFile, err)
 	}
 	return pair, nil
 }
 
-// ReadCertificate reads a small regular file. It is no secret, but others must not be able to change it.
+// ReadCertificate reads a certificate file. The file must be a regular file of limited size. It may be world-readable,
+// but must not be writable by other users.
 func ReadCertificate(path string) ([]byte, error) {
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // opening a FIFO must not block the handshake
+	// O_NONBLOCK prevents a FIFO at this path from blocking the handshake.
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close() //nolint:errcheck // only read
+	defer file.Close() //nolint:errcheck // The file is only read.
 	info, err := file.Stat()
 	switch {
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is no regular file", path)
+		return nil, fmt.Errorf("%s is not a regular file", path)
 	case info.Mode().Perm()&0o022 != 0:
-		return nil, fmt.Errorf("%s has mode %04o, so that others can change it: chmod go-w %s", path, info.Mode().Perm(), path)
-	case info.Size() > fileBytes:
-		return nil, fmt.Errorf("%s is larger than %d bytes", path, fileBytes)
+		return nil, fmt.Errorf("%s is writable by other users (mode %04o); run: chmod go-w %s", path, info.Mode().Perm(), path)
+	case info.Size() > maxCertificateBytes:
+		return nil, fmt.Errorf("%s exceeds %d bytes", path, maxCertificateBytes)
 	}
-	return io.ReadAll(io.LimitReader(file, fileBytes))
+	return io.ReadAll(io.LimitReader(file, maxCertificateBytes))
 }

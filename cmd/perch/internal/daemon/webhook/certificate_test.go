@@ -127,7 +127,7 @@ func TestARenewedCertificateCountsAtOnce(t *testing.T) {
 	if serial := s.serial(ca.trust()); serial != 1 {
 		t.Errorf("certificate %d with the other one's key", serial)
 	}
-	if log := s.log.String(); strings.Count(log, "goes on with its last certificate") != 1 {
+	if log := s.log.String(); strings.Count(log, "using the previous one") != 1 {
 		t.Errorf("logged %s", log)
 	}
 	write(t, c.KeyFile, key, 0o600)
@@ -180,7 +180,7 @@ func TestWithoutAGoodCertificateNothingListens(t *testing.T) {
 		{"a folder", func(_, key string) { os.Remove(key); os.Mkdir(key, 0o700) }, "keyFile"}, //nolint:errcheck // the same
 		{"a pipe", func(_, key string) { os.Remove(key); syscall.Mkfifo(key, 0o600) }, "keyFile"},
 		{"a pipe for a certificate", func(crt, _ string) { os.Remove(crt); syscall.Mkfifo(crt, 0o600) }, "regular"},
-		{"too much", func(crt, _ string) { write(t, crt, make([]byte, 1<<20), 0o644) }, "larger"},
+		{"too much", func(crt, _ string) { write(t, crt, make([]byte, 1<<20), 0o644) }, "exceeds"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()

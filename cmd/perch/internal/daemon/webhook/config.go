@@ -11,55 +11,60 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-const usualPort = 9443
+const defaultPort = 9443
 
-// Config is `webhook` of the agent's configuration.
+// Config is the `webhook` section of the agent configuration.
 type Config struct {
-	// Listen is host:port; empty turns the webhook off. A port alone, "9443" or ":9443", means 127.0.0.1: other machines
-	// need a full address. Port 0 means any free one.
-	Listen          string `json:"listen,omitempty"`
-	Provider        string `json:"provider,omitempty"`        // github, gitlab, gitea (Forgejo too), bitbucket or plain: Authorization: Bearer
-	SecretFile      string `json:"secretFile,omitempty"`      // absolute, or a bare name in $CREDENTIALS_DIRECTORY; read anew at each request
-	CertificateFile string `json:"certificateFile,omitempty"` // TLS; needed unless listen is loopback; read anew at each handshake
-	KeyFile         string `json:"keyFile,omitempty"`         // a secret, named like one
+	// Listen is the host:port to listen on. If it is empty, the webhook is disabled. A bare port ("9443" or ":9443")
+	// binds to 127.0.0.1, so remote access requires a full address. Port 0 selects a free port.
+	Listen string `json:"listen,omitempty"`
+	// Provider is github, gitlab, gitea (also for Forgejo), bitbucket or plain (a bearer token).
+	Provider string `json:"provider,omitempty"`
+	// SecretFile is an absolute path or the name of a file in $CREDENTIALS_DIRECTORY. It is reread on every request.
+	SecretFile string `json:"secretFile,omitempty"`
+	// CertificateFile is the TLS certificate, which is reread on every handshake. It is required unless Listen is a
+	// loopback address.
+	CertificateFile string `json:"certificateFile,omitempty"`
+	// KeyFile is the TLS private key. It is resolved in the same way as SecretFile.
+	KeyFile string `json:"keyFile,omitempty"`
 }
 
-// Enabled reports whether the webhook is on.
+// IsEnabled reports whether the webhook is enabled.
 func (c Config) Enabled() bool { return c.Listen != "" }
 
-// Validate returns every mistake; none if the webhook is off.
-func (c Config) Validate() (found strictyaml.Problems) {
+// Validate returns all validation errors in the configuration. A disabled webhook is always valid.
+func (c Config) Validate() (problems strictyaml.Problems) {
 	if !c.Enabled() {
 		return nil
 	}
-	wrong := found.Add
-	address, err := httpserver.Address(c.Listen, usualPort)
+	addProblem := problems.Add
+	address, err := httpserver.Address(c.Listen, defaultPort)
 	if err != nil {
-		wrong("listen", "is %q, %v", c.Listen, err)
+		addProblem("listen", "is %q, %v", c.Listen, err)
 	}
 	if _, known := providers[c.Provider]; !known {
-		wrong("provider", "is %q, must be one of %s", c.Provider, strings.Join(slices.Sorted(maps.Keys(providers)), ", "))
+		addProblem("provider", "is %q, must be one of %s", c.Provider, strings.Join(slices.Sorted(maps.Keys(providers)), ", "))
 	}
 	if c.SecretFile == "" {
-		wrong("secretFile", "is missing: anybody could make this node poll Git")
+		addProblem("secretFile", "is required; without it, any client could trigger a Git poll")
 	}
 	for field, file := range map[string]string{"secretFile": c.SecretFile, "keyFile": c.KeyFile} {
 		if err := secretfile.Validate(file); file != "" && err != nil {
-			wrong(field, "%v", err)
+			addProblem(field, "%v", err)
 		}
 	}
 	if file := c.CertificateFile; file != "" && !filepath.IsAbs(file) {
-		wrong("certificateFile", "is %q, must be an absolute path", file)
+		addProblem("certificateFile", "is %q, must be an absolute path", file)
 	}
 	for field, file := range map[string]string{"certificateFile": c.CertificateFile, "keyFile": c.KeyFile} {
 		switch {
 		case file != "":
 		case c.CertificateFile+c.KeyFile != "":
-			wrong(field, "is missing: a certificate and its key belong together")
+			addProblem(field, "is required; certificateFile and keyFile must be set together")
 		case err == nil && !address.Addr().IsLoopback():
-			wrong(field, "is missing: %s can be reached from other machines, and what they send has to be encrypted", address)
+			addProblem(field, "is required; %s is not a loopback address and must use TLS", address)
 		}
 	}
-	slices.SortFunc(found, func(a, b strictyaml.Problem) int { return strings.Compare(a.Field, b.Field) })
-	return found
+	slices.SortFunc(problems, func(a, b strictyaml.Problem) int { return strings.Compare(a.Field, b.Field) })
+	return problems
 }

@@ -10,59 +10,60 @@ import (
 	"net/http"
 )
 
-// signedPart returns what Gitea and Forgejo sign: the JSON, even if it is sent as the only field of a form (gitea:
-// services/webhook/deliver.go; forgejo: services/webhook/default.go). It is decoded while it is read, and not kept.
-func signedPart(h http.Header, body io.Reader) io.Reader {
-	if kind, _, err := mime.ParseMediaType(h.Get("Content-Type")); err != nil || kind != "application/x-www-form-urlencoded" {
+// signedPayload returns the part of the body that Gitea and Forgejo sign. They sign the JSON payload even when it is
+// sent as the only field of a form (gitea: services/webhook/deliver.go; forgejo: services/webhook/default.go). The form
+// is decoded as a stream and is not buffered.
+func signedPayload(h http.Header, body io.Reader) io.Reader {
+	if mediaType, _, err := mime.ParseMediaType(h.Get("Content-Type")); err != nil || mediaType != "application/x-www-form-urlencoded" {
 		return body
 	}
-	return &formField{in: bufio.NewReader(body)}
+	return &formPayloadReader{reader: bufio.NewReader(body)}
 }
 
-// formField reads the value of a form whose only field is "payload".
-type formField struct {
-	in    *bufio.Reader
-	begun bool
+// formPayloadReader reads the value of a form whose only field is "payload".
+type formPayloadReader struct {
+	reader         *bufio.Reader
+	prefixConsumed bool
 }
 
-var errForm = errors.New("the body is no form with a payload")
+var errInvalidForm = errors.New("request body is not a form with a single payload field")
 
-func (f *formField) Read(p []byte) (n int, err error) {
-	if !f.begun {
-		name := []byte("payload=")
-		if start, err := f.in.Peek(len(name)); !bytes.Equal(start, name) {
-			return 0, errors.Join(errForm, err)
+func (f *formPayloadReader) Read(p []byte) (n int, err error) {
+	if !f.prefixConsumed {
+		prefix := []byte("payload=")
+		if start, err := f.reader.Peek(len(prefix)); !bytes.Equal(start, prefix) {
+			return 0, errors.Join(errInvalidForm, err)
 		}
-		f.in.Discard(len(name)) //nolint:errcheck // it is there
-		f.begun = true
+		f.reader.Discard(len(prefix)) //nolint:errcheck // Peek has already buffered these bytes.
+		f.prefixConsumed = true
 	}
 	for ; n < len(p); n++ {
-		if p[n], err = f.next(); err != nil {
+		if p[n], err = f.decodeByte(); err != nil {
 			return n, err
 		}
 	}
 	return n, nil
 }
 
-// next decodes one byte, as url.Values.Encode wrote it.
-func (f *formField) next() (byte, error) {
-	c, err := f.in.ReadByte()
+// decodeByte decodes the next byte of a value that was encoded by url.Values.Encode.
+func (f *formPayloadReader) decodeByte() (byte, error) {
+	c, err := f.reader.ReadByte()
 	switch {
 	case err != nil:
 		return 0, err
 	case c == '&':
-		return 0, errForm
+		return 0, errInvalidForm
 	case c == '+':
 		return ' ', nil
 	case c != '%':
 		return c, nil
 	}
 	var digits, value [2]byte
-	if _, err := io.ReadFull(f.in, digits[:]); err != nil {
-		return 0, errors.Join(errForm, err)
+	if _, err := io.ReadFull(f.reader, digits[:]); err != nil {
+		return 0, errors.Join(errInvalidForm, err)
 	}
 	if _, err := hex.Decode(value[:], digits[:]); err != nil {
-		return 0, errForm
+		return 0, errInvalidForm
 	}
 	return value[0], nil
 }

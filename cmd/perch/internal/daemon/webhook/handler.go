@@ -17,155 +17,162 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
-// The reasons for which a request is refused.
+// These are the reasons for rejecting a request.
 const (
-	BadMethod    = "method"    // not a POST
-	TooOften     = "rate"      // more requests than this node answers
-	BadSignature = "signature" // it does not prove that it knows the secret
-	TooLarge     = "size"      // its body is longer than 25 MiB
-	Broken       = "broken"    // its body was incomplete, or too slow
-	NoSecret     = "secret"    // this node cannot read its own secret
+	BadMethod    = "method"    // The method is not POST.
+	TooOften     = "rate"      // The rate limit was exceeded.
+	BadSignature = "signature" // The signature or token is missing or invalid.
+	TooLarge     = "size"      // The body exceeds 25 MiB.
+	Broken       = "broken"    // The body was incomplete or timed out.
+	NoSecret     = "secret"    // The agent failed to read the webhook secret.
 )
 
-// Reasons are the values that Options.Result gets for them.
+// RejectionReasons lists the values that Options.OnResult receives for rejected requests.
 var Reasons = []string{BadMethod, TooOften, BadSignature, TooLarge, Broken, NoSecret}
 
-// How many requests are answered, valid or not.
+// The rate limit applies to all requests, whether or not they are authenticated.
 const (
-	perSecond = 10
-	burst     = 20
+	maxRequestsPerSecond = 10
+	maxRequestBurst      = 20
 )
 
-// handler answers requests. The responses reveal nothing about the node.
+// handler serves webhook requests. Its responses reveal nothing about the node.
 type handler struct {
-	provider provider
-	options  Options
-	poll     func()
-	rate     *rate.Limiter
-	warned   *rate.Limiter // many wrong signatures must not fill the log
+	provider       provider
+	options        Options
+	requestPoll    func()
+	requestLimiter *rate.Limiter
+	// warningLimiter keeps repeated authentication failures from flooding the log.
+	warningLimiter *rate.Limiter
 }
 
-func newHandler(p provider, o Options, ask func()) *handler {
-	return &handler{provider: p, options: o, poll: ask, rate: rate.NewLimiter(perSecond, burst), warned: rate.NewLimiter(rate.Every(time.Minute), 1)}
+func newHandler(p provider, o Options, requestPoll func()) *handler {
+	return &handler{provider: p, options: o, requestPoll: requestPoll, requestLimiter: rate.NewLimiter(maxRequestsPerSecond, maxRequestBurst), warningLimiter: rate.NewLimiter(rate.Every(time.Minute), 1)}
 }
 
-// refusal says why a request is refused. The client only gets the status.
-type refusal struct {
+// rejection describes why a request was rejected. The client receives only the status code.
+type rejection struct {
 	reason string
 	status int
-	err    error // for the log
+	// err is logged but never sent to the client.
+	err error
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !h.rate.Allow() { // before anything that costs
-		w.Header().Set("Retry-After", "1") // another one may pass after 1/perSecond
-		h.refuse(w, r, &refusal{TooOften, http.StatusTooManyRequests, errors.New("more requests than this node answers")})
+	// Apply the rate limit before doing any expensive work.
+	if !h.requestLimiter.Allow() {
+		w.Header().Set("Retry-After", "1") // The limiter admits a new request within a second.
+		h.rejectRequest(w, r, &rejection{TooOften, http.StatusTooManyRequests, errors.New("rate limit exceeded")})
 		return
 	}
 	if r.Method != http.MethodPost {
 		w.Header().Set("Allow", http.MethodPost)
-		h.refuse(w, r, &refusal{BadMethod, http.StatusMethodNotAllowed, errors.New("not a POST")})
+		h.rejectRequest(w, r, &rejection{BadMethod, http.StatusMethodNotAllowed, errors.New("method must be POST")})
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, bodyBytes)
-	if refused := h.verify(r); refused != nil {
-		h.refuse(w, r, refused)
+	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+	if rejected := h.authenticate(r); rejected != nil {
+		h.rejectRequest(w, r, rejected)
 		return
 	}
-	result := h.provider.event(r.Header)
+	result := h.provider.classifyEvent(r.Header)
 	h.options.Result(result)
-	status, text := http.StatusAccepted, "ignored: no push"
+	status, text := http.StatusAccepted, "ignored: not a push event"
 	switch result {
 	case Push:
-		h.poll()
+		h.requestPoll()
 		text = "accepted"
 	case Ping:
 		status, text = http.StatusOK, "pong"
 	}
-	answer(w, status, text)
+	writeResponse(w, status, text)
 }
 
-// verify returns nil if the request proves that it knows the secret. It reads the body only if the header may be right.
-func (h *handler) verify(r *http.Request) *refusal {
-	key, err := secret(h.options)
+// authenticate returns nil if the request has a valid token or signature. It reads the body only after the header
+// checks pass.
+func (h *handler) authenticate(r *http.Request) *rejection {
+	key, err := readSecret(h.options)
 	if err != nil {
-		return &refusal{NoSecret, http.StatusServiceUnavailable, err}
+		return &rejection{NoSecret, http.StatusServiceUnavailable, err}
 	}
-	if r.ContentLength > bodyBytes {
-		return tooLarge()
+	if r.ContentLength > maxBodyBytes {
+		return newSizeRejection()
 	}
 	if h.provider.token != nil {
-		if !same(h.provider.token(r.Header), key) {
-			return invalidSignature("the token is missing or wrong")
+		if !isEqualConstantTime(h.provider.token(r.Header), key) {
+			return newSignatureRejection("missing or invalid token")
 		}
-		return read(io.Discard, r.Body) // else the sender may not see the answer
+		// Drain the body, or the sender may not receive the response.
+		return copyBody(io.Discard, r.Body)
 	}
-	claimed, err := hex.DecodeString(h.provider.signature(r.Header))
-	if err != nil || len(claimed) != sha256.Size {
-		return invalidSignature("the signature is missing or none")
+	signature, err := hex.DecodeString(h.provider.signature(r.Header))
+	if err != nil || len(signature) != sha256.Size {
+		return newSignatureRejection("missing or malformed signature")
 	}
-	mac, body := hmac.New(sha256.New, key), io.Reader(r.Body)
-	if h.provider.signed != nil {
-		body = h.provider.signed(r.Header, body)
+	mac := hmac.New(sha256.New, key)
+	body := io.Reader(r.Body)
+	if h.provider.signedPayload != nil {
+		body = h.provider.signedPayload(r.Header, body)
 	}
-	if refused := read(mac, body); refused != nil {
-		return refused
+	if rejected := copyBody(mac, body); rejected != nil {
+		return rejected
 	}
-	if !hmac.Equal(mac.Sum(nil), claimed) {
-		return invalidSignature("the signature is wrong")
+	if !hmac.Equal(mac.Sum(nil), signature) {
+		return newSignatureRejection("signature mismatch")
 	}
 	return nil
 }
 
-// secret returns the secret. An empty one is an error, since everybody knows it.
-func secret(o Options) ([]byte, error) {
+// readSecret returns the webhook secret. An empty secret is an error because any client could authenticate with it.
+func readSecret(o Options) ([]byte, error) {
 	key, err := o.Secret()
 	if err != nil {
-		return nil, fmt.Errorf("read the secret: %w", err)
+		return nil, fmt.Errorf("read secret: %w", err)
 	}
 	if len(key) == 0 {
-		return nil, errors.New("read the secret: secretFile is empty, so anybody would know it; write a secret into it")
+		return nil, errors.New("read secret: secretFile must not be empty")
 	}
 	return key, nil
 }
 
-func invalidSignature(why string) *refusal {
-	return &refusal{BadSignature, http.StatusUnauthorized, errors.New(why + ": compare the provider's secret and webhook.provider with this node's")}
+func newSignatureRejection(message string) *rejection {
+	return &rejection{BadSignature, http.StatusUnauthorized, errors.New(message + ": check that webhook.provider and the secret match the Git server's settings")}
 }
 
-func tooLarge() *refusal {
-	return &refusal{TooLarge, http.StatusRequestEntityTooLarge, fmt.Errorf("the body is longer than %d bytes", bodyBytes)}
+func newSizeRejection() *rejection {
+	return &rejection{TooLarge, http.StatusRequestEntityTooLarge, fmt.Errorf("request body exceeds %d bytes", maxBodyBytes)}
 }
 
-// read copies a body of bounded size.
-func read(to io.Writer, body io.Reader) *refusal {
-	_, err := io.Copy(to, body)
+// copyBody copies a size-limited request body to dst and converts any error to a rejection.
+func copyBody(dst io.Writer, body io.Reader) *rejection {
+	_, err := io.Copy(dst, body)
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
-		return tooLarge()
+		return newSizeRejection()
 	case err != nil:
-		return &refusal{Broken, http.StatusBadRequest, err}
+		return &rejection{Broken, http.StatusBadRequest, err}
 	}
 	return nil
 }
 
-func (h *handler) refuse(w http.ResponseWriter, r *http.Request, why *refusal) {
-	h.options.Result(why.reason)
-	if why.reason == BadSignature {
-		why.err = secretfile.Refused(why.err, h.options.secretFile)
+func (h *handler) rejectRequest(w http.ResponseWriter, r *http.Request, rejected *rejection) {
+	h.options.Result(rejected.reason)
+	if rejected.reason == BadSignature {
+		rejected.err = secretfile.Refused(rejected.err, h.options.secretFile)
 	}
 	level := logrus.DebugLevel
-	if (why.reason == BadSignature || why.reason == NoSecret) && h.warned.Allow() {
+	if (rejected.reason == BadSignature || rejected.reason == NoSecret) && h.warningLimiter.Allow() {
 		level = logrus.WarnLevel
 	}
-	h.options.Log.WithError(why.err).WithField("from", r.RemoteAddr).Log(level, "a webhook was refused")
-	w.Header().Set("Connection", "close") // what is left of its body is not read
-	answer(w, why.status, http.StatusText(why.status))
+	h.options.Log.WithError(rejected.err).WithField("from", r.RemoteAddr).Log(level, "rejected webhook request")
+	w.Header().Set("Connection", "close") // The rest of the body is not read.
+	writeResponse(w, rejected.status, http.StatusText(rejected.status))
 }
 
-func answer(w http.ResponseWriter, status int, text string) {
-	// The body may have taken longer than the time for an answer, which the server counts from the header.
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpserver.AnswerWait)) //nolint:errcheck // then the server's own holds
-	// Error writes a line of plain text, whatever the status.
+func writeResponse(w http.ResponseWriter, status int, text string) {
+	// The server's write timeout starts when the headers are read and may have expired while reading the body, so reset
+	// it.
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpserver.AnswerWait)) //nolint:errcheck // On failure, the server's deadline applies.
+	// http.Error writes a plain-text line and works for any status code.
 	http.Error(w, text, status)
 }

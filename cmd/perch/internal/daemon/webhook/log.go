@@ -6,10 +6,11 @@ import (
 	"github.com/sirupsen/logrus"
 )
 
-// debugLog takes the server's own errors, such as failed handshakes. Any client can cause them.
-type debugLog struct{ to logrus.FieldLogger }
+// debugLogWriter logs the HTTP server's internal errors, such as failed handshakes. It uses the debug level because any
+// client can cause them.
+type debugLogWriter struct{ log logrus.FieldLogger }
 
-func (l debugLog) Write(p []byte) (int, error) {
-	l.to.WithField("server", strings.TrimSpace(string(p))).Debug("a connection to the webhook failed")
+func (l debugLogWriter) Write(p []byte) (int, error) {
+	l.log.WithField("server", strings.TrimSpace(string(p))).Debug("webhook connection failed")
 	return len(p), nil
 }

@@ -161,7 +161,7 @@ func TestAResponseRevealsNothingAboutTheNode(t *testing.T) {
 	if log := s.log.String(); strings.Contains(log, published) || strings.Contains(log, publishedSignature) {
 		t.Errorf("the log has the secret or the signature: %s", log)
 	}
-	if log := s.log.String(); !strings.Contains(log, "level=warning") || !strings.Contains(log, "signature is missing") {
+	if log := s.log.String(); !strings.Contains(log, "level=warning") || !strings.Contains(log, "missing or malformed signature") {
 		t.Errorf("the log does not warn: %s", log)
 	}
 }
@@ -169,7 +169,7 @@ func TestAResponseRevealsNothingAboutTheNode(t *testing.T) {
 func TestANewSecretCountsAtOnce(t *testing.T) {
 	s := listen(t, webhook.Config{Provider: "gitea"})
 	s.post(http.StatusAccepted, publishedPayload, all[2].proof, all[2].event)
-	s.secret.Store(&secret{text: []byte("new")})
+	s.secret.Store(&readSecret{text: []byte("new")})
 	s.post(http.StatusUnauthorized, publishedPayload, all[2].proof, all[2].event)
 	s.post(http.StatusAccepted, publishedPayload, "X-Gitea-Signature: "+sign("new", publishedPayload), all[2].event)
 	s.counted(webhook.Push, webhook.BadSignature, webhook.Push)

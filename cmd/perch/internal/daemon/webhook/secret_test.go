@@ -18,8 +18,8 @@ func TestWithoutASecretNothingListens(t *testing.T) {
 		want   string
 	}{
 		{"no file", nil, errNoFile, "no such file"},
-		{"an empty file", []byte{}, nil, "secretFile is empty"},
-		{"nothing at all", nil, nil, "secretFile is empty"},
+		{"an empty file", []byte{}, nil, "secretFile must not be empty"},
+		{"nothing at all", nil, nil, "secretFile must not be empty"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l, err := webhook.Listen(webhook.Config{Listen: "127.0.0.1:0", Provider: "plain", SecretFile: "s"},
@@ -35,7 +35,7 @@ func TestWithoutASecretNothingListens(t *testing.T) {
 func TestOfACredentialOfSystemdItIsSaidWhenANewOneCounts(t *testing.T) {
 	for _, provider := range all {
 		s := listen(t, webhook.Config{Provider: provider.provider})
-		s.secret.Store(&secret{text: []byte("old")})
+		s.secret.Store(&readSecret{text: []byte("old")})
 		s.post(http.StatusUnauthorized, publishedPayload, provider.proof, provider.event)
 		if log := s.log.String(); !strings.Contains(log, "credential secret only when perch starts: run systemctl restart perch") {
 			t.Errorf("%s: %s", provider.provider, log)
@@ -47,7 +47,7 @@ func TestOfACredentialOfSystemdItIsSaidWhenANewOneCounts(t *testing.T) {
 func TestWithAnEmptySecretEveryRequestIsRefused(t *testing.T) {
 	for _, provider := range all {
 		s := listen(t, webhook.Config{Provider: provider.provider})
-		for _, now := range []*secret{{text: []byte{}}, {err: errNoFile}} {
+		for _, now := range []*readSecret{{text: []byte{}}, {err: errNoFile}} {
 			s.secret.Store(now)
 			for _, proof := range []string{provider.proof, "X-Hub-Signature-256: sha256=" + sign("", publishedPayload),
 				"X-Gitea-Signature: " + sign("", publishedPayload), "X-Gitlab-Token: ", "Authorization: Bearer "} {

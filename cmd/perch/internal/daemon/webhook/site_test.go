@@ -38,14 +38,14 @@ type site struct {
 	polls  chan struct{}
 	stop   func()
 
-	secret atomic.Pointer[secret]
+	secret atomic.Pointer[readSecret]
 	mutex  sync.Mutex
 	seen   []string // results and reasons
 	log    testutil.Buffer
 }
 
-// secret is the result of reading its file.
-type secret struct {
+// readSecret is the result of reading its file.
+type readSecret struct {
 	text []byte
 	err  error
 }
@@ -68,7 +68,7 @@ func listen(t *testing.T, c webhook.Config) *site {
 	t.Helper()
 	before := runtime.NumGoroutine()
 	s := &site{t: t, polls: make(chan struct{}, 10_000), client: &http.Client{Transport: &http.Transport{}}}
-	s.secret.Store(&secret{text: []byte(published)})
+	s.secret.Store(&readSecret{text: []byte(published)})
 	if c.Listen == "" {
 		c.Listen = "127.0.0.1:0"
 	}

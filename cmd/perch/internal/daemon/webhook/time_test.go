@@ -88,7 +88,7 @@ func TestASlowRequestIsCutOff(t *testing.T) {
 	}{
 		{"nothing", "", httpserver.HeaderWait, 0},
 		{"half a header", header, httpserver.HeaderWait, 0},
-		{"half a body", header + "Content-Length: 1000\r\n\r\n", requestWait, http.StatusBadRequest},
+		{"half a body", header + "Content-Length: 1000\r\n\r\n", readTimeout, http.StatusBadRequest},
 		{"nothing more", header + "Content-Length: 0\r\n\r\n", httpserver.IdleWait, http.StatusAccepted},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -147,16 +147,16 @@ func TestASlowBodyStillGetsItsResponse(t *testing.T) {
 func TestConnectionsAtOnceAreBounded(t *testing.T) {
 	inTime(t, func() {}, func(string) {}, func(network *pipes) {
 		var open []net.Conn
-		for range 2 * connections {
+		for range 2 * maxConnections {
 			open = append(open, network.dial())
 		}
 		synctest.Wait()
-		if network.accepted != connections {
+		if network.accepted != maxConnections {
 			t.Errorf("%d were accepted", network.accepted)
 		}
 		open[0].Close() //nolint:errcheck // on purpose
 		synctest.Wait()
-		if network.accepted != connections+1 {
+		if network.accepted != maxConnections+1 {
 			t.Errorf("%d were accepted after one had ended", network.accepted)
 		}
 		for _, c := range open {
@@ -245,15 +245,15 @@ func TestTheLastPushIsNeverLost(t *testing.T) {
 		{"a thousand in a second", 1000, time.Millisecond, 2},
 		{"a thousand over a long time", 1000, 99 * time.Millisecond, 22},
 		{"a thousand faster than they are answered", 1000, 51 * time.Millisecond, 13},
-		{"just as often as it looks", 100, minInterval, 100},
-		{"slower than it looks", 100, minInterval + time.Second, 100},
+		{"just as often as it looks", 100, minPollInterval, 100},
+		{"slower than it looks", 100, minPollInterval + time.Second, 100},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				seen := &pushes{}
-				looks := newTrigger(seen.look)
-				h := newHandler(providers["plain"], Options{Secret: func() ([]byte, error) { return []byte("s"), nil }, Result: func(string) {}, Log: quiet()}, looks.request)
+				looks := newPollTrigger(seen.look)
+				h := newHandler(providers["plain"], Options{Secret: func() ([]byte, error) { return []byte("s"), nil }, Result: func(string) {}, Log: quiet()}, looks.requestPoll)
 				var running sync.WaitGroup
 				running.Go(func() { looks.run(ctx) })
 				refused := 0
@@ -264,7 +264,7 @@ func TestTheLastPushIsNeverLost(t *testing.T) {
 					synctest.Wait()
 					time.Sleep(c.apart)
 				}
-				time.Sleep(minInterval)
+				time.Sleep(minPollInterval)
 				synctest.Wait()
 				if seen.seen != c.count {
 					t.Errorf("of %d pushes the agent has seen %d", c.count, seen.seen)
@@ -273,11 +273,11 @@ func TestTheLastPushIsNeverLost(t *testing.T) {
 					t.Errorf("%d looks, want no more than %d", len(seen.looks), c.looks)
 				}
 				for i := 1; i < len(seen.looks); i++ {
-					if apart := seen.looks[i].Sub(seen.looks[i-1]); apart < minInterval {
+					if apart := seen.looks[i].Sub(seen.looks[i-1]); apart < minPollInterval {
 						t.Errorf("two looks within %s", apart)
 					}
 				}
-				if c.apart == 0 && c.count > burst && refused != c.count-burst {
+				if c.apart == 0 && c.count > maxRequestBurst && refused != c.count-maxRequestBurst {
 					t.Errorf("%d of %d were refused", refused, c.count)
 				}
 				cancel()
@@ -292,11 +292,11 @@ func TestAPushDuringAPollCausesAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		count := 0
-		looks := newTrigger(func() { count++; time.Sleep(time.Minute) })
+		looks := newPollTrigger(func() { count++; time.Sleep(time.Minute) })
 		var running sync.WaitGroup
 		running.Go(func() { looks.run(ctx) })
 		for range 3 {
-			looks.request()
+			looks.requestPoll()
 			time.Sleep(time.Second)
 		}
 		time.Sleep(10 * time.Minute)

@@ -7,29 +7,34 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-const minInterval = 5 * time.Second
+const minPollInterval = 5 * time.Second
 
-// trigger turns requests into polls: the first one at once, all of the next seconds into one more.
-type trigger struct {
-	poll    func()
-	pending chan struct{} // has a value if a poll is due; one poll serves all requests before it
+// pollTrigger coalesces poll requests. The first request polls immediately, and all requests during the following
+// minPollInterval result in one more poll.
+type pollTrigger struct {
+	poll func()
+	// pending is signaled when a poll is due. One poll satisfies all earlier requests.
+	pending chan struct{}
 }
 
-func newTrigger(look func()) *trigger { return &trigger{poll: look, pending: make(chan struct{}, 1)} }
+func newPollTrigger(poll func()) *pollTrigger {
+	return &pollTrigger{poll: poll, pending: make(chan struct{}, 1)}
+}
 
-// request makes a poll begin after the call. It does not wait.
-func (l *trigger) request() { wait.End(l.pending) }
+// requestPoll schedules a poll that starts after the call. It does not block.
+func (t *pollTrigger) requestPoll() { wait.End(t.pending) }
 
-// run polls when requested, until the context ends. The next start polls anyway, so a request may be dropped then.
-func (l *trigger) run(ctx context.Context) {
+// run polls on request until ctx is canceled. A request that is pending at shutdown may be dropped, because the agent
+// always polls on startup.
+func (t *pollTrigger) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.pending:
+		case <-t.pending:
 		}
-		l.poll()
-		if !wait.For(ctx, minInterval) {
+		t.poll()
+		if !wait.For(ctx, minPollInterval) {
 			return
 		}
 	}

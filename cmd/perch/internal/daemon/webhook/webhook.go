@@ -1,7 +1,8 @@
-// Package webhook makes the agent poll Git when an authenticated request comes in.
+// Package webhook triggers a Git poll when it receives an authenticated request.
 //
-// It does not read what a request says about branches and commits: the agent asks Git itself, as at each poll. So a request
-// that is sent twice, or replayed, costs one poll and nothing else. One that is lost costs the wait until the next poll.
+// It ignores the branches and commits in the payload, and the agent fetches from Git as in any other poll. A duplicated
+// or replayed request therefore costs only one poll, and a lost request only delays the sync until the next scheduled
+// poll.
 package webhook
 
 import (
@@ -17,44 +18,48 @@ import (
 	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
-// The limits for what strangers can use.
+// These limits bound the resources that unauthenticated clients can consume.
 const (
-	connections = 32       // at once; further ones wait in the kernel
-	bodyBytes   = 25 << 20 // GitHub's own limit for a payload; it is hashed as it comes, and not kept
-	requestWait = 30 * time.Second
+	// maxConnections limits concurrent connections. Further connections wait in the kernel's accept queue.
+	maxConnections = 32
+	// maxBodyBytes matches GitHub's payload limit. The body is hashed as a stream and is not buffered.
+	maxBodyBytes = 25 << 20
+	readTimeout  = 30 * time.Second
 )
 
-// Options connect a listener to the agent.
+// Options configures the webhook listener.
 type Options struct {
-	// Secret is called at each request, so that a new secret needs no restart.
+	// ReadSecret is called on every request, so that rotating the secret does not require a restart.
 	Secret func() ([]byte, error)
-	// Poll makes the agent poll Git. Calls are never concurrent, and at least 5 seconds apart.
+	// Poll triggers a Git poll. Calls are never concurrent and are at least minPollInterval apart.
 	Poll func()
-	// Result gets the result of each request: one of Results if it was authenticated, else one of Reasons.
+	// OnResult is called for each request with one of Results if it was authenticated, or one of RejectionReasons
+	// otherwise.
 	Result func(string)
 	Log    logrus.FieldLogger
 
-	secretFile string // its name, for messages
+	// secretFile is the configured file name, which is used in error messages.
+	secretFile string
 }
 
-// Listen opens the address, after it has checked that the secret and the certificate can be read. The caller calls
-// Serve.
+// Listen verifies that the secret and the certificate are readable and binds the configured address. The caller must
+// call Serve.
 func Listen(c Config, o Options) (*httpserver.Listener, error) {
 	if err := c.Validate().Err(); err != nil {
 		return nil, fmt.Errorf("webhook: %w", err)
 	}
-	if _, err := secret(o); err != nil {
+	if _, err := readSecret(o); err != nil {
 		return nil, fmt.Errorf("webhook: %w", err)
 	}
-	var encryption *tls.Config
+	var tlsConfig *tls.Config
 	if c.CertificateFile != "" {
-		pair := &keyPair{certificate: c.CertificateFile, key: c.KeyFile, log: o.Log}
-		if _, err := pair.get(nil); err != nil {
+		loader := &keyPairLoader{certificateFile: c.CertificateFile, keyFile: c.KeyFile, log: o.Log}
+		if _, err := loader.getCertificate(nil); err != nil {
 			return nil, fmt.Errorf("webhook: %w", err)
 		}
-		encryption = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: pair.get, NextProtos: []string{"http/1.1"}}
+		tlsConfig = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: loader.getCertificate, NextProtos: []string{"http/1.1"}}
 	}
-	address, err := httpserver.Address(c.Listen, usualPort)
+	address, err := httpserver.Address(c.Listen, defaultPort)
 	if err != nil {
 		return nil, fmt.Errorf("webhook: listen %w", err)
 	}
@@ -63,17 +68,19 @@ func Listen(c Config, o Options) (*httpserver.Listener, error) {
 		return nil, fmt.Errorf("webhook: %w", err)
 	}
 	o.secretFile = c.SecretFile
-	return newListener(socket, encryption, c.Provider, o), nil
+	return newListener(socket, tlsConfig, c.Provider, o), nil
 }
 
-func newListener(socket net.Listener, encryption *tls.Config, provider string, o Options) *httpserver.Listener {
-	socket = netutil.LimitListener(socket, connections)
-	if encryption != nil {
-		socket = tls.NewListener(socket, encryption)
+func newListener(socket net.Listener, tlsConfig *tls.Config, provider string, o Options) *httpserver.Listener {
+	socket = netutil.LimitListener(socket, maxConnections)
+	if tlsConfig != nil {
+		socket = tls.NewListener(socket, tlsConfig)
 	}
-	looks := newTrigger(o.Poll)
-	l := httpserver.New("webhook", socket, newHandler(providers[provider], o, looks.request))
-	l.Server.ReadTimeout = requestWait // the time for an answer is counted from the header; the handler sets it anew when it has read the body
-	l.Server.ErrorLog, l.Background = log.New(debugLog{o.Log}, "", 0), looks.run
+	trigger := newPollTrigger(o.Poll)
+	l := httpserver.New("webhook", socket, newHandler(providers[provider], o, trigger.requestPoll))
+	// The write timeout starts when the headers are read, so the handler resets it after reading the body.
+	l.Server.ReadTimeout = readTimeout
+	l.Server.ErrorLog = log.New(debugLogWriter{o.Log}, "", 0)
+	l.Background = trigger.run
 	return l
 }
