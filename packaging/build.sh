@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Builds the deb and the rpm of each architecture into a folder: packaging/build.sh [DIST]. The same commit gives the same bytes,
-# wherever it lies; VERSION, COMMIT and SOURCE_DATE_EPOCH are taken from Git unless they are set, ARCHES is "amd64 arm64".
+# Usage: packaging/build.sh [DIST]. Builds the deb and rpm packages for each architecture into DIST. The build is
+# reproducible and independent of the checkout path. VERSION, COMMIT and SOURCE_DATE_EPOCH default to values from Git,
+# and ARCHES defaults to "amd64 arm64".
 set -euo pipefail
 umask 022
 export LC_ALL=C TZ=UTC
@@ -14,7 +15,7 @@ SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || 
 VERSION=$(packaging/version.sh "$described" "${COUNT:-$(git rev-list --count HEAD 2>/dev/null || echo 0)}")
 export SOURCE_DATE_EPOCH VERSION
 
-# Where the product was built leaves no trace in it; and the tools' own hash, which the SBOM has, does not depend on that either.
+# Keep the build path out of the binary and out of the tools, whose hash is recorded in the SBOM.
 export CGO_ENABLED=0 GOFLAGS="-trimpath -gcflags=all=-dwarf=false -buildvcs=false -mod=readonly"
 ldflags="-s -w -X main.version=$described -X main.commit=$commit"
 tool() { (unset GOOS GOARCH; go tool -modfile=packaging/tools/go.mod -n "$1"); }
@@ -23,7 +24,7 @@ sbom=$(tool cyclonedx-gomod)
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 
-# What is the same on every architecture.
+# Stage the architecture-independent files.
 common=$stage/common
 mkdir -p "$common"/{man1,man5}
 go build -tags man -ldflags "$ldflags" -o "$stage/writer" ./cmd/perch
@@ -43,7 +44,7 @@ cat >"$common/changelog.yaml" <<EOF
   packager: perch maintainers <perch-gitops@users.noreply.github.com>
   deb: {urgency: medium, distributions: [unstable]}
   changes:
-  - {commit: "$commit", note: "Built from commit ${commit:0:12}; CHANGELOG.md says what is new."}
+  - {commit: "$commit", note: "Built from commit ${commit:0:12}; see CHANGELOG.md for the changes."}
 EOF
 
 for arch in ${ARCHES:-amd64 arm64}; do

@@ -1,9 +1,10 @@
-// Package packaging holds the configuration that the packages install: complete, in comments, and doing nothing until a URL is set.
+// Package packaging embeds the agent configuration that the packages install. The file documents every setting in
+// comments and leaves the agent inactive until source.url is set.
 package packaging
 
 import _ "embed"
 
-// Configuration is /etc/perch/perch.yaml as it is installed. It is also the sample, and what perch config defaults prints.
+// Configuration is the installed content of /etc/perch/perch.yaml. `perch config defaults` also prints it.
 //
 //go:embed perch.yaml
 var Configuration string

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs bin/perch and what the packages have beside it: packaging/install.sh DESTDIR LDFLAGS. A configuration that is there
-# is left as it is.
+# Usage: packaging/install.sh DESTDIR LDFLAGS. Installs bin/perch and the other files that the packages contain. An
+# existing agent configuration is not overwritten.
 set -eu
 cd "$(dirname "$0")/.."
 dest=$1 share=$1/usr/share

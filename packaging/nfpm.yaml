@@ -1,9 +1,10 @@
-# The deb and the rpm of one architecture; packaging/build.sh lays out what is named here, and runs nfpm in that folder.
+# This file defines the deb and rpm packages for one architecture. packaging/build.sh stages the files listed here and
+# runs nfpm in the staging directory.
 name: perch
 arch: ${ARCH}
 platform: linux
 version: ${VERSION}
-version_schema: none # packaging/version.sh has made it fit for both
+version_schema: none # packaging/version.sh already produces a version that is valid for both formats.
 release: "1"
 section: admin
 priority: optional
@@ -13,12 +14,12 @@ homepage: https://github.com/perch-gitops/perch
 license: Apache-2.0
 description: |-
   GitOps agent for the static Pods of a Kubernetes node
-  perch keeps the static Pods of a Kubernetes node, its control plane first of
-  all, at what a Git repository says, and puts the last good revision back when
-  a new one does not get healthy. It needs no API server for that: it is what
-  brings the API server up.
+  perch syncs the static Pods of a Kubernetes node, including its control plane,
+  from a Git repository, and rolls back to the last good revision when a new one
+  fails its health checks. It does not depend on an API server, so it can start
+  and repair the API server itself.
 
-  It does nothing until /etc/perch/perch.yaml names a repository.
+  The agent is inactive until a repository is set in /etc/perch/perch.yaml.
 changelog: changelog.yaml
 
 scripts:
@@ -28,7 +29,7 @@ scripts:
   postremove: maintainer/postrm
 
 rpm:
-  buildhost: localhost # not the machine's: the same everywhere
+  buildhost: localhost # A fixed value keeps the build reproducible.
   compression: gzip:9
 deb:
   compression: gzip:9
@@ -37,7 +38,7 @@ contents:
 - {src: perch, dst: /usr/bin/perch, file_info: {mode: 0755}}
 - {src: perch.service, dst: /usr/lib/systemd/system/perch.service, file_info: {mode: 0644}}
 
-# It holds no secrets, only the names of their files, which perch wants to be 0600.
+# The configuration is world-readable because it contains only the paths of secret files, which must have mode 0600.
 - {dst: /etc/perch, type: dir, file_info: {mode: 0755}}
 - {src: perch.yaml, dst: /etc/perch/perch.yaml, type: config|noreplace, file_info: {mode: 0644}}
 
@@ -46,12 +47,13 @@ contents:
 - {src: perch.bash, dst: /usr/share/bash-completion/completions/perch, file_info: {mode: 0644}}
 - {src: perch.fish, dst: /usr/share/fish/vendor_completions.d/perch.fish, file_info: {mode: 0644}}
 
-# Where the README's links lead.
+# The README links to these files.
 - {src: docs, dst: /usr/share/doc/perch/docs, type: tree}
 - {src: examples, dst: /usr/share/doc/perch/examples, type: tree}
 - {src: SECURITY.md, dst: /usr/share/doc/perch/SECURITY.md, file_info: {mode: 0644}}
 
-# What only one kind of distribution has, calls by another name or, as rpm, wants to know about: documentation may be left out.
+# The remaining entries differ between deb and rpm in presence, path or type. rpm needs the doc type to be able to
+# exclude documentation.
 - {src: _perch, dst: /usr/share/zsh/vendor-completions/_perch, packager: deb, file_info: {mode: 0644}}
 - {src: sbom.cdx.json, dst: /usr/share/doc/perch/sbom.cdx.json, packager: deb, file_info: {mode: 0644}}
 - {src: README.md, dst: /usr/share/doc/perch/README.md, packager: deb, file_info: {mode: 0644}}

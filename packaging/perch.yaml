@@ -1,46 +1,47 @@
-# /etc/perch/perch.yaml, the agent's configuration, see perch.yaml(5). Nothing happens until source.url is set; everything else
-# has a default, which the comments show, or an example. Once it is set:
+# This is the agent configuration; see perch.yaml(5). The agent is inactive until source.url is set. The commented
+# settings show their default or an example. After setting source.url, run the following.
 #
 #   perch config check && perch plan && systemctl enable --now perch
 apiVersion: perch/v1alpha1
 kind: AgentConfiguration
 source:
-  # url: https://git.example.com/fleet.git # https, http, ssh or a local path
-  # ref: main                              # a branch; or one of the next three instead
-  # tag: ""                                # a tag
-  # semver: ">=1.4 <2"                     # a range of versions, of which the highest tag counts
-  # commit: ""                             # a full hash
-  # schedule: "@every 30s"                 # robfig/cron; `perch sync`, a webhook and SIGUSR1 sync at once
-  # jitter: 3s                             # each poll is up to this much later; default: a tenth of the time between two, at most 1m
-  # timeout: 2m                            # of each network step
-  # Secrets are files of mode 0600, named by their paths and read anew at each use. A name without a path is one of systemd's credentials (LoadCredential= in
-  # the unit). A new one counts after `systemctl restart perch`, which restarts no Pod; commands in a shell do not have them, and say what to do.
+  # url: https://git.example.com/fleet.git # An https, http or ssh URL, or a local path.
+  # ref: main                              # The branch to track. Alternatively, set one of the next three fields.
+  # tag: ""                                # The tag to track.
+  # semver: ">=1.4 <2"                     # A version range. The highest matching tag is used.
+  # commit: ""                             # A full commit hash.
+  # schedule: "@every 30s"                 # The poll schedule (robfig/cron). `perch sync`, a webhook or SIGUSR1 syncs immediately.
+  # jitter: 3s                             # The maximum random delay per poll. Defaults to 10% of the poll interval, up to 1m.
+  # timeout: 2m                            # The timeout for each network operation.
+  # Secrets are files with mode 0600 and are reread on every use. A name without a path refers to a systemd credential
+  # (LoadCredential= in the unit). After rotating a credential, run `systemctl restart perch`, which restarts no Pod.
+  # Commands run from a shell cannot read systemd credentials, and print instructions if they need one.
   # auth:
-  #   username: ""                         # with tokenFile the default is x-access-token, and most hosts take any. Not so for GitLab's deploy tokens,
-  #                                        # which come with a name; Bitbucket's access tokens: x-token-auth; its API tokens: x-bitbucket-api-token-auth
-  #   passwordFile: /etc/perch/password    # with username: Gerrit's HTTP password, AWS CodeCommit's Git credentials
-  #   tokenFile: /etc/perch/token          # sent as the password, as GitHub, GitLab, Gitea, Forgejo, Azure DevOps and Bitbucket want it
-  #   bearerTokenFile: /etc/perch/token    # sent as Authorization: Bearer
-  #   caFile: /etc/perch/ca.crt            # in place of the system's
+  #   username: ""                         # Defaults to x-access-token with tokenFile; most hosts accept any name. GitLab deploy tokens have their own.
+  #                                        # Bitbucket requires x-token-auth for access tokens and x-bitbucket-api-token-auth for API tokens.
+  #   passwordFile: /etc/perch/password    # Used with username, for example for Gerrit HTTP passwords or AWS CodeCommit Git credentials.
+  #   tokenFile: /etc/perch/token          # Sent as the password, as GitHub, GitLab, Gitea, Forgejo, Azure DevOps and Bitbucket expect.
+  #   bearerTokenFile: /etc/perch/token    # Sent as a bearer token in the Authorization header.
+  #   caFile: /etc/perch/ca.crt            # Replaces the system CA certificates.
   #   clientCertificateFile: /etc/perch/client.crt
   #   clientKeyFile: /etc/perch/client.key
   #   githubApp: {appID: 1, installationID: 2, privateKeyFile: /etc/perch/app.pem, apiURL: https://api.github.com}
   #   sshKeyFile: /etc/perch/id_ed25519
   #   sshPassphraseFile: /etc/perch/passphrase
-  #   knownHostsFile: /etc/perch/known_hosts   # default: this one and /etc/ssh/ssh_known_hosts; unknown hosts are refused
-  # mirrors:                               # other places of the same repository, tried in turn
+  #   knownHostsFile: /etc/perch/known_hosts   # Defaults to this file and /etc/ssh/ssh_known_hosts. Unknown hosts are rejected.
+  # mirrors:                               # Fallback URLs for the same repository, tried in order.
   # - {url: "ssh://git@mirror.example.com/fleet.git", auth: {sshKeyFile: /etc/perch/id_ed25519}}
-  # verify:                                # who may sign commits and tags
-  #   mode: none                           # required: only what is signed by one of these is run
+  # verify:                                # Signature verification for commits and tags.
+  #   mode: none                           # Set to "required" to accept only revisions signed by one of these keys.
   #   openPGPKeyrings: [/etc/perch/keys.asc]
-  #   allowedSigners: /etc/perch/allowed_signers   # as in ssh-keygen(1)
-  #   principals: []                       # if set, only these of them
-  # history: ff-only                       # warn, allow: what becomes of a commit that does not descend from the one accepted last
-  # minimumCommit: ""                      # has to be in the history of every commit, also when all state is lost
+  #   allowedSigners: /etc/perch/allowed_signers   # See ssh-keygen(1) for the format.
+  #   principals: []                       # If set, only these principals are trusted.
+  # history: ff-only                       # How to handle a commit that does not descend from the last accepted one (ff-only, warn or allow).
+  # minimumCommit: ""                      # Every commit must have this commit in its history. This applies even if the node's state is lost.
   # alarms:
-  #   unverified: 24h                      # an alarm when no acceptable commit has been seen for so long; 0s: never
-  #   age: 0s                              # an alarm when the newest commit is older; 0s: never
-  # limits:                                # what a repository may cost this node
+  #   unverified: 24h                      # Raise an alarm if no acceptable commit is fetched for this long. 0s disables the alarm.
+  #   age: 0s                              # Raise an alarm if the latest commit is older than this. 0s disables the alarm.
+  # limits:                                # Repository size limits.
   #   fetchBytes: 268435456
   #   objects: 1000000
   #   objectBytes: 33554432
@@ -48,65 +49,65 @@ source:
   #   files: 10000
   #   totalBytes: 67108864
 # node:
-#   name: ""                               # default: as the kubelet chooses it
-#   labels: {node-role.kubernetes.io/control-plane: ""}   # by which the fleet's overlays choose nodes; default: none
+#   name: ""                               # Defaults to the node name that the kubelet uses.
+#   labels: {node-role.kubernetes.io/control-plane: ""}   # Matched by the node selectors in the fleet file. Empty by default.
 # kubelet:
-#   config: /var/lib/kubelet/config.yaml   # default: that of the kubelet that runs; staticPodPath and healthz are read from it and its drop-ins, and each can be set here instead
-#   flags: [/var/lib/kubelet/kubeadm-flags.env, /etc/default/kubelet, /etc/sysconfig/kubelet, /etc/kubernetes/kubelet.env]   # for while it does not run
+#   config: /var/lib/kubelet/config.yaml   # Defaults to the running kubelet's file. It and its drop-ins provide staticPodPath and healthz unless they are set here.
+#   flags: [/var/lib/kubelet/kubeadm-flags.env, /etc/default/kubelet, /etc/sysconfig/kubelet, /etc/kubernetes/kubelet.env]   # Read when the kubelet is not running.
 #   staticPodPath: /etc/kubernetes/manifests
 #   healthz: http://127.0.0.1:10248/healthz
 #   rootDir: /var/lib/kubelet
-#   nodeIP: 192.0.2.10                     # default: --node-ip, else what /etc/hosts says of the node, else the address of the default route
-#   restart: [systemctl, restart, kubelet]   # if it started without its API server and a bad one has to be rolled back; []: never
-#   api:                                   # for kubelets before 1.37; without it the container runtime and the Pods' own probes decide
+#   nodeIP: 192.0.2.10                     # Defaults to --node-ip, then the node's /etc/hosts entry, then the address of the default route.
+#   restart: [systemctl, restart, kubelet]   # Run if the kubelet started without its API server and a bad API server must be rolled back. [] disables this.
+#   api:                                   # For kubelets before 1.37. If unset, health comes from the container runtime and the Pods' probes.
 #     url: https://127.0.0.1:10250
 #     clientCertificate: /etc/kubernetes/pki/apiserver-kubelet-client.crt
 #     clientKey: /etc/kubernetes/pki/apiserver-kubelet-client.key
-#     certificateAuthority: ""             # of the kubelet's certificate; on this machine's own addresses it may be left out
+#     certificateAuthority: ""             # The CA of the kubelet's serving certificate. Optional for local addresses.
 # runtime:
 #   endpoint: unix:///run/containerd/containerd.sock
-#   pullImages: true                       # before a change; false leaves it to the kubelet, as for its credential-provider plugins
-#   interruptAPIServer: false              # true: kill the API server as its etcd is replaced; both are back in seconds instead of a minute
-#   stopStuck: false                       # true: stop an old Pod's sandbox that outlives its grace by 30 s, instead of only telling
-# etcd:                                    # asked before this node's member is changed: do the others keep quorum? then a snapshot is kept
-#   mode: full                             # none: neither
-#   endpoint: https://127.0.0.1:2379       # this and the next three: default as its Pod says
+#   pullImages: true                       # Pre-pull images before a change. Set to false to let the kubelet pull, for example with credential provider plugins.
+#   interruptAPIServer: false              # Set to true to kill the API server when its etcd is replaced, which cuts downtime from a minute to seconds.
+#   stopStuck: false                       # Set to true to stop an old Pod's sandbox 30s after its grace period expires, instead of only reporting it.
+# etcd:                                    # Before changing this node's member, perch checks that the others keep quorum and takes a snapshot.
+#   mode: full                             # Set to "none" to skip both the check and the snapshot.
+#   endpoint: https://127.0.0.1:2379       # This field and the next three default to the values in the etcd Pod.
 #   certificateAuthority: /etc/kubernetes/pki/etcd/ca.crt
 #   clientCertificate: /etc/kubernetes/pki/etcd/healthcheck-client.crt
 #   clientKey: /etc/kubernetes/pki/etcd/healthcheck-client.key
 #   snapshots: /var/lib/perch/etcd
-#   keep: 3                                # the newest of a member
+#   keep: 3                                # The number of snapshots to keep per member.
 # health:
-#   mode: full                             # none: trust every change; for building images and for trying out
-#   deadline: 5m                           # for a Pod to become healthy
-#   soak: 30s                              # for it to stay healthy
-#   apiServer: https://127.0.0.1:6443      # default: the one among this node's Pods
-# drift: heal                              # report: only say what somebody has changed in staticPodPath by hand; a version of the control plane is left in place with either
+#   mode: full                             # Set to "none" to disable health checks, for image builds and experiments.
+#   deadline: 5m                           # How long a Pod may take to become healthy.
+#   soak: 30s                              # How long a Pod must stay healthy.
+#   apiServer: https://127.0.0.1:6443      # Defaults to the API server among this node's Pods.
+# drift: heal                              # Set to "report" to report manual edits in staticPodPath without repairing them. Neither mode reverts a control plane version.
 # state:
 #   dir: /var/lib/perch
-#   volumes: /etc/kubernetes/perch/volumes # the files that Pods mount in place of ConfigMaps and Secrets; Pods look there, so another folder is for trials
-# secrets:                                 # to open what sops has encrypted in the repository; read at each use
-#   identities: [/etc/perch/age.txt]       # made by age-keygen, mode 0600; or an SSH key such as /etc/ssh/ssh_host_ed25519_key
-# socket: /run/perch/perch.sock            # where root can talk to the agent
-# webhook:                                 # a push to the repository makes the agent poll at once; off
-#   listen: 127.0.0.1:9443                 # other addresses need a certificate, ports below 1024 a capability: see perch.service
-#   provider: github                       # gitlab, gitea (Forgejo too), bitbucket, plain: Authorization: Bearer
+#   volumes: /etc/kubernetes/perch/volumes # Holds the files that replace ConfigMap and Secret volumes. Pods mount this path, so change it only for testing.
+# secrets:                                 # Keys for decrypting sops files in the repository. They are reread on every use.
+#   identities: [/etc/perch/age.txt]       # An age-keygen key with mode 0600, or an SSH key such as /etc/ssh/ssh_host_ed25519_key.
+# socket: /run/perch/perch.sock            # The agent's API socket. Only root can connect.
+# webhook:                                 # Triggers an immediate poll on every push. Disabled by default.
+#   listen: 127.0.0.1:9443                 # Non-loopback addresses require a certificate. Ports below 1024 require a capability; see perch.service.
+#   provider: github                       # One of github, gitlab, gitea (also for Forgejo), bitbucket or plain (a bearer token).
 #   secretFile: /etc/perch/webhook-secret
 #   certificateFile: /etc/perch/webhook.crt
 #   keyFile: /etc/perch/webhook.key
-# metrics:                                 # where else than at the socket they can be read; off
-#   listen: 127.0.0.1:9435                 # /metrics, /healthz and /readyz; loopback only
-#   textfile: /var/lib/node_exporter/textfile_collector/perch.prom   # for node_exporter's --collector.textfile.directory; on Debian /var/lib/prometheus/node-exporter
-# notifications:                           # who is told what became of this node; nobody. At most 16, each at its own pace, for a day
-# - url: https://hooks.example.com/perch   # https, or http on this machine
-#   urlFile: ""                            # instead of url, a file of mode 0600, where the URL is a secret, as Slack's is
-#   format: json                           # slack: for Slack, Mattermost and others
-#   events: [RolledBack, Degraded, Recovered, Refused, Stale, Warning]   # and Confirmed
-#   secretFile: /etc/perch/hook-secret     # signs the body: X-Hub-Signature-256, as GitHub does
+# metrics:                                 # Exposes metrics outside the agent's socket. Disabled by default.
+#   listen: 127.0.0.1:9435                 # Serves /metrics, /healthz and /readyz. Must be a loopback address.
+#   textfile: /var/lib/node_exporter/textfile_collector/perch.prom   # A file in node_exporter's --collector.textfile.directory (/var/lib/prometheus/node-exporter on Debian).
+# notifications:                           # Up to 16 targets, each retried independently for up to a day. Empty by default.
+# - url: https://hooks.example.com/perch   # Must use https, or http with a loopback address.
+#   urlFile: ""                            # A file with mode 0600 that contains the URL. Use it instead of url if the URL is a secret, as with Slack.
+#   format: json                           # Set to "slack" for Slack, Mattermost and compatible services.
+#   events: [RolledBack, Degraded, Recovered, Refused, Stale, Warning]   # Confirmed is also available.
+#   secretFile: /etc/perch/hook-secret     # Signs the body in the X-Hub-Signature-256 header, as GitHub does.
 #   bearerTokenFile: /etc/perch/hook-token
-#   caFile: /etc/perch/ca.crt              # in place of the system's
-#   timeout: 10s                           # of one try
-# kubernetes:                              # the cluster: its nodes change one after the other, and each Node says where its node stands; off
-#   kubeconfig: /etc/perch/kubeconfig      # of this agent's own identity, perch:node:NAME
-#   coordination: required                 # the default with a kubeconfig: no change without a rollout slot; none: never wait for other nodes
-#   namespace: perch-system                # of the Leases that are the rollout slots
+#   caFile: /etc/perch/ca.crt              # Replaces the system CA certificates.
+#   timeout: 10s                           # The timeout for each delivery attempt.
+# kubernetes:                              # Coordinates rollouts across nodes and publishes this node's status on its Node. Disabled by default.
+#   kubeconfig: /etc/perch/kubeconfig      # Credentials for this agent's own identity, perch:node:NAME.
+#   coordination: required                 # With "required" (the default with a kubeconfig), every change needs a rollout slot. With "none", the node never waits for others.
+#   namespace: perch-system                # The namespace of the rollout slot Leases.

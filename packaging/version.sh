@@ -1,11 +1,11 @@
 #!/bin/sh
-# Prints a version that dpkg and rpm take and sort as Git does: packaging/version.sh DESCRIBED [COUNT], with what `git describe
-# --tags --always --dirty` says and the number of commits.
+# Usage: packaging/version.sh DESCRIBED [COUNT]. Prints a version that dpkg and rpm accept and sort in Git order.
+# DESCRIBED is the output of `git describe --tags --always --dirty`, and COUNT is the number of commits.
 #
 #   v1.2.3          1.2.3
-#   v1.2.3-rc.1     1.2.3~rc.1          before 1.2.3
-#   v1.2.3-4-gabc   1.2.3+4.gabc        after 1.2.3 and before 1.2.4
-#   abc             0.0.0~dev.230.gabc  no tag yet: before every release, in the order of the commits
+#   v1.2.3-rc.1     1.2.3~rc.1          sorts before 1.2.3
+#   v1.2.3-4-gabc   1.2.3+4.gabc        sorts after 1.2.3 and before 1.2.4
+#   abc             0.0.0~dev.230.gabc  untagged; sorts before every release, in commit order
 set -eu
 described=${1#v}
 dirty=
