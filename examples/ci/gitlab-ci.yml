@@ -1,7 +1,7 @@
-# Checks each merge request of a fleet repository: what every node would run, and which Pods would restart where.
-# Copy this to .gitlab-ci.yml, and keep nodes.yaml beside perch.yaml.
+# This pipeline validates each merge request to a fleet repository and reports which Pods would restart on which nodes.
+# Copy it to .gitlab-ci.yml, and keep nodes.yaml next to the fleet file.
 variables:
-  # Write the version or commit that your nodes run: what it checks is then what they check.
+  # Pin the version or commit that your nodes run, so that CI applies the same checks as they do.
   PERCH_VERSION: latest
 
 fleet:
@@ -9,12 +9,12 @@ fleet:
   rules:
   - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   variables:
-    GIT_DEPTH: "0" # perch reads the commit that the merge request is compared with
-    GOTOOLCHAIN: auto # the go command fetches a newer one where perch needs it
+    GIT_DEPTH: "0" # perch needs the base commit of the merge request.
+    GOTOOLCHAIN: auto # Download a newer Go toolchain if perch requires one.
   script:
   - go install "github.com/perch-gitops/perch/cmd/perch@$PERCH_VERSION"
   - git fetch -q origin "+refs/heads/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME:refs/remotes/origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME"
-  # HEAD is the branch by itself, so both commands compare it with the commit at which it left the target.
+  # HEAD is the unmerged source branch, so both commands compare it with the merge base.
   - base=$(git merge-base "origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME" HEAD)
   - perch validate . --nodes nodes.yaml --since "$base"
   # Exit code 6 means that there are changes.
@@ -22,5 +22,5 @@ fleet:
   - cat perch.md
   artifacts:
     paths: [perch.md]
-    expose_as: Which Pods would restart
+    expose_as: Pod restarts
     when: always

@@ -1,4 +1,4 @@
-# Where the rollout slots of the fleet are kept. No Pod is ever here.
+# This namespace holds the fleet's rollout slots. It never runs Pods.
 apiVersion: v1
 kind: Namespace
 metadata:

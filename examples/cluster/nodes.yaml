@@ -1,4 +1,5 @@
-# What every agent may do: its credential has the group perch:nodes. RBAC cannot tell one member from another; policy.yaml does.
+# These permissions apply to all agents through the group perch:nodes. RBAC cannot distinguish between members of a
+# group, so policy.yaml restricts each agent to its own Node.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -6,7 +7,7 @@ metadata:
 rules:
 - apiGroups: [""]
   resources: [nodes]
-  verbs: [get, list, patch] # where the others stand; patch: where this one does
+  verbs: [get, list, patch] # Agents read the status of other nodes and publish their own.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -24,7 +25,7 @@ metadata:
 rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
-  verbs: [get, list, create, update] # rollout slots
+  verbs: [get, list, create, update] # Rollout slots are Leases.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -35,7 +36,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: perch-nodes}
 subjects:
 - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "perch:nodes"}
 ---
-# Events about a Node are in the namespace default.
+# Events about a Node are created in the default namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,4 +1,5 @@
-# What `perch fleet` does for those who look after the fleet: status, pause, resume, unlock; and `perch retry --fleet`. Members of the group perch:operators.
+# These permissions let members of the group perch:operators run `perch fleet` (status, pause, resume and unlock) and
+# `perch retry --fleet`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -35,7 +36,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: perch-operators
 subjects:
 - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "perch:operators"}
 ---
-# unlock says on the Node, by an Event, who took its slot away. Without this it works all the same.
+# `perch fleet unlock` records the operator in an Event on the Node. The command also works without this permission.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

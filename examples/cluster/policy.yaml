@@ -1,5 +1,5 @@
-# What RBAC cannot say: each agent is one node. Its user is perch:node:NAME, and it speaks for the Node NAME alone. Nobody outside the
-# group perch:nodes is bound by any of this. Needs Kubernetes 1.30; a policy that cannot be evaluated refuses.
+# These policies restrict the agent perch:node:NAME to acting for the Node NAME, which RBAC cannot express. They do not
+# affect users outside the group perch:nodes. They require Kubernetes 1.30 and deny a request if evaluation fails.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -38,19 +38,19 @@ spec:
     reason: Forbidden
   - expression: >-
       variables.labels.all(k, k.startsWith('perch/') || (k in variables.oldLabels && variables.oldLabels[k] == variables.labels[k]))
-    message: an agent may only set labels of its Node that begin with perch/
+    message: an agent may only set labels of its Node that start with perch/
     reason: Forbidden
   - expression: >-
       variables.oldLabels.all(k, k.startsWith('perch/') || k in variables.labels)
-    message: an agent may only remove labels of its Node that begin with perch/
+    message: an agent may only remove labels of its Node that start with perch/
     reason: Forbidden
   - expression: >-
       variables.annotations.all(k, k.startsWith('perch/') || (k in variables.oldAnnotations && variables.oldAnnotations[k] == variables.annotations[k]))
-    message: an agent may only set annotations of its Node that begin with perch/
+    message: an agent may only set annotations of its Node that start with perch/
     reason: Forbidden
   - expression: >-
       variables.oldAnnotations.all(k, k.startsWith('perch/') || k in variables.annotations)
-    message: an agent may only remove annotations of its Node that begin with perch/
+    message: an agent may only remove annotations of its Node that start with perch/
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -61,7 +61,7 @@ spec:
   policyName: perch-nodes-node
   validationActions: [Deny]
 ---
-# The Leases of perch-system, the rollout slots of nodes. The namespaces of kubelets and controllers are not looked at.
+# This policy covers the rollout slot Leases in perch-system. It does not match the Leases of kubelets or controllers.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -90,15 +90,15 @@ spec:
     expression: object.metadata.?annotations[?'perch/unlocked'].orValue('')
   validations:
   - expression: variables.self != ''
-    message: a member of perch:nodes has to be a user perch:node:NAME
+    message: a member of perch:nodes must have the username perch:node:NAME
     reason: Forbidden
   - expression: object.metadata.name.matches('^[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?-(0|[1-9][0-9]{0,3})$')
-    message: an agent may only use Leases that are named GROUP-NUMBER
+    message: an agent may only use Leases named GROUP-NUMBER
     reason: Forbidden
   - expression: >-
       request.operation != 'CREATE' ||
       variables.labels == {'perch/group': object.metadata.name.substring(0, object.metadata.name.lastIndexOf('-'))}
-    message: a new Lease GROUP-NUMBER has one label, perch/group, which is GROUP
+    message: a new Lease named GROUP-NUMBER must have exactly one label, perch/group=GROUP
     reason: Forbidden
   - expression: >-
       request.operation != 'UPDATE' || (
@@ -108,11 +108,11 @@ spec:
     reason: Forbidden
   - expression: >-
       variables.holder == variables.self || (variables.holder == '' && variables.oldHolder == variables.self)
-    message: an agent may only take a Lease for its own Node, and only give back what that Node holds
+    message: an agent may only acquire a Lease for its own Node or release a Lease that its Node holds
     reason: Forbidden
   - expression: >-
       request.operation != 'UPDATE' || ('perch/takeover' in variables.labels) == !(variables.oldHolder in ['', variables.self])
-    message: an agent takes over what another node holds with the label perch/takeover, and writes nothing else with it
+    message: an agent must mark a takeover of another node's Lease with the label perch/takeover, and may not use that label otherwise
     reason: Forbidden
   - expression: >-
       object.metadata.?finalizers.orValue([]) == (request.operation == 'CREATE' ? [] : oldObject.metadata.?finalizers.orValue([]))
@@ -125,7 +125,7 @@ spec:
   - expression: >-
       variables.unlocked == '' ||
       (request.operation == 'UPDATE' && variables.unlocked == oldObject.metadata.?annotations[?'perch/unlocked'].orValue(''))
-    message: perch/unlocked is written by operators
+    message: perch/unlocked may only be written by operators
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -136,8 +136,9 @@ spec:
   policyName: perch-nodes-lease
   validationActions: [Deny]
 ---
-# A Lease that another node holds is taken over only if that one's Node is gone. This is asked of every Node there is, which costs the API
-# server time for each, even where a condition then says no. So takeovers have a label, by which it knows them beforehand.
+# An agent may take over another node's Lease only if that Node has been deleted. The API server evaluates this policy
+# once per Node, which costs time even when a match condition is false. Takeovers therefore carry a label, so that the
+# object selector can skip all other writes.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -158,7 +159,7 @@ spec:
     expression: oldObject.?spec.?holderIdentity.orValue('') != object.?spec.?holderIdentity.orValue('')
   validations:
   - expression: params.metadata.name != oldObject.spec.holderIdentity
-    message: the node that holds the Lease exists, so only an operator may free it
+    message: the node that holds the Lease exists, so only an operator may release it
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,5 +1,5 @@
-# The nodes of this fleet, for perch validate and perch diff. Labels are those of node.labels in each node's /etc/perch/perch.yaml.
-# "kubectl get nodes -o yaml" prints a file that can stand here as well.
+# perch validate and perch diff read this node list. The labels must match node.labels in each agent configuration.
+# You can also use the output of "kubectl get nodes -o yaml".
 apiVersion: perch/v1alpha1
 kind: Inventory
 nodes:

@@ -1,4 +1,4 @@
-# Which overlays are for which nodes. A node's labels come from its /etc/perch/perch.yaml.
+# This fleet file maps overlays to nodes. A node's labels come from its agent configuration.
 apiVersion: perch/v1alpha1
 kind: Fleet
 overlays:
@@ -6,21 +6,21 @@ overlays:
   nodeSelector:
     matchLabels:
       node-role.kubernetes.io/control-plane: ""
-# In which order they change, where each agent has kubernetes.kubeconfig: one group after the other, and within a group as many nodes at once as maxUnavailable says.
-# Nodes that no group matches come last, in the group "default", one at a time. Without any of this all nodes are in it.
+# Groups roll out in order, with up to maxUnavailable nodes at a time. This requires kubernetes.kubeconfig on each agent.
+# Nodes that match no group (all nodes, if there are no groups) roll out last, one at a time, in the group "default".
 rollout:
   groups:
   - name: control-plane
-    nodeSelector:                # or nodeNames, as for overlays; the first group that matches a node is its group
+    nodeSelector:                # nodeNames also works, as for overlays. A node belongs to the first matching group.
       matchLabels:
         node-role.kubernetes.io/control-plane: ""
-    maxUnavailable: 1            # or a percentage; nodes that are not Ready count
-    # soak: 30m                  # how long its nodes run a commit before the next group begins
-    # pause: true                # nothing new is begun in it, nor in the groups after it
-# When they may change; without this, at any time.
+    maxUnavailable: 1            # This can be a percentage. Nodes that are not Ready count as unavailable.
+    # soak: 30m                  # The group must run a commit for this long before the next group starts.
+    # pause: true                # No new changes start in this group or in later groups.
+# Maintenance windows restrict when nodes may change. By default, they may change at any time.
 # windows:
-# - nodeSelector: {}             # or as above; every node that is matched waits for the window
+# - nodeSelector: {}             # Select nodes as above. Every matching node waits for the window.
 #   schedule: "0 2 * * 6"        # Saturdays at 02:00
 #   duration: 4h
 #   timeZone: Europe/Berlin
-# allowUrgent: true              # a commit whose message ends with "Priority: now" waits for no window
+# allowUrgent: true              # A commit whose message ends with "Priority: now" bypasses the windows.

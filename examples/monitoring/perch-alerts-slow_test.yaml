@@ -1,4 +1,4 @@
-# The rules that take days, looked at once an hour.
+# These tests cover the rules that take days to fire, and evaluate them once an hour.
 rule_files: [perch-alerts.yaml]
 evaluation_interval: 1h
 tests:

@@ -1,4 +1,4 @@
-# Each rule where it has to fire, and where it has not; those that take days are in perch-alerts-slow_test.yaml.
+# Each rule has a firing and a non-firing case. Rules that take days are in perch-alerts-slow_test.yaml.
 # promtool test rules perch-alerts_test.yaml perch-alerts-slow_test.yaml
 rule_files: [perch-alerts.yaml]
 evaluation_interval: 1m

@@ -1,4 +1,5 @@
-# The Pods that run the control plane while the cluster is up, to be applied with kubectl. They are what their stand-ins are, and have requests besides.
+# These DaemonSets run the control plane while the cluster is up. Apply them with kubectl. Their Pods match the
+# stand-ins, with resource requests added.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

@@ -1,4 +1,4 @@
 - {op: add, path: /spec/containers/0/command/-, value: --audit-policy-file=/etc/kubernetes/audit/policy.yaml}
-- {op: add, path: /spec/containers/0/command/-, value: --audit-log-path=-}   # to the container's log
+- {op: add, path: /spec/containers/0/command/-, value: --audit-log-path=-}   # Write the audit log to stdout.
 - {op: add, path: /spec/containers/0/volumeMounts/-, value: {name: audit, mountPath: /etc/kubernetes/audit}}
 - {op: add, path: /spec/volumes/-, value: {name: audit, configMap: {name: audit}}}

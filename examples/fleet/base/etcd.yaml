@@ -1,4 +1,4 @@
-# What kubeadm writes, but for NODE_NAME and HOST_IP: the kubelet fills them in, so one file serves every node.
+# This is kubeadm's manifest plus NODE_NAME and HOST_IP, which the kubelet expands, so one file serves every node.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -8,8 +8,8 @@ metadata:
     component: etcd
     tier: control-plane
 spec:
-  # Only for an etcd without other members: it then ends within 2 s instead of 7. The kubelet kills it, which loses no write that it has
-  # acknowledged. But a leader that is killed hands nothing over, and for a second or two writes fail on all nodes.
+  # Enable this only for single-member etcd, where it cuts shutdown from 7s to 2s. The kubelet kills etcd, which loses no
+  # acknowledged writes. However, a killed leader cannot transfer leadership, so writes fail on all nodes for 1-2s.
   # terminationGracePeriodSeconds: 1
   hostNetwork: true
   priority: 2000001000
@@ -34,7 +34,7 @@ spec:
     - etcd
     - --name=$(NODE_NAME)
     - --data-dir=/var/lib/etcd
-    # Read on the first start only; after that, the members are those on disk.
+    # etcd reads this only on its first start. After that, it uses the membership stored on disk.
     - --initial-cluster=$(NODE_NAME)=https://$(HOST_IP):2380
     - --initial-advertise-peer-urls=https://$(HOST_IP):2380
     - --advertise-client-urls=https://$(HOST_IP):2379

@@ -51,13 +51,13 @@ spec:
     - --service-account-issuer=https://kubernetes.default.svc.cluster.local
     - --service-account-key-file=/etc/kubernetes/pki/sa.pub
     - --service-account-signing-key-file=/etc/kubernetes/pki/sa.key
-    # A server that stops ends its clients' watches within this time. Otherwise it waits for them, until the kubelet kills
-    # it after 30 s. A Kubernetes before 1.27 does not know this flag, and would not start with it.
+    # On shutdown, close client watches within this time. Otherwise the server waits for them until the kubelet kills it
+    # after 30s. Kubernetes versions before 1.27 fail to start with this flag.
     - --shutdown-watch-termination-grace-period=2s
     ports:
     - name: probe-port
       containerPort: 6443
-    # No host: the kubelet then asks the node's own address, which kubeadm would write here.
+    # Without a host, the kubelet probes the node's address, which is the value that kubeadm would set.
     startupProbe:
       httpGet: {port: probe-port, path: /livez, scheme: HTTPS}
       failureThreshold: 24

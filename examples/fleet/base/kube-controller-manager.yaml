@@ -42,7 +42,7 @@ spec:
       initialDelaySeconds: 10
       periodSeconds: 10
       timeoutSeconds: 15
-    # kubeadm has no readiness probe here; without one, ready means no more than started.
+    # kubeadm sets no readiness probe here. Without one, the Pod is ready as soon as it starts.
     readinessProbe:
       httpGet: {host: 127.0.0.1, port: probe-port, path: /healthz, scheme: HTTPS}
       failureThreshold: 3

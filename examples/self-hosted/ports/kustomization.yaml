@@ -1,5 +1,6 @@
-# What the control plane's Pods need so that two of a kind can run side by side. Push it alone, and first: each Pod restarts once for it.
-# They share their ports, declare none (the kubelet would refuse the second Pod), and keep no place by requests.
+# This component lets two instances of each control plane Pod run side by side. Push it first, in its own commit,
+# because it restarts each Pod once. The Pods share their ports, declare no ports (the kubelet would reject the second
+# Pod) and have no resource requests.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

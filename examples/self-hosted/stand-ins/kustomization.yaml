@@ -1,4 +1,5 @@
-# Makes stand-ins of the static Pods: they run only while the Pods of daemonsets.yaml cannot. It needs ../ports.
+# This component turns the static Pods into stand-ins, which run only while the Pods in daemonsets.yaml cannot. It
+# requires ../ports.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,4 +1,4 @@
-# Environment variables set what no flag sets; they merge by name, where a patch of "command" would replace the whole list.
+# Use environment variables for options that no flag sets. They merge by name, while patching "command" replaces the list.
 apiVersion: v1
 kind: Pod
 metadata:
