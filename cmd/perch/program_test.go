@@ -118,7 +118,7 @@ func TestWithoutAnAgentSyncFails(t *testing.T) {
 	for _, args := range [][]string{{"sync"}, {"sync", "--wait"}} {
 		var stdout, stderr bytes.Buffer
 		code := Main(append(args, "--socket", "/nonexistent/perch.sock"), &stdout, &stderr)
-		if code != cli.ExitFailed || stdout.Len() > 0 || !strings.Contains(stderr.String(), "no agent answers at /nonexistent/perch.sock") {
+		if code != cli.ExitFailed || stdout.Len() > 0 || !strings.Contains(stderr.String(), "no agent is listening at /nonexistent/perch.sock") {
 			t.Errorf("%v: %d: %s%s", args, code, &stdout, &stderr)
 		}
 	}

@@ -150,5 +150,5 @@ func TestATerminalIsToldTheSteps(t *testing.T) {
 	if sync.Wait(); sync.ProcessState.ExitCode() != 1 { //nolint:errcheck // it fails
 		t.Errorf("Ctrl-C: %v", sync.ProcessState)
 	}
-	s.eventually("it is said what Ctrl-C means", func() bool { return strings.Contains(screen.shows(), "whose sync goes on") })
+	s.eventually("it is said what Ctrl-C means", func() bool { return strings.Contains(screen.shows(), "the sync continues") })
 }

@@ -89,7 +89,7 @@ for way in file flag link; do
   link) ln -s /var/lib/perch/manifests /etc/kubernetes/manifests ;;
   esac
   dpkg --no-triggers -P perch 2>&1 | tee /tmp/said
-  grep -q '/var/lib/perch is left as it is' /tmp/said || die 'it does not say so'
+  grep -q '/var/lib/perch was not removed because it contains' /tmp/said || die 'it does not say so'
   [ "$(cat /var/lib/perch/manifests/etcd.yaml)" = 'kind: Pod' ] || die 'the manifests are gone'
   [ ! -e /etc/perch ] || die '/etc/perch is left'
 done

@@ -113,7 +113,7 @@ func TestWhatWaitsForTheLastReceiverIsDroppedWithIt(t *testing.T) {
 		_, ended = start()
 		ended()
 	}
-	if said := strings.Count(log.String(), "is not configured any more"); said != 1 || dropped != 1 {
+	if said := strings.Count(log.String(), "is no longer configured"); said != 1 || dropped != 1 {
 		t.Errorf("it is said %d times, and %d are counted:\n%s", said, dropped, log.String())
 	}
 	if data, err := os.ReadFile(dir + "/notifications.json"); err != nil || strings.Contains(string(data), "waiting") {
