@@ -57,7 +57,7 @@ func TestARefusalIsNoServerError(t *testing.T) {
 		want  string
 	}{
 		{"release", api.Request{}, "not held"},
-		{"rollback", api.Request{}, "not known"},
+		{"rollback", api.Request{}, "previous revision is unknown"},
 		{"retry", api.Request{Digest: "abc"}, "no revision"},
 	} {
 		_, err := api.Dial(s.path).Do(t.Context(), c.what, c.order, true)
