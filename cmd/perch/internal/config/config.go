@@ -134,7 +134,7 @@ const (
 
 // The values of drift.
 const (
-	DriftHeal   = "heal"
+	DriftRepair = "heal"
 	DriftReport = "report"
 )
 
@@ -233,7 +233,7 @@ func (c *AgentConfiguration) setDefaults() {
 	c.Source.setDefaults()
 	setDefault(&c.Kubelet.Config, defaultKubeletConfig)
 	setDefault(&c.Health.Mode, HealthFull)
-	setDefault(&c.Drift, DriftHeal)
+	setDefault(&c.Drift, DriftRepair)
 	if c.Kubelet.Restart == nil {
 		c.Kubelet.Restart = []string{"systemctl", "restart", "kubelet"}
 	}

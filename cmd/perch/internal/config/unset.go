@@ -9,10 +9,10 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// Unset says why there is no repository to follow yet: the file is missing, or valid but without source.url, as the packages
+// CheckSourceSet says why there is no repository to follow yet: the file is missing, or valid but without source.url, as the packages
 // install it. It returns nil for any other file, even an invalid one: a typo must not look like a node that was never set
 // up.
-func Unset(path string) error {
+func CheckSourceSet(path string) error {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("there is no %s: nothing is followed yet; write it, and then: systemctl enable --now perch", path)

@@ -62,9 +62,9 @@ func Writable(dir string) error {
 	return err
 }
 
-// ByService returns Writable for perch's systemd service, whoever calls it. It reads the unit with its drop-ins (systemd.exec(5),
+// NewServiceWriteCheck returns Writable for perch's systemd service, whoever calls it. It reads the unit with its drop-ins (systemd.exec(5),
 // "ProtectSystem="). Without such a service every folder counts as writable.
-func ByService(ctx context.Context) func(dir string) error {
+func NewServiceWriteCheck(ctx context.Context) func(dir string) error {
 	anything := func(string) error { return nil }
 	text, err := exec.CommandContext(ctx, "systemctl", "show", "perch.service", "--property=LoadState,ProtectSystem,ReadWritePaths").Output()
 	if err != nil {

@@ -47,7 +47,7 @@ func (c AgentConfiguration) problems() strictyaml.Problems {
 	}
 	wrong.unless("health.mode", c.Health.Mode, HealthFull, HealthNone)
 	wrong.unless("etcd.mode", c.Etcd.Mode, HealthFull, HealthNone)
-	wrong.unless("drift", c.Drift, DriftHeal, DriftReport)
+	wrong.unless("drift", c.Drift, DriftRepair, DriftReport)
 	if c.Etcd.Keep < 1 {
 		wrong("etcd.keep", "is %d, must be 1 at least", c.Etcd.Keep)
 	}

@@ -61,10 +61,10 @@ that a node that was not set up is quiet, and one with a broken configuration is
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if ifSet {
-				return cli.Failed(config.Unset(o.Config))
+				return cli.Failed(config.CheckSourceSet(o.Config))
 			}
 			service := func(c config.AgentConfiguration) strictyaml.Problems {
-				return config.Unwritable(c, config.ByService(cmd.Context()))
+				return config.Unwritable(c, config.NewServiceWriteCheck(cmd.Context()))
 			}
 			if offline {
 				service = nil

@@ -148,12 +148,12 @@ func (i *initOptions) apart(folder string) error {
 func (i *initOptions) run(ctx context.Context, folder string) (_ Initialised, err error) {
 	from := i.manifests
 	if i.url != "" {
-		both, err := scaffold.BothSources(ctx, i.manifests, i.url)
+		both, err := scaffold.MergeSources(ctx, i.manifests, i.url)
 		defer os.RemoveAll(both) //nolint:errcheck // it is a copy
 		if err != nil {
 			return Initialised{}, fmt.Errorf("%w\nnothing was written", err)
 		}
-		i.url = scaffold.WithoutPassword(i.url)
+		i.url = scaffold.RedactURL(i.url)
 		from, i.manifests = i.manifests+" and "+i.url, both
 		defer func() {
 			if err != nil { // the copy is gone by then
@@ -164,15 +164,15 @@ func (i *initOptions) run(ctx context.Context, folder string) (_ Initialised, er
 	if _, err := os.Stat(i.manifests); errors.Is(err, fs.ErrNotExist) {
 		return Initialised{}, fmt.Errorf("%w; name the folder from which this node's kubelet reads static Pods: --manifests FOLDER", err)
 	}
-	found, err := scaffold.ScanFolder(i.manifests, i.node.Name, i.leaveOut)
+	found, err := scaffold.ScanDir(i.manifests, i.node.Name, i.leaveOut)
 	if err != nil {
 		return Initialised{}, err
 	}
-	if err := scaffold.Secrets(i.manifests, found.Manifests, i.allowed); err != nil {
+	if err := scaffold.CheckSecrets(i.manifests, found.Manifests, i.allowed); err != nil {
 		return Initialised{}, err
 	}
 	if len(found.Manifests) == 0 {
-		return Initialised{}, fmt.Errorf("%s holds no static Pod to take over%s", i.manifests, leftOut(found.LeftOut))
+		return Initialised{}, fmt.Errorf("%s holds no static Pod to take over%s", i.manifests, leftOut(found.SkippedFiles))
 	}
 	repository, err := i.make(ctx, folder, found)
 	if err != nil {
@@ -180,7 +180,7 @@ func (i *initOptions) run(ctx context.Context, folder string) (_ Initialised, er
 	}
 	var mounted []scaffold.MountedFile
 	if !i.named { // else the manifests may be a copy of another node's
-		mounted = scaffold.MountedFiles(found.Manifests)
+		mounted = scaffold.FindMountedFiles(found.Manifests)
 	}
 	if i.files {
 		if err := repository.AddFiles(ctx, i.node, mounted); err != nil {
@@ -196,10 +196,10 @@ func (i *initOptions) run(ctx context.Context, folder string) (_ Initialised, er
 	}
 	result := Initialised{Folder: folder, Node: i.node.Name, Overlay: repository.Overlay, Digest: digest,
 		Pods: []string{}, Values: append([]string{}, slices.Sorted(maps.Keys(repository.Values))...),
-		Patched: append([]string{}, repository.Patched...), Own: append([]string{}, repository.Own...), Starts: repository.Starts, Absent: append([]string{}, repository.Absent...),
-		Pending: repository.Pending, Omissions: repository.Omissions, OmissionPatches: repository.OmissionPatches,
-		LeftOut: append([]scaffold.SkippedFile{}, found.LeftOut...), Comments: append([]string{}, found.Commented...), added: i.into, renewed: repository.Renewed, moved: repository.Moved, from: from, url: i.url, agents: i.agents(),
-		Downtimes: shortenable(found.Manifests), Files: mounted, OtherFiles: scaffold.OtherFiles(repository.Tree(), mounted), withFiles: i.files}
+		Patched: append([]string{}, repository.PatchedPods...), Own: append([]string{}, repository.OverlayOnlyPods...), Starts: repository.PodsToStart, Absent: append([]string{}, repository.AbsentPods...),
+		Pending: repository.PendingPods, Omissions: repository.Omissions, OmissionPatches: repository.OmissionPatches,
+		LeftOut: append([]scaffold.SkippedFile{}, found.SkippedFiles...), Comments: append([]string{}, found.CommentedFiles...), added: i.into, renewed: repository.IsUpdate, moved: repository.BaseUpgraded, from: from, url: i.url, agents: i.agents(),
+		Downtimes: shortenable(found.Manifests), Files: mounted, OtherFiles: scaffold.FindConflictingFiles(repository.Tree(), mounted), withFiles: i.files}
 	for _, m := range found.Manifests {
 		result.Pods = append(result.Pods, m.String())
 	}
@@ -207,7 +207,7 @@ func (i *initOptions) run(ctx context.Context, folder string) (_ Initialised, er
 }
 
 // make builds the repository in memory.
-func (i *initOptions) make(ctx context.Context, folder string, found scaffold.Found) (scaffold.Repository, error) {
+func (i *initOptions) make(ctx context.Context, folder string, found scaffold.ScanResult) (scaffold.Repository, error) {
 	if i.into {
 		existing, err := os.OpenRoot(folder) // and never closed: the repository is read until the end
 		if err != nil {
@@ -218,13 +218,13 @@ func (i *initOptions) make(ctx context.Context, folder string, found scaffold.Fo
 		}
 		return scaffold.Add(ctx, existing.FS(), i.node, i.labels, found.Manifests)
 	}
-	empty, err := scaffold.Empty(folder)
+	empty, err := scaffold.IsEmptyDir(folder)
 	if err != nil {
 		return scaffold.Repository{}, err
 	}
 	if !empty {
 		hint := "name a folder that is empty or not there"
-		if scaffold.IsOurs(os.DirFS(folder)) == nil {
+		if scaffold.CheckGenerated(os.DirFS(folder)) == nil {
 			hint = "to add this node to the repository in it: perch init --into " + folder
 		}
 		return scaffold.Repository{}, fmt.Errorf("%s is not empty; %s", folder, hint)
@@ -249,10 +249,10 @@ func (i *initOptions) checkLeftOut(ctx context.Context, tree fs.FS) error {
 // isExpectedChange reports whether the agent would make a change without init, too. It installs a stand-in only when that is needed.
 func isExpectedChange(repository scaffold.Repository, change manifestdir.Change) bool {
 	if change.Action != manifestdir.Add {
-		return slices.Contains(repository.Pending, change.Pod())
+		return slices.Contains(repository.PendingPods, change.Pod())
 	}
 	_, isStandIn := standin.Of(change.New.Pod)
-	return isStandIn || slices.Contains(repository.Starts, change.Pod())
+	return isStandIn || slices.Contains(repository.PodsToStart, change.Pod())
 }
 
 // verify renders the repository as the agent will. It returns an error if a Pod on this node would restart, start or stop.

@@ -49,7 +49,7 @@ type Initialised struct {
 func leftOut(files []scaffold.SkippedFile) string {
 	var text strings.Builder
 	for _, f := range files {
-		fmt.Fprintf(&text, "\n  %s: %s", f.File, f.Why)
+		fmt.Fprintf(&text, "\n  %s: %s", f.File, f.Reason)
 	}
 	return text.String()
 }
@@ -113,10 +113,10 @@ func (r Initialised) text(out io.Writer) error {
 func (r Initialised) filesText(w *terminal.Writer) {
 	plain, secret := []string{}, []string{}
 	for _, f := range r.Files {
-		if f.Secret == "" {
+		if f.SecretReason == "" {
 			plain = append(plain, f.String())
 		} else {
-			secret = append(secret, fmt.Sprintf("%s: %s", f, f.Secret))
+			secret = append(secret, fmt.Sprintf("%s: %s", f, f.SecretReason))
 		}
 	}
 	switch list := strings.Join(plain, ", "); {

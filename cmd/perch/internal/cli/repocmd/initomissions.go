@@ -13,7 +13,7 @@ func (r Initialised) printOmissions(w *terminal.Writer) {
 		kind  string
 		items []string
 	}{
-		{"flags", r.Lost},
+		{"flags", r.LostFlags},
 		{"values of flags", r.ChangedFlags},
 		{"volumes", r.LostVolumes},
 		{"variables", r.LostVariables},

@@ -59,13 +59,13 @@ func standInFor(cmd *cobra.Command, o *cli.Options, find FindPod, pod, folder st
 
 func standInText(out io.Writer, s scaffold.StandIn, folder, node string) error {
 	w := &terminal.Writer{Out: out}
-	w.Printf("Made the stand-in %s in %s. It runs while no Pod with %s can.\n", s.Pod, filepath.Join(folder, s.Overlay), s.For)
+	w.Printf("Made the stand-in %s in %s. It runs while no Pod with %s can.\n", s.Pod, filepath.Join(folder, s.Overlay), s.Selector)
 	if len(s.ConfigMaps) > 0 {
 		w.Printf("ConfigMaps, as this node has them: %s\n", strings.Join(s.ConfigMaps, ", "))
 	}
 	if len(s.Missing) > 0 {
 		w.Printf("Missing, and to be added to its kustomization.yaml: %s. What is secret was not copied: encrypt it by sops.\n", strings.Join(s.Missing, ", "))
 	}
-	w.Printf("\nNext, have perch.yaml name it for the nodes that run the normal Pod:\n\n  overlays:\n  %s\n\nThen look at it and push it:\n\n  perch validate %s\n", s.Entry(node), folder)
+	w.Printf("\nNext, have perch.yaml name it for the nodes that run the normal Pod:\n\n  overlays:\n  %s\n\nThen look at it and push it:\n\n  perch validate %s\n", s.FleetEntry(node), folder)
 	return w.Err
 }

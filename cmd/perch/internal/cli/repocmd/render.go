@@ -94,12 +94,12 @@ func newRendered(node string, manifests render.Manifests) (Rendered, error) {
 }
 
 func writeForKubeadm(out io.Writer, node string, manifests render.Manifests) error {
-	fields, err := scaffold.ForKubeadm(node, manifests)
+	fields, err := scaffold.GenerateKubeadmConfig(node, manifests)
 	if err != nil {
 		return err
 	}
 	w := &terminal.Writer{Out: out}
-	omitted := scaffold.OmittedForKubeadm(node, manifests)
+	omitted := scaffold.ListKubeadmOmissions(node, manifests)
 	if len(omitted) > 0 {
 		w.Printf("# Warning: these cannot be in a ClusterConfiguration, so kubeadm upgrade and kubeadm join start the control plane without them:\n")
 		for _, item := range omitted {

@@ -24,12 +24,12 @@ func TestAnOverlayForAllNodesIsLookedAtFirst(t *testing.T) {
 	put(t, folder, nodeselect.File, filesOf(t, folder)[nodeselect.File]+"- path: overlays/all\n  nodeSelector: {}\n")
 
 	_, manifests = pods(t, "cp-2", map[string]string{"a.yaml": web("cp-2")})
-	if r := grow(t, folder, "cp-2", manifests); !slices.Equal(r.Starts, []string{"kube-system/vip"}) {
-		t.Errorf("starts %v", r.Starts)
+	if r := grow(t, folder, "cp-2", manifests); !slices.Equal(r.PodsToStart, []string{"kube-system/vip"}) {
+		t.Errorf("starts %v", r.PodsToStart)
 	}
 	inPlace, manifests := pods(t, "cp-3", map[string]string{"a.yaml": web("cp-3"), "vip.yaml": vip})
-	if r := grow(t, folder, "cp-3", manifests); len(r.Starts)+len(r.Own) != 0 {
-		t.Errorf("starts %v, own %v", r.Starts, r.Own)
+	if r := grow(t, folder, "cp-3", manifests); len(r.PodsToStart)+len(r.OverlayOnlyPods) != 0 {
+		t.Errorf("starts %v, own %v", r.PodsToStart, r.OverlayOnlyPods)
 	}
 	wantNoChange(t, folder, "cp-3", inPlace)
 	_, manifests = pods(t, "cp-4", map[string]string{"vip.yaml": strings.Replace(vip, "a:1", "a:2", 1)})

@@ -79,7 +79,7 @@ func CheckBase(tree fs.FS) error {
 func CheckPods(tree fs.FS, set render.Manifests) error {
 	var problems render.Problems
 	for _, m := range set {
-		if !bytes.Contains(m.Data, []byte(placeholder)) || IsOurs(tree) != nil {
+		if !bytes.Contains(m.Data, []byte(placeholder)) || CheckGenerated(tree) != nil {
 			continue
 		}
 		docs, _ := strictyaml.Documents(m.Data)

@@ -55,11 +55,11 @@ func TestMountedFiles_FailsClosed(t *testing.T) {
 			chmod(t, directory, cmp.Or(test.directoryMode, 0o755))
 			_, manifests := pods(t, "cp-1", map[string]string{"a.yaml": podWith(fmt.Sprintf(
 				"    %s\n    volumeMounts: [{name: c, mountPath: /c, readOnly: true}]\n  volumes: [{name: c, hostPath: {path: %q}}]\n", test.container, directory))})
-			mounted := MountedFiles(manifests)
+			mounted := FindMountedFiles(manifests)
 			if len(mounted) != 1 {
 				t.Fatalf("found %v", mounted)
 			}
-			if reason := mounted[0].Secret; !strings.Contains(reason, test.want) || strings.Contains(reason, "hunter2") {
+			if reason := mounted[0].SecretReason; !strings.Contains(reason, test.want) || strings.Contains(reason, "hunter2") {
 				t.Errorf("the reason is %q, want %q", reason, test.want)
 			}
 			node := nodeselect.Node{Name: "cp-1"}
@@ -72,7 +72,7 @@ func TestMountedFiles_FailsClosed(t *testing.T) {
 			}
 			_, err = fs.Stat(r.Tree(), "components/files/a-c/"+file)
 			if isCopied := err == nil; isCopied != (test.want == "") {
-				t.Errorf("copied: %v; the reason is %q", isCopied, mounted[0].Secret)
+				t.Errorf("copied: %v; the reason is %q", isCopied, mounted[0].SecretReason)
 			}
 		})
 	}

@@ -24,9 +24,9 @@ import (
 
 // MountedFile is a file, or a folder with files, that a Pod mounts from its node. A push does not change it, and a rollback does not return it.
 type MountedFile struct {
-	Path   string `json:"path"`
-	Pod    string `json:"pod"`
-	Secret string `json:"secret,omitempty"` // why it may hold one; it stays on the node then
+	Path         string `json:"path"`
+	Pod          string `json:"pod"`
+	SecretReason string `json:"secret,omitempty"` // why it may hold one; it stays on the node then
 
 	manifest   render.Manifest
 	volume     string
@@ -37,9 +37,9 @@ type MountedFile struct {
 
 func (f MountedFile) String() string { return fmt.Sprintf("%s (%s)", f.Path, f.Pod) }
 
-// MountedFiles returns the configuration that Pods mount from this node. What a program writes there is none: a file elsewhere than in /etc that is not mounted read-only,
+// FindMountedFiles returns the configuration that Pods mount from this node. What a program writes there is none: a file elsewhere than in /etc that is not mounted read-only,
 // and a folder that the kubelet makes, or that has others in it.
-func MountedFiles(manifests render.Manifests) []MountedFile {
+func FindMountedFiles(manifests render.Manifests) []MountedFile {
 	var found []MountedFile
 	credentialFiles := findCredentialFiles(manifests)
 	for _, m := range manifests {
@@ -77,7 +77,7 @@ func (f *MountedFile) read(credentialFiles map[string]string) error {
 	if err != nil {
 		return err
 	}
-	f.Secret = checkAccess(f.Path, info.Mode(), credentialFiles)
+	f.SecretReason = checkAccess(f.Path, info.Mode(), credentialFiles)
 	names := []string{f.Path}
 	if f.isFolder = info.IsDir(); f.isFolder {
 		entries, err := os.ReadDir(f.Path)
@@ -105,8 +105,8 @@ func (f *MountedFile) read(credentialFiles map[string]string) error {
 		}
 		f.files[filepath.Base(name)] = data
 		f.executable = f.executable || info.Mode()&0o100 != 0
-		if f.Secret == "" {
-			f.Secret = cmp.Or(checkAccess(name, info.Mode(), credentialFiles), checkContent(name, data))
+		if f.SecretReason == "" {
+			f.SecretReason = cmp.Or(checkAccess(name, info.Mode(), credentialFiles), checkContent(name, data))
 		}
 	}
 	return nil
@@ -120,7 +120,7 @@ func (r *Repository) AddFiles(ctx context.Context, node nodeselect.Node, mounted
 	pods := map[string][]MountedFile{}
 	var generated []any
 	for _, f := range mounted {
-		if f.Secret != "" || slices.Contains(r.Own, f.Pod) {
+		if f.SecretReason != "" || slices.Contains(r.OverlayOnlyPods, f.Pod) {
 			continue
 		}
 		name, sources := f.configMap(), []string{}
@@ -202,8 +202,8 @@ func keysMounted(c corev1.Container, files []MountedFile) (mounts []any) {
 	return mounts
 }
 
-// OtherFiles returns those that the repository has for another node, with another content: this node would get that one's.
-func OtherFiles(tree fs.FS, mounted []MountedFile) (other []MountedFile) {
+// FindConflictingFiles returns those that the repository has for another node, with another content: this node would get that one's.
+func FindConflictingFiles(tree fs.FS, mounted []MountedFile) (other []MountedFile) {
 	for _, f := range mounted {
 		for name, data := range f.files {
 			if theirs, err := fs.ReadFile(tree, path.Join(filesFolder, f.configMap(), name)); err == nil && !bytes.Equal(theirs, data) {

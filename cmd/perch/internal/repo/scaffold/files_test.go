@@ -46,10 +46,10 @@ func TestFilesThatPodsMountBecomeConfigMaps(t *testing.T) {
 	}
 	chmod(t, filepath.Join(dir, "errors"), 0o755)
 	manifests, node := manifestsIn(t, filepath.Join(dir, "manifests"), "cp-1"), nodeselect.Node{Name: "cp-1"}
-	mounted := MountedFiles(manifests)
+	mounted := FindMountedFiles(manifests)
 	var names []string
 	for _, f := range mounted {
-		names = append(names, strings.TrimPrefix(f.Path, dir+"/")+" "+strings.TrimPrefix(f.Secret, dir+"/"))
+		names = append(names, strings.TrimPrefix(f.Path, dir+"/")+" "+strings.TrimPrefix(f.SecretReason, dir+"/"))
 	}
 	if want := []string{"haproxy.cfg ", "errors ", "peers.conf peers.conf: holds a password in a configuration"}; !slices.Equal(names, want) {
 		t.Fatalf("found %q", names)
@@ -81,7 +81,7 @@ func TestFilesThatPodsMountBecomeConfigMaps(t *testing.T) {
 	}
 
 	put(t, dir, "haproxy.cfg", "defaults\n") // as on another node
-	if other := OtherFiles(os.DirFS(folder), MountedFiles(manifests)); len(other) != 1 || other[0].Path != dir+"/haproxy.cfg" {
+	if other := FindConflictingFiles(os.DirFS(folder), FindMountedFiles(manifests)); len(other) != 1 || other[0].Path != dir+"/haproxy.cfg" {
 		t.Errorf("different are %v", other)
 	}
 }

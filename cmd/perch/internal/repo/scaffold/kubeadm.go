@@ -96,9 +96,9 @@ type kubeadmVolume struct {
 	PathType  corev1.HostPathType `json:"pathType,omitempty"`
 }
 
-// ForKubeadm returns a ClusterConfiguration with what a node's Pods have beyond kubeadm's own manifests; empty if that is nothing. The files of ConfigMaps are there only
+// GenerateKubeadmConfig returns a ClusterConfiguration with what a node's Pods have beyond kubeadm's own manifests; empty if that is nothing. The files of ConfigMaps are there only
 // where perch has written them. So an API server that kubeadm starts must not name one.
-func ForKubeadm(node string, set render.Manifests) ([]byte, error) {
+func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
 	marks, fields, certificates := newIdentity(node, set), map[string]any{}, certificatesDir(set)
 	for _, m := range set {
 		for _, c := range controlplane.Of(m.Pod) {

@@ -13,8 +13,8 @@ import (
 // kubeadmEtcdVolumes are the only volumes that kubeadm gives etcd (cmd/kubeadm/app/phases/etcd/local.go).
 var kubeadmEtcdVolumes = []string{"etcd-data", "etcd-certs"}
 
-// OmittedForKubeadm names the flags and volumes that ForKubeadm leaves out although kubeadm does not set them itself, each with the reason.
-func OmittedForKubeadm(node string, set render.Manifests) []string {
+// ListKubeadmOmissions names the flags and volumes that ForKubeadm leaves out although kubeadm does not set them itself, each with the reason.
+func ListKubeadmOmissions(node string, set render.Manifests) []string {
 	var omitted []string
 	marks := newIdentity(node, set)
 	for _, m := range set {

@@ -54,7 +54,7 @@ func (r *Repository) moveBase(ctx context.Context, others nodeselect.Fleet, node
 	if growth >= 0 {
 		return nil
 	}
-	moved.Moved = true
+	moved.BaseUpgraded = true
 	return &moved
 }
 

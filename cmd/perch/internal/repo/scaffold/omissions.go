@@ -14,7 +14,7 @@ import (
 
 // Omissions names what the repository has for a node and the node runs without. It holds no values, which may be secret.
 type Omissions struct {
-	Lost           []string `json:"lost,omitempty"`           // flags
+	LostFlags      []string `json:"lost,omitempty"`           // flags
 	ChangedFlags   []string `json:"changedFlags,omitempty"`   // flags that the node runs with another value
 	LostVolumes    []string `json:"lostVolumes,omitempty"`    // volumes that it lacks, or mounts from another source or at another path
 	LostVariables  []string `json:"lostVariables,omitempty"`  // environment variables
@@ -56,7 +56,7 @@ func (o *Omissions) recordContainer(pod render.Manifest, want, got corev1.Contai
 	for _, flag := range slices.Sorted(maps.Keys(wantFlags)) {
 		values, found := gotFlags[flag]
 		if !found {
-			addOnce(&o.Lost, program+" --"+flag)
+			addOnce(&o.LostFlags, program+" --"+flag)
 		} else if slices.ContainsFunc(wantFlags[flag], func(value string) bool { return !slices.Contains(values, value) }) {
 			addOnce(&o.ChangedFlags, program+" --"+flag)
 		}

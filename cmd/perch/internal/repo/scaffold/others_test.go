@@ -93,8 +93,8 @@ func TestOtherPodsOfANode(t *testing.T) {
 			"cp-2": {{"default/web", "kube-system/keepalived"}, nil},
 			"cp-3": {{"kube-system/keepalived"}, {"kube-system/kube-vip"}},
 		}[node]
-		if !slices.Equal(r.Own, want[0]) || !slices.Equal(r.Absent, want[1]) {
-			t.Errorf("%s: own %v, absent %v; want %v", node, r.Own, r.Absent, want)
+		if !slices.Equal(r.OverlayOnlyPods, want[0]) || !slices.Equal(r.AbsentPods, want[1]) {
+			t.Errorf("%s: own %v, absent %v; want %v", node, r.OverlayOnlyPods, r.AbsentPods, want)
 		}
 	}
 	for node, folderOfNode := range inPlace {
@@ -111,8 +111,8 @@ func TestANodeThatSharesNothing(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "fleet")
 	grow(t, folder, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1"))
 	inPlace, manifests := pods(t, "edge-1", map[string]string{"kube-vip.yaml": kubeVIP})
-	if r := grow(t, folder, "edge-1", manifests); len(r.Own) != 1 || len(r.Absent) != 0 || len(r.Values) != 0 {
-		t.Errorf("own %v, absent %v, values %v", r.Own, r.Absent, r.Values)
+	if r := grow(t, folder, "edge-1", manifests); len(r.OverlayOnlyPods) != 1 || len(r.AbsentPods) != 0 || len(r.Values) != 0 {
+		t.Errorf("own %v, absent %v, values %v", r.OverlayOnlyPods, r.AbsentPods, r.Values)
 	}
 	wantNoChange(t, folder, "edge-1", inPlace)
 	wantNoChange(t, folder, "cp-1", "testdata/kubeadm/1.37/cp-1")
@@ -150,11 +150,11 @@ spec:
 		files["proxy.yaml"], files["twice.yaml"] = pod(address), twice(address)
 		inPlace, manifests := pods(t, node, files)
 		r := grow(t, folder, node, manifests)
-		if want := []string{"kube-system/twice"}; !slices.Equal(r.Own, want) {
-			t.Errorf("own %v, want %v", r.Own, want)
+		if want := []string{"kube-system/twice"}; !slices.Equal(r.OverlayOnlyPods, want) {
+			t.Errorf("own %v, want %v", r.OverlayOnlyPods, want)
 		}
-		if len(r.Patched) > 0 && r.Patched[0] != "kube-system/etcd" || len(r.Patched) > 1 {
-			t.Errorf("patched %v", r.Patched)
+		if len(r.PatchedPods) > 0 && r.PatchedPods[0] != "kube-system/etcd" || len(r.PatchedPods) > 1 {
+			t.Errorf("patched %v", r.PatchedPods)
 		}
 		wantNoChange(t, folder, node, inPlace)
 	}

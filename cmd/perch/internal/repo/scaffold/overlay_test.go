@@ -153,8 +153,8 @@ func TestAdd_ChangesNothingForUnchangedNode(t *testing.T) {
 	f.customize()
 	before := filesOf(t, f.directory)
 	r := f.adopt("cp-1", f.installed("cp-1"))
-	if !maps.Equal(before, filesOf(t, f.directory)) || !reflect.DeepEqual(r.Omissions, Omissions{}) || len(r.Starts) > 0 {
-		t.Errorf("omissions %+v, starts %v, files %v", r.Omissions, r.Starts, filesOf(t, f.directory))
+	if !maps.Equal(before, filesOf(t, f.directory)) || !reflect.DeepEqual(r.Omissions, Omissions{}) || len(r.PodsToStart) > 0 {
+		t.Errorf("omissions %+v, starts %v, files %v", r.Omissions, r.PodsToStart, filesOf(t, f.directory))
 	}
 }
 
@@ -176,12 +176,12 @@ func TestAdd_KeepsUserFilesAfterUpgradeOnNewDisk(t *testing.T) {
 				}
 			}
 			want := Omissions{
-				Lost:          []string{"kube-apiserver --audit-policy-file", "kube-apiserver --encryption-provider-config", "kube-scheduler --v"},
+				LostFlags:     []string{"kube-apiserver --audit-policy-file", "kube-apiserver --encryption-provider-config", "kube-scheduler --v"},
 				LostVolumes:   []string{"kube-apiserver audit", "kube-apiserver encryption"},
 				LostVariables: []string{"kube-apiserver GOGC"},
 			}
-			if !reflect.DeepEqual(r.Omissions, want) || !slices.Equal(r.Starts, []string{"kube-system/kube-vip"}) || !r.Moved {
-				t.Errorf("omissions %+v, starts %v, moved %v", r.Omissions, r.Starts, r.Moved)
+			if !reflect.DeepEqual(r.Omissions, want) || !slices.Equal(r.PodsToStart, []string{"kube-system/kube-vip"}) || !r.BaseUpgraded {
+				t.Errorf("omissions %+v, starts %v, moved %v", r.Omissions, r.PodsToStart, r.BaseUpgraded)
 			}
 			if set := f.render("cp-1"); set.Of("dns-standin.yaml") == nil || set.Of("kube-vip.yaml") == nil {
 				t.Errorf("the node has %v", set)
@@ -198,8 +198,8 @@ func TestAdd_OmissionsPatchCanBeDeleted(t *testing.T) {
 	f.customize()
 	want := strings.ReplaceAll(string(f.render("cp-1").Of("kube-apiserver.yaml").Data), "v1.36.3", "v1.37.2")
 	r := f.adopt("cp-1", kubeadmFiles(t, "1.37", "cp-1"))
-	if r.Moved || !slices.Equal(r.OmissionPatches, []string{"overlays/cp-1/kube-apiserver-omissions-patch.yaml"}) {
-		t.Fatalf("moved %v, patches %v", r.Moved, r.OmissionPatches)
+	if r.BaseUpgraded || !slices.Equal(r.OmissionPatches, []string{"overlays/cp-1/kube-apiserver-omissions-patch.yaml"}) {
+		t.Fatalf("moved %v, patches %v", r.BaseUpgraded, r.OmissionPatches)
 	}
 	f.replace(cp1Kustomization, "- path: kube-apiserver-omissions-patch.yaml\n  target: {kind: Pod, namespace: kube-system, name: kube-apiserver}\n", "")
 	if got := string(f.render("cp-1").Of("kube-apiserver.yaml").Data); got != want {
@@ -208,8 +208,8 @@ func TestAdd_OmissionsPatchCanBeDeleted(t *testing.T) {
 
 	t.Run("and the upgrade of other nodes keeps the overlay", func(t *testing.T) {
 		digest := f.render("cp-1").Digest()
-		if r := f.adopt("cp-2", kubeadmFiles(t, "1.37", "cp-2")); !r.Moved || f.render("cp-1").Digest() != digest {
-			t.Errorf("moved %v; cp-1 has %v", r.Moved, f.render("cp-1"))
+		if r := f.adopt("cp-2", kubeadmFiles(t, "1.37", "cp-2")); !r.BaseUpgraded || f.render("cp-1").Digest() != digest {
+			t.Errorf("moved %v; cp-1 has %v", r.BaseUpgraded, f.render("cp-1"))
 		}
 		if got := f.read(cp1Kustomization); !strings.HasSuffix(got, generators) || f.read("overlays/cp-1/kube-apiserver-patch.yaml") != userPatch {
 			t.Errorf("the kustomization is\n%s", got)
@@ -259,8 +259,8 @@ func TestAdd_NeverWritesPrivatePaths(t *testing.T) {
 
 	t.Run("a Pod from an earlier commit stays as the repository has it", func(t *testing.T) {
 		r := f.adopt("cp-1", files)
-		if !slices.Equal(r.Pending, []string{"kube-system/kube-apiserver"}) || !maps.Equal(before, filesOf(t, f.directory)) {
-			t.Errorf("pending %v, files %v", r.Pending, filesOf(t, f.directory))
+		if !slices.Equal(r.PendingPods, []string{"kube-system/kube-apiserver"}) || !maps.Equal(before, filesOf(t, f.directory)) {
+			t.Errorf("pending %v, files %v", r.PendingPods, filesOf(t, f.directory))
 		}
 	})
 	t.Run("an edited Pod from an earlier commit is refused", func(t *testing.T) {
@@ -299,7 +299,7 @@ func TestAdd_NamesOmissionsOfNewNode(t *testing.T) {
 	files["kube-apiserver.yaml"] = replaceOnce(t, files["kube-apiserver.yaml"], "  volumes:\n", "  volumes:\n  - {name: audit, hostPath: {path: /etc/audit}}\n")
 	r := f.adopt("cp-2", files)
 	want := Omissions{
-		Lost:          []string{"kube-apiserver --audit-policy-file", "kube-apiserver --encryption-provider-config"},
+		LostFlags:     []string{"kube-apiserver --audit-policy-file", "kube-apiserver --encryption-provider-config"},
 		ChangedFlags:  []string{"kube-apiserver --enable-admission-plugins"},
 		LostVolumes:   []string{"kube-apiserver audit", "kube-apiserver encryption"},
 		LostVariables: []string{"kube-apiserver GOGC"},
@@ -377,8 +377,8 @@ func TestAdd_ExcludesAndIncludesComponent(t *testing.T) {
 	before := filesOf(t, f.directory)
 	files := kubeadmFiles(t, "1.37", "cp-1")
 	delete(files, "etcd.yaml")
-	if r := f.adopt("cp-1", files); !slices.Equal(r.Absent, []string{"kube-system/etcd"}) || f.render("cp-1").Of("etcd.yaml") != nil {
-		t.Errorf("absent %v; the node has %v", r.Absent, f.render("cp-1"))
+	if r := f.adopt("cp-1", files); !slices.Equal(r.AbsentPods, []string{"kube-system/etcd"}) || f.render("cp-1").Of("etcd.yaml") != nil {
+		t.Errorf("absent %v; the node has %v", r.AbsentPods, f.render("cp-1"))
 	}
 	if f.adopt("cp-1", kubeadmFiles(t, "1.37", "cp-1")); !maps.Equal(before, filesOf(t, f.directory)) {
 		t.Errorf("the kustomization is\n%s", f.read(cp1Kustomization))
@@ -401,8 +401,8 @@ func TestAdd_MovesKubeadmChangesIntoBase(t *testing.T) {
 	f := newTestFleet(t, "1.35", "cp-1")
 	files := kubeadmFiles(t, "1.36", "cp-1")
 	files["kube-scheduler.yaml"] = replaceOnce(t, files["kube-scheduler.yaml"], "    - --leader-elect=true\n", "    - --leader-elect=true\n    - --new=1\n")
-	if r := f.adopt("cp-1", files); !r.Moved || len(r.Patched) > 0 || !slices.Equal(r.LostVolumes, []string{"kube-controller-manager flexvolume-dir"}) {
-		t.Errorf("moved %v, patched %v, omissions %+v", r.Moved, r.Patched, r.Omissions)
+	if r := f.adopt("cp-1", files); !r.BaseUpgraded || len(r.PatchedPods) > 0 || !slices.Equal(r.LostVolumes, []string{"kube-controller-manager flexvolume-dir"}) {
+		t.Errorf("moved %v, patched %v, omissions %+v", r.BaseUpgraded, r.PatchedPods, r.Omissions)
 	}
 }
 
@@ -410,14 +410,14 @@ func TestAdd_KeepsImageRepositoryOfBase(t *testing.T) {
 	f := newTestFleet(t, "1.36", "cp-1")
 	f.replace("base/etcd.yaml", "registry.k8s.io/", "mirror.example.com:5000/")
 	before := f.read("base/etcd.yaml")
-	if r := f.adopt("cp-1", kubeadmFiles(t, "1.37", "cp-1")); !r.Moved || f.read("base/etcd.yaml") != before {
-		t.Errorf("moved %v; base has\n%s", r.Moved, f.read("base/etcd.yaml"))
+	if r := f.adopt("cp-1", kubeadmFiles(t, "1.37", "cp-1")); !r.BaseUpgraded || f.read("base/etcd.yaml") != before {
+		t.Errorf("moved %v; base has\n%s", r.BaseUpgraded, f.read("base/etcd.yaml"))
 	}
 }
 
 func TestOmittedForKubeadm_NamesFlagsAndVolumes(t *testing.T) {
 	f := newTestFleet(t, "1.37", "cp-1")
-	if got := OmittedForKubeadm("cp-1", f.render("cp-1")); len(got) > 0 {
+	if got := ListKubeadmOmissions("cp-1", f.render("cp-1")); len(got) > 0 {
 		t.Errorf("kubeadm's own manifests have %q", got)
 	}
 	f.customize()
@@ -429,7 +429,7 @@ func TestOmittedForKubeadm_NamesFlagsAndVolumes(t *testing.T) {
 		"kube-apiserver volume encryption: is a ConfigMap or Secret",
 		"kube-scheduler --master: contains this node's name or address",
 	}
-	if got := OmittedForKubeadm("cp-1", f.render("cp-1")); !slices.Equal(got, want) {
+	if got := ListKubeadmOmissions("cp-1", f.render("cp-1")); !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// BothSources makes a folder with the manifests of the kubelet's folder, and the Pods that its staticPodURL has. The caller removes it.
-func BothSources(ctx context.Context, folder, address string) (both string, err error) {
+// MergeSources makes a folder with the manifests of the kubelet's folder, and the Pods that its staticPodURL has. The caller removes it.
+func MergeSources(ctx context.Context, folder, address string) (both string, err error) {
 	answer, err := fetch(ctx, address)
-	address = WithoutPassword(address)
+	address = RedactURL(address)
 	if err != nil {
 		return "", fmt.Errorf("the staticPodURL %s: %w", address, err)
 	}
@@ -46,8 +46,8 @@ func BothSources(ctx context.Context, folder, address string) (both string, err 
 	return both, nil
 }
 
-// WithoutPassword is a URL as people may see it.
-func WithoutPassword(address string) string {
+// RedactURL is a URL as people may see it.
+func RedactURL(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
 		return "that is none"

@@ -36,7 +36,7 @@ func TestManifestsOfBothSources(t *testing.T) {
 			defer server.Close()
 			dir := t.TempDir()
 			put(t, dir, "etcd.yaml", "{}")
-			both, err := BothSources(t.Context(), dir, server.URL)
+			both, err := MergeSources(t.Context(), dir, server.URL)
 			defer os.RemoveAll(both) //nolint:errcheck // it is a copy
 			if c.says != "" {
 				if err == nil || !strings.Contains(err.Error(), c.says) {
@@ -58,7 +58,7 @@ func TestManifestsOfBothSources(t *testing.T) {
 // None of these can be parsed, so nobody is asked.
 func TestThePasswordOfABrokenURLIsNotShown(t *testing.T) {
 	for _, address := range []string{"http://user:hunter2@127.0.0.1:port/pods", "http://user:hunter2/x@127.0.0.1/pods", "http://user:hunter2%@127.0.0.1/pods"} {
-		if _, err := BothSources(t.Context(), t.TempDir(), address); err == nil || strings.Contains(err.Error(), "hunter2") {
+		if _, err := MergeSources(t.Context(), t.TempDir(), address); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("error %v, want one without the password", err)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // other nodes.
 func renew(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
 	r := newRepository(existing, map[string][]byte{}, node.Name)
-	r.Renewed = true
+	r.IsUpdate = true
 	previous, err := render.Overlays(ctx, existing, []string{r.Overlay}, node.Name)
 	if err != nil {
 		return Repository{}, fmt.Errorf("%w; correct %s, and run init again", err, r.Overlay)
@@ -27,7 +27,7 @@ func renew(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nod
 	if err != nil {
 		return Repository{}, err
 	}
-	r.Starts = starts
+	r.PodsToStart = starts
 	unpatched, err := r.updateOverlay(ctx, node.Name, previous, running)
 	if err != nil {
 		return Repository{}, err
@@ -48,7 +48,7 @@ func (r *Repository) updateOverlay(ctx context.Context, node string, previous, r
 	o.pinDependedOnPatches(ctx, previous)
 	for _, m := range previous {
 		if got := running.Of(m.File); got != nil && isPending(m, *got) {
-			r.Pending = append(r.Pending, m.String())
+			r.PendingPods = append(r.PendingPods, m.String())
 		}
 	}
 	slots, err := readSlots(r.tree)
@@ -83,7 +83,7 @@ func (r *Repository) updateOverlay(ctx context.Context, node string, previous, r
 			o.excludePod(m.Namespace, m.Name)
 		default:
 			// A new disk lacks the Pods that only the repository has.
-			r.Starts = append(r.Starts, m.String())
+			r.PodsToStart = append(r.PodsToStart, m.String())
 		}
 	}
 	r.record(previous, adopted)
@@ -102,7 +102,7 @@ func isPending(desired, running render.Manifest) bool {
 }
 
 func (r *Repository) withoutPending(set render.Manifests) render.Manifests {
-	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return slices.Contains(r.Pending, m.String()) })
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return slices.Contains(r.PendingPods, m.String()) })
 }
 
 // isStandIn reports whether a Pod is in staticPodPath only while it is needed, so that its absence means nothing.

@@ -30,8 +30,8 @@ func TestAFleetIsUpgradedNodeByNode(t *testing.T) {
 	for i, node := range nodes() {
 		runs[node] = filepath.Join("testdata/kubeadm/1.37", node)
 		r := grow(t, folder, node, manifestsIn(t, runs[node], node))
-		if !r.Renewed || r.Moved != (i == 1) || len(r.Lost) > 0 { // then most nodes are upgraded
-			t.Errorf("%s: renewed %v, base moved %v, lost %v", node, r.Renewed, r.Moved, r.Lost)
+		if !r.IsUpdate || r.BaseUpgraded != (i == 1) || len(r.LostFlags) > 0 { // then most nodes are upgraded
+			t.Errorf("%s: renewed %v, base moved %v, lost %v", node, r.IsUpdate, r.BaseUpgraded, r.LostFlags)
 		}
 		for _, any := range nodes() {
 			wantNoChange(t, folder, any, runs[any])
@@ -53,7 +53,7 @@ func TestAFleetIsUpgradedNodeByNode(t *testing.T) {
 		}
 	}
 	again := grow(t, folder, "cp-2", manifestsIn(t, runs["cp-2"], "cp-2"))
-	if !again.Renewed || again.Moved || !maps.Equal(after, filesOf(t, folder)) {
+	if !again.IsUpdate || again.BaseUpgraded || !maps.Equal(after, filesOf(t, folder)) {
 		t.Error("a node that runs what the repository says changes it")
 	}
 }
@@ -66,8 +66,8 @@ func TestAFlagThatAnUpgradeHasDroppedIsNamed(t *testing.T) {
 	base := filesOf(t, folder)["base/kube-apiserver.yaml"]
 	put(t, folder, "base/kube-apiserver.yaml", strings.Replace(base, "    - kube-apiserver\n", "    - kube-apiserver\n    - --event-ttl=2h\n", 1))
 	r := grow(t, folder, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1"))
-	if !slices.Equal(r.Lost, []string{"kube-apiserver --event-ttl"}) {
-		t.Errorf("lost are %v", r.Lost)
+	if !slices.Equal(r.LostFlags, []string{"kube-apiserver --event-ttl"}) {
+		t.Errorf("lost are %v", r.LostFlags)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestANodeWhosePodsUseConfigMapsIsRenewed(t *testing.T) {
 	for _, m := range set {
 		put(t, runs, m.File, string(m.Data))
 	}
-	if extra, err := ForKubeadm("cp-1", set); err != nil || string(extra) != "apiServer:\n  extraArgs:\n  - name: audit-log-path\n    value: '-'\n" {
+	if extra, err := GenerateKubeadmConfig("cp-1", set); err != nil || string(extra) != "apiServer:\n  extraArgs:\n  - name: audit-log-path\n    value: '-'\n" {
 		t.Errorf("kubeadm is to start an API server with %s, %v", extra, err)
 	}
 	before := filesOf(t, folder)
@@ -108,8 +108,8 @@ func TestANodeWhosePodsUseConfigMapsIsRenewed(t *testing.T) {
 	}
 	r := grow(t, folder, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1"))
 	wantNoChange(t, folder, "cp-1", "testdata/kubeadm/1.37/cp-1")
-	if want := []string{"kube-apiserver --audit-log-path", "kube-apiserver --audit-policy-file", "kube-apiserver --v"}; !slices.Equal(slices.Sorted(slices.Values(r.Lost)), want) {
-		t.Errorf("lost are %v", r.Lost)
+	if want := []string{"kube-apiserver --audit-log-path", "kube-apiserver --audit-policy-file", "kube-apiserver --v"}; !slices.Equal(slices.Sorted(slices.Values(r.LostFlags)), want) {
+		t.Errorf("lost are %v", r.LostFlags)
 	}
 }
 
@@ -122,8 +122,8 @@ func TestBaseStaysWhereSomethingElseRestsOnIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	put(t, folder, "edge/kustomization.yaml", "resources: [../base/kube-scheduler.yaml]\n")
-	if r := grow(t, folder, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1")); r.Moved || len(r.Patched) != 4 {
-		t.Errorf("base moved %v, patched %v", r.Moved, r.Patched)
+	if r := grow(t, folder, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1")); r.BaseUpgraded || len(r.PatchedPods) != 4 {
+		t.Errorf("base moved %v, patched %v", r.BaseUpgraded, r.PatchedPods)
 	}
 	wantNoChange(t, folder, "cp-1", "testdata/kubeadm/1.37/cp-1")
 }
@@ -203,7 +203,7 @@ controllerManager:
     value: "64"
 `} {
 		for _, node := range nodes() {
-			got, err := ForKubeadm(node, manifestsIn(t, filepath.Join("testdata/kubeadm", cluster, node), node))
+			got, err := GenerateKubeadmConfig(node, manifestsIn(t, filepath.Join("testdata/kubeadm", cluster, node), node))
 			if err != nil || string(got) != want {
 				t.Errorf("%s %s: error %v, got\n%s", cluster, node, err, got)
 			}
@@ -221,7 +221,7 @@ func TestKubeadmConfigurationOmitsItsCertificatesFolder(t *testing.T) {
 		}
 		set[i] = moved
 	}
-	if got, err := ForKubeadm("cp-1", set); err != nil || len(got) > 0 {
+	if got, err := GenerateKubeadmConfig("cp-1", set); err != nil || len(got) > 0 {
 		t.Errorf("error %v, got\n%s", err, got)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // changed. Comments stay, and paths that people wrote in another way.
 func Repair(folder string) (int, error) {
 	tree := os.DirFS(folder)
-	if err := IsOurs(tree); err != nil {
+	if err := CheckGenerated(tree); err != nil {
 		return 0, err
 	}
 	data, err := fs.ReadFile(tree, componentFile)

@@ -43,15 +43,15 @@ var readme string
 
 // Repository is a fleet repository that is not written yet, or what a node adds to one.
 type Repository struct {
-	Overlay string            // the node's folder
-	Values  map[string]string // values that only this node has
-	Patched []string          // Pods that differ from base in more than the values
-	Own     []string          // Pods that only the overlay has
-	Absent  []string          // Pods of base that the node does not run
-	Starts  []string          // Pods that the repository has for this node, and that it does not run yet
-	Pending []string          // Pods that the node runs from another commit, and that stay as the repository has them
-	Renewed bool              // the repository had this node already
-	Moved   bool              // base has this node's upgrade now, and other nodes that do not are patched
+	Overlay         string            // the node's folder
+	Values          map[string]string // values that only this node has
+	PatchedPods     []string          // Pods that differ from base in more than the values
+	OverlayOnlyPods []string          // Pods that only the overlay has
+	AbsentPods      []string          // Pods of base that the node does not run
+	PodsToStart     []string          // Pods that the repository has for this node, and that it does not run yet
+	PendingPods     []string          // Pods that the node runs from another commit, and that stay as the repository has them
+	IsUpdate        bool              // the repository had this node already
+	BaseUpgraded    bool              // base has this node's upgrade now, and other nodes that do not are patched
 
 	Omissions
 	OmissionPatches []string // the files that remove omissions for this node
@@ -106,7 +106,7 @@ func newBase(node nodeselect.Node, manifests render.Manifests) (files map[string
 // see renew. Nothing changes for other nodes. The overlay is for the node's labels; its agent may know more, by which other overlays are for
 // it as well.
 func Add(ctx context.Context, existing fs.FS, node nodeselect.Node, known map[string]string, manifests render.Manifests) (Repository, error) {
-	if err := IsOurs(existing); err != nil {
+	if err := CheckGenerated(existing); err != nil {
 		return Repository{}, err
 	}
 	overlay := path.Join(overlaysFolder, node.Name)
@@ -136,7 +136,7 @@ func Add(ctx context.Context, existing fs.FS, node nodeselect.Node, known map[st
 		return Repository{}, err
 	}
 	r, err := build(ctx, existing, map[string][]byte{nodeselect.File: fleet}, node, rest)
-	r.Starts = starts
+	r.PodsToStart = starts
 	return r, err
 }
 
@@ -174,8 +174,8 @@ func otherOverlays(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, 
 	return rest, starts, nil
 }
 
-// IsOurs returns an error if a folder is not a repository of New.
-func IsOurs(tree fs.FS) error {
+// CheckGenerated returns an error if a folder is not a repository of New.
+func CheckGenerated(tree fs.FS) error {
 	for _, file := range []string{nodeselect.File, baseFile, componentFile} {
 		if _, err := fs.Stat(tree, file); err != nil {
 			return fmt.Errorf("this is no repository that perch init has made: %w", err)
@@ -203,9 +203,9 @@ func (r *Repository) describeOverlay(node string, running render.Manifests) erro
 	for _, entry := range o.patches {
 		switch {
 		case entry.isRemoval:
-			addOnce(&r.Absent, entry.pod)
+			addOnce(&r.AbsentPods, entry.pod)
 		case entry.isGeneratedFile():
-			addOnce(&r.Patched, entry.pod)
+			addOnce(&r.PatchedPods, entry.pod)
 		}
 		if entry.patch.isOmissions {
 			r.OmissionPatches = append(r.OmissionPatches, entry.file)
@@ -218,7 +218,7 @@ func (r *Repository) describeOverlay(node string, running render.Manifests) erro
 				continue // a directory, such as base
 			}
 			if pod := kyaml.NewRNode(document.root); isPod(pod) && pod.GetName() == m.Name && pod.GetNamespace() == m.Namespace {
-				addOnce(&r.Own, m.String())
+				addOnce(&r.OverlayOnlyPods, m.String())
 			}
 		}
 	}

@@ -26,7 +26,7 @@ func nodes() []string { return []string{"cp-1", "cp-2", "cp-3"} }
 // manifestsIn reads a folder as init does.
 func manifestsIn(t *testing.T, folder, node string) render.Manifests {
 	t.Helper()
-	found, err := ScanFolder(folder, node, nil)
+	found, err := ScanDir(folder, node, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,11 +100,11 @@ func TestThreeNodesOfAClusterShareABaseAndRunWhatTheyRan(t *testing.T) {
 			for _, node := range nodes() {
 				inPlace := filepath.Join("testdata/kubeadm", cluster, node)
 				r := grow(t, folder, node, manifestsIn(t, inPlace, node))
-				if len(r.Own) > 0 || len(r.Absent) > 0 {
-					t.Errorf("%s shares too little: own %v, absent %v", node, r.Own, r.Absent)
+				if len(r.OverlayOnlyPods) > 0 || len(r.AbsentPods) > 0 {
+					t.Errorf("%s shares too little: own %v, absent %v", node, r.OverlayOnlyPods, r.AbsentPods)
 				}
-				if want := node != "cp-1"; (len(r.Patched) > 0) != want { // etcd's --initial-cluster-state
-					t.Errorf("patched on %s: %v", node, r.Patched)
+				if want := node != "cp-1"; (len(r.PatchedPods) > 0) != want { // etcd's --initial-cluster-state
+					t.Errorf("patched on %s: %v", node, r.PatchedPods)
 				}
 				digests[node] = rendered(t, folder, node).Digest()
 				for earlier, digest := range digests {

@@ -22,25 +22,25 @@ import (
 
 // SkippedFile is a file that does not go into the repository. perch will not touch it.
 type SkippedFile struct {
-	File string `json:"file"`
-	Why  string `json:"why"`
+	File   string `json:"file"`
+	Reason string `json:"why"`
 }
 
-// Found is the content of the folder with a node's manifests.
-type Found struct {
-	Manifests render.Manifests
-	LeftOut   []SkippedFile
-	Commented []string // files whose comments a repository does not keep
+// ScanResult is the content of the folder with a node's manifests.
+type ScanResult struct {
+	Manifests      render.Manifests
+	SkippedFiles   []SkippedFile
+	CommentedFiles []string // files whose comments a repository does not keep
 }
 
-// ScanFolder reads the folder as the kubelet does, without the files to leave out. A manifest that perch would refuse to write is an error
+// ScanDir reads the folder as the kubelet does, without the files to leave out. A manifest that perch would refuse to write is an error
 // with file, line and field.
-func ScanFolder(folder, nodeName string, leaveOut []string) (Found, error) {
+func ScanDir(folder, nodeName string, leaveOut []string) (ScanResult, error) {
 	scan, err := manifestdir.New(folder).Scan()
 	if err != nil {
-		return Found{}, err
+		return ScanResult{}, err
 	}
-	var found Found
+	var found ScanResult
 	var problems []error
 	for _, m := range scan.Pods() {
 		switch why := cannotBeAdopted(folder, m); {
@@ -52,7 +52,7 @@ func ScanFolder(folder, nodeName string, leaveOut []string) (Found, error) {
 			found.Manifests = append(found.Manifests, m)
 			problems = append(problems, accepted(folder, nodeName, m))
 			if comment.Match(bytes.TrimPrefix(m.Data, []byte(render.UpdateNotice))) {
-				found.Commented = append(found.Commented, m.File)
+				found.CommentedFiles = append(found.CommentedFiles, m.File)
 			}
 		}
 	}
@@ -65,7 +65,7 @@ func ScanFolder(folder, nodeName string, leaveOut []string) (Found, error) {
 		problems = append(problems, fmt.Errorf("%s; move the one that is not meant out of the folder", shadow))
 	}
 	if err := errors.Join(problems...); err != nil {
-		return Found{}, err
+		return ScanResult{}, err
 	}
 	others := scan.Foreign(scan.Pods())
 	for _, file := range slices.Sorted(maps.Keys(others)) {
@@ -78,7 +78,9 @@ func ScanFolder(folder, nodeName string, leaveOut []string) (Found, error) {
 	return found, err
 }
 
-func (f *Found) leave(file, why string) { f.LeftOut = append(f.LeftOut, SkippedFile{file, why}) }
+func (f *ScanResult) leave(file, why string) {
+	f.SkippedFiles = append(f.SkippedFiles, SkippedFile{file, why})
+}
 
 // cannotBeAdopted says why perch could not take over the manifest of a running Pod.
 func cannotBeAdopted(folder string, m render.Manifest) string {
@@ -117,8 +119,8 @@ func accepted(folder, nodeName string, m render.Manifest) error {
 
 var comment = regexp.MustCompile(`(?m)^\s*#| #`)
 
-// Empty reports whether a folder may become a repository: it is missing, or has nothing but Git's own files.
-func Empty(folder string) (bool, error) {
+// IsEmptyDir reports whether a folder may become a repository: it is missing, or has nothing but Git's own files.
+func IsEmptyDir(folder string) (bool, error) {
 	entries, err := os.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil

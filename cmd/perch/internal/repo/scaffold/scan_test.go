@@ -35,20 +35,20 @@ func TestOtherFilesAreSkippedAndNamed(t *testing.T) {
 	if err := os.Symlink(filepath.Join(elsewhere, "linked.yaml"), filepath.Join(folder, "linked.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	found, err := ScanFolder(folder, "cp-1", []string{"asked.yaml"})
+	found, err := ScanDir(folder, "cp-1", []string{"asked.yaml"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(found.Manifests) != 1 || found.Manifests[0].File != "a.yaml" || !slices.Equal(found.Commented, []string{"a.yaml"}) {
-		t.Errorf("found %v, commented %v", found.Manifests, found.Commented)
+	if len(found.Manifests) != 1 || found.Manifests[0].File != "a.yaml" || !slices.Equal(found.CommentedFiles, []string{"a.yaml"}) {
+		t.Errorf("found %v, commented %v", found.Manifests, found.CommentedFiles)
 	}
 	want := map[string]string{
 		"web.yaml": "perch keeps Pod default/web in default_web.yaml", "notes.txt": "is not a Pod manifest", ".a.yaml.swp": "a dot",
 		"hello.yaml": "write namespace: default into its metadata and rename the file", "asked.yaml": "as you asked", "old": "not a regular file", "linked.yaml": "is no regular file",
 	}
-	for _, left := range found.LeftOut {
-		if part := want[left.File]; part == "" || !strings.Contains(left.Why, part) {
-			t.Errorf("left out %s: %s, want %q", left.File, left.Why, part)
+	for _, left := range found.SkippedFiles {
+		if part := want[left.File]; part == "" || !strings.Contains(left.Reason, part) {
+			t.Errorf("left out %s: %s, want %q", left.File, left.Reason, part)
 		}
 		delete(want, left.File)
 	}
@@ -73,7 +73,7 @@ func TestAManifestThatPerchWouldNotWriteIsNamedWithFileLineAndField(t *testing.T
 			for file, text := range test.files {
 				put(t, folder, file, text)
 			}
-			_, err := ScanFolder(folder, "cp-1", nil)
+			_, err := ScanDir(folder, "cp-1", nil)
 			for _, want := range test.want {
 				if err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("error %v, want %s", err, want)
@@ -81,7 +81,7 @@ func TestAManifestThatPerchWouldNotWriteIsNamedWithFileLineAndField(t *testing.T
 			}
 		})
 	}
-	if _, err := ScanFolder(t.TempDir(), "cp-1", []string{"gone.yaml"}); err == nil || !strings.Contains(err.Error(), "leave out gone.yaml") {
+	if _, err := ScanDir(t.TempDir(), "cp-1", []string{"gone.yaml"}); err == nil || !strings.Contains(err.Error(), "leave out gone.yaml") {
 		t.Errorf("error %v, want one about what cannot be left out", err)
 	}
 }
@@ -96,9 +96,9 @@ func TestANodeOfPerchsOwn(t *testing.T) {
 			put(t, stamped, m.File, string(m.Update(7, "3a5f0c9d2b7e41668c0d9e8f7a6b5c4d")))
 		}
 	}
-	found, err := ScanFolder(stamped, "cp-1", nil)
-	if err != nil || len(found.Commented) > 0 {
-		t.Errorf("%v; comments of %q are said to be lost", err, found.Commented)
+	found, err := ScanDir(stamped, "cp-1", nil)
+	if err != nil || len(found.CommentedFiles) > 0 {
+		t.Errorf("%v; comments of %q are said to be lost", err, found.CommentedFiles)
 	}
 	grow(t, folder, "cp-1", manifestsIn(t, stamped, "cp-1"))
 	wantNoChange(t, folder, "cp-1", stamped)

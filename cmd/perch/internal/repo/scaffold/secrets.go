@@ -17,9 +17,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Secrets returns an error with every value that looks like a secret and is not allowed, each as FILE:FIELD. Many people read a repository,
+// CheckSecrets returns an error with every value that looks like a secret and is not allowed, each as FILE:FIELD. Many people read a repository,
 // and its history keeps everything. The values themselves are not shown.
-func Secrets(folder string, manifests render.Manifests, allowed []string) error {
+func CheckSecrets(folder string, manifests render.Manifests, allowed []string) error {
 	var problems []error
 	unused := slices.Clone(allowed)
 	for _, m := range manifests {

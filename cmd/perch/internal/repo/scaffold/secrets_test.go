@@ -56,7 +56,7 @@ func TestSecretsAreNotCopied(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder, manifests := pods(t, "cp-1", map[string]string{"a.yaml": podWith(test.lines)})
-			err := Secrets(folder, manifests, nil)
+			err := CheckSecrets(folder, manifests, nil)
 			if test.want == "" {
 				if err != nil {
 					t.Errorf("error %v, want none", err)
@@ -80,14 +80,14 @@ func TestSecretsAreNotCopied(t *testing.T) {
 
 func TestOnlyAllowedSecretsAreCopied(t *testing.T) {
 	folder, manifests := pods(t, "cp-1", map[string]string{"a.yaml": podWith(`    args: [--token=abcdef, --password=hunter2]`)})
-	err := Secrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]"})
+	err := CheckSecrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]"})
 	if err == nil || strings.Contains(err.Error(), "args[0]") || !strings.Contains(err.Error(), "--allow-secrets=a.yaml:spec.containers[0].args[1]") {
 		t.Errorf("error %v, want one about the second alone", err)
 	}
-	if err := Secrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]", "a.yaml:spec.containers[0].args[1]"}); err != nil {
+	if err := CheckSecrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]", "a.yaml:spec.containers[0].args[1]"}); err != nil {
 		t.Error(err)
 	}
-	err = Secrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]", "a.yaml:spec.containers[0].args[1]", "b.yaml:spec"})
+	err = CheckSecrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]", "a.yaml:spec.containers[0].args[1]", "b.yaml:spec"})
 	if err == nil || !strings.Contains(err.Error(), "--allow-secrets=b.yaml:spec: nothing there looks like a secret") {
 		t.Errorf("error %v, want one about what allows nothing", err)
 	}
@@ -97,7 +97,7 @@ func TestKubeadmsManifestsHoldNoSecrets(t *testing.T) {
 	for _, cluster := range clusters {
 		for _, node := range nodes() {
 			folder := "testdata/kubeadm/" + cluster + "/" + node
-			if err := Secrets(folder, manifestsIn(t, folder, node), nil); err != nil {
+			if err := CheckSecrets(folder, manifestsIn(t, folder, node), nil); err != nil {
 				t.Errorf("%s: %v", folder, err)
 			}
 		}
@@ -106,7 +106,7 @@ func TestKubeadmsManifestsHoldNoSecrets(t *testing.T) {
 
 func TestSecrets_AllowsHarmlessValuesExplicitly(t *testing.T) {
 	folder, manifests := pods(t, "cp-1", map[string]string{"a.yaml": podWith(`    args: [--secrets-version=1]`)})
-	if err := Secrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]"}); err != nil {
+	if err := CheckSecrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]"}); err != nil {
 		t.Errorf("the flag that earlier releases required is refused: %v", err)
 	}
 }

@@ -26,7 +26,7 @@ import (
 type StandIn struct {
 	Overlay    string   `json:"overlay"`
 	Pod        string   `json:"pod"`
-	For        string   `json:"for"` // the labels of the normal Pods
+	Selector   string   `json:"for"` // the labels of the normal Pods
 	ConfigMaps []string `json:"configMaps"`
 	Missing    []string `json:"missing"` // what the Pod refers to, and is not in the overlay: Secrets, and ConfigMaps that are no files
 
@@ -52,7 +52,7 @@ func NewStandIn(ctx context.Context, tree fs.FS, pod *corev1.Pod, volumes string
 	if len(selected) == 0 {
 		return StandIn{}, fmt.Errorf("the Pod %s/%s has no label by which others of its kind could be known; give it one where it is made", pod.Namespace, pod.Name)
 	}
-	s := StandIn{Overlay: path.Join(standInsFolder, name), Pod: pod.Namespace + "/" + name + "-standin", For: selected.String(), ConfigMaps: []string{}, Missing: []string{},
+	s := StandIn{Overlay: path.Join(standInsFolder, name), Pod: pod.Namespace + "/" + name + "-standin", Selector: selected.String(), ConfigMaps: []string{}, Missing: []string{},
 		repository: Repository{Overlay: path.Join(standInsFolder, name), files: map[string][]byte{}}}
 	if _, err := fs.Stat(tree, s.Overlay); err == nil {
 		return StandIn{}, fmt.Errorf("%s is in the repository already; remove it to make the stand-in anew", s.Overlay)
@@ -68,7 +68,7 @@ func NewStandIn(ctx context.Context, tree fs.FS, pod *corev1.Pod, volumes string
 		return StandIn{}, err
 	}
 	document := map[string]any{"apiVersion": "v1", "kind": "Pod", "spec": plain,
-		"metadata": map[string]any{"name": name + "-standin", "namespace": pod.Namespace, "annotations": map[string]string{podcheck.StandsInFor: s.For}}}
+		"metadata": map[string]any{"name": name + "-standin", "namespace": pod.Namespace, "annotations": map[string]string{podcheck.StandsInFor: s.Selector}}}
 	text, err := yaml.Marshal(document)
 	if err != nil {
 		return StandIn{}, err
@@ -96,14 +96,14 @@ func (s StandIn) CheckSecrets(allowed []string) error {
 	if err != nil {
 		return err
 	}
-	return Secrets(s.Overlay, render.Manifests{manifest}, allowed)
+	return CheckSecrets(s.Overlay, render.Manifests{manifest}, allowed)
 }
 
 // Write adds the stand-in to the repository in a folder.
 func (s StandIn) Write(folder string) error { return s.repository.Write(folder) }
 
-// Entry is the line of the fleet file that gives it to a node.
-func (s StandIn) Entry(node string) string {
+// FleetEntry is the line of the fleet file that gives it to a node.
+func (s StandIn) FleetEntry(node string) string {
 	return fmt.Sprintf("- {path: %s, nodeNames: [%s]}", quoted(s.Overlay), quoted(node))
 }
 

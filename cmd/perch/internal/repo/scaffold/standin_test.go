@@ -74,7 +74,7 @@ func TestAStandInIsMadeFromAPodThatRuns(t *testing.T) {
 	if err := made.Write(repository); err != nil {
 		t.Fatal(err)
 	}
-	if made.For != "k8s-app=node-local-dns" || made.Pod != "kube-system/node-local-dns-standin" || !slices.Equal(made.ConfigMaps, []string{"node-local-dns"}) || len(made.Missing) > 0 {
+	if made.Selector != "k8s-app=node-local-dns" || made.Pod != "kube-system/node-local-dns-standin" || !slices.Equal(made.ConfigMaps, []string{"node-local-dns"}) || len(made.Missing) > 0 {
 		t.Errorf("made %+v", made)
 	}
 	for file, want := range map[string]string{

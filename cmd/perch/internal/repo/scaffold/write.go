@@ -64,7 +64,7 @@ func (r Repository) Write(folder string) (err error) {
 func (r Repository) parts() []string {
 	_, isNew := r.files[baseFile]
 	switch {
-	case r.Renewed:
+	case r.IsUpdate:
 		return nil
 	case isNew:
 		return []string{readmeFile, baseFolder, "components", overlaysFolder}

@@ -40,13 +40,13 @@ func TestARepositoryIsWrittenWholeOrNotAtAll(t *testing.T) {
 		if err := os.Mkdir(filepath.Join(folder, ".git"), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if empty, err := Empty(folder); !empty || err != nil {
+		if empty, err := IsEmptyDir(folder); !empty || err != nil {
 			t.Fatalf("empty: %v, error %v", empty, err)
 		}
 		if err := r.Write(folder); err != nil {
 			t.Fatal(err)
 		}
-		if empty, _ := Empty(folder); empty {
+		if empty, _ := IsEmptyDir(folder); empty {
 			t.Error("what has been written counts as nothing")
 		}
 	})
