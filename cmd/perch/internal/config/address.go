@@ -13,9 +13,9 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// healthz returns the kubelet's healthz URL, or nothing if it has none. The defaults are those of
+// resolveHealthzURL returns the kubelet's healthz URL, or "" if the endpoint is disabled. The defaults come from
 // pkg/kubelet/apis/config/v1beta1/defaults.go.
-func healthz(file kubeletConfiguration, flags flags) string {
+func resolveHealthzURL(file kubeletConfiguration, flags kubeletFlags) string {
 	port := flags.values["healthz-port"]
 	if port == "" && file.HealthzPort != nil {
 		port = strconv.Itoa(int(*file.HealthzPort))
@@ -24,68 +24,77 @@ func healthz(file kubeletConfiguration, flags flags) string {
 		return ""
 	}
 	host := cmp.Or(flags.values["healthz-bind-address"], file.HealthzBindAddress)
-	return "http://" + net.JoinHostPort(reachable(host), cmp.Or(port, "10248")) + "/healthz"
+	return "http://" + net.JoinHostPort(toDialAddress(host), cmp.Or(port, "10248")) + "/healthz"
 }
 
-// setAPIDefaults completes the API's settings, if it is used at all.
-func setAPIDefaults(api *kubelet.APIConfig, file kubeletConfiguration, flags flags) {
+// setAPIDefaults sets the defaults for the kubelet API client. It does nothing if no client certificate is configured.
+func setAPIDefaults(api *kubelet.APIConfig, file kubeletConfiguration, flags kubeletFlags) {
 	if api.ClientCertificate == "" {
 		return
 	}
-	setDefault(&api.ClientKey, api.ClientCertificate) // one file may hold both, as kubelet-client-current.pem does
+	// One file may contain both the certificate and the key, as kubelet-client-current.pem does.
+	setDefault(&api.ClientKey, api.ClientCertificate)
 	host := cmp.Or(flags.values["address"], file.Address)
 	port := cmp.Or(flags.values["port"], strconv.Itoa(int(cmp.Or(file.Port, 10250))))
-	setDefault(&api.URL, "https://"+net.JoinHostPort(reachable(host), port))
+	setDefault(&api.URL, "https://"+net.JoinHostPort(toDialAddress(host), port))
 }
 
-// reachable returns the address for connecting to a local server, which may listen on a wildcard.
-func reachable(address string) string {
+// toDialAddress converts the bind address of a local server, which may be a wildcard, to an address to connect to.
+func toDialAddress(address string) string {
 	if ip := net.ParseIP(address); ip == nil || ip.IsUnspecified() {
 		return "127.0.0.1"
 	}
 	return address
 }
 
-// nodeIP is the address that the kubelet gives to Pods on the host's network (pkg/kubelet/nodestatus/setters.go, NodeAddress): its
-// flag, else the node's name if that is an address, else the entry of that name in /etc/hosts, else the address of the interface
-// with the default route. The kubelet asks DNS before the last. perch does not: it would block while the network is down.
-func nodeIP(name string, flags flags) string {
+// resolveNodeIP returns the address that the kubelet assigns to host-network Pods (pkg/kubelet/nodestatus/setters.go,
+// NodeAddress). It tries --node-ip, the node name if that is an IP address, the node's entry in /etc/hosts, and finally
+// the interface with the default route. Unlike the kubelet, it does not query DNS before the last step, because the
+// query would block while the network is down.
+func resolveNodeIP(name string, flags kubeletFlags) string {
 	first, _, _ := strings.Cut(flags.values["node-ip"], ",")
-	given := net.ParseIP(first)
-	if given != nil && !given.IsUnspecified() {
+	flagIP := net.ParseIP(first)
+	if flagIP != nil && !flagIP.IsUnspecified() {
 		return first
 	}
 	if net.ParseIP(name) != nil {
 		return name
 	}
-	ofIPv6 := given != nil && given.To4() == nil
-	if ip := addressInHosts(name, ofIPv6); ip != nil {
+	preferIPv6 := flagIP != nil && flagIP.To4() == nil
+	if ip := lookupHostsFile(name, preferIPv6); ip != nil {
 		return ip.String()
 	}
-	ip, err := utilnet.ResolveBindAddress(given)
+	ip, err := utilnet.ResolveBindAddress(flagIP)
 	if err != nil {
 		return ""
 	}
 	return ip.String()
 }
 
-// addressInHosts looks a name up in /etc/hosts as the kubelet does, but never asks DNS. Only this machine's own addresses count that
-// others can reach (pkg/kubelet/kubelet_node_status.go, validateNodeIP), those of the preferred family first.
-func addressInHosts(name string, ofIPv6 bool) net.IP {
-	files := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("DNS is not asked") }}
-	found, err := files.LookupIP(context.Background(), "ip", name)
+// lookupHostsFile resolves a name from /etc/hosts without querying DNS. Like the kubelet, it accepts only global unicast
+// addresses of this machine (pkg/kubelet/kubelet_node_status.go, validateNodeIP) and favors the preferred IP family.
+func lookupHostsFile(name string, preferIPv6 bool) net.IP {
+	resolver := net.Resolver{
+		PreferGo: true,
+		Dial: func(context.Context, string, string) (net.Conn, error) {
+			return nil, errors.New("DNS lookups are disabled")
+		},
+	}
+	addresses, err := resolver.LookupIP(context.Background(), "ip", name)
 	if err != nil {
 		return nil
 	}
-	var other net.IP
-	for _, ip := range found {
-		switch {
-		case !ip.IsGlobalUnicast() || !kubelet.IsLocalIP(ip):
-		case (ip.To4() == nil) == ofIPv6:
+	var fallback net.IP
+	for _, ip := range addresses {
+		if !ip.IsGlobalUnicast() || !kubelet.IsLocalIP(ip) {
+			continue
+		}
+		if isIPv6 := ip.To4() == nil; isIPv6 == preferIPv6 {
 			return ip
-		case other == nil:
-			other = ip
+		}
+		if fallback == nil {
+			fallback = ip
 		}
 	}
-	return other
+	return fallback
 }

@@ -1,4 +1,4 @@
-// Package config reads the agent's configuration, and completes it with the kubelet's.
+// Package config loads the agent configuration and completes it with the kubelet's settings.
 package config
 
 import (
@@ -23,167 +23,211 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// DefaultPath is where the packages put the configuration.
+// DefaultPath is the path at which the perch packages install the agent configuration.
 const DefaultPath = "/etc/perch/perch.yaml"
 
-// DefaultNamespace is where the Leases of a fleet are.
+// DefaultNamespace is the default namespace of a fleet's Leases.
 const DefaultNamespace = "perch-system"
 
-// APIVersion and Kind identify the configuration.
+// APIVersion and Kind identify an agent configuration file.
 const (
 	APIVersion = "perch/v1alpha1"
 	Kind       = "AgentConfiguration"
 )
 
-// AgentConfiguration is the file, as a person writes it. Everything but the source has a default.
+// AgentConfiguration is the schema of the agent configuration file. Only Source is required.
 type AgentConfiguration struct {
-	APIVersion    string           `json:"apiVersion"`
-	Kind          string           `json:"kind"`
-	Source        Source           `json:"source"`
-	Node          nodeselect.Node  `json:"node,omitempty"` // its name by default as the kubelet chooses it
-	Kubelet       Kubelet          `json:"kubelet,omitempty"`
-	Runtime       Runtime          `json:"runtime,omitempty"`
-	Health        Health           `json:"health,omitempty"`
-	Drift         string           `json:"drift,omitempty"` // heal or report: what happens to manual changes in staticPodPath
-	Etcd          Etcd             `json:"etcd,omitempty"`
-	State         State            `json:"state,omitempty"`
-	Secrets       Secrets          `json:"secrets,omitempty"`       // keys for encrypted files of the repository
-	Webhook       webhook.Config   `json:"webhook,omitempty"`       // polls when a Git server calls it
-	Metrics       monitor.Config   `json:"metrics,omitempty"`       // where else they are served
-	Notifications []notify.Config  `json:"notifications,omitempty"` // who is notified about this node
-	Kubernetes    Kubernetes       `json:"kubernetes,omitempty"`    // the cluster that this node belongs to
-	Socket        string           `json:"socket,omitempty"`        // of the agent; /run/perch/perch.sock, or perch.sock in a state.dir that is not the default
-	HoldFile      string           `json:"-"`                       // while it exists, the node is held: hold, beside the configuration
-	Started       kubelet.Instance `json:"-"`                       // the running kubelet whose flags were read; zero: none ran
-	Text          []byte           `json:"-"`                       // the file as it was read
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	Source     Source `json:"source"`
+	// Node identifies this node. Its name defaults to the kubelet's node name.
+	Node    nodeselect.Node `json:"node,omitempty"`
+	Kubelet Kubelet         `json:"kubelet,omitempty"`
+	Runtime Runtime         `json:"runtime,omitempty"`
+	Health  Health          `json:"health,omitempty"`
+	// Drift selects how manual edits in the manifest directory are handled: DriftRepair or DriftReport.
+	Drift string `json:"drift,omitempty"`
+	Etcd  Etcd   `json:"etcd,omitempty"`
+	State State  `json:"state,omitempty"`
+	// Secrets lists the keys that decrypt files in the repository.
+	Secrets Secrets `json:"secrets,omitempty"`
+	// Webhook configures the endpoint that a Git server calls to trigger a poll.
+	Webhook webhook.Config `json:"webhook,omitempty"`
+	// Metrics configures where metrics are exposed in addition to the socket.
+	Metrics monitor.Config `json:"metrics,omitempty"`
+	// Notifications lists the receivers of this node's events.
+	Notifications []notify.Config `json:"notifications,omitempty"`
+	// Kubernetes configures access to the cluster that this node belongs to.
+	Kubernetes Kubernetes `json:"kubernetes,omitempty"`
+	// Socket is the path of the agent's socket. It defaults to /run/perch/perch.sock, or to perch.sock in state.dir if
+	// state.dir is not the default.
+	Socket string `json:"socket,omitempty"`
+
+	// HoldFile is the path of the file named "hold" next to the configuration. The node is held while it exists.
+	HoldFile string `json:"-"`
+	// RunningKubelet is the kubelet process whose flags were read. It is zero if no kubelet was running.
+	Started kubelet.Instance `json:"-"`
+	// Raw is the unparsed content of the file.
+	Text []byte `json:"-"`
 }
 
-// Kubelet says where the kubelet's own settings are. Each one read from there can be set here instead.
+// Kubelet locates the kubelet's settings and optionally overrides them.
 type Kubelet struct {
-	Config        string   `json:"config,omitempty"`        // /var/lib/kubelet/config.yaml
-	Flags         []string `json:"flags,omitempty"`         // environment files with the kubelet's flags, for while it does not run; kubeadm's three, and kubespray's
-	StaticPodPath string   `json:"staticPodPath,omitempty"` // default: the kubelet's
-	Healthz       string   `json:"healthz,omitempty"`       // a URL; default: the kubelet's
-	RootDir       string   `json:"rootDir,omitempty"`       // default: the kubelet's, /var/lib/kubelet
-	NodeIP        string   `json:"nodeIP,omitempty"`        // default: as the kubelet chooses it, but without DNS
-	// Restart is a command that restarts the kubelet. One that started without its API server ends no Pod, so a bad API server
-	// cannot be rolled back without a restart. Default: systemctl restart kubelet, where systemd runs; []: never.
+	// Config is the path of the kubelet configuration file. It defaults to /var/lib/kubelet/config.yaml.
+	Config string `json:"config,omitempty"`
+	// Flags lists the environment files that provide the kubelet's flags while it is not running. It defaults to the
+	// files of kubeadm and kubespray.
+	Flags []string `json:"flags,omitempty"`
+	// StaticPodPath is the manifest directory. It defaults to the kubelet's setting.
+	StaticPodPath string `json:"staticPodPath,omitempty"`
+	// Healthz is the URL of the kubelet's health endpoint. It defaults to the kubelet's setting.
+	Healthz string `json:"healthz,omitempty"`
+	// RootDir is the kubelet's root directory. It defaults to the kubelet's --root-dir, or to /var/lib/kubelet.
+	RootDir string `json:"rootDir,omitempty"`
+	// NodeIP is the node's address. By default it is resolved as in the kubelet, but without DNS.
+	NodeIP string `json:"nodeIP,omitempty"`
+	// Restart is the command that restarts the kubelet. A kubelet that started without its API server terminates no
+	// Pods, so a broken API server cannot be rolled back without a restart. It defaults to "systemctl restart kubelet"
+	// on systemd hosts. An empty list disables restarts.
 	Restart []string `json:"restart,omitempty"`
-	// API has the Pods of kubelets before 1.37, which have no socket for that.
-	API       kubelet.APIConfig `json:"api,omitempty"`
-	FileCheck time.Duration     `json:"-"` // the kubelet's fileCheckFrequency
-	Rules     PodRules          `json:"-"` // the kubelet's own
-	// Kubeconfig is the kubelet's. Empty: it has no API server. Nil: that is not known, since it does not run.
+	// API configures the client that lists Pods on kubelets older than 1.37, which have no Pods API socket.
+	API kubelet.APIConfig `json:"api,omitempty"`
+
+	// FileCheckInterval is the kubelet's fileCheckFrequency.
+	FileCheck time.Duration `json:"-"`
+	// Rules holds the kubelet's settings for admitting Pods and pulling images.
+	Rules PodRules `json:"-"`
+	// Kubeconfig is the path of the kubelet's kubeconfig. It is empty if the kubelet runs standalone, and nil if the
+	// path is unknown because the kubelet is not running.
 	Kubeconfig *string `json:"-"`
 }
 
-// Runtime says where the container runtime listens.
+// Runtime configures how the agent uses the container runtime.
 type Runtime struct {
-	Endpoint   string `json:"endpoint,omitempty"`   // default: the kubelet's, unix:///run/containerd/containerd.sock
-	PullImages *bool  `json:"pullImages,omitempty"` // true: before a change; false leaves it to the kubelet
-	// InterruptAPIServer kills the API server's containers at the moment etcd is replaced: both are back in seconds instead of a minute.
+	// Endpoint is the CRI socket. It defaults to the kubelet's setting, or to unix:///run/containerd/containerd.sock.
+	Endpoint string `json:"endpoint,omitempty"`
+	// PullImages enables pulling images before a change. It defaults to true. If it is false, the kubelet pulls them.
+	PullImages *bool `json:"pullImages,omitempty"`
+	// InterruptAPIServer kills the API server's containers when etcd is replaced, so that both recover in seconds
+	// instead of a minute.
 	InterruptAPIServer bool `json:"interruptAPIServer,omitempty"`
-	StopStuck          bool `json:"stopStuck,omitempty"` // stop an earlier Pod's sandbox that outlives its grace by 30 s
+	// StopStuck stops the sandbox of a previous Pod that outlives its grace period by 30 seconds.
+	StopStuck bool `json:"stopStuck,omitempty"`
 }
 
-// Health says how a revision is checked.
+// Health configures the health checks of a revision.
 type Health struct {
-	Mode      string          `json:"mode,omitempty"`      // full or none
-	Deadline  metav1.Duration `json:"deadline,omitempty"`  // for a Pod to get healthy; 5m
-	Soak      metav1.Duration `json:"soak,omitempty"`      // for it to stay healthy; 30s
-	APIServer string          `json:"apiServer,omitempty"` // URL; default: the one among this node's Pods
+	// Mode is HealthFull or HealthNone.
+	Mode string `json:"mode,omitempty"`
+	// Deadline is how long a Pod may take to become healthy. It defaults to 5m.
+	Deadline metav1.Duration `json:"deadline,omitempty"`
+	// Soak is how long a Pod must stay healthy. It defaults to 30s.
+	Soak metav1.Duration `json:"soak,omitempty"`
+	// APIServer is the URL of the API server. It defaults to the API server among this node's Pods.
+	APIServer string `json:"apiServer,omitempty"`
 }
 
-// Kubernetes says how to reach the cluster that this node is part of.
+// Kubernetes configures access to the cluster that this node belongs to.
 type Kubernetes struct {
-	Kubeconfig string `json:"kubeconfig,omitempty"` // of this agent; none: it does not contact the cluster. Read at each use
-	// Coordination says how this node waits for others. With required, the default if there is a kubeconfig, it takes rollout slots. With none it does not
-	// wait at all. Without a value it takes no slots, but its API server still restarts only while those of its peers are ready.
+	// Kubeconfig is the path of the agent's kubeconfig, which is reread on each use. If it is empty, the agent does not
+	// contact the cluster.
+	Kubeconfig string `json:"kubeconfig,omitempty"`
+	// Coordination selects how this node waits for other nodes. With CoordinationRequired, the default if Kubeconfig is
+	// set, the node acquires rollout slots. With CoordinationNone it never waits. If the field is empty, the node
+	// acquires no slots, but restarts its API server only while the API servers of its peers are ready.
 	Coordination string `json:"coordination,omitempty"`
-	Namespace    string `json:"namespace,omitempty"` // of the fleet's Leases; perch-system
+	// Namespace is the namespace of the fleet's Leases. It defaults to DefaultNamespace.
+	Namespace string `json:"namespace,omitempty"`
 }
 
-// The values of kubernetes.coordination.
+// These are the valid values of kubernetes.coordination.
 const (
 	CoordinationRequired = "required"
 	CoordinationNone     = "none"
 )
 
-// Etcd says how to reach the etcd member on this node, and where snapshots of its data are kept. Missing values are read from its Pod.
+// Etcd configures access to the local etcd member and the storage of its snapshots. Connection settings that are not
+// set are read from the etcd Pod.
 type Etcd struct {
-	Mode                 string `json:"mode,omitempty"` // full or none: it is not asked, and no snapshot is kept
+	// Mode is HealthFull or HealthNone. With HealthNone the agent neither queries etcd nor takes snapshots.
+	Mode                 string `json:"mode,omitempty"`
 	Endpoint             string `json:"endpoint,omitempty"`
 	CertificateAuthority string `json:"certificateAuthority,omitempty"`
 	ClientCertificate    string `json:"clientCertificate,omitempty"`
 	ClientKey            string `json:"clientKey,omitempty"`
-	Snapshots            string `json:"snapshots,omitempty"` // a folder; etcd below state.dir
-	Keep                 int    `json:"keep,omitempty"`      // the newest snapshots of a member; 3
+	// Snapshots is the snapshot directory. It defaults to the subdirectory "etcd" of state.dir.
+	Snapshots string `json:"snapshots,omitempty"`
+	// Keep is the number of snapshots to retain per member. It defaults to 3.
+	Keep int `json:"keep,omitempty"`
 }
 
-// State says where the agent keeps its state.
+// State configures where the agent stores its data.
 type State struct {
-	Dir     string `json:"dir,omitempty"`     // /var/lib/perch
-	Volumes string `json:"volumes,omitempty"` // where the files of ConfigMaps are written; /etc/kubernetes/perch/volumes, where Pods look for them
+	// Dir is the state directory. It defaults to /var/lib/perch.
+	Dir string `json:"dir,omitempty"`
+	// Volumes is the directory to which the files of ConfigMaps are written. It defaults to
+	// /etc/kubernetes/perch/volumes, the path that Pods mount.
+	Volumes string `json:"volumes,omitempty"`
 }
 
-// The values of health.mode and etcd.mode.
+// These are the valid values of health.mode and etcd.mode.
 const (
 	HealthFull = "full"
 	HealthNone = "none"
 )
 
-// The values of drift.
+// These are the valid values of drift.
 const (
 	DriftRepair = "heal"
 	DriftReport = "report"
 )
 
-// Load reads the configuration, completes it with the kubelet's settings and checks the result. The error lists every mistake with line and
-// field. The valid part of the configuration is returned with it.
+// Load reads the agent configuration, completes it with the kubelet's settings and validates the result. The error lists
+// every problem with its line and field. The valid part of the configuration is returned even if there is an error.
 func Load(path string) (AgentConfiguration, error) {
-	return load(path, (*AgentConfiguration).completed)
+	return load(path, (*AgentConfiguration).complete)
 }
 
-// Parse is Load for content that was read before.
+// Parse is like Load, but takes the content of the file instead of reading it.
 func Parse(path string, data []byte) (AgentConfiguration, error) {
-	return parse(path, data, (*AgentConfiguration).completed)
+	return parse(path, data, (*AgentConfiguration).complete)
 }
 
-// Check is Load with more checks: files that are missing on this machine or that perch would refuse, and what service reports. If service
-// is nil, the machine and its kubelet are not read.
-func Check(path string, service func(AgentConfiguration) strictyaml.Problems) (AgentConfiguration, error) {
+// Check is like Load, but also reports missing or unusable files and the problems returned by checkService. If
+// checkService is nil, Check runs offline: it inspects neither this machine nor its kubelet.
+func Check(path string, checkService func(AgentConfiguration) strictyaml.Problems) (AgentConfiguration, error) {
 	return load(path, func(c *AgentConfiguration) strictyaml.Problems {
-		if service == nil {
+		if checkService == nil {
 			return nil
 		}
-		return slices.Concat(c.completed(), c.missing(), service(*c))
+		return slices.Concat(c.complete(), c.checkFiles(), checkService(*c))
 	})
 }
 
-// completed adds the kubelet's settings, and returns their mistakes.
-func (c *AgentConfiguration) completed() strictyaml.Problems {
-	return append(c.fromKubelet(), c.unresolved()...)
+// complete fills in the kubelet's settings and returns any problems with them.
+func (c *AgentConfiguration) complete() strictyaml.Problems {
+	return append(c.completeFromKubelet(), c.validateResolved()...)
 }
 
-func load(path string, machine func(*AgentConfiguration) strictyaml.Problems) (AgentConfiguration, error) {
+func load(path string, checkHost func(*AgentConfiguration) strictyaml.Problems) (AgentConfiguration, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("read configuration: %w; write one, or name another with --config", err)
+		err = fmt.Errorf("read agent configuration: %w; create the file, or specify another with --config", err)
 	}
 	if err != nil {
 		return AgentConfiguration{}, err
 	}
-	return parse(path, data, machine)
+	return parse(path, data, checkHost)
 }
 
-// parse returns the valid part of the configuration even if there are mistakes.
-func parse(path string, data []byte, machine func(*AgentConfiguration) strictyaml.Problems) (c AgentConfiguration, err error) {
-	problems := isFleet(data)
+// parse decodes, defaults and validates a configuration. It returns the valid part even if there is an error.
+func parse(path string, data []byte, checkHost func(*AgentConfiguration) strictyaml.Problems) (c AgentConfiguration, err error) {
+	problems := rejectFleetFile(data)
 	if problems == nil {
 		problems = strictyaml.DecodeRest(data, &c)
 	}
 	for i, p := range problems {
-		problems[i].Message += misnamedFields[p.Field]
+		problems[i].Message += fieldHints[p.Field]
 	}
 	isEmpty := reflect.ValueOf(c).IsZero()
 	c.Text = data
@@ -194,9 +238,10 @@ func parse(path string, data []byte, machine func(*AgentConfiguration) strictyam
 	if isEmpty && len(problems) > 0 {
 		return c, strictyaml.FileProblems{File: path, Problems: problems}
 	}
-	unreadable := problems
-	for _, p := range append(c.problems(), machine(&c)...) {
-		if !unreadable.About(p.Field) { // else it is missing for that reason
+	decodeProblems := problems
+	for _, p := range append(c.validate(), checkHost(&c)...) {
+		// A field that failed to decode is not also reported as missing.
+		if !decodeProblems.About(p.Field) {
 			p.Line = strictyaml.Line(data, p.Field)
 			problems = append(problems, p)
 		}
@@ -205,28 +250,35 @@ func parse(path string, data []byte, machine func(*AgentConfiguration) strictyam
 		return c, nil
 	}
 	problems.Sort()
-	slices.SortStableFunc(problems, func(a, b strictyaml.Problem) int { // what is missing may be so for what is written: that comes first
+	// Problems with a line number come first, because they may be the reason why other fields are missing.
+	slices.SortStableFunc(problems, func(a, b strictyaml.Problem) int {
 		return cmp.Compare(min(b.Line, 1), min(a.Line, 1))
 	})
 	return c, strictyaml.FileProblems{File: path, Problems: problems}
 }
 
-// misnamedFields suggests the right field for names of other tools, and for fields without their parent.
-var misnamedFields = map[string]string{
-	"source.branch": "; a branch is the ref", "source.interval": `; the schedule says it: "@every 30s"`,
-	"source.repo": "; the repository is the url", "source.repository": "; the repository is the url", "source.repoURL": "; the repository is the url",
-	"source.auth.token": "; a secret stands in a file of its own: tokenFile", "source.auth.password": "; a secret stands in a file of its own: passwordFile",
-	"health": "; write health: {mode: none}", "etcd": "; write etcd: {mode: none}",
+// fieldHints suggests the correct field when the file uses another tool's field name or omits a level of nesting.
+var fieldHints = map[string]string{
+	"source.branch":        "; use ref to select a branch",
+	"source.interval":      `; use schedule, for example "@every 30s"`,
+	"source.repo":          "; use url to specify the repository",
+	"source.repository":    "; use url to specify the repository",
+	"source.repoURL":       "; use url to specify the repository",
+	"source.auth.token":    "; store the token in a file and set tokenFile",
+	"source.auth.password": "; store the password in a file and set passwordFile",
+	"health":               "; use health: {mode: none}",
+	"etcd":                 "; use etcd: {mode: none}",
 }
 
-// isFleet recognises a fleet file in place of the configuration.
-func isFleet(data []byte) strictyaml.Problems {
-	doc, _ := strictyaml.Single(data) // DecodeRest says what is wrong with it
+// rejectFleetFile returns a problem if data is a fleet file rather than an agent configuration.
+func rejectFleetFile(data []byte) strictyaml.Problems {
+	doc, _ := strictyaml.Single(data) // Syntax errors are reported by DecodeRest.
 	if kind, _ := doc.Scalar("kind"); kind != nodeselect.Kind {
 		return nil
 	}
-	return strictyaml.Problems{{Line: doc.Line("kind"), Field: "kind", Message: "is Fleet: this is the perch.yaml of a repository, which says what the nodes run; an agent is configured by " +
-		DefaultPath + " on its node, and the kind of that is " + Kind}}
+	message := fmt.Sprintf("must be %s, got Fleet: this is a fleet file, which belongs in the repository; "+
+		"the agent configuration is %s on the node", Kind, DefaultPath)
+	return strictyaml.Problems{{Line: doc.Line("kind"), Field: "kind", Message: message}}
 }
 
 func (c *AgentConfiguration) setDefaults() {
@@ -240,7 +292,7 @@ func (c *AgentConfiguration) setDefaults() {
 	setDefault(&c.Runtime.PullImages, new(true))
 	setDefault(&c.Health.Deadline.Duration, 5*time.Minute)
 	setDefault(&c.Health.Soak.Duration, 30*time.Second)
-	setDefault(&c.State.Dir, defaultState)
+	setDefault(&c.State.Dir, defaultStateDir)
 	setDefault(&c.State.Volumes, configmap.Root)
 	setDefault(&c.Etcd.Mode, HealthFull)
 	setDefault(&c.Etcd.Snapshots, filepath.Join(c.State.Dir, "etcd"))
@@ -251,20 +303,27 @@ func (c *AgentConfiguration) setDefaults() {
 	}
 	setDefault(&c.Socket, c.defaultSocket())
 	if c.Kubelet.Flags == nil {
-		c.Kubelet.Flags = slices.Clone(defaultFlags)
+		c.Kubelet.Flags = slices.Clone(defaultFlagFiles)
 	}
 }
 
-// defaultFlags are read as by kubeadm's systemd drop-in, and by kubespray's unit; the last one wins.
-var defaultFlags = []string{"/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet", "/etc/kubernetes/kubelet.env"}
+// defaultFlagFiles are the environment files that kubeadm's systemd drop-in and kubespray's unit read. Later files take
+// precedence.
+var defaultFlagFiles = []string{
+	"/var/lib/kubelet/kubeadm-flags.env",
+	"/etc/default/kubelet",
+	"/etc/sysconfig/kubelet",
+	"/etc/kubernetes/kubelet.env",
+}
 
 const defaultKubeletConfig = "/var/lib/kubelet/config.yaml"
 
-const defaultState = "/var/lib/perch"
+const defaultStateDir = "/var/lib/perch"
 
-// defaultSocket lies in state.dir if that is not the default: the machine may have several agents.
+// defaultSocket returns the default socket path. With a custom state.dir the socket is placed in that directory, because
+// the machine may run several agents.
 func (c *AgentConfiguration) defaultSocket() string {
-	if c.State.Dir == defaultState {
+	if c.State.Dir == defaultStateDir {
 		return api.DefaultPath
 	}
 	return filepath.Join(c.State.Dir, "perch.sock")

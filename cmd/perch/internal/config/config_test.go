@@ -114,16 +114,16 @@ func TestEveryMistakeIsNamedAtOnceWithItsLine(t *testing.T) {
 		name, config string
 		want         []string
 	}{
-		{"no source", "node: {name: a}\n", []string{"source.url: is missing", "kubelet.config: read the kubelet's configuration", "kubelet.staticPodPath: is set neither here"}},
+		{"no source", "node: {name: a}\n", []string{"source.url: is required", "kubelet.config: read kubelet configuration", "kubelet.staticPodPath: is not set in the agent configuration"}},
 		{"unknown and mis-cased fields", "source: {url: /x, urll: /y}\nHealth: {}\n", []string{"line 3: source.urll: unknown field", "line 4: Health"}},
 		{"what other tools call otherwise", "source: {repo: /x, branch: main, auth: {token: x}}\nhealth: none\n",
-			[]string{"line 3: source.repo: unknown field; the repository is the url", "line 3: source.branch: unknown field; a branch is the ref", "line 3: source.auth.token: unknown field", "tokenFile",
-				"line 4: health: must be a mapping, got a string; write health: {mode: none}"}},
+			[]string{"line 3: source.repo: unknown field; use url to specify the repository", "line 3: source.branch: unknown field; use ref to select a branch", "line 3: source.auth.token: unknown field", "tokenFile",
+				"line 4: health: must be a mapping, got a string; use health: {mode: none}"}},
 		{"a key twice", "source: {url: /x}\nsource: {url: /y}\n", []string{"line 4: source: duplicate"}},
 		{"values", "source:\n  url: /x\n  schedule: nonsense\n  timeout: -1s\nhealth: {mode: some, deadline: -1s, apiServer: here}\nruntime: {endpoint: /r}\nstate: {dir: relative}\nnode: {labels: {\"bad key!\": x}}\n",
-			[]string{"line 5: source.schedule", "line 6: source.timeout: is -1s", "line 7: health.mode", "line 7: health.deadline", "line 7: health.apiServer", "line 8: runtime.endpoint", "line 9: state.dir", "line 10: node"}},
+			[]string{"line 5: source.schedule", "line 6: source.timeout: must not be negative, got -1s", "line 7: health.mode", "line 7: health.deadline", "line 7: health.apiServer", "line 8: runtime.endpoint", "line 9: state.dir", "line 10: node"}},
 		{"what goes with an older kubelet", "source: {url: /x}\ndrift: mend\nkubelet:\n  nodeIP: here\n  api: {url: \"https://127.0.0.1:10250\", clientKey: k}\n",
-			[]string{"line 4: drift", "line 6: kubelet.nodeIP", "kubelet.api.clientCertificate: is missing", "line 7: kubelet.api.clientKey: is \"k\""}},
+			[]string{"line 4: drift", "line 6: kubelet.nodeIP", "kubelet.api.clientCertificate: is required", "line 7: kubelet.api.clientKey: must be an absolute path, got \"k\""}},
 		{"what to follow, and whom to trust", "source:\n  url: https://ada:hunter2@h/x\n  semver: newest\n  history: sometimes\n  minimumCommit: abc\n  jitter: -1s\n  mirrors: [{url: nowhere}]\n  verify: {mode: maybe}\n  limits: {files: -1}\n  alarms: {age: -1h}\n",
 			[]string{"line 4: source.url", "passwordFile", "line 5: source.semver", "line 6: source.history", "line 7: source.minimumCommit", "line 8: source.jitter",
 				"line 9: source.mirrors[0].url", "line 10: source.verify.mode", "line 11: source.limits.files", "line 12: source.alarms.age"}},
@@ -137,10 +137,10 @@ func TestEveryMistakeIsNamedAtOnceWithItsLine(t *testing.T) {
 		{"too many to tell", "source: {url: /x}\nnotifications: [" + strings.Repeat("{url: \"https://h\"}, ", 17) + "]\n", []string{"line 4: notifications: has 17 targets, must have at most 16"}},
 		{"several mistakes in the source", "source:\n  url: \"https:/ada:hunter2@git.example.com/fleet.git \"\n  auth: {sshKeyFile: /k, tokenFile: t/x}\n  ref: \" a..b\"\n  tag: v1\n" +
 			"  mirrors: [{url: \"http:/h/x\", auth: {sshKeyFile: /k, tokenFile: t/x}}]\n  schedule: nonsense\n",
-			[]string{"line 3: source: ref, tag, semver and commit: only one", "line 4: source.url: has a blank at one end", "line 4: source.url: needs two slashes", "line 4: source.url: url \"https://xxxxx@git.example.com/fleet.git\": must not contain a password",
-				"line 6: source.ref: has a blank", "line 6: source.ref: ref \"a..b\" is not a valid branch name",
-				"line 8: source.mirrors[0].url: needs two slashes", "line 8: source.mirrors[0].auth.sshKeyFile: must not be set for an http URL", "line 8: source.mirrors[0].auth.tokenFile: is \"t/x\"", "line 9: source.schedule"}},
-		{"two things to follow", "source: {url: /x, ref: main, tag: v1}\n", []string{"line 3: source: ref, tag, semver and commit: only one"}},
+			[]string{"line 3: source: only one of ref, tag, semver and commit", "line 4: source.url: must not have leading or trailing whitespace", "line 4: source.url: scheme must be followed by", "line 4: source.url: url \"https://xxxxx@git.example.com/fleet.git\": must not contain a password",
+				"line 6: source.ref: must not have leading or trailing whitespace", "line 6: source.ref: ref \"a..b\" is not a valid branch name",
+				"line 8: source.mirrors[0].url: scheme must be followed by", "line 8: source.mirrors[0].auth.sshKeyFile: must not be set for an http URL", "line 8: source.mirrors[0].auth.tokenFile: is \"t/x\"", "line 9: source.schedule"}},
+		{"two things to follow", "source: {url: /x, ref: main, tag: v1}\n", []string{"line 3: source: only one of ref, tag, semver and commit"}},
 		{"wrong types", "source: {url: [1]}\nhealth: {soak: soon}\n", []string{"line 3: source.url", "line 4: health.soak"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -271,7 +271,7 @@ func TestEachFileThatIsNamedIsLookedFor(t *testing.T) {
 	c := AgentConfiguration{Source: Source{Mirrors: make([]gitsrc.Mirror, 1)}, Notifications: make([]notify.Config, 1)}
 	c.Source.Auth.GitHubApp, c.Source.Mirrors[0].Auth.GitHubApp = new(access.GitHubApp), new(access.GitHubApp)
 	name(reflect.ValueOf(&c).Elem(), "", &fields)
-	missing := c.missing()
+	missing := c.checkFiles()
 	for _, field := range fields {
 		if !missing.About(field) {
 			t.Errorf("%s names a file that is missing, and nothing says so", field)
@@ -292,7 +292,7 @@ func TestFilesOfNoUseAreNamed(t *testing.T) {
 		return path
 	}
 	for text, want := range map[string]string{"https://hooks.example.com/x": "", "hooks.example.com/x": "must be a URL"} {
-		found := AgentConfiguration{Notifications: []notify.Config{{URLFile: write(text)}}}.missing()
+		found := AgentConfiguration{Notifications: []notify.Config{{URLFile: write(text)}}}.checkFiles()
 		if found.About("notifications[0].urlFile") != (want != "") || want != "" && !strings.Contains(found.Err().Error(), want) {
 			t.Errorf("%q: %v", text, found)
 		}
@@ -302,7 +302,7 @@ func TestFilesOfNoUseAreNamed(t *testing.T) {
 		if err := os.Chmod(certificate, mode); err != nil {
 			t.Fatal(err)
 		}
-		if found := (AgentConfiguration{Webhook: webhook.Config{CertificateFile: certificate}}).missing(); found.About("webhook.certificateFile") != refused {
+		if found := (AgentConfiguration{Webhook: webhook.Config{CertificateFile: certificate}}).checkFiles(); found.About("webhook.certificateFile") != refused {
 			t.Errorf("a certificate of mode %v: %v", mode, found)
 		}
 	}

@@ -2,63 +2,66 @@ package config
 
 import "strings"
 
-// variable is one assignment of an environment file.
-type variable struct{ name, value string }
+// envVar is an assignment in an environment file.
+type envVar struct{ name, value string }
 
-// environment reads a file as systemd does for EnvironmentFile= (src/basic/env-file.c, parse_env_file_internal).
-func environment(text string) []variable {
-	var found []variable
+// parseEnvironmentFile parses text as systemd parses an EnvironmentFile= (src/basic/env-file.c, parse_env_file_internal).
+func parseEnvironmentFile(text string) []envVar {
+	var variables []envVar
 	for {
 		text = strings.TrimLeft(text, " \t\r\n")
 		end := strings.IndexAny(text+"\n", "\r\n")
-		name, _, assigns := strings.Cut(text[:end], "=")
+		name, _, isAssignment := strings.Cut(text[:end], "=")
 		switch {
 		case text == "":
-			return found
-		case text[0] == '#' || text[0] == ';' || !assigns:
+			return variables
+		case text[0] == '#' || text[0] == ';' || !isAssignment:
 			text = text[end:]
 		default:
 			var value string
-			value, text = assigned(text[len(name)+1:])
-			found = append(found, variable{strings.TrimSpace(name), value})
+			value, text = parseEnvValue(text[len(name)+1:])
+			variables = append(variables, envVar{strings.TrimSpace(name), value})
 		}
 	}
 }
 
-// assigned reads a value and returns what follows it. It goes on in the next line after a backslash, and inside quotes, which
-// count where the value or a further part of it begins.
-func assigned(text string) (value, rest string) {
-	const begins, plain = 0, 1 // else it is the quote that the value is in
-	var read strings.Builder
-	within := byte(begins)
+// parseEnvValue parses the value at the start of text and returns the remaining text. A value continues on the next line
+// after a backslash or inside quotes. A quote is special only at the start of the value or after a quoted section.
+func parseEnvValue(text string) (value, rest string) {
+	// The state is one of these constants or, inside quotes, the opening quote character.
+	const sectionStart, unquoted = 0, 1
+	var parsed strings.Builder
+	state := byte(sectionStart)
 	for i := 0; i < len(text); i++ {
 		c := text[i]
-		quoted := within == '"' || within == '\''
+		quoted := state == '"' || state == '\''
 		switch {
 		case !quoted && (c == '\r' || c == '\n'):
-			return read.String(), text[i:]
-		case quoted && c == within:
-			within = begins
-		case within == begins && (c == '"' || c == '\''):
-			within = c
-		case within == begins && (c == ' ' || c == '\t'):
+			return parsed.String(), text[i:]
+		case quoted && c == state:
+			state = sectionStart
+		case state == sectionStart && (c == '"' || c == '\''):
+			state = c
+		case state == sectionStart && (c == ' ' || c == '\t'):
 		default:
-			if c == '\\' && within != '\'' && i+1 < len(text) {
+			isEscape := c == '\\' && state != '\'' && i+1 < len(text)
+			if isEscape {
 				i++
-				read.WriteString(escaped(text[i:i+1], quoted))
+				parsed.WriteString(unescapeChar(text[i:i+1], quoted))
 			} else {
-				read.WriteByte(c)
+				parsed.WriteByte(c)
 			}
 			if !quoted {
-				within = plain
+				state = unquoted
 			}
 		}
 	}
-	return read.String(), ""
+	return parsed.String(), ""
 }
 
-// escaped is what a character after a backslash stands for. Inside quotes the backslash before most of them stands for itself.
-func escaped(c string, quoted bool) string {
+// unescapeChar returns the text that a backslash followed by c represents. Inside quotes, the backslash is preserved
+// before most characters.
+func unescapeChar(c string, quoted bool) string {
 	switch {
 	case c == "\n" || c == "\r" && !quoted:
 		return ""
@@ -69,21 +72,22 @@ func escaped(c string, quoted bool) string {
 	}
 }
 
-// words splits the value of $VARIABLE in an ExecStart= line as systemd does: at white space, but for that in quotes, which are
-// removed (systemd.service(5), "Command lines").
-func words(value string) []string {
-	var found []string
+// splitWords splits the value of a $VARIABLE in an ExecStart= line as systemd does: it splits at unquoted whitespace and
+// removes the quotes (systemd.service(5), "Command lines").
+func splitWords(value string) []string {
+	var words []string
 	var word strings.Builder
-	inside, quote := false, byte(0)
+	var inWord bool
+	var quote byte
 	for i := 0; i < len(value); i++ {
 		c := value[i]
 		switch {
 		case quote == 0 && strings.IndexByte(" \t\r\n", c) >= 0:
-			if inside {
-				found = append(found, word.String())
+			if inWord {
+				words = append(words, word.String())
 				word.Reset()
 			}
-			inside = false
+			inWord = false
 			continue
 		case c == '\\' && i+1 < len(value):
 			i++
@@ -95,10 +99,10 @@ func words(value string) []string {
 		default:
 			word.WriteByte(c)
 		}
-		inside = true
+		inWord = true
 	}
-	if inside {
-		found = append(found, word.String())
+	if inWord {
+		words = append(words, word.String())
 	}
-	return found
+	return words
 }

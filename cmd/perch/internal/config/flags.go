@@ -10,65 +10,73 @@ import (
 	"strings"
 )
 
-// flags are the kubelet's, by name. Relative paths among them start at its working directory.
-type flags struct {
-	values map[string]string
-	folder string
+// kubeletFlags holds the kubelet's command-line flags by name, and the directory that relative paths are resolved against.
+type kubeletFlags struct {
+	values     map[string]string
+	workingDir string
 }
 
-func (f flags) path(name string) string { return absolute(f.values[name], f.folder) }
+func (f kubeletFlags) resolvePath(name string) string {
+	return makeAbsolute(f.values[name], f.workingDir)
+}
 
-// readFlags reads the kubelet's flags out of environment files, as kubeadm and its packages write them:
+// readFlags reads the kubelet's flags from environment files in the format of kubeadm and its packages:
 //
 //	KUBELET_KUBEADM_ARGS="--hostname-override=cp-1 --root-dir=/data/kubelet"
 //
-// A variable of a later file replaces that of an earlier one, and a later flag an earlier one; a file that is not there has none.
-func readFlags(paths []string) (flags, error) {
-	read := flags{values: map[string]string{}, folder: "/"} // where systemd starts a service (systemd.exec(5), WorkingDirectory=)
-	var all []variable
-	var failed []error
+// Later variables and flags override earlier ones. Missing files are ignored.
+func readFlags(paths []string) (kubeletFlags, error) {
+	// systemd starts services in the root directory (systemd.exec(5), WorkingDirectory=).
+	flags := kubeletFlags{values: map[string]string{}, workingDir: "/"}
+	var variables []envVar
+	var errs []error
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			failed = append(failed, fmt.Errorf("read the kubelet's flags: %w", err))
+			errs = append(errs, fmt.Errorf("read kubelet flags: %w", err))
 		}
-		for _, set := range environment(string(data)) {
-			all = slices.DeleteFunc(all, func(before variable) bool { return before.name == set.name })
-			all = append(all, set)
-		}
-	}
-	for _, last := range []bool{false, true} { // kubeadm's systemd drop-in passes KUBELET_EXTRA_ARGS after all others
-		for _, set := range all {
-			if (set.name == "KUBELET_EXTRA_ARGS") == last {
-				read.parse(words(set.value))
-			}
+		for _, variable := range parseEnvironmentFile(string(data)) {
+			variables = slices.DeleteFunc(variables, func(earlier envVar) bool { return earlier.name == variable.name })
+			variables = append(variables, variable)
 		}
 	}
-	return read, errors.Join(failed...)
+	// kubeadm's systemd drop-in passes KUBELET_EXTRA_ARGS after all other variables.
+	var extraArgs string
+	for _, variable := range variables {
+		if variable.name == "KUBELET_EXTRA_ARGS" {
+			extraArgs = variable.value
+			continue
+		}
+		flags.parse(splitWords(variable.value))
+	}
+	flags.parse(splitWords(extraArgs))
+	return flags, errors.Join(errs...)
 }
 
-// parse collects what words of a command line say, "--name=value" and "--name value" alike. An underscore in a name is a hyphen
-// to the kubelet (k8s.io/component-base/cli/flag, WordSepNormalizeFunc).
-func (f flags) parse(words []string) {
+// parse adds the flags of a command line, in either "--name=value" or "--name value" form. Like the kubelet, it treats
+// underscores in a name as hyphens (k8s.io/component-base/cli/flag, WordSepNormalizeFunc).
+func (f kubeletFlags) parse(words []string) {
 	for i, word := range words {
 		name, value, hasValue := strings.Cut(word, "=")
 		if !strings.HasPrefix(name, "--") {
 			continue
 		}
-		if !hasValue && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
+		nextIsValue := i+1 < len(words) && !strings.HasPrefix(words[i+1], "-")
+		if !hasValue && nextIsValue {
 			value = words[i+1]
 		}
 		name = strings.ReplaceAll(name[2:], "_", "-")
-		if name == "node-labels" || name == "feature-gates" { // each adds to those before (k8s.io/component-base/cli/flag)
+		// These flags accumulate when they are repeated (k8s.io/component-base/cli/flag).
+		if name == "node-labels" || name == "feature-gates" {
 			value = f.values[name] + "," + value
 		}
 		f.values[name] = value
 	}
 }
 
-func absolute(path, folder string) string {
+func makeAbsolute(path, dir string) string {
 	if path == "" || filepath.IsAbs(path) {
 		return path
 	}
-	return filepath.Join(folder, path)
+	return filepath.Join(dir, path)
 }

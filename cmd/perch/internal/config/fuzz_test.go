@@ -100,7 +100,7 @@ func usable(t *testing.T, c AgentConfiguration) {
 // survives writes what was loaded, every setting spelled out, and loads that.
 func survives(t *testing.T, path string, c AgentConfiguration) {
 	t.Helper()
-	if len(c.problems()) > 0 {
+	if len(c.validate()) > 0 {
 		return // by what was taken over from the kubelet's files, where it is not checked
 	}
 	text, err := yaml.Marshal(c)

@@ -15,128 +15,141 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// fromKubelet completes the configuration with the flags of the running kubelet, or else with those of its files.
-func (c *AgentConfiguration) fromKubelet() strictyaml.Problems {
-	written := *c
-	files, err := readFlags(c.Kubelet.Flags)
-	problems := c.completeBy(files, false)
-	running, down := written.kubeletAt(c.Kubelet.Healthz)
-	if down == nil {
-		*c, c.Started = written, running
-		return c.completeBy(c.flagsOf(running, files), true)
+// completeFromKubelet completes the configuration from the flags of the running kubelet or, if none is running, from its
+// environment files.
+func (c *AgentConfiguration) completeFromKubelet() strictyaml.Problems {
+	original := *c
+	fileFlags, readErr := readFlags(c.Kubelet.Flags)
+	problems := c.applyKubeletSettings(fileFlags, false)
+	if running, err := original.findRunningKubelet(c.Kubelet.Healthz); err == nil {
+		*c = original
+		c.Started = running
+		return c.applyKubeletSettings(c.parseRunningFlags(running, fileFlags), true)
 	}
-	problems.Note("kubelet.flags", err)
+	problems.Note("kubelet.flags", readErr)
 	return problems
 }
 
-// kubeletAt finds the running kubelet. It searches by name only if the configuration does not identify it.
-func (c AgentConfiguration) kubeletAt(healthz string) (kubelet.Instance, error) {
-	found, err := kubelet.FindByHealthz(healthz)
-	if k := c.Kubelet; err != nil && k.Config == defaultKubeletConfig && slices.Equal(k.Flags, defaultFlags) && k.Healthz == "" && k.StaticPodPath == "" {
+// findRunningKubelet finds the kubelet process that serves healthzURL. It falls back to searching by process name only if
+// the configuration does not identify a specific kubelet.
+func (c AgentConfiguration) findRunningKubelet(healthzURL string) (kubelet.Instance, error) {
+	process, err := kubelet.FindByHealthz(healthzURL)
+	k := c.Kubelet
+	usesDefaultFiles := k.Config == defaultKubeletConfig && slices.Equal(k.Flags, defaultFlagFiles)
+	hasOverrides := k.Healthz != "" || k.StaticPodPath != ""
+	if err != nil && usesDefaultFiles && !hasOverrides {
 		return kubelet.FindByName()
 	}
-	return found, err
+	return process, err
 }
 
-// flagsOf returns the flags of a running kubelet. Configured files may have more, such as a name given by a cloud.
-func (c AgentConfiguration) flagsOf(running kubelet.Instance, files flags) flags {
-	given := flags{values: map[string]string{}, folder: running.WorkingDir}
-	given.parse(running.Arguments)
-	if !slices.Equal(c.Kubelet.Flags, defaultFlags) {
-		all := maps.Clone(files.values)
-		maps.Copy(all, given.values)
-		given.values = all
+// parseRunningFlags returns the flags of a running kubelet. Explicitly configured environment files can add to them, for
+// example a node name assigned by a cloud provider.
+func (c AgentConfiguration) parseRunningFlags(running kubelet.Instance, fileFlags kubeletFlags) kubeletFlags {
+	flags := kubeletFlags{values: map[string]string{}, workingDir: running.WorkingDir}
+	flags.parse(running.Arguments)
+	if !slices.Equal(c.Kubelet.Flags, defaultFlagFiles) {
+		merged := maps.Clone(fileFlags.values)
+		maps.Copy(merged, flags.values)
+		flags.values = merged
 	}
-	return given
+	return flags
 }
 
-// completeBy uses the kubelet's flags first, then its configuration file, then its defaults.
-func (c *AgentConfiguration) completeBy(flags flags, running bool) strictyaml.Problems {
-	var found strictyaml.Problems
-	if named := flags.path("config"); c.Kubelet.Config == defaultKubeletConfig && (named != "" || running) {
-		c.Kubelet.Config = named // a kubelet without that flag reads none
+// applyKubeletSettings fills in unset fields from the kubelet's flags, configuration file and defaults, in that order of
+// precedence.
+func (c *AgentConfiguration) applyKubeletSettings(flags kubeletFlags, isRunning bool) strictyaml.Problems {
+	var problems strictyaml.Problems
+	configFlag := flags.resolvePath("config")
+	// A kubelet that runs without --config reads no configuration file.
+	if c.Kubelet.Config == defaultKubeletConfig && (configFlag != "" || isRunning) {
+		c.Kubelet.Config = configFlag
 	}
-	file, err := c.readKubelet(flags)
-	found.Note("kubelet.config", err)
-	if _, given := flags.values["pod-manifest-path"]; given {
-		file.StaticPodPath = flags.path("pod-manifest-path") // an empty one, too
+	file, err := c.readKubeletConfig(flags)
+	problems.Note("kubelet.config", err)
+	if _, isSet := flags.values["pod-manifest-path"]; isSet {
+		// The flag overrides the file even if its value is empty.
+		file.StaticPodPath = flags.resolvePath("pod-manifest-path")
 	}
-	setDefault(&c.Kubelet.StaticPodPath, absolute(file.StaticPodPath, flags.folder))
-	setDefault(&c.Kubelet.RootDir, flags.path("root-dir"))
+	setDefault(&c.Kubelet.StaticPodPath, makeAbsolute(file.StaticPodPath, flags.workingDir))
+	setDefault(&c.Kubelet.RootDir, flags.resolvePath("root-dir"))
 	setDefault(&c.Kubelet.RootDir, "/var/lib/kubelet")
-	setDefault(&c.Kubelet.Healthz, healthz(file, flags))
+	setDefault(&c.Kubelet.Healthz, resolveHealthzURL(file, flags))
 	if c.Kubelet.Healthz == "" && c.Health.Mode != HealthNone {
-		found.Add("kubelet.healthz", "the kubelet's healthzPort is 0, so nobody can tell whether it runs: remove that from its configuration, or from its flags, and restart it")
+		problems.Add("kubelet.healthz", "the kubelet's healthzPort is 0, so its health cannot be checked; "+
+			"remove that setting from the kubelet's configuration or flags, and restart the kubelet")
 	}
 	setDefault(&c.Runtime.Endpoint, kubelet.NormalizeEndpoint(flags.values["container-runtime-endpoint"]))
 	setDefault(&c.Runtime.Endpoint, kubelet.NormalizeEndpoint(file.ContainerRuntimeEndpoint))
 	setDefault(&c.Runtime.Endpoint, "unix:///run/containerd/containerd.sock")
 	setAPIDefaults(&c.Kubelet.API, file, flags)
-	c.Kubelet.Rules = podRules(file, flags.values)
-	c.Kubelet.FileCheck = fileCheck(file, flags)
-	if running {
-		c.Kubelet.Kubeconfig = new(flags.path("kubeconfig"))
+	c.Kubelet.Rules = newPodRules(file, flags.values)
+	c.Kubelet.FileCheck = resolveFileCheckInterval(file, flags)
+	if isRunning {
+		c.Kubelet.Kubeconfig = new(flags.resolvePath("kubeconfig"))
 	}
-	c.Node.Name, err = nodeName(c.Node.Name, flags)
-	found.Note("node.name", err)
-	setDefault(&c.Kubelet.NodeIP, nodeIP(c.Node.Name, flags))
-	return found
+	c.Node.Name, err = resolveNodeName(c.Node.Name, flags)
+	problems.Note("node.name", err)
+	setDefault(&c.Kubelet.NodeIP, resolveNodeIP(c.Node.Name, flags))
+	return problems
 }
 
-func (c *AgentConfiguration) readKubelet(flags flags) (kubeletConfiguration, error) {
+func (c *AgentConfiguration) readKubeletConfig(flags kubeletFlags) (kubeletConfiguration, error) {
 	var file kubeletConfiguration
 	var err error
 	if c.Kubelet.Config != "" {
 		file, err = readKubeletFile(c.Kubelet.Config)
 	}
-	if errors.Is(err, fs.ErrNotExist) && c.needsNoKubeletConfig(flags) {
+	if errors.Is(err, fs.ErrNotExist) && c.isKubeletConfigOptional(flags) {
 		err = nil
 	}
-	if folder := flags.path("config-dir"); folder != "" && err == nil {
-		return withDropIns(file, folder)
+	if dir := flags.resolvePath("config-dir"); dir != "" && err == nil {
+		return mergeDropIns(file, dir)
 	}
 	return file, err
 }
 
-// needsNoKubeletConfig reports whether the kubelet's file can add nothing that matters. So an image of a node can be
-// built before its kubelet is set up.
-func (c *AgentConfiguration) needsNoKubeletConfig(flags flags) bool {
-	here := c.Kubelet.StaticPodPath != "" || flags.values["pod-manifest-path"] != ""
-	return here && (c.Health.Mode == HealthNone || c.Kubelet.Healthz != "")
+// isKubeletConfigOptional reports whether every required setting is available without the kubelet configuration file.
+// This allows building a node image before its kubelet is set up.
+func (c *AgentConfiguration) isKubeletConfigOptional(flags kubeletFlags) bool {
+	hasManifestDir := c.Kubelet.StaticPodPath != "" || flags.values["pod-manifest-path"] != ""
+	needsHealthz := c.Health.Mode != HealthNone && c.Kubelet.Healthz == ""
+	return hasManifestDir && !needsHealthz
 }
 
-// fileCheck is how often the kubelet lists its staticPodPath again.
-func fileCheck(file kubeletConfiguration, flags flags) time.Duration {
-	const kubeletDefault = 20 * time.Second // pkg/kubelet/apis/config/v1beta1/defaults.go
-	if given, err := time.ParseDuration(flags.values["file-check-frequency"]); err == nil {
-		return given
+// resolveFileCheckInterval returns the interval at which the kubelet rescans the manifest directory.
+func resolveFileCheckInterval(file kubeletConfiguration, flags kubeletFlags) time.Duration {
+	// The default comes from pkg/kubelet/apis/config/v1beta1/defaults.go.
+	const kubeletDefault = 20 * time.Second
+	if interval, err := time.ParseDuration(flags.values["file-check-frequency"]); err == nil {
+		return interval
 	}
 	return cmp.Or(file.FileCheckFrequency.Duration, kubeletDefault)
 }
 
-// nodeName is the node's name as the kubelet chooses it: its flag, else the host's name, trimmed and in lower case
-// (k8s.io/component-helpers/node/util, GetHostname).
-func nodeName(configured string, flags flags) (string, error) {
+// resolveNodeName returns the configured node name, the kubelet's --hostname-override or the hostname, in that order of
+// precedence. Like the kubelet, it trims and lowercases the name (k8s.io/component-helpers/node/util, GetHostname).
+func resolveNodeName(configured string, flags kubeletFlags) (string, error) {
 	name := cmp.Or(configured, flags.values["hostname-override"])
 	if name == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return "", fmt.Errorf("cannot be found out: %w; set it here", err)
+			return "", fmt.Errorf("get hostname: %w; set the node name explicitly", err)
 		}
 		name = host
 	}
 	name = strings.ToLower(strings.TrimSpace(name))
 	if name == "" {
-		return "", errors.New("is empty; set it here")
+		return "", errors.New("must not be empty")
 	}
 	return name, nil
 }
 
-// NodeName returns this node's name as its kubelet chooses it, for commands without a configuration.
+// NodeName returns the kubelet's name for this node. It is for commands that run without an agent configuration.
 func NodeName() (string, error) {
 	var c AgentConfiguration
 	c.setDefaults()
-	for _, problem := range c.fromKubelet() {
+	for _, problem := range c.completeFromKubelet() {
 		if problem.Field == "kubelet.flags" || problem.Field == "node.name" {
 			return "", errors.New(problem.Message)
 		}

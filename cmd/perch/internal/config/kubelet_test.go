@@ -87,11 +87,11 @@ func TestTheKubeletsDropIns(t *testing.T) {
 		{name: "one that does not say it changes nothing", files: map[string]string{"d/10.conf": dropIn + "maxPods: 5\n"}, want: "/etc/kubernetes/manifests"},
 		{name: "JSON", files: map[string]string{"d/1.conf": `{"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "staticPodPath": "/a"}`}, want: "/a"},
 		{name: "subfolders count, other endings do not", files: map[string]string{"d/sub/1.conf": dropIn + "staticPodPath: /a\n", "d/2.yaml": "x", "d/3.conf.bak": "x"}, want: "/a"},
-		{name: "an empty value takes it away", files: map[string]string{"d/1.conf": dropIn + "staticPodPath: ''\n"}, refuse: "kubelet.staticPodPath: is set neither here"},
-		{name: "so does null", files: map[string]string{"d/1.conf": dropIn + "staticPodPath: null\n"}, refuse: "kubelet.staticPodPath: is set neither here"},
-		{name: "an empty file is refused", files: map[string]string{"d/1.conf": ""}, refuse: "d/1.conf: it is not a KubeletConfiguration"},
+		{name: "an empty value takes it away", files: map[string]string{"d/1.conf": dropIn + "staticPodPath: ''\n"}, refuse: "kubelet.staticPodPath: is not set in the agent configuration"},
+		{name: "so does null", files: map[string]string{"d/1.conf": dropIn + "staticPodPath: null\n"}, refuse: "kubelet.staticPodPath: is not set in the agent configuration"},
+		{name: "an empty file is refused", files: map[string]string{"d/1.conf": ""}, refuse: "d/1.conf: not a kubelet.config.k8s.io/v1beta1 KubeletConfiguration"},
 		{name: "a field twice is refused", files: map[string]string{"d/1.conf": dropIn + "maxPods: 1\nmaxPods: 2\n"}, refuse: "d/1.conf"},
-		{name: "a folder that is missing is refused", refuse: "the kubelet does not start with that"},
+		{name: "a folder that is missing is refused", refuse: "the kubelet cannot start until this is fixed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			files := map[string]string{"flags": "A=\"--config=FILES/config.yaml --config-dir=FILES/d\"\n", "config.yaml": kubeadmKubelet + "healthzPort: 1\n"}
@@ -127,7 +127,7 @@ func TestKubeletFlags(t *testing.T) {
 			got: func(c AgentConfiguration) string { return c.Kubelet.Healthz }, want: "http://192.0.2.7:1/healthz"},
 		{name: "no healthz", kubelet: "healthzPort: 0\n", refuse: "kubelet.healthz: the kubelet's healthzPort is 0"},
 		{name: "no healthz, by a flag", flags: "--healthz-port=0", refuse: "kubelet.healthz: the kubelet's healthzPort is 0"},
-		{name: "no static Pods, by an empty flag", flags: "--pod-manifest-path=", refuse: "kubelet.staticPodPath: is set neither here"},
+		{name: "no static Pods, by an empty flag", flags: "--pod-manifest-path=", refuse: "kubelet.staticPodPath: is not set in the agent configuration"},
 		{name: "a name that is an address", flags: "--hostname-override=192.0.2.8",
 			got: func(c AgentConfiguration) string { return c.Kubelet.NodeIP }, want: "192.0.2.8"},
 		{name: "a field in another case is none", kubelet: "staticpodpath: /wrong\n",

@@ -13,37 +13,38 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// kubeletConfiguration is the kubelet's file merged with its drop-ins; unset fields are zero.
+// kubeletConfiguration is the kubelet configuration file merged with its drop-ins. Defaults are not applied.
 type kubeletConfiguration = kubeletv1beta1.KubeletConfiguration
 
-// readKubeletFile ignores unknown fields, which may belong to another Kubernetes version. Names are case-sensitive
-// (pkg/kubelet/kubeletconfig/util/codec).
+// readKubeletFile reads a kubelet configuration file. It ignores unknown fields, which may belong to another Kubernetes
+// version. Field names are case-sensitive (pkg/kubelet/kubeletconfig/util/codec).
 func readKubeletFile(path string) (kubeletConfiguration, error) {
 	var file kubeletConfiguration
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return file, fmt.Errorf("read the kubelet's configuration: %w; "+
-			"name the right file here, or set kubelet.staticPodPath and kubelet.healthz", err)
+		return file, fmt.Errorf("read kubelet configuration: %w; "+
+			"set kubelet.config to the correct path, or set kubelet.staticPodPath and kubelet.healthz", err)
 	}
 	if data, err = yaml.YAMLToJSON(data); err == nil {
 		err = kjson.UnmarshalCaseSensitivePreserveInts(data, &file)
 	}
 	if err != nil {
-		return file, fmt.Errorf("read the kubelet's configuration %s: %w", path, err)
+		return file, fmt.Errorf("parse kubelet configuration %s: %w", path, err)
 	}
-	file.StaticPodPath = absolute(file.StaticPodPath, filepath.Dir(path)) // pkg/kubelet/kubeletconfig/configfiles, resolveRelativePaths
+	// A relative path is relative to the file (pkg/kubelet/kubeletconfig/configfiles, resolveRelativePaths).
+	file.StaticPodPath = makeAbsolute(file.StaticPodPath, filepath.Dir(path))
 	return file, nil
 }
 
-// withDropIns merges the files of --config-dir into the kubelet's configuration, as the kubelet does
-// (cmd/kubelet/app/server.go, mergeKubeletConfigurations): those that end with .conf, in subfolders too, in lexical order. The
-// kubelet does not start with an invalid one.
-func withDropIns(config kubeletConfiguration, folder string) (all kubeletConfiguration, err error) {
+// mergeDropIns merges the .conf files under --config-dir into the kubelet configuration, recursively and in lexical
+// order, as the kubelet does (cmd/kubelet/app/server.go, mergeKubeletConfigurations). An invalid drop-in is an error,
+// because it prevents the kubelet from starting.
+func mergeDropIns(config kubeletConfiguration, dir string) (result kubeletConfiguration, err error) {
 	merged, err := json.Marshal(config)
 	if err != nil {
 		return config, err
 	}
-	err = filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || filepath.Ext(entry.Name()) != ".conf" {
 			return err
 		}
@@ -57,12 +58,12 @@ func withDropIns(config kubeletConfiguration, folder string) (all kubeletConfigu
 		return nil
 	})
 	if err != nil {
-		return config, fmt.Errorf("read the drop-ins of the kubelet's configuration: %w; the kubelet does not start with that: mend it", err)
+		return config, fmt.Errorf("read kubelet configuration drop-ins: %w; the kubelet cannot start until this is fixed", err)
 	}
-	if err := json.Unmarshal(merged, &all); err != nil {
-		return config, fmt.Errorf("read the kubelet's configuration with its drop-ins of %s: %w", folder, err)
+	if err := json.Unmarshal(merged, &result); err != nil {
+		return config, fmt.Errorf("merge kubelet configuration drop-ins from %s: %w", dir, err)
 	}
-	return all, nil
+	return result, nil
 }
 
 func readDropIn(path string) ([]byte, error) {
@@ -74,8 +75,9 @@ func readDropIn(path string) ([]byte, error) {
 	if err := yaml.UnmarshalStrict(data, &patch); err != nil {
 		return nil, err
 	}
-	if version := kubeletv1beta1.SchemeGroupVersion.String(); patch["apiVersion"] != version || patch["kind"] != "KubeletConfiguration" {
-		return nil, fmt.Errorf("it is not a KubeletConfiguration of %s", version)
+	version := kubeletv1beta1.SchemeGroupVersion.String()
+	if patch["apiVersion"] != version || patch["kind"] != "KubeletConfiguration" {
+		return nil, fmt.Errorf("not a %s KubeletConfiguration", version)
 	}
 	return json.Marshal(patch)
 }

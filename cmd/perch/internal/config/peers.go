@@ -22,7 +22,7 @@ func (c AgentConfiguration) NewEtcd(settings etcd.Config) *etcd.Etcd {
 	return etcd.New(settings)
 }
 
-// ViewPeers returns a peer tracker for a command that may run beside the agent, and so must not write its files.
+// NewReadOnlyPeerTracker returns a peer tracker that writes no files, so that a command can use it alongside the agent.
 func (c AgentConfiguration) ViewPeers() *peers.Tracker {
 	return c.NewPeerTracker(peers.Config{Etcd: c.NewEtcd(etcd.Config{}), ReadOnly: true})
 }

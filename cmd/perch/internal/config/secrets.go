@@ -7,22 +7,24 @@ import (
 	"github.com/perch-gitops/perch/internal/sops"
 )
 
-// Secrets says how this node opens files that sops has encrypted.
+// Secrets configures the decryption of SOPS-encrypted files.
 type Secrets struct {
-	Identities []string `json:"identities,omitempty"` // files with age identities, or SSH private keys without a passphrase; read at each use
+	// Identities lists files that contain age identities or SSH private keys without a passphrase. The files are reread
+	// on each use.
+	Identities []string `json:"identities,omitempty"`
 }
 
-func (s Secrets) problems(wrong report) {
+func (s Secrets) validate(report problemReporter) {
 	for i, name := range s.Identities {
 		if err := secretfile.Validate(name); err != nil {
-			wrong(fmt.Sprintf("secrets.identities[%d]", i), "%v", err)
+			report(fmt.Sprintf("secrets.identities[%d]", i), "%v", err)
 		}
 	}
 }
 
-func (s Secrets) files() (files []named) {
+func (s Secrets) fileReferences() (files []fileReference) {
 	for i, name := range s.Identities {
-		files = append(files, named{fmt.Sprintf("secrets.identities[%d]", i), name, func(name string) ([]byte, error) {
+		files = append(files, fileReference{fmt.Sprintf("secrets.identities[%d]", i), name, func(name string) ([]byte, error) {
 			_, err := sops.ReadIdentities([]string{name})
 			return nil, err
 		}})

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -15,181 +16,230 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/signature"
 )
 
-// Source says which repository to follow, and whose signatures count.
+// Source specifies the Git repository to follow and how to verify its commits.
 type Source struct {
-	URL     string          `json:"url"`            // https, http, ssh or a local path
-	Auth    access.Config   `json:"auth,omitempty"` // files with credentials
+	// URL is an HTTPS, HTTP or SSH URL, or a local path.
+	URL string `json:"url"`
+	// Auth specifies the files that contain the credentials.
+	Auth    access.Config   `json:"auth,omitempty"`
 	Mirrors []gitsrc.Mirror `json:"mirrors,omitempty"`
 
-	// One of these; the branch main.
-	Ref    string `json:"ref,omitempty"`    // a branch
-	Tag    string `json:"tag,omitempty"`    // a tag
-	Semver string `json:"semver,omitempty"` // a range, of which the highest tag counts
-	Commit string `json:"commit,omitempty"` // a full hash
+	// Ref is the branch to follow. Ref, Tag, Semver and Commit are mutually exclusive. If none is set, Ref is "main".
+	Ref string `json:"ref,omitempty"`
+	// Tag is the tag to follow.
+	Tag string `json:"tag,omitempty"`
+	// Semver is a version range. The highest matching tag is followed.
+	Semver string `json:"semver,omitempty"`
+	// Commit is the full hash of a commit to pin.
+	Commit string `json:"commit,omitempty"`
 
-	Verify        signature.Config `json:"verify,omitempty"`        // who may sign
-	History       gitsrc.History   `json:"history,omitempty"`       // ff-only, warn or allow: what happens to a commit that does not descend from the last one
-	MinimumCommit string           `json:"minimumCommit,omitempty"` // must be in the history of every commit
-	Alarms        Alarms           `json:"alarms,omitempty"`
+	// Verify specifies the trusted signers.
+	Verify signature.Config `json:"verify,omitempty"`
+	// History is the policy for a commit that does not descend from the previous one: ff-only, warn or allow.
+	History gitsrc.History `json:"history,omitempty"`
+	// MinimumCommit is a commit that must be in the history of every accepted commit.
+	MinimumCommit string `json:"minimumCommit,omitempty"`
+	Alarms        Alarms `json:"alarms,omitempty"`
 
-	Schedule string           `json:"schedule,omitempty"` // robfig/cron: "@every 30s", "*/5 * * * *"
-	Jitter   *metav1.Duration `json:"jitter,omitempty"`   // random delay of each poll; a tenth of the interval, at most 1m
-	Timeout  metav1.Duration  `json:"timeout,omitempty"`  // of each network step; 2m
-	Limits   gitsrc.Limits    `json:"limits,omitempty"`
+	// Schedule is the poll schedule in robfig/cron syntax, such as "@every 30s" or "*/5 * * * *".
+	Schedule string `json:"schedule,omitempty"`
+	// Jitter is the maximum random delay of a poll. It defaults to a tenth of the poll interval, capped at 1m.
+	Jitter *metav1.Duration `json:"jitter,omitempty"`
+	// Timeout limits each network operation. It defaults to 2m.
+	Timeout metav1.Duration `json:"timeout,omitempty"`
+	Limits  gitsrc.Limits   `json:"limits,omitempty"`
 }
 
-// Alarms say for how long Git may have no news.
+// Alarms configures when the source is reported as stale.
 type Alarms struct {
-	Unverified *metav1.Duration `json:"unverified,omitempty"` // without an acceptable commit; 24h, 0s is never
-	Age        metav1.Duration  `json:"age,omitempty"`        // of the newest commit; never
+	// Unverified is the maximum time without an acceptable commit. It defaults to 24h, and 0s disables the alarm.
+	Unverified *metav1.Duration `json:"unverified,omitempty"`
+	// Age is the maximum age of the newest commit. The alarm is disabled by default.
+	Age metav1.Duration `json:"age,omitempty"`
 }
 
 const (
-	jitterPart     = 10
-	jitterAtMost   = time.Minute // unless it is set
-	longestJitter  = time.Hour
-	longestTimeout = 15 * time.Minute
+	// The default jitter is the poll interval divided by jitterDivisor, capped at maxDefaultJitter.
+	jitterDivisor    = 10
+	maxDefaultJitter = time.Minute
+
+	maxJitter  = time.Hour
+	maxTimeout = 15 * time.Minute
 )
 
 func (s *Source) setDefaults() {
-	if s.Ref == "" && s.Tag == "" && s.Semver == "" && s.Commit == "" {
+	hasTarget := cmp.Or(s.Ref, s.Tag, s.Semver, s.Commit) != ""
+	if !hasTarget {
 		s.Ref = "main"
 	}
 	setDefault(&s.History, gitsrc.FastForwardOnly)
 	setDefault(&s.Schedule, "@every 30s")
 	setDefault(&s.Timeout.Duration, 2*time.Minute)
 	setDefault(&s.Alarms.Unverified, &metav1.Duration{Duration: 24 * time.Hour})
-	if schedule, err := s.schedule(); err == nil && s.Jitter == nil {
+	if schedule, err := s.parseSchedule(); err == nil && s.Jitter == nil {
 		first := schedule.Next(time.Now())
-		s.Jitter = &metav1.Duration{Duration: min(schedule.Next(first).Sub(first)/jitterPart, jitterAtMost)}
+		interval := schedule.Next(first).Sub(first)
+		s.Jitter = &metav1.Duration{Duration: min(interval/jitterDivisor, maxDefaultJitter)}
 	}
 }
 
-// Repository is the source as gitsrc takes it, with its cache in a folder.
-func (c AgentConfiguration) Repository(cache string) gitsrc.Config {
+// GitConfig converts the source to a gitsrc.Config that uses cacheDir as its cache.
+func (c AgentConfiguration) Repository(cacheDir string) gitsrc.Config {
 	s := c.Source
-	g := gitsrc.Config{URL: s.URL, Auth: s.Auth, Ref: s.Ref, Tag: s.Tag, Semver: s.Semver, Commit: s.Commit, Dir: cache, Timeout: s.Timeout.Duration,
-		History: s.History, MinimumCommit: s.MinimumCommit, Limits: s.Limits, Mirrors: s.Mirrors}
+	g := gitsrc.Config{
+		URL:           s.URL,
+		Auth:          s.Auth,
+		Ref:           s.Ref,
+		Tag:           s.Tag,
+		Semver:        s.Semver,
+		Commit:        s.Commit,
+		Dir:           cacheDir,
+		Timeout:       s.Timeout.Duration,
+		History:       s.History,
+		MinimumCommit: s.MinimumCommit,
+		Limits:        s.Limits,
+		Mirrors:       s.Mirrors,
+	}
 	if s.Verify.Mode == signature.Required {
 		g.Verify = signature.New(s.Verify)
 	}
 	return g
 }
 
-func (s Source) problems(wrong report) {
-	placeProblems("source", s.URL, s.Auth, wrong)
+func (s Source) validate(report problemReporter) {
+	validateRemote("source", s.URL, s.Auth, report)
 	for i, m := range s.Mirrors {
-		placeProblems(fmt.Sprintf("source.mirrors[%d]", i), m.URL, m.Auth, wrong)
+		validateRemote(fmt.Sprintf("source.mirrors[%d]", i), m.URL, m.Auth, report)
 	}
-	s.targetProblems(wrong)
-	wrong.all("source.verify.", s.Verify.Validate())
+	s.validateTarget(report)
+	report.addAll("source.verify.", s.Verify.Validate())
 	if err := s.History.Validate(); err != nil {
-		wrong("source.history", "%v", err)
+		report("source.history", "%v", err)
 	}
 	if err := gitsrc.ValidateCommit(s.MinimumCommit); s.MinimumCommit != "" && err != nil {
-		wrong("source.minimumCommit", "%v", err)
+		report("source.minimumCommit", "%v", err)
 	}
-	s.timeProblems(wrong)
-	for field, limit := range map[string]int64{"fetchBytes": s.Limits.FetchBytes, "objects": s.Limits.Objects, "objectBytes": s.Limits.ObjectBytes,
-		"fileBytes": s.Limits.FileBytes, "files": s.Limits.Files, "totalBytes": s.Limits.TotalBytes} {
+	s.validateTiming(report)
+	limits := map[string]int64{
+		"fetchBytes":  s.Limits.FetchBytes,
+		"objects":     s.Limits.Objects,
+		"objectBytes": s.Limits.ObjectBytes,
+		"fileBytes":   s.Limits.FileBytes,
+		"files":       s.Limits.Files,
+		"totalBytes":  s.Limits.TotalBytes,
+	}
+	for field, limit := range limits {
 		if limit < 0 {
-			wrong("source.limits."+field, "is %d, must not be negative", limit)
+			report("source.limits."+field, "must not be negative, got %d", limit)
 		}
 	}
 }
 
-// incompleteURL matches URLs that would be taken for a folder.
-var incompleteURL = regexp.MustCompile(`^(https?:)/?([^/])`)
+// malformedSchemePattern matches HTTP URLs that lack a slash after the scheme and would be mistaken for local paths.
+var malformedSchemePattern = regexp.MustCompile(`^(https?:)/?([^/])`)
 
-func placeProblems(field, url string, auth access.Config, wrong report) {
-	url = withoutBlanks(field+".url", url, wrong)
-	if incompleteURL.MatchString(url) {
-		wrong(field+".url", "needs two slashes behind the first colon")
-		url = incompleteURL.ReplaceAllString(url, "$1//$2")
+func validateRemote(field, url string, auth access.Config, report problemReporter) {
+	url = checkWhitespace(field+".url", url, report)
+	if malformedSchemePattern.MatchString(url) {
+		report(field+".url", `scheme must be followed by "://"`)
+		url = malformedSchemePattern.ReplaceAllString(url, "$1//$2")
 	}
 	address, err := remote.Parse(url)
 	switch {
 	case url == "":
-		wrong(field+".url", "is missing: the Git repository to follow")
+		report(field+".url", "is required: set it to the Git repository to follow")
 	case err != nil:
-		wrong(field+".url", "%v", err)
-		if strings.Contains(url, "@") { // the user may be in it
+		report(field+".url", "%v", err)
+		if strings.Contains(url, "@") {
+			// The URL may contain the username, so the credentials cannot be validated without it.
 			return
 		}
 	case auth.Username == "" && address.Scheme != "ssh":
 		auth.Username = address.User
 	}
-	wrong.all(field+".auth.", auth.Validate(address.Scheme, address.Host))
+	report.addAll(field+".auth.", auth.Validate(address.Scheme, address.Host))
 }
 
-// withoutBlanks reports blanks around a value and returns it without them, so that the rest can be checked.
-func withoutBlanks(field, value string, wrong report) string {
-	meant := strings.TrimSpace(value)
-	if meant != value {
-		wrong(field, "has a blank at one end") // and may hold a password
+// checkWhitespace reports leading or trailing whitespace. It returns the trimmed value so that validation can continue.
+func checkWhitespace(field, value string, report problemReporter) string {
+	trimmed := strings.TrimSpace(value)
+	if trimmed != value {
+		// The message omits the value, which may contain a password.
+		report(field, "must not have leading or trailing whitespace")
 	}
-	return meant
+	return trimmed
 }
 
-func (s Source) targetProblems(wrong report) {
+func (s Source) validateTarget(report problemReporter) {
 	var target gitsrc.Config
-	set := 0
-	for _, is := range []struct {
+	selectors := []struct {
 		field, value string
-		of           *string
-	}{{"ref", s.Ref, &target.Ref}, {"tag", s.Tag, &target.Tag}, {"semver", s.Semver, &target.Semver}, {"commit", s.Commit, &target.Commit}} {
-		if is.value == "" {
+		destination  *string
+	}{
+		{"ref", s.Ref, &target.Ref},
+		{"tag", s.Tag, &target.Tag},
+		{"semver", s.Semver, &target.Semver},
+		{"commit", s.Commit, &target.Commit},
+	}
+	count := 0
+	for _, selector := range selectors {
+		if selector.value == "" {
 			continue
 		}
-		set++
+		count++
 		target = gitsrc.Config{}
-		*is.of = withoutBlanks("source."+is.field, is.value, wrong)
+		*selector.destination = checkWhitespace("source."+selector.field, selector.value, report)
 		if err := target.ValidateTarget(); err != nil {
-			wrong("source."+is.field, "%v", err)
+			report("source."+selector.field, "%v", err)
 		}
 	}
-	if set > 1 {
-		wrong("source", "ref, tag, semver and commit: only one of them can be followed")
+	if count > 1 {
+		report("source", "only one of ref, tag, semver and commit may be set")
 	}
 }
 
-func (s Source) timeProblems(wrong report) {
-	if _, err := s.schedule(); err != nil {
-		wrong("source.schedule", "%v", err)
+func (s Source) validateTiming(report problemReporter) {
+	if _, err := s.parseSchedule(); err != nil {
+		report("source.schedule", "%v", err)
 	}
-	durations := map[string]time.Duration{"source.timeout": s.Timeout.Duration, "source.alarms.unverified": s.Alarms.Unverified.Duration, "source.alarms.age": s.Alarms.Age.Duration}
+	durations := map[string]time.Duration{
+		"source.timeout":           s.Timeout.Duration,
+		"source.alarms.unverified": s.Alarms.Unverified.Duration,
+		"source.alarms.age":        s.Alarms.Age.Duration,
+	}
 	if s.Jitter != nil {
 		durations["source.jitter"] = s.Jitter.Duration
 	}
 	for field, duration := range durations {
 		if duration < 0 {
-			wrong(field, "is %s, must not be negative", duration)
+			report(field, "must not be negative, got %s", duration)
 		}
 	}
-	if s.Jitter != nil && s.Jitter.Duration > longestJitter {
-		wrong("source.jitter", "is %s, must be at most %s: so long after its start the agent may not poll Git", s.Jitter.Duration, longestJitter)
+	if s.Jitter != nil && s.Jitter.Duration > maxJitter {
+		report("source.jitter", "must be at most %s, got %s: jitter also delays the first poll after the agent starts", maxJitter, s.Jitter.Duration)
 	}
-	if s.Timeout.Duration > longestTimeout {
-		wrong("source.timeout", "is %s, must be at most %s: so long a server that hangs keeps manual changes from being undone", s.Timeout.Duration, longestTimeout)
+	if s.Timeout.Duration > maxTimeout {
+		report("source.timeout", "must be at most %s, got %s: an unresponsive server blocks drift repair until the timeout expires", maxTimeout, s.Timeout.Duration)
 	}
 }
 
-// Schedule says when to poll Git. It turns the parser's panic, on a time zone of "0", into an error, and refuses a
-// schedule that never comes, such as 30 February.
-func (c AgentConfiguration) Schedule() (cron.Schedule, error) { return c.Source.schedule() }
+// Schedule returns the poll schedule. It rejects a schedule that never fires, such as February 30, and converts the
+// parser's panic on the time zone "0" to an error.
+func (c AgentConfiguration) Schedule() (cron.Schedule, error) { return c.Source.parseSchedule() }
 
-func (s Source) schedule() (schedule cron.Schedule, err error) {
+func (s Source) parseSchedule() (schedule cron.Schedule, err error) {
+	const hint = `use a value such as "@every 30s" or "*/5 * * * *"`
 	defer func() {
 		if recover() != nil {
-			err = fmt.Errorf("is %q, which is no schedule; write one like \"@every 30s\" or \"*/5 * * * *\"", s.Schedule)
+			err = fmt.Errorf("invalid schedule %q; %s", s.Schedule, hint)
 		}
 	}()
 	schedule, err = cron.ParseStandard(s.Schedule)
 	if err != nil {
-		return nil, fmt.Errorf("is %q, which is no schedule: %w; write one like \"@every 30s\" or \"*/5 * * * *\"", s.Schedule, err)
+		return nil, fmt.Errorf("invalid schedule %q: %w; %s", s.Schedule, err, hint)
 	}
 	if schedule.Next(time.Now()).IsZero() {
-		return nil, fmt.Errorf("is %q, a time that never comes", s.Schedule)
+		return nil, fmt.Errorf("schedule %q never fires", s.Schedule)
 	}
 	return schedule, nil
 }

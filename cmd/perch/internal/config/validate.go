@@ -16,100 +16,121 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// problems checks the file without the machine.
-func (c AgentConfiguration) problems() strictyaml.Problems {
-	var found strictyaml.Problems
-	var wrong report = found.Add
+// validate runs the checks that do not depend on this machine.
+func (c AgentConfiguration) validate() strictyaml.Problems {
+	var problems strictyaml.Problems
+	var report problemReporter = problems.Add
 	if c.APIVersion != APIVersion {
-		wrong("apiVersion", "is %q, must be %q", c.APIVersion, APIVersion)
+		report("apiVersion", "must be %q, got %q", APIVersion, c.APIVersion)
 	}
 	if c.Kind != Kind {
-		wrong("kind", "is %q, must be %q", c.Kind, Kind)
+		report("kind", "must be %q, got %q", Kind, c.Kind)
 	}
-	c.Source.problems(wrong)
-	c.Secrets.problems(wrong)
-	wrong.all("webhook.", c.Webhook.Validate())
-	wrong.all("metrics.", c.Metrics.Validate())
-	wrong.all("notifications", notify.Validate(c.Notifications))
+	c.Source.validate(report)
+	c.Secrets.validate(report)
+	report.addAll("webhook.", c.Webhook.Validate())
+	report.addAll("metrics.", c.Metrics.Validate())
+	report.addAll("notifications", notify.Validate(c.Notifications))
 	if name := c.Kubernetes.Kubeconfig; name != "" {
 		if err := secretfile.Validate(name); err != nil {
-			wrong("kubernetes.kubeconfig", "%v", err)
+			report("kubernetes.kubeconfig", "%v", err)
 		}
 	}
 	for _, message := range validation.IsDNS1123Label(c.Kubernetes.Namespace) {
-		wrong("kubernetes.namespace", "%q: %s", c.Kubernetes.Namespace, message)
+		report("kubernetes.namespace", "%q: %s", c.Kubernetes.Namespace, message)
 	}
 	if c.Kubernetes.Coordination != "" {
-		wrong.unless("kubernetes.coordination", c.Kubernetes.Coordination, CoordinationRequired, CoordinationNone)
+		report.requireOneOf("kubernetes.coordination", c.Kubernetes.Coordination, CoordinationRequired, CoordinationNone)
 	}
 	if coordination := c.Kubernetes.Coordination; coordination == CoordinationRequired && c.Kubernetes.Kubeconfig == "" {
-		wrong("kubernetes.coordination", "is %q, and there is no kubernetes.kubeconfig to reach the cluster by", coordination)
+		report("kubernetes.coordination", "must not be %q unless kubernetes.kubeconfig is set", coordination)
 	}
-	wrong.unless("health.mode", c.Health.Mode, HealthFull, HealthNone)
-	wrong.unless("etcd.mode", c.Etcd.Mode, HealthFull, HealthNone)
-	wrong.unless("drift", c.Drift, DriftRepair, DriftReport)
+	report.requireOneOf("health.mode", c.Health.Mode, HealthFull, HealthNone)
+	report.requireOneOf("etcd.mode", c.Etcd.Mode, HealthFull, HealthNone)
+	report.requireOneOf("drift", c.Drift, DriftRepair, DriftReport)
 	if c.Etcd.Keep < 1 {
-		wrong("etcd.keep", "is %d, must be 1 at least", c.Etcd.Keep)
+		report("etcd.keep", "must be at least 1, got %d", c.Etcd.Keep)
 	}
 	if ip := c.Kubelet.NodeIP; ip != "" && net.ParseIP(ip) == nil {
-		wrong("kubelet.nodeIP", "is %q, must be an IP address", ip)
+		report("kubelet.nodeIP", "must be an IP address, got %q", ip)
 	}
 	if api := c.Kubelet.API; api.ClientCertificate == "" && api != (kubelet.APIConfig{}) {
-		wrong("kubelet.api.clientCertificate", "is missing: without it the kubelet answers nobody")
+		report("kubelet.api.clientCertificate", "is required: the kubelet rejects unauthenticated requests")
 	}
-	for field, duration := range map[string]time.Duration{"health.deadline": c.Health.Deadline.Duration, "health.soak": c.Health.Soak.Duration} {
+	durations := map[string]time.Duration{
+		"health.deadline": c.Health.Deadline.Duration,
+		"health.soak":     c.Health.Soak.Duration,
+	}
+	for field, duration := range durations {
 		if duration < 0 {
-			wrong(field, "is %s, must not be negative", duration)
+			report(field, "must not be negative, got %s", duration)
 		}
 	}
-	for field, path := range map[string]string{"etcd.snapshots": c.Etcd.Snapshots, "etcd.certificateAuthority": c.Etcd.CertificateAuthority,
-		"etcd.clientCertificate": c.Etcd.ClientCertificate, "etcd.clientKey": c.Etcd.ClientKey, "state.dir": c.State.Dir, "state.volumes": c.State.Volumes, "socket": c.Socket, "kubelet.staticPodPath": c.Kubelet.StaticPodPath,
-		"kubelet.rootDir": c.Kubelet.RootDir, "kubelet.api.clientCertificate": c.Kubelet.API.ClientCertificate,
-		"kubelet.api.clientKey": c.Kubelet.API.ClientKey, "kubelet.api.certificateAuthority": c.Kubelet.API.CertificateAuthority} {
+	paths := map[string]string{
+		"etcd.snapshots":                   c.Etcd.Snapshots,
+		"etcd.certificateAuthority":        c.Etcd.CertificateAuthority,
+		"etcd.clientCertificate":           c.Etcd.ClientCertificate,
+		"etcd.clientKey":                   c.Etcd.ClientKey,
+		"state.dir":                        c.State.Dir,
+		"state.volumes":                    c.State.Volumes,
+		"socket":                           c.Socket,
+		"kubelet.staticPodPath":            c.Kubelet.StaticPodPath,
+		"kubelet.rootDir":                  c.Kubelet.RootDir,
+		"kubelet.api.clientCertificate":    c.Kubelet.API.ClientCertificate,
+		"kubelet.api.clientKey":            c.Kubelet.API.ClientKey,
+		"kubelet.api.certificateAuthority": c.Kubelet.API.CertificateAuthority,
+	}
+	for field, path := range paths {
 		if path != "" && !filepath.IsAbs(path) {
-			wrong(field, "is %q, must be an absolute path", path)
+			report(field, "must be an absolute path, got %q", path)
 		}
 	}
-	for field, address := range map[string]string{"kubelet.healthz": c.Kubelet.Healthz, "health.apiServer": c.Health.APIServer, "etcd.endpoint": c.Etcd.Endpoint,
-		"kubelet.api.url": c.Kubelet.API.URL} {
-		if address != "" && !isHTTP(address) {
-			wrong(field, "is %q, must be a URL like https://127.0.0.1:6443", address)
+	urls := map[string]string{
+		"kubelet.healthz":  c.Kubelet.Healthz,
+		"health.apiServer": c.Health.APIServer,
+		"etcd.endpoint":    c.Etcd.Endpoint,
+		"kubelet.api.url":  c.Kubelet.API.URL,
+	}
+	for field, address := range urls {
+		if address != "" && !isHTTPURL(address) {
+			report(field, "must be a URL such as https://127.0.0.1:6443, got %q", address)
 		}
 	}
 	if c.Runtime.Endpoint != "" && !strings.HasPrefix(c.Runtime.Endpoint, "unix:///") {
-		wrong("runtime.endpoint", "is %q, must be a unix socket like unix:///run/containerd/containerd.sock", c.Runtime.Endpoint)
+		report("runtime.endpoint", "must be a Unix socket such as unix:///run/containerd/containerd.sock, got %q", c.Runtime.Endpoint)
 	}
-	return found
+	return problems
 }
 
-// report adds what is wrong with a field.
-type report func(field, format string, args ...any)
+// problemReporter records a validation problem for a field.
+type problemReporter func(field, format string, args ...any)
 
-// all reports what is wrong with a part of the file, whose fields begin like this.
-func (wrong report) all(field string, problems strictyaml.Problems) {
+// addAll records the problems of a nested section, prepending prefix to their field paths.
+func (report problemReporter) addAll(prefix string, problems strictyaml.Problems) {
 	for _, p := range problems {
-		wrong(field+p.Field, "%s", p.Message)
+		report(prefix+p.Field, "%s", p.Message)
 	}
 }
 
-// unless reports a value that is neither of two.
-func (wrong report) unless(field, value, one, other string) {
-	if value != one && value != other {
-		wrong(field, "is %q, must be %q or %q", value, one, other)
+// requireOneOf records a problem unless value equals first or second.
+func (report problemReporter) requireOneOf(field, value, first, second string) {
+	if value != first && value != second {
+		report(field, "must be %q or %q, got %q", first, second, value)
 	}
 }
 
-func isHTTP(address string) bool {
+func isHTTPURL(address string) bool {
 	u, err := url.Parse(address)
 	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
 }
 
-// unresolved returns the settings that neither the file nor the kubelet has.
-func (c AgentConfiguration) unresolved() strictyaml.Problems {
-	var found strictyaml.Problems
+// validateResolved checks the settings that may come from either the agent configuration or the kubelet.
+func (c AgentConfiguration) validateResolved() strictyaml.Problems {
+	var problems strictyaml.Problems
 	if c.Kubelet.StaticPodPath == "" {
-		found.Add("kubelet.staticPodPath", "is set neither here nor in %s: this kubelet runs no static Pods", cmp.Or(c.Kubelet.Config, "the kubelet's flags"))
+		problems.Add("kubelet.staticPodPath", "is not set in the agent configuration or in %s, so the kubelet runs no static Pods",
+			cmp.Or(c.Kubelet.Config, "the kubelet's flags"))
 	}
-	found.Note("node", c.Node.Validate())
-	return found
+	problems.Note("node", c.Node.Validate())
+	return problems
 }

@@ -1,0 +1,98 @@
+package config
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/perch-gitops/perch/internal/strictyaml"
+)
+
+// CheckDirectories reports the configured directories that the agent cannot write to, with instructions for granting
+// access. The systemd unit allows writes to only a few paths (packaging/perch.service), so without this check a change
+// could fail midway with "read-only file system".
+func Unwritable(c AgentConfiguration, checkWritable func(dir string) error) (problems strictyaml.Problems) {
+	metricsDir := ""
+	if c.Metrics.Textfile != "" {
+		metricsDir = filepath.Dir(c.Metrics.Textfile)
+	}
+	for _, target := range []struct{ field, dir, grantPath string }{
+		// Access is granted to the parent, because the agent loses access to a directory that the unit lists directly
+		// when that directory is replaced.
+		{"kubelet.staticPodPath", c.Kubelet.StaticPodPath, filepath.Dir(c.Kubelet.StaticPodPath)},
+		{"state.dir", c.State.Dir, c.State.Dir},
+		{"state.volumes", c.State.Volumes, filepath.Dir(c.State.Volumes)},
+		{"etcd.snapshots", c.Etcd.Snapshots, c.Etcd.Snapshots},
+		{"socket", filepath.Dir(c.Socket), filepath.Dir(c.Socket)},
+		{"metrics.textfile", metricsDir, metricsDir},
+	} {
+		if target.dir == "" {
+			continue
+		}
+		var reason, directive, mkdirCommand, diskHint string
+		switch err := checkWritable(target.dir); {
+		case errors.Is(err, unix.EROFS):
+			reason = "is read-only for the agent"
+			directive = "ReadWritePaths=" + target.grantPath
+			diskHint = "; if the file system itself is mounted read-only, for example after a disk error (see dmesg), fix that instead"
+		case errors.Is(err, unix.EACCES):
+			reason = "is owned by another user and not writable by the agent"
+			directive = "CapabilityBoundingSet=CAP_DAC_OVERRIDE"
+		default:
+			continue
+		}
+		// A unit fails to start if it lists a path that does not exist.
+		if _, err := os.Stat(target.grantPath); errors.Is(err, fs.ErrNotExist) {
+			mkdirCommand = "mkdir -p " + target.grantPath + "; "
+		}
+		problems.Add(target.field, "%s %s; to grant the service access, run: %ssystemctl edit perch, add %s under [Service], then run: systemctl restart perch%s",
+			target.dir, reason, mkdirCommand, directive, diskHint)
+	}
+	return problems
+}
+
+// CheckWritable returns an error unless dir is writable. If dir does not exist, its closest existing ancestor is checked.
+func Writable(dir string) error {
+	err := unix.Access(dir, unix.W_OK)
+	if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+		return Writable(filepath.Dir(dir))
+	}
+	return err
+}
+
+// NewServiceWriteCheck returns a function like CheckWritable that applies the restrictions of perch's systemd service
+// rather than those of the calling process. It reads the unit and its drop-ins (systemd.exec(5), "ProtectSystem="). If
+// the service is not installed, every directory is considered writable.
+func NewServiceWriteCheck(ctx context.Context) func(dir string) error {
+	allowAll := func(string) error { return nil }
+	output, err := exec.CommandContext(ctx, "systemctl", "show", "perch.service", "--property=LoadState,ProtectSystem,ReadWritePaths").Output()
+	if err != nil {
+		return allowAll
+	}
+	properties := map[string]string{}
+	for line := range strings.Lines(string(output)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		properties[name] = value
+	}
+	if properties["LoadState"] != "loaded" || properties["ProtectSystem"] != "strict" {
+		return allowAll
+	}
+	// The unit's StateDirectory= and RuntimeDirectory= are always writable.
+	writablePaths := []string{"/var/lib/perch", "/run/perch"}
+	for path := range strings.FieldsSeq(properties["ReadWritePaths"]) {
+		writablePaths = append(writablePaths, strings.TrimLeft(path, "-+"))
+	}
+	return func(dir string) error {
+		if slices.ContainsFunc(writablePaths, func(path string) bool { return dir == path || strings.HasPrefix(dir, path+"/") }) {
+			return nil
+		}
+		return unix.EROFS
+	}
+}
