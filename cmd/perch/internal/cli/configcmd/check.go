@@ -1,4 +1,4 @@
-// Package configcmd has the commands about the agent's configuration.
+// Package configcmd implements the perch config commands.
 package configcmd
 
 import (
@@ -17,10 +17,11 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
+// NewConfig returns the config command and its subcommands.
 func NewConfig(o *cli.Options) *cobra.Command {
 	cmd := cli.Group(&cobra.Command{
 		Use:   "config",
-		Short: "Check the agent's configuration, or print one with every default",
+		Short: "Check the agent configuration or print its defaults",
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		Example: `  perch config check
   perch config defaults`,
@@ -29,68 +30,70 @@ func NewConfig(o *cli.Options) *cobra.Command {
 	return cmd
 }
 
-// Check is what config check prints.
+// CheckResult is the output of perch config check.
 type Check struct {
-	File     string              `json:"file"`
-	Valid    bool                `json:"valid"`
-	Node     string              `json:"node,omitempty"`    // as the kubelet names it
-	Follows  string              `json:"follows,omitempty"` // the repository
-	Problems strictyaml.Problems `json:"problems"`
-	Warnings []state.Warning     `json:"warnings,omitempty"`
+	File      string              `json:"file"`
+	Valid     bool                `json:"valid"`
+	Node      string              `json:"node,omitempty"`    // Node is the kubelet's node name.
+	SourceURL string              `json:"follows,omitempty"` // SourceURL is the repository that the node follows.
+	Problems  strictyaml.Problems `json:"problems"`
+	Warnings  []state.Warning     `json:"warnings,omitempty"`
 }
 
 func newConfigCheck(o *cli.Options) *cobra.Command {
 	var ifSet, offline bool
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "check",
-		Short: "Say everything that is wrong with the agent's configuration",
-		Long: `check reads the configuration as perch run does, the kubelet's files that it leans on, and the files that it names, and says
-everything that is wrong with file, line and field, also what the systemd unit would keep perch from. It changes nothing, and exits
-with 2 if there are mistakes. On a control-plane node it also asks etcd for its members and probes their API servers, to warn
-about missing coordination. Warnings do not change the exit code.
+		Short: "Validate the agent configuration",
+		Long: `Validate the agent configuration, the kubelet settings that it depends on, and the files that it refers to. Every
+problem is reported with its file, line and field, including directories that the systemd unit makes read-only. The
+command changes nothing, and exits with 2 if it finds problems.
 
-With --offline it looks at the configuration alone, for a pipeline or a laptop.
+On a control-plane node, the command also lists the etcd members and probes their API servers to warn about missing
+coordination. Warnings do not affect the exit code.
 
-With --if-set it only says whether there is anything to follow: it exits with 1 if source.url is not set at all, as in the
-configuration that the packages install, and with 0 otherwise, whatever else is wrong. The systemd unit asks this first, so
-that a node that was not set up is quiet, and one with a broken configuration is not.`,
+With --offline, only the configuration file is checked. Use this in CI or on a workstation.
+
+With --if-set, the command exits with 1 if source.url is not set, as in the configuration that the packages install,
+and with 0 otherwise, even if the configuration is invalid. The systemd unit runs this check first, so that the service
+is skipped on a node that is not set up but fails on a node with a broken configuration.`,
 		Example: `  perch config check
 
-  # In a pipeline, without the node's files
+  # Check a file in CI, without access to the node
   perch config check --offline --config ./perch.yaml -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if ifSet {
 				return cli.Failed(config.CheckSourceSet(o.Config))
 			}
-			service := func(c config.AgentConfiguration) strictyaml.Problems {
+			checkService := func(c config.AgentConfiguration) strictyaml.Problems {
 				return config.Unwritable(c, config.NewServiceWriteCheck(cmd.Context()))
 			}
 			if offline {
-				service = nil
+				checkService = nil
 			}
-			loaded, err := config.Check(o.Config, service)
+			loaded, err := config.Check(o.Config, checkService)
 			if err != nil && o.Output == "text" {
 				return cli.Exit(cli.ExitUsage, err)
 			}
-			check := checked(o.Config, loaded, err)
+			check := newCheckResult(o.Config, loaded, err)
 			if check.Valid && !offline {
-				check.Warnings = peerWarnings(cmd.Context(), loaded)
+				check.Warnings = collectPeerWarnings(cmd.Context(), loaded)
 			}
-			err = o.Print(cmd.OutOrStdout(), check, check.text)
+			err = o.Print(cmd.OutOrStdout(), check, check.printText)
 			if err == nil && !check.Valid {
 				return &cli.ExitError{Code: cli.ExitUsage}
 			}
 			return cli.Failed(err)
 		},
 	})
-	cmd.Flags().BoolVar(&offline, "offline", false, "leave out this machine: its kubelet, its files and its systemd")
-	cmd.Flags().BoolVar(&ifSet, "if-set", false, "only say, by exit code 0 or 1, whether source.url is set")
+	cmd.Flags().BoolVar(&offline, "offline", false, "skip the checks of this machine's kubelet, files and systemd unit")
+	cmd.Flags().BoolVar(&ifSet, "if-set", false, "only check whether source.url is set, and exit with 0 if it is or 1 if not")
 	return cmd
 }
 
-// peerWarnings returns the warnings about this node's coordination with other control-plane nodes.
-func peerWarnings(ctx context.Context, c config.AgentConfiguration) []state.Warning {
+// collectPeerWarnings returns the warnings about this node's coordination with other control-plane nodes.
+func collectPeerWarnings(ctx context.Context, c config.AgentConfiguration) []state.Warning {
 	tracker := c.ViewPeers()
 	scan, err := manifestdir.New(c.Kubelet.StaticPodPath).Scan()
 	if tracker == nil || err != nil {
@@ -99,12 +102,13 @@ func peerWarnings(ctx context.Context, c config.AgentConfiguration) []state.Warn
 	return tracker.Warnings(ctx, scan.Pods())
 }
 
-func checked(file string, c config.AgentConfiguration, err error) Check {
+func newCheckResult(file string, c config.AgentConfiguration, err error) Check {
 	check := Check{File: file, Valid: err == nil, Problems: strictyaml.Problems{}}
-	switch problems, are := errors.AsType[strictyaml.Problems](err); {
+	switch problems, hasProblems := errors.AsType[strictyaml.Problems](err); {
 	case err == nil:
-		check.Node, check.Follows = c.Node.Name, c.Source.URL
-	case are:
+		check.Node = c.Node.Name
+		check.SourceURL = c.Source.URL
+	case hasProblems:
 		check.Problems = problems
 	default:
 		check.Problems = strictyaml.Problems{{Message: err.Error()}}
@@ -112,12 +116,12 @@ func checked(file string, c config.AgentConfiguration, err error) Check {
 	return check
 }
 
-func (c Check) text(out io.Writer) error {
-	node := "the node" // without this machine its name may not be known
+func (c Check) printText(out io.Writer) error {
+	node := "the node" // The name may be unknown in offline mode.
 	if c.Node != "" {
 		node = "node " + c.Node
 	}
-	_, err := fmt.Fprintf(out, "%s: good: %s follows %s\n", c.File, node, c.Follows)
+	_, err := fmt.Fprintf(out, "%s: valid: %s follows %s\n", c.File, node, c.SourceURL)
 	for _, warning := range c.Warnings {
 		if err == nil {
 			_, err = fmt.Fprintf(out, "%s: warning: %s\n", c.File, warning.Message)
@@ -129,9 +133,9 @@ func (c Check) text(out io.Writer) error {
 func newConfigDefaults() *cobra.Command {
 	return &cobra.Command{
 		Use:   "defaults",
-		Short: "Print a complete configuration, with every default in a comment",
-		Long: `defaults prints the configuration that the packages install: every setting is there, in a comment, with its default, or
-with an example where there is none. perch.yaml(5) shows the same.`,
+		Short: "Print an agent configuration that documents every default",
+		Long: `Print the agent configuration that the packages install. Every setting is listed in a comment with its default value,
+or with an example if it has no default. The same text is in perch.yaml(5).`,
 		Example: `  perch config defaults > perch.yaml`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
