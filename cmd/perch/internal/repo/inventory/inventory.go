@@ -1,4 +1,4 @@
-// Package inventory reads the nodes of a fleet from a file, for commands that check its repository on another machine.
+// Package inventory reads the list of a fleet's nodes from a file, so that a repository can be checked without them.
 //
 //	apiVersion: perch/v1alpha1
 //	kind: Inventory
@@ -6,7 +6,7 @@
 //	- name: cp-1
 //	  labels: {node-role.kubernetes.io/control-plane: ""}
 //
-// What kubectl get nodes prints with -o yaml or -o json is an inventory, too.
+// The output of "kubectl get nodes" with -o yaml or -o json is also a valid inventory.
 package inventory
 
 import (
@@ -25,54 +25,56 @@ const (
 	Kind       = "Inventory"
 )
 
-// File is an inventory as it is written by hand.
+// File is the schema of an Inventory file.
 type File struct {
 	APIVersion string            `json:"apiVersion"`
 	Kind       string            `json:"kind"`
 	Nodes      []nodeselect.Node `json:"nodes"`
 }
 
-// maxBytes bounds what is read: a node of kubectl's list takes 10 to 40 KB.
-const maxBytes = 256 << 20
+// maxFileBytes limits the size of an inventory. Each node takes 10 to 40 KB in kubectl output.
+const maxFileBytes = 256 << 20
 
-// Load reads an inventory. The error lists every mistake with file, line and field. For a large list of kubectl there are no
-// lines, since finding them takes too long.
+// Load reads an inventory. The error lists every problem with its file, line and field. Line numbers are omitted for
+// large kubectl output, because computing them takes too long.
 func Load(path string) ([]nodeselect.Node, error) {
 	info, err := os.Stat(path)
-	if err == nil && info.Size() > maxBytes {
-		err = fmt.Errorf("%s: %d bytes are too many: at most %d are read", path, info.Size(), maxBytes)
+	if err == nil && info.Size() > maxFileBytes {
+		err = fmt.Errorf("%s: size of %d bytes exceeds the limit of %d", path, info.Size(), maxFileBytes)
 	}
 	var data []byte
 	if err == nil {
 		data, err = os.ReadFile(path)
 	}
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("read the inventory: %w; write one, or have kubectl do it: kubectl get nodes -o yaml > %s", err, path)
-	} else if err != nil {
-		return nil, fmt.Errorf("read the inventory: %w", err)
+		return nil, fmt.Errorf("read inventory: %w; create the file, for example with: kubectl get nodes -o yaml > %s", err, path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read inventory: %w", err)
 	}
 	nodes, err := Parse(data)
-	if problems, are := errors.AsType[strictyaml.Problems](err); are {
+	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
 		return nil, strictyaml.FileProblems{File: path, Problems: problems}
 	}
 	return nodes, err
 }
 
-// Parse reads the content of an inventory, in the order of the file. The error is of type strictyaml.Problems.
+// Parse parses an inventory and returns its nodes in file order. Any error is of type strictyaml.Problems.
 func Parse(data []byte) ([]nodeselect.Node, error) {
-	if isFromKubectl(data) {
-		return parseList(data)
+	if isKubectlOutput(data) {
+		return parseNodeList(data)
 	}
 	var f File
-	problems := strictyaml.DecodeRest(data, &f) // the rest is checked too, to report all mistakes at once
+	// Validation continues after decoding errors, so that all problems are reported at once.
+	problems := strictyaml.DecodeRest(data, &f)
 	if slices.ContainsFunc(problems, func(p strictyaml.Problem) bool { return p.Field == "" }) {
-		return nil, problems // nothing of the document is known
+		return nil, problems // The document as a whole could not be decoded.
 	}
-	c := checker{list: "nodes", name: "name", labels: "labels", known: problems}
-	c.is("apiVersion", f.APIVersion, APIVersion)
-	c.is("kind", f.Kind, Kind)
+	v := validator{listField: "nodes", nameField: "name", labelsField: "labels", decodeProblems: problems}
+	v.requireValue("apiVersion", f.APIVersion, APIVersion)
+	v.requireValue("kind", f.Kind, Kind)
 	for i, n := range f.Nodes {
-		c.node(i, n)
+		v.addNode(i, n)
 	}
-	return c.result(data)
+	return v.finish(data)
 }

@@ -60,12 +60,12 @@ nodes:
 - {name: cp-1}
 - {labels: {zone: a}}
 - {name: cp-3, roles: []}
-`, `line 1: apiVersion: must be perch/v1alpha1, is "perch/v1"
+`, `line 1: apiVersion: must be perch/v1alpha1, got "perch/v1"
 line 3: nodez: unknown field
 line 6: nodes[0].labels.zone: must be a string, got a number
 line 6: nodes[0].labels[a b]: invalid key: name part must consist of
 line 7: nodes[1].name: "CP_2": a lowercase RFC 1123 subdomain
-line 8: nodes[2].name: "cp-1" stands in nodes[0] already
+line 8: nodes[2].name: duplicate name "cp-1", first used in nodes[0]
 line 9: nodes[3].name: "": a lowercase RFC 1123 subdomain
 line 10: nodes[4].roles: unknown field`},
 		"a list": {`apiVersion: v1
@@ -84,24 +84,24 @@ items:
     labels:
       zone: "a b"
 - metadata: {name: cp-2}
-`, `line 8: items[1].kind: must be Node, is "Pod"
-line 13: items[2].metadata.name: "cp-1" stands in items[0] already
+`, `line 8: items[1].kind: must be Node, got "Pod"
+line 13: items[2].metadata.name: duplicate name "cp-1", first used in items[0]
 line 15: items[2].metadata.labels[zone]: "a b": a valid label must be
-line 16: items[3].kind: must be Node, is ""
-line 16: items[3].apiVersion: must be v1, is ""`},
+line 16: items[3].kind: must be Node, got ""
+line 16: items[3].apiVersion: must be v1, got ""`},
 		"a field of another type": {"apiVersion: [1]\nkind: Inventory\nnodes:\n- name: [cp-1]\n- name: {}\n- name: 3\n- name: 4\n- name: 5\n", `line 1: apiVersion: must be a string, got a list
 line 4: nodes[0].name: must be a string, got a list
 line 5: nodes[1].name: must be a string, got a mapping
 line 6: nodes[2].name: must be a string, got a number
 line 7: nodes[3].name: must be a string, got a number
 line 8: nodes[4].name: must be a string, got a number`},
-		"one node":        {"apiVersion: v1\nkind: Node\nmetadata: {name: cp-1}\n", "line 2: kind: is Node: give a list of all nodes\nitems: names no nodes"},
-		"no nodes":        {"apiVersion: perch/v1alpha1\nkind: Inventory\nnodes: []\n", "line 3: nodes: names no nodes"},
-		"another file":    {"apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: []\n", "kind: must be Inventory, is \"Fleet\"\nunknown field"},
+		"one node":        {"apiVersion: v1\nkind: Node\nmetadata: {name: cp-1}\n", "line 2: kind: must be List or NodeList, got Node; list all nodes\nitems: must contain at least one node"},
+		"no nodes":        {"apiVersion: perch/v1alpha1\nkind: Inventory\nnodes: []\n", "line 3: nodes: must contain at least one node"},
+		"another file":    {"apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: []\n", "kind: must be Inventory, got \"Fleet\"\nunknown field"},
 		"no document":     {"", "contains no YAML document"},
 		"two documents":   {"kind: List\n---\nkind: List\n", "line 3: found a second document"},
 		"no YAML":         {"kind: [", "invalid YAML"},
-		"a list of text":  {"apiVersion: v1\nkind: List\nitems: nothing\n", "is no list of nodes"},
+		"a list of text":  {"apiVersion: v1\nkind: List\nitems: nothing\n", "invalid node list"},
 		"a list as nodes": {"apiVersion: perch/v1alpha1\nkind: Inventory\nnodes: {cp-1: {}}\n", "line 3: nodes: must be a list"},
 	} {
 		nodes, err := Parse([]byte(tt.text))
@@ -142,7 +142,7 @@ func TestALargeListOfKubectlIsRead(t *testing.T) {
 	if err := os.WriteFile(path, []byte(b.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Load(path); err == nil || !strings.Contains(err.Error(), path+": items[") || !strings.Contains(err.Error(), `"cp-1" stands in items[1] already`) {
+	if _, err := Load(path); err == nil || !strings.Contains(err.Error(), path+": items[") || !strings.Contains(err.Error(), `duplicate name "cp-1", first used in items[1]`) {
 		t.Error(err)
 	}
 }

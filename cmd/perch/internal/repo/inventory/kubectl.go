@@ -11,8 +11,9 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// isFromKubectl recognises output of kubectl by its top-level lines. The file may be too large to parse it for that.
-func isFromKubectl(data []byte) bool {
+// isKubectlOutput reports whether data is a Node or a list from kubectl. A file that is too large for strict parsing is
+// assumed to be kubectl output.
+func isKubectlOutput(data []byte) bool {
 	if len(data) < strictyaml.MaxBytes {
 		docs, _ := strictyaml.Documents(data)
 		if len(docs) == 0 {
@@ -24,35 +25,37 @@ func isFromKubectl(data []byte) bool {
 	return true
 }
 
-// parseList reads what kubectl get nodes prints, a List or a NodeList.
-func parseList(data []byte) ([]nodeselect.Node, error) {
+// parseNodeList parses the output of "kubectl get nodes", which is a List or a NodeList.
+func parseNodeList(data []byte) ([]nodeselect.Node, error) {
 	if len(data) < strictyaml.MaxBytes {
 		if _, err := strictyaml.Single(data); err != nil {
 			return nil, err
 		}
 	}
-	var l metav1.PartialObjectMetadataList
-	if err := yaml.Unmarshal(data, &l); err != nil {
-		return nil, strictyaml.Problems{{Message: "is no list of nodes: " + strings.ReplaceAll(err.Error(), "\n", " ")}}
+	var list metav1.PartialObjectMetadataList
+	if err := yaml.Unmarshal(data, &list); err != nil {
+		return nil, strictyaml.Problems{{Message: "invalid node list: " + strings.ReplaceAll(err.Error(), "\n", " ")}}
 	}
-	c := checker{list: "items", name: "metadata.name", labels: "metadata.labels"}
-	c.is("apiVersion", l.APIVersion, "v1")
-	switch l.Kind {
+	v := validator{listField: "items", nameField: "metadata.name", labelsField: "metadata.labels"}
+	v.requireValue("apiVersion", list.APIVersion, "v1")
+	switch list.Kind {
 	case "List", "NodeList":
 	case "Node":
-		c.add("kind", "is Node: give a list of all nodes, as kubectl get nodes -o yaml prints it")
-	default: // in a large file
-		c.add("kind", "must be List or NodeList for a file of %d bytes, is %q", len(data), l.Kind)
+		v.addProblem("kind", "must be List or NodeList, got Node; list all nodes with: kubectl get nodes -o yaml")
+	default:
+		// Only large files get here, because isKubectlOutput does not check their kind.
+		v.addProblem("kind", "must be List or NodeList in a file of %d bytes, got %q", len(data), list.Kind)
 	}
-	for i, n := range l.Items {
+	for i, n := range list.Items {
 		field := fmt.Sprintf("items[%d]", i)
-		if l.Kind == "List" || n.Kind != "" { // the items of a NodeList need not say what they are
-			c.is(field+".kind", n.Kind, "Node")
-			c.is(field+".apiVersion", n.APIVersion, "v1")
+		// The items of a NodeList may omit kind and apiVersion.
+		if list.Kind == "List" || n.Kind != "" {
+			v.requireValue(field+".kind", n.Kind, "Node")
+			v.requireValue(field+".apiVersion", n.APIVersion, "v1")
 		}
 		if n.Kind == "Node" || n.Kind == "" {
-			c.node(i, nodeselect.Node{Name: n.Name, Labels: n.Labels})
+			v.addNode(i, nodeselect.Node{Name: n.Name, Labels: n.Labels})
 		}
 	}
-	return c.result(data)
+	return v.finish(data)
 }
