@@ -33,7 +33,7 @@ func TestAnOverlayForAllNodesIsLookedAtFirst(t *testing.T) {
 	}
 	wantNoChange(t, folder, "cp-3", inPlace)
 	_, manifests = pods(t, "cp-4", map[string]string{"vip.yaml": strings.Replace(vip, "a:1", "a:2", 1)})
-	if _, err := Add(t.Context(), os.DirFS(folder), nodeselect.Node{Name: "cp-4"}, nil, manifests); err == nil || !strings.Contains(err.Error(), "overlays/all gives this node Pod kube-system/vip already") {
+	if _, err := Add(t.Context(), os.DirFS(folder), nodeselect.Node{Name: "cp-4"}, nil, manifests); err == nil || !strings.Contains(err.Error(), "overlays/all already defines Pod kube-system/vip for this node") {
 		t.Errorf("error %v, want one that names the overlay", err)
 	}
 }

@@ -16,9 +16,9 @@ func TestValuesOfBaseThatNodesOverwriteAreErrors(t *testing.T) {
 	for name, test := range map[string]struct{ old, new, want string }{
 		"as it was made":      {"", "", ""},
 		"a flag more":         {"    - --node=PER-NODE\n", "    - --my--node=x\n    - --node=PER-NODE # its own\n", ""},
-		"another value":       {"value: PER-NODE", "value: x", `base/a.yaml line 12: Pod kube-system/a: each node's value "name" goes here`},
-		"a flag's value":      {"--node=PER-NODE", "--node=x", `base/a.yaml line 9: Pod kube-system/a: each node's value "name" goes here`},
-		"a flag that is gone": {"    - --node=PER-NODE\n", "    - --v=2\n", "Pod kube-system/a has no spec.containers.[name=a].args.[=--node=PER-NODE] any more"},
+		"another value":       {"value: PER-NODE", "value: x", `base/a.yaml line 12: Pod kube-system/a: node-specific value "name" overwrites this field`},
+		"a flag's value":      {"--node=PER-NODE", "--node=x", `base/a.yaml line 9: Pod kube-system/a: node-specific value "name" overwrites this field`},
+		"a flag that is gone": {"    - --node=PER-NODE\n", "    - --v=2\n", "Pod kube-system/a no longer has spec.containers.[name=a].args.[=--node=PER-NODE]"},
 	} {
 		put(t, folder, "base/a.yaml", strings.Replace(base, test.old, test.new, 1))
 		err := CheckBase(os.DirFS(folder))
@@ -45,7 +45,7 @@ func TestAPlaceholderThatNothingFillsIsAnError(t *testing.T) {
 	base := filesOf(t, folder)["base/a.yaml"]
 	put(t, folder, "base/a.yaml", strings.Replace(base, "    - --node=PER-NODE\n", "    - --node=PER-NODE\n    - --listen=PER-NODE:80\n", 1))
 	err := CheckPods(os.DirFS(folder), rendered(t, folder, "cp-1"))
-	if err == nil || !strings.Contains(err.Error(), "Pod kube-system/a: spec.containers[0].args[1]: has PER-NODE") {
+	if err == nil || !strings.Contains(err.Error(), "Pod kube-system/a: spec.containers[0].args[1]: contains PER-NODE") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// component writes the slots as a component that overlays include.
-func component(slots []slot) []byte {
+// generateComponent returns the kustomize component that fills the slots. Every node's overlay includes it.
+func generateComponent(slots []slot) []byte {
 	var text strings.Builder
-	text.WriteString(componentHead)
+	text.WriteString(componentHeader)
 	if len(slots) == 0 {
 		text.WriteString("replacements: []\n")
 		return []byte(text.String())
@@ -29,42 +29,44 @@ func component(slots []slot) []byte {
 		if strings.Contains(s.key, ".") {
 			source = "data.[" + s.key + "]"
 		}
-		fmt.Fprintf(&text, "- source: {kind: ConfigMap, name: %s, fieldPath: %s}\n  targets:\n", valuesName, quoted(source))
+		fmt.Fprintf(&text, "- source: {kind: ConfigMap, name: %s, fieldPath: %s}\n  targets:\n", valuesName, quoteYAML(source))
 		writeTargets(&text, slices.DeleteFunc(slices.Clone(slots), func(other slot) bool { return other.key != s.key }))
 	}
 	return []byte(text.String())
 }
 
-// writeTargets lists where one value goes, by Pod.
+// writeTargets writes the replacement targets of one value, grouped by Pod.
 func writeTargets(text *strings.Builder, slots []slot) {
 	for i, s := range slots {
-		before := slot{}
+		var previous slot
 		if i > 0 {
-			before = slots[i-1]
+			previous = slots[i-1]
 		}
-		if s.namespace != before.namespace || s.pod != before.pod || s.flag != before.flag {
-			fmt.Fprintf(text, "  - select: %s\n", target(s.namespace, s.pod))
-			if s.flag {
+		isSamePod := s.namespace == previous.namespace && s.pod == previous.pod
+		if !isSamePod || s.isFlag != previous.isFlag {
+			fmt.Fprintf(text, "  - select: %s\n", formatTarget(s.namespace, s.pod))
+			if s.isFlag {
 				text.WriteString("    options: {delimiter: \"=\", index: 1}\n")
 			}
 			text.WriteString("    fieldPaths:\n")
 		}
-		path := s.path // quotes would make patterns harder to read
+		// Paths are quoted only if necessary, because quoting makes the patterns harder to read.
+		path := s.path
 		if strings.Contains(path, " ") {
-			path = quoted(path)
+			path = quoteYAML(path)
 		}
 		fmt.Fprintf(text, "    - %s\n", path)
 	}
 }
 
-const componentHead = `# Puts each node's values, which are in the values.yaml of its overlay, in the place of PER-NODE in base. Flags and containers are
-# found by their names, so others may come and go before and after them. kustomize reads a name as a regular expression on the item's
-# text, with its quotes and comment: so each is held at both ends.
+const componentHeader = `# Replaces PER-NODE in the base with the values from the values.yaml of each node's overlay. Flags and containers are
+# matched by name, so you can add or remove others around them. kustomize matches a name as a regular expression against
+# the item's text, including quotes and comments, so each pattern is anchored at both ends.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 `
 
-// readSlots reads the slots from the component. Entries that people have added are left to kustomize.
+// readSlots reads the slots from the component. It ignores user-added replacements that have another source.
 func readSlots(tree fs.FS) ([]slot, error) {
 	data, err := fs.ReadFile(tree, componentFile)
 	if err != nil {
@@ -85,7 +87,13 @@ func readSlots(tree fs.FS) ([]slot, error) {
 				continue
 			}
 			for _, path := range t.FieldPaths {
-				slots = append(slots, slot{key, t.Select.Namespace, strings.ReplaceAll(t.Select.Name, `\.`, "."), path, t.Options != nil && t.Options.Delimiter == "="})
+				slots = append(slots, slot{
+					key:       key,
+					namespace: t.Select.Namespace,
+					pod:       strings.ReplaceAll(t.Select.Name, `\.`, "."),
+					path:      path,
+					isFlag:    t.Options != nil && t.Options.Delimiter == "=",
+				})
 			}
 		}
 	}

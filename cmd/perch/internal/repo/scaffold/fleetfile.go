@@ -13,19 +13,20 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-const fleetHead = `# Which overlays are for which nodes.
+const emptyFleetFile = `# The fleet file assigns overlays to nodes.
 apiVersion: ` + nodeselect.APIVersion + `
 kind: ` + nodeselect.Kind + `
 overlays: []
 `
 
-// withNode appends an entry for a node to a valid fleet file. The rest stays as it is, comments included.
-func withNode(data []byte, overlay string, node nodeselect.Node) ([]byte, error) {
-	entry := fmt.Sprintf("path: %s\nnodeNames: [%s]\n", quoted(overlay), quoted(node.Name))
+// addFleetEntry appends an overlay entry for a node to a valid fleet file. It preserves the rest of the file, including
+// comments.
+func addFleetEntry(data []byte, overlay string, node nodeselect.Node) ([]byte, error) {
+	entry := fmt.Sprintf("path: %s\nnodeNames: [%s]\n", quoteYAML(overlay), quoteYAML(node.Name))
 	if len(node.Labels) > 0 {
 		var labels []string
 		for _, key := range slices.Sorted(maps.Keys(node.Labels)) {
-			labels = append(labels, quoted(key)+": "+quoted(node.Labels[key]))
+			labels = append(labels, quoteYAML(key)+": "+quoteYAML(node.Labels[key]))
 		}
 		entry += "nodeSelector: {matchLabels: {" + strings.Join(labels, ", ") + "}}\n"
 	}
@@ -41,8 +42,11 @@ func withNode(data []byte, overlay string, node nodeselect.Node) ([]byte, error)
 	if err != nil {
 		return nil, fmt.Errorf("%s: overlays: %w", nodeselect.File, err)
 	}
-	if list.YNode().Kind == kyaml.ScalarNode { // null: somebody has removed the last entry
-		list.YNode().Kind, list.YNode().Tag, list.YNode().Value = kyaml.SequenceNode, kyaml.NodeTagSeq, ""
+	if overlays := list.YNode(); overlays.Kind == kyaml.ScalarNode {
+		// The value is null because the last entry was removed.
+		overlays.Kind = kyaml.SequenceNode
+		overlays.Tag = kyaml.NodeTagSeq
+		overlays.Value = ""
 	}
 	list.YNode().Style = 0
 	if err := list.PipeE(kyaml.Append(added.YNode())); err != nil {
@@ -52,13 +56,15 @@ func withNode(data []byte, overlay string, node nodeselect.Node) ([]byte, error)
 	return []byte(result), err
 }
 
-var plainText = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9./_-]*$`)
+var plainScalarPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9./_-]*$`)
 
-// quoted writes a text for YAML, within braces too, with quotes where it needs them: they are JSON's, which YAML reads.
-func quoted(text string) string {
-	if plainText.MatchString(text) && !slices.Contains([]string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}, strings.ToLower(text)) {
+// quoteYAML returns text as a YAML scalar that is also valid in flow style. If quotes are needed, it uses JSON encoding,
+// which is valid YAML.
+func quoteYAML(text string) string {
+	isKeyword := slices.Contains([]string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}, strings.ToLower(text))
+	if plainScalarPattern.MatchString(text) && !isKeyword {
 		return text
 	}
-	encoded, _ := json.Marshal(text) //nolint:errchkjson // a text can always be encoded
+	encoded, _ := json.Marshal(text) //nolint:errchkjson // Strings always encode.
 	return string(encoded)
 }

@@ -12,46 +12,48 @@ import (
 )
 
 // identityFields are the flags and annotations that kubeadm derives from a node's name and address
-// (cmd/kubeadm/app/phases/{controlplane,etcd}). Their values belong to the node even if they contain neither.
+// (cmd/kubeadm/app/phases/{controlplane,etcd}). Their values are node-specific even if they contain neither.
 var identityFields = map[string][]string{
 	controlplane.Etcd: {"[=--name=]", "[=--initial-cluster=]", "[=--initial-advertise-peer-urls=]", "[=--advertise-client-urls=]",
 		"[=--listen-peer-urls=]", "[=--listen-client-urls=]", "kubeadm.kubernetes.io/etcd.advertise-client-urls"},
 	controlplane.APIServer: {"[=--advertise-address=]", "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint"},
 }
 
-// identity is the texts by which a value is known to be a node's own.
-type identity struct {
+// nodeIdentity holds the name and addresses that mark a value as node-specific.
+type nodeIdentity struct {
 	name      string
-	address   string // the one that the API server is reached at, else etcd's
+	address   string // This is the API server's address, or etcd's if the node has no API server.
 	addresses []string
 }
 
-// newIdentity finds a node's addresses in kubeadm's manifests.
-func newIdentity(name string, manifests render.Manifests) identity {
-	k := identity{name: name}
+// newNodeIdentity extracts a node's addresses from its kubeadm manifests.
+func newNodeIdentity(name string, manifests render.Manifests) nodeIdentity {
+	id := nodeIdentity{name: name}
 	for _, name := range []string{controlplane.APIServer, controlplane.Etcd} {
 		for _, m := range manifests {
-			part, runs := controlplane.Find(m.Pod, name)
-			if !runs {
+			component, found := controlplane.Find(m.Pod, name)
+			if !found {
 				continue
 			}
-			for _, flag := range part.Flags() {
-				if flag != "initial-cluster" && flag != "name" && slices.Contains(identityFields[name], "[=--"+flag+"=]") && controlplane.IsKnown(part.Get(flag)) {
-					k.add(part.Get(flag))
+			for _, flag := range component.Flags() {
+				isIdentityFlag := slices.Contains(identityFields[name], "[=--"+flag+"=]")
+				isAddressFlag := isIdentityFlag && flag != "initial-cluster" && flag != "name"
+				if isAddressFlag && controlplane.IsKnown(component.Get(flag)) {
+					id.addHosts(component.Get(flag))
 				}
 			}
 			for key, value := range m.Pod.Annotations {
 				if slices.Contains(identityFields[name], key) {
-					k.add(value)
+					id.addHosts(value)
 				}
 			}
 		}
 	}
-	return k
+	return id
 }
 
-// add adds the hosts of an address, of a host with a port, or of a list of URLs.
-func (k *identity) add(value string) {
+// addHosts records the hosts in value, which is an address, a host:port pair or a comma-separated list of URLs.
+func (id *nodeIdentity) addHosts(value string) {
 	for _, part := range strings.Split(value, ",") {
 		host := part
 		if u, err := url.Parse(part); err == nil && u.Host != "" {
@@ -60,39 +62,41 @@ func (k *identity) add(value string) {
 			host = h
 		}
 		ip := net.ParseIP(host)
-		if host == "" || host == "localhost" || ip != nil && (ip.IsLoopback() || ip.IsUnspecified()) || slices.Contains(k.addresses, host) {
+		isLocalIP := ip != nil && (ip.IsLoopback() || ip.IsUnspecified())
+		isGeneric := host == "" || host == "localhost" || isLocalIP
+		if isGeneric || slices.Contains(id.addresses, host) {
 			continue
 		}
-		if k.address == "" {
-			k.address = host
+		if id.address == "" {
+			id.address = host
 		}
-		k.addresses = append(k.addresses, host)
+		id.addresses = append(id.addresses, host)
 	}
 }
 
-// own reports whether only this node has a value. The field is the last step of its path.
-func (k identity) own(m render.Manifest, field, value string) bool {
+// isNodeSpecific reports whether a value applies only to this node. The field is the last element of the value's path.
+func (id nodeIdentity) isNodeSpecific(m render.Manifest, field, value string) bool {
 	if slices.ContainsFunc(controlplane.Of(m.Pod), func(c controlplane.Component) bool { return slices.Contains(identityFields[c.Name], field) }) {
 		return true
 	}
-	return k.isMentionedIn(value)
+	return id.isMentionedIn(value)
 }
 
 // isMentionedIn reports whether a value contains the node's name or one of its addresses.
-func (k identity) isMentionedIn(value string) bool {
-	if mentions(value, k.name, "-") {
+func (id nodeIdentity) isMentionedIn(value string) bool {
+	if containsWord(value, id.name, "-") {
 		return true
 	}
-	return slices.ContainsFunc(k.addresses, func(address string) bool {
+	return slices.ContainsFunc(id.addresses, func(address string) bool {
 		if strings.Contains(address, ":") {
-			return mentions(value, address, ":")
+			return containsWord(value, address, ":")
 		}
-		return mentions(value, address, ".-")
+		return containsWord(value, address, ".-")
 	})
 }
 
-// mentions reports whether a text contains a word that neither a letter, a digit nor a character of joins continues.
-func mentions(text, word, joins string) bool {
-	edge := "[^0-9A-Za-z" + regexp.QuoteMeta(joins) + "]"
+// containsWord reports whether text contains word with no adjacent letter, digit or character from wordChars.
+func containsWord(text, word, wordChars string) bool {
+	edge := "[^0-9A-Za-z" + regexp.QuoteMeta(wordChars) + "]"
 	return word != "" && regexp.MustCompile("(^|"+edge+")"+regexp.QuoteMeta(word)+"($|"+edge+")").MatchString(text)
 }

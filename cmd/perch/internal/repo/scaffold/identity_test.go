@@ -10,8 +10,8 @@ metadata: {name: a, namespace: kube-system, labels: {k8s-app: kube-apiserver}}
 spec:
   containers: [{name: proxy, image: p}, {name: a, image: a, command: [kube-apiserver, --advertise-address, 192.0.2.1]}]
 `})
-	k := newIdentity("cp-1", manifests)
-	if k.address != "192.0.2.1" || !k.own(manifests[0], "[=--advertise-address=]", "x") {
+	k := newNodeIdentity("cp-1", manifests)
+	if k.address != "192.0.2.1" || !k.isNodeSpecific(manifests[0], "[=--advertise-address=]", "x") {
 		t.Errorf("got %+v", k)
 	}
 }

@@ -13,70 +13,123 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// kubeadmFlags are the flags that kubeadm sets by itself, with values that are the same in most clusters
-// (cmd/kubeadm/app/phases/controlplane/manifests.go and etcd/local.go). An empty value depends on the node, or on other fields of the
-// ClusterConfiguration.
+// kubeadmFlags holds the flags that kubeadm sets by default, with the values that they have in most clusters
+// (cmd/kubeadm/app/phases/controlplane/manifests.go and etcd/local.go). An empty string marks a value that depends on the
+// node or on other fields of the ClusterConfiguration.
 var kubeadmFlags = map[string]map[string]string{
 	controlplane.APIServer: {
-		"advertise-address": "", "service-cluster-ip-range": "", "etcd-servers": "",
-		"allow-privileged": "true", "authorization-mode": "Node,RBAC", "client-ca-file": pki + "ca.crt", "enable-admission-plugins": "NodeRestriction",
-		"enable-bootstrap-token-auth": "true", "etcd-cafile": pki + "etcd/ca.crt", "etcd-certfile": pki + "apiserver-etcd-client.crt", "etcd-keyfile": pki + "apiserver-etcd-client.key",
-		"kubelet-client-certificate": pki + "apiserver-kubelet-client.crt", "kubelet-client-key": pki + "apiserver-kubelet-client.key",
-		"kubelet-preferred-address-types": "InternalIP,ExternalIP,Hostname", "proxy-client-cert-file": pki + "front-proxy-client.crt", "proxy-client-key-file": pki + "front-proxy-client.key",
-		"requestheader-allowed-names": "front-proxy-client", "requestheader-client-ca-file": pki + "front-proxy-ca.crt", "requestheader-extra-headers-prefix": "X-Remote-Extra-",
-		"requestheader-group-headers": "X-Remote-Group", "requestheader-username-headers": "X-Remote-User", "secure-port": "6443",
-		"service-account-issuer": "https://kubernetes.default.svc.cluster.local", "service-account-key-file": pki + "sa.pub", "service-account-signing-key-file": pki + "sa.key",
-		"tls-cert-file": pki + "apiserver.crt", "tls-private-key-file": pki + "apiserver.key",
+		"advertise-address":                  "",
+		"service-cluster-ip-range":           "",
+		"etcd-servers":                       "",
+		"allow-privileged":                   "true",
+		"authorization-mode":                 "Node,RBAC",
+		"client-ca-file":                     defaultPKIDir + "ca.crt",
+		"enable-admission-plugins":           "NodeRestriction",
+		"enable-bootstrap-token-auth":        "true",
+		"etcd-cafile":                        defaultPKIDir + "etcd/ca.crt",
+		"etcd-certfile":                      defaultPKIDir + "apiserver-etcd-client.crt",
+		"etcd-keyfile":                       defaultPKIDir + "apiserver-etcd-client.key",
+		"kubelet-client-certificate":         defaultPKIDir + "apiserver-kubelet-client.crt",
+		"kubelet-client-key":                 defaultPKIDir + "apiserver-kubelet-client.key",
+		"kubelet-preferred-address-types":    "InternalIP,ExternalIP,Hostname",
+		"proxy-client-cert-file":             defaultPKIDir + "front-proxy-client.crt",
+		"proxy-client-key-file":              defaultPKIDir + "front-proxy-client.key",
+		"requestheader-allowed-names":        "front-proxy-client",
+		"requestheader-client-ca-file":       defaultPKIDir + "front-proxy-ca.crt",
+		"requestheader-extra-headers-prefix": "X-Remote-Extra-",
+		"requestheader-group-headers":        "X-Remote-Group",
+		"requestheader-username-headers":     "X-Remote-User",
+		"secure-port":                        "6443",
+		"service-account-issuer":             "https://kubernetes.default.svc.cluster.local",
+		"service-account-key-file":           defaultPKIDir + "sa.pub",
+		"service-account-signing-key-file":   defaultPKIDir + "sa.key",
+		"tls-cert-file":                      defaultPKIDir + "apiserver.crt",
+		"tls-private-key-file":               defaultPKIDir + "apiserver.key",
 	},
 	controlplane.ControllerManager: {
-		"allocate-node-cidrs": "", "cluster-cidr": "", "cluster-name": "", "service-cluster-ip-range": "",
-		"authentication-kubeconfig": managerConf, "authorization-kubeconfig": managerConf, "bind-address": "127.0.0.1", "client-ca-file": pki + "ca.crt",
-		"cluster-signing-cert-file": pki + "ca.crt", "cluster-signing-key-file": pki + "ca.key", "controllers": "*,bootstrapsigner,tokencleaner", "kubeconfig": managerConf,
-		"leader-elect": "true", "requestheader-client-ca-file": pki + "front-proxy-ca.crt", "root-ca-file": pki + "ca.crt", "service-account-private-key-file": pki + "sa.key",
-		"use-service-account-credentials": "true",
+		"allocate-node-cidrs":              "",
+		"cluster-cidr":                     "",
+		"cluster-name":                     "",
+		"service-cluster-ip-range":         "",
+		"authentication-kubeconfig":        controllerManagerKubeconfig,
+		"authorization-kubeconfig":         controllerManagerKubeconfig,
+		"bind-address":                     "127.0.0.1",
+		"client-ca-file":                   defaultPKIDir + "ca.crt",
+		"cluster-signing-cert-file":        defaultPKIDir + "ca.crt",
+		"cluster-signing-key-file":         defaultPKIDir + "ca.key",
+		"controllers":                      "*,bootstrapsigner,tokencleaner",
+		"kubeconfig":                       controllerManagerKubeconfig,
+		"leader-elect":                     "true",
+		"requestheader-client-ca-file":     defaultPKIDir + "front-proxy-ca.crt",
+		"root-ca-file":                     defaultPKIDir + "ca.crt",
+		"service-account-private-key-file": defaultPKIDir + "sa.key",
+		"use-service-account-credentials":  "true",
 	},
 	controlplane.Scheduler: {
-		"authentication-kubeconfig": schedulerConf, "authorization-kubeconfig": schedulerConf, "bind-address": "127.0.0.1", "kubeconfig": schedulerConf, "leader-elect": "true",
+		"authentication-kubeconfig": schedulerKubeconfig,
+		"authorization-kubeconfig":  schedulerKubeconfig,
+		"bind-address":              "127.0.0.1",
+		"kubeconfig":                schedulerKubeconfig,
+		"leader-elect":              "true",
 	},
 	controlplane.Etcd: {
-		"name": "", "advertise-client-urls": "", "initial-advertise-peer-urls": "", "initial-cluster": "", "initial-cluster-state": "", "listen-client-urls": "", "listen-peer-urls": "",
-		"data-dir": "", "listen-metrics-urls": "",
-		"cert-file": pki + "etcd/server.crt", "client-cert-auth": "true", "feature-gates": "InitialCorruptCheck=true", "key-file": pki + "etcd/server.key", "peer-cert-file": pki + "etcd/peer.crt",
-		"peer-client-cert-auth": "true", "peer-key-file": pki + "etcd/peer.key", "peer-trusted-ca-file": pki + "etcd/ca.crt", "snapshot-count": "10000", "trusted-ca-file": pki + "etcd/ca.crt",
+		"name":                           "",
+		"advertise-client-urls":          "",
+		"initial-advertise-peer-urls":    "",
+		"initial-cluster":                "",
+		"initial-cluster-state":          "",
+		"listen-client-urls":             "",
+		"listen-peer-urls":               "",
+		"data-dir":                       "",
+		"listen-metrics-urls":            "",
+		"cert-file":                      defaultPKIDir + "etcd/server.crt",
+		"client-cert-auth":               "true",
+		"feature-gates":                  "InitialCorruptCheck=true",
+		"key-file":                       defaultPKIDir + "etcd/server.key",
+		"peer-cert-file":                 defaultPKIDir + "etcd/peer.crt",
+		"peer-client-cert-auth":          "true",
+		"peer-key-file":                  defaultPKIDir + "etcd/peer.key",
+		"peer-trusted-ca-file":           defaultPKIDir + "etcd/ca.crt",
+		"snapshot-count":                 "10000",
+		"trusted-ca-file":                defaultPKIDir + "etcd/ca.crt",
 		"watch-progress-notify-interval": "5s",
 	},
 }
 
 const (
-	pki           = "/etc/kubernetes/pki/"
-	managerConf   = "/etc/kubernetes/controller-manager.conf"
-	schedulerConf = "/etc/kubernetes/scheduler.conf"
+	defaultPKIDir               = "/etc/kubernetes/pki/"
+	controllerManagerKubeconfig = "/etc/kubernetes/controller-manager.conf"
+	schedulerKubeconfig         = "/etc/kubernetes/scheduler.conf"
 )
 
-// kubeadmVolumes are the names of the volumes that kubeadm mounts by itself.
-var kubeadmVolumes = strings.Fields("ca-certs etc-ca-certificates etc-pki etc-pki-ca-trust etc-pki-tls-certs k8s-certs usr-local-share-ca-certificates usr-share-ca-certificates flexvolume-dir kubeconfig")
+// kubeadmVolumes lists the names of the volumes that kubeadm mounts by default.
+var kubeadmVolumes = []string{
+	"ca-certs", "etc-ca-certificates", "etc-pki", "etc-pki-ca-trust", "etc-pki-tls-certs", "k8s-certs",
+	"usr-local-share-ca-certificates", "usr-share-ca-certificates", "flexvolume-dir", "kubeconfig",
+}
 
 // retiredKubeadmFlags are the flags that only older releases of kubeadm set.
 var retiredKubeadmFlags = map[string][]string{
 	controlplane.Etcd: {"--experimental-initial-corrupt-check=true", "--experimental-watch-progress-notify-interval=5s"},
 }
 
-// isKubeadmDefault reports whether an item of a list in a control-plane Pod is a flag or volume that kubeadm writes without being asked.
+// isKubeadmDefault reports whether a list item in a control-plane Pod is a flag or volume that kubeadm adds by default.
 func isKubeadmDefault(pod *corev1.Pod, field string, item any) bool {
 	for _, component := range controlplane.Of(pod) {
 		if isVolumeList(field) {
-			return slices.Contains(kubeadmVolumes, nameOf(item)) && !refers(item)
+			return slices.Contains(kubeadmVolumes, itemName(item)) && !hasReference(item)
 		}
 		word, _ := item.(string)
 		flag, value, _ := strings.Cut(strings.TrimPrefix(word, "--"), "=")
-		if value != "" && kubeadmFlags[component.Name][flag] == value || slices.Contains(retiredKubeadmFlags[component.Name], word) {
+		hasDefaultValue := value != "" && kubeadmFlags[component.Name][flag] == value
+		if hasDefaultValue || slices.Contains(retiredKubeadmFlags[component.Name], word) {
 			return true
 		}
 	}
 	return false
 }
 
-// The fields of kubeadm's ClusterConfiguration, v1beta4, that a component's flags, variables and mounts go to.
+// kubeadmComponent holds a component's flags, volumes and environment variables in a v1beta4 ClusterConfiguration.
 type kubeadmComponent struct {
 	ExtraArgs    []kubeadmArg    `json:"extraArgs,omitempty"`
 	ExtraVolumes []kubeadmVolume `json:"extraVolumes,omitempty"`
@@ -96,21 +149,30 @@ type kubeadmVolume struct {
 	PathType  corev1.HostPathType `json:"pathType,omitempty"`
 }
 
-// GenerateKubeadmConfig returns a ClusterConfiguration with what a node's Pods have beyond kubeadm's own manifests; empty if that is nothing. The files of ConfigMaps are there only
-// where perch has written them. So an API server that kubeadm starts must not name one.
+// GenerateKubeadmConfig returns the ClusterConfiguration fields for the settings of a node's Pods that differ from
+// kubeadm's defaults, or nil if there are none. It omits flags that refer to ConfigMap files: those files exist only where
+// perch has written them, so an API server that kubeadm starts must not depend on them.
 func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
-	marks, fields, certificates := newIdentity(node, set), map[string]any{}, certificatesDir(set)
+	identity := newNodeIdentity(node, set)
+	certificatesDir := findCertificatesDir(set)
+	fields := map[string]any{}
 	for _, m := range set {
 		for _, c := range controlplane.Of(m.Pod) {
-			defaults, isKubeadms := kubeadmFlags[c.Name]
-			if !isKubeadms {
+			defaults, isKubeadmComponent := kubeadmFlags[c.Name]
+			if !isKubeadmComponent {
 				continue
 			}
-			written := configMapMounts(m.Pod.Spec, c.Container)
-			found := kubeadmComponent{ExtraArgs: extraArgs(c.Container, defaults, certificates, func(value string) bool { return marks.own(m, "", value) || namesFileIn(written, value) })}
-			found.ExtraEnvs = slices.DeleteFunc(slices.Clone(c.Container.Env), func(e corev1.EnvVar) bool { return strings.HasSuffix(strings.ToLower(e.Name), "_proxy") }) // those of kubeadm's own shell
+			mountPaths := configMapMountPaths(m.Pod.Spec, c.Container)
+			isExcluded := func(value string) bool {
+				return identity.isNodeSpecific(m, "", value) || hasPathUnder(mountPaths, value)
+			}
+			found := kubeadmComponent{ExtraArgs: findExtraArgs(c.Container, defaults, certificatesDir, isExcluded)}
+			// kubeadm copies the proxy variables from its own environment.
+			found.ExtraEnvs = slices.DeleteFunc(slices.Clone(c.Container.Env), func(e corev1.EnvVar) bool {
+				return strings.HasSuffix(strings.ToLower(e.Name), "_proxy")
+			})
 			if c.Name != controlplane.Etcd {
-				found.ExtraVolumes = extraVolumes(m.Pod.Spec, c.Container)
+				found.ExtraVolumes = findExtraVolumes(m.Pod.Spec, c.Container)
 			}
 			if len(found.ExtraArgs)+len(found.ExtraEnvs)+len(found.ExtraVolumes) == 0 {
 				continue
@@ -133,28 +195,28 @@ func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
 	return yaml.Marshal(fields)
 }
 
-// configMapMounts are the places at which a container finds files of ConfigMaps.
-func configMapMounts(pod corev1.PodSpec, c corev1.Container) (places []string) {
+// configMapMountPaths returns the paths at which a container mounts ConfigMaps.
+func configMapMountPaths(pod corev1.PodSpec, c corev1.Container) (paths []string) {
 	for _, mount := range c.VolumeMounts {
 		if slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name && isConfigMap(v.HostPath) }) {
-			places = append(places, path.Clean(mount.MountPath))
+			paths = append(paths, path.Clean(mount.MountPath))
 		}
 	}
-	return places
+	return paths
 }
 
-// isConfigMap reports whether perch writes what a Pod mounts.
+// isConfigMap reports whether a hostPath volume is a directory that perch writes for a ConfigMap or Secret.
 func isConfigMap(source *corev1.HostPathVolumeSource) bool {
 	return source != nil && path.Dir(source.Path) == configmap.Root
 }
 
-func isIn(places []string, file string) bool {
-	return slices.ContainsFunc(places, func(place string) bool { return file == place || strings.HasPrefix(file, place+"/") })
+func isUnderAny(dirs []string, file string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return file == dir || strings.HasPrefix(file, dir+"/") })
 }
 
-// namesFileIn reports whether a flag's value, which may be a list such as "cert,key:name", names a file in one of these places.
-func namesFileIn(places []string, value string) bool {
-	return slices.ContainsFunc(splitPaths(value), func(file string) bool { return isIn(places, file) })
+// hasPathUnder reports whether a flag value, which may be a list such as "cert,key:name", refers to a file under dirs.
+func hasPathUnder(dirs []string, value string) bool {
+	return slices.ContainsFunc(splitPaths(value), func(file string) bool { return isUnderAny(dirs, file) })
 }
 
 // splitPaths returns the absolute paths in a flag's value.
@@ -168,19 +230,20 @@ func splitPaths(value string) []string {
 	return paths
 }
 
-// certificatesDir is the field of that name, which kubeadm's own flags follow.
-func certificatesDir(set render.Manifests) string {
+// findCertificatesDir infers the certificatesDir of the ClusterConfiguration, from which kubeadm derives its default paths.
+func findCertificatesDir(set render.Manifests) string {
 	for _, m := range set {
-		if server, runs := controlplane.Find(m.Pod, controlplane.APIServer); runs && server.Get("client-ca-file") != "" {
+		if server, found := controlplane.Find(m.Pod, controlplane.APIServer); found && server.Get("client-ca-file") != "" {
 			return path.Dir(server.Get("client-ca-file")) + "/"
 		}
 	}
-	return pki
+	return defaultPKIDir
 }
 
-// extraArgs returns the flags that kubeadm would not set by itself. A repeated flag is listed with all its values, since the first of them
-// replaces kubeadm's own. Values of this node alone are left out: all nodes read the same ClusterConfiguration.
-func extraArgs(c corev1.Container, defaults map[string]string, certificates string, own func(value string) bool) []kubeadmArg {
+// findExtraArgs returns the flags that differ from kubeadm's defaults. A repeated flag is listed with all its values,
+// because the first one replaces kubeadm's default. isExcluded filters out values such as node-specific ones, because all
+// nodes share one ClusterConfiguration.
+func findExtraArgs(c corev1.Container, defaults map[string]string, certificatesDir string, isExcluded func(value string) bool) []kubeadmArg {
 	var extra []kubeadmArg
 	all := parseArgs(c)
 	count := map[string]int{}
@@ -188,8 +251,10 @@ func extraArgs(c corev1.Container, defaults map[string]string, certificates stri
 		count[arg.Name]++
 	}
 	for _, arg := range all {
-		usual, given := defaults[arg.Name]
-		if given && (usual == "" || count[arg.Name] == 1 && usual == strings.Replace(arg.Value, certificates, pki, 1)) || own(arg.Value) {
+		defaultValue, hasDefault := defaults[arg.Name]
+		matchesDefault := count[arg.Name] == 1 && defaultValue == strings.Replace(arg.Value, certificatesDir, defaultPKIDir, 1)
+		isSetByKubeadm := hasDefault && (defaultValue == "" || matchesDefault)
+		if isSetByKubeadm || isExcluded(arg.Value) {
 			continue
 		}
 		extra = append(extra, arg)
@@ -197,14 +262,14 @@ func extraArgs(c corev1.Container, defaults map[string]string, certificates stri
 	return extra
 }
 
-// parseArgs returns the long flags of a container in their order.
+// parseArgs returns the long flags of a container in order.
 func parseArgs(c corev1.Container) []kubeadmArg {
 	var all []kubeadmArg
 	for _, word := range slices.Concat(c.Command, c.Args) {
 		if flag, isFlag := strings.CutPrefix(word, "--"); isFlag {
-			name, value, given := strings.Cut(flag, "=")
-			if !given {
-				value = "true" // unless the next word is its value
+			name, value, hasValue := strings.Cut(flag, "=")
+			if !hasValue {
+				value = "true" // The next word replaces this if it is not a flag.
 			}
 			all = append(all, kubeadmArg{name, value})
 		} else if len(all) > 0 {
@@ -214,18 +279,21 @@ func parseArgs(c corev1.Container) []kubeadmArg {
 	return all
 }
 
-// extraVolumes returns the host's folders and files that kubeadm would not mount by itself.
-func extraVolumes(pod corev1.PodSpec, c corev1.Container) []kubeadmVolume {
+// findExtraVolumes returns the hostPath volumes that kubeadm does not mount by default.
+func findExtraVolumes(pod corev1.PodSpec, c corev1.Container) []kubeadmVolume {
 	var extra []kubeadmVolume
 	for _, mount := range c.VolumeMounts {
 		i := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name })
-		if i < 0 || pod.Volumes[i].HostPath == nil || isConfigMap(pod.Volumes[i].HostPath) || slices.Contains(kubeadmVolumes, mount.Name) {
+		if i < 0 || slices.Contains(kubeadmVolumes, mount.Name) {
 			continue
 		}
-		from := pod.Volumes[i].HostPath
-		volume := kubeadmVolume{Name: mount.Name, HostPath: from.Path, MountPath: mount.MountPath, ReadOnly: mount.ReadOnly}
-		if from.Type != nil {
-			volume.PathType = *from.Type
+		source := pod.Volumes[i].HostPath
+		if source == nil || isConfigMap(source) {
+			continue
+		}
+		volume := kubeadmVolume{Name: mount.Name, HostPath: source.Path, MountPath: mount.MountPath, ReadOnly: mount.ReadOnly}
+		if source.Type != nil {
+			volume.PathType = *source.Type
 		}
 		extra = append(extra, volume)
 	}

@@ -14,16 +14,17 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// createOverlay adds the overlay of a new node. It derives the node's Pods from base where it can, and copies the others.
+// createOverlay creates the overlay of a new node. It derives the node's Pods from the base where possible and copies the
+// others.
 func (r *Repository) createOverlay(ctx context.Context, node string, running render.Manifests) error {
-	o, fromBase, err := r.startOnBase(ctx, node, running)
+	o, fromBase, err := r.initOverlayFromBase(ctx, node, running)
 	if err != nil {
 		return err
 	}
 	if o == nil {
 		r.Values = map[string]string{}
 		r.removeFile(path.Join(r.Overlay, valuesFile))
-		r.putFile(path.Join(r.Overlay, kustomization), []byte(kustomizeHeader+list("resources", nil)))
+		r.putFile(path.Join(r.Overlay, kustomizationFile), []byte(kustomizeHeader+formatList("resources", nil)))
 		if o, err = openOverlay(r, node); err != nil {
 			return err
 		}
@@ -36,12 +37,13 @@ func (r *Repository) createOverlay(ctx context.Context, node string, running ren
 	if err := o.adopt(fromBase, running); err != nil {
 		return err
 	}
-	r.record(fromBase, running)
+	r.addMissing(fromBase, running)
 	return o.save(ctx, running)
 }
 
-// startOnBase writes an overlay with base and the node's values, and renders it. The overlay is nil if the node shares no Pod with base.
-func (r *Repository) startOnBase(ctx context.Context, node string, running render.Manifests) (*overlay, render.Manifests, error) {
+// initOverlayFromBase creates an overlay from the base and the node's values, and renders it. It returns a nil overlay if
+// the node shares no Pod with the base.
+func (r *Repository) initOverlayFromBase(ctx context.Context, node string, running render.Manifests) (*overlay, render.Manifests, error) {
 	var base struct {
 		Resources []string `json:"resources"`
 	}
@@ -59,22 +61,23 @@ func (r *Repository) startOnBase(ctx context.Context, node string, running rende
 	if err != nil {
 		return nil, nil, err
 	}
-	r.Values = valuesOf(slots, node, running)
-	text := list("resources", []string{"../../" + baseFolder})
-	if len(r.Values) > 0 { // otherwise the component is empty, which kustomize refuses
-		text = list("resources", []string{"../../" + baseFolder, valuesFile}) + list("components", []string{"../../" + path.Dir(componentFile)})
-		r.putFile(path.Join(r.Overlay, valuesFile), valuesDocument(r.Values))
+	r.Values = extractValues(slots, node, running)
+	text := formatList("resources", []string{"../../" + baseDir})
+	// Without values the component is empty, and kustomize rejects an empty component.
+	if len(r.Values) > 0 {
+		text = formatList("resources", []string{"../../" + baseDir, valuesFile}) + formatList("components", []string{"../../" + path.Dir(componentFile)})
+		r.putFile(path.Join(r.Overlay, valuesFile), encodeValues(r.Values))
 	}
-	r.putFile(path.Join(r.Overlay, kustomization), []byte(kustomizeHeader+text))
+	r.putFile(path.Join(r.Overlay, kustomizationFile), []byte(kustomizeHeader+text))
 	o, err := openOverlay(r, node)
 	if err != nil {
 		return nil, nil, err
 	}
 	fromBase, err := o.render(ctx, nil)
 	if err != nil {
-		// A Pod that the node does not run has no values here, and may be invalid without them.
+		// The node has no values for a Pod that it does not run, and the Pod may be invalid without them.
 		sharesPod := false
-		for _, pod := range podsOfBase(r.tree) {
+		for _, pod := range readBasePods(r.tree) {
 			if running.Of(render.FileName(pod.namespace, pod.name)) != nil {
 				sharesPod = true
 			} else if pod.document.GetAnnotations()[podcheck.StandsInFor] == "" {
@@ -94,8 +97,8 @@ func (r *Repository) startOnBase(ctx context.Context, node string, running rende
 	return o, fromBase, nil
 }
 
-// list is a field of a kustomization.
-func list(field string, items []string) string {
+// formatList formats a list field of a kustomization as YAML.
+func formatList(field string, items []string) string {
 	if len(items) == 0 {
 		return field + ": []\n"
 	}

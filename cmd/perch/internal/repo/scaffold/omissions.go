@@ -12,17 +12,22 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Omissions names what the repository has for a node and the node runs without. It holds no values, which may be secret.
+// Omissions lists the items that the repository defines for a node but that the running Pods lack. It contains only names,
+// because values may be secret.
 type Omissions struct {
-	LostFlags      []string `json:"lost,omitempty"`           // flags
-	ChangedFlags   []string `json:"changedFlags,omitempty"`   // flags that the node runs with another value
-	LostVolumes    []string `json:"lostVolumes,omitempty"`    // volumes that it lacks, or mounts from another source or at another path
-	LostVariables  []string `json:"lostVariables,omitempty"`  // environment variables
-	LostContainers []string `json:"lostContainers,omitempty"` // such as a sidecar
+	LostFlags []string `json:"lost,omitempty"`
+	// ChangedFlags lists the flags that have a different value on the node.
+	ChangedFlags []string `json:"changedFlags,omitempty"`
+	// LostVolumes lists the volumes that are missing or that have a different source or mount path.
+	LostVolumes []string `json:"lostVolumes,omitempty"`
+	// LostVariables lists the missing environment variables.
+	LostVariables []string `json:"lostVariables,omitempty"`
+	// LostContainers lists the missing containers, such as sidecars.
+	LostContainers []string `json:"lostContainers,omitempty"`
 }
 
-// record adds what the running Pods lack of the desired ones.
-func (o *Omissions) record(desired, running render.Manifests) {
+// addMissing records the items of the desired Pods that the running Pods lack.
+func (o *Omissions) addMissing(desired, running render.Manifests) {
 	for _, want := range desired {
 		got := running.Of(want.File)
 		if got == nil || got.Digest == want.Digest {
@@ -40,19 +45,20 @@ func (o *Omissions) record(desired, running render.Manifests) {
 				addOnce(&o.LostContainers, want.Name+" "+container.Name)
 				continue
 			}
-			o.recordContainer(want, container, containers[at])
+			o.addMissingFromContainer(want, container, containers[at])
 		}
 	}
 }
 
-func (o *Omissions) recordContainer(pod render.Manifest, want, got corev1.Container) {
+func (o *Omissions) addMissingFromContainer(pod render.Manifest, want, got corev1.Container) {
 	program := pod.Name
 	for _, component := range controlplane.Of(pod.Pod) {
 		if component.Container.Name == want.Name {
 			program = component.Name
 		}
 	}
-	wantFlags, gotFlags := flagValues(want), flagValues(got)
+	wantFlags := flagValues(want)
+	gotFlags := flagValues(got)
 	for _, flag := range slices.Sorted(maps.Keys(wantFlags)) {
 		values, found := gotFlags[flag]
 		if !found {
@@ -73,7 +79,8 @@ func (o *Omissions) recordContainer(pod render.Manifest, want, got corev1.Contai
 	}
 }
 
-// flagValues returns all values of each flag of a container. Settings also reads shell scripts, but only the last value of a flag.
+// flagValues returns all values of each flag of a container. It combines parseArgs with controlplane.Settings, which also
+// parses shell scripts but keeps only the last value of a flag.
 func flagValues(c corev1.Container) map[string][]string {
 	values := map[string][]string{}
 	for _, arg := range parseArgs(c) {
@@ -89,16 +96,16 @@ func flagValues(c corev1.Container) map[string][]string {
 	return values
 }
 
-// normalizeFlag spells a flag as Settings does.
+// normalizeFlag normalizes a flag name in the same way as controlplane.Settings.
 func normalizeFlag(name string) string { return strings.ReplaceAll(name, "_", "-") }
 
 func hasVolume(pod *corev1.Pod, want corev1.Volume) bool {
 	return slices.ContainsFunc(pod.Spec.Volumes, func(got corev1.Volume) bool {
-		return got.Name == want.Name && hostPathOf(got) == hostPathOf(want)
+		return got.Name == want.Name && volumeHostPath(got) == volumeHostPath(want)
 	})
 }
 
-func hostPathOf(volume corev1.Volume) string {
+func volumeHostPath(volume corev1.Volume) string {
 	if volume.HostPath == nil {
 		return ""
 	}
@@ -115,19 +122,22 @@ func addOnce(list *[]string, item string) {
 	}
 }
 
-// omissionRestorer builds the Pod that a node would run with the flags, volumes, variables and containers that it lacks. Their removal goes
-// into a patch of its own, so that deleting one file restores them and keeps an upgrade.
+// omissionRestorer adds the missing flags, volumes, variables and containers back to a running Pod. Their removal goes into
+// a separate patch, so that deleting that one file restores them without reverting an upgrade.
 type omissionRestorer struct {
-	pod             *corev1.Pod
-	replacedVolumes []string // ConfigMaps and Secrets for which the node has a volume of another kind
+	pod *corev1.Pod
+	// replacedVolumes lists the ConfigMap and Secret volumes that have a different volume type on the node.
+	replacedVolumes []string
 }
 
 func restoreOmissions(pod *corev1.Pod, desired, running map[string]any) map[string]any {
-	desiredSpec, runningSpec := asMap(desired["spec"]), asMap(running["spec"])
+	desiredSpec := asMap(desired["spec"])
+	runningSpec := asMap(running["spec"])
 	r := omissionRestorer{pod: pod}
 	for _, volume := range asList(desiredSpec["volumes"]) {
-		if other := findNamed(asList(runningSpec["volumes"]), nameOf(volume)); other != nil && refers(volume) && !refers(other) {
-			r.replacedVolumes = append(r.replacedVolumes, nameOf(volume))
+		runningVolume := findNamed(asList(runningSpec["volumes"]), itemName(volume))
+		if runningVolume != nil && hasReference(volume) && !hasReference(runningVolume) {
+			r.replacedVolumes = append(r.replacedVolumes, itemName(volume))
 		}
 	}
 	result := maps.Clone(running)
@@ -139,7 +149,7 @@ func (r omissionRestorer) restoreLists(desired, running map[string]any, fields .
 	result := maps.Clone(running)
 	for _, field := range fields {
 		if field == "command" && running[field] == nil {
-			continue // flags alone are no command
+			continue // Flags without an executable would not be a valid command.
 		}
 		if list := r.restoreList(field, asList(desired[field]), asList(running[field])); len(list) > 0 {
 			result[field] = list
@@ -162,12 +172,12 @@ func (r omissionRestorer) restoreList(field string, desired, running []any) []an
 		case at >= 0 && !isValue:
 			if slices.Contains(containerLists, field) {
 				result[at] = r.restoreLists(asMap(item), asMap(result[at]), "command", "args", "env", "envFrom", "volumeMounts")
-			} else if isVolumeList(field) && slices.Contains(r.replacedVolumes, nameOf(item)) {
+			} else if isVolumeList(field) && slices.Contains(r.replacedVolumes, itemName(item)) {
 				result[at] = item
 			}
 			next = at + 1
 		case isWord && !isFlag && !isValue, isKubeadmDefault(r.pod, field, item):
-			// A changed argument is no omission, and a new kubeadm drops its own flags and volumes on purpose.
+			// A changed positional argument is not an omission, and a newer kubeadm drops its own defaults on purpose.
 		default:
 			if field == "command" {
 				next = max(next, 1)
@@ -182,7 +192,7 @@ func (r omissionRestorer) restoreList(field string, desired, running []any) []an
 
 func isVolumeList(field string) bool { return field == "volumes" || field == "volumeMounts" }
 
-// findItem returns the index of the item of a Pod's list that corresponds to another one, or -1.
+// findItem returns the index of the list entry that has the same itemKey as item, or -1.
 func findItem(field string, list []any, item any) int {
 	key := itemKey(field, item)
 	return slices.IndexFunc(list, func(other any) bool { return itemKey(field, other) == key })
@@ -197,7 +207,7 @@ func itemKey(field string, item any) string {
 	if field == "volumeMounts" {
 		return fmt.Sprint(asMap(item)["mountPath"])
 	}
-	if name := nameOf(item); name != "" {
+	if name := itemName(item); name != "" {
 		return name
 	}
 	return fmt.Sprint(item)

@@ -17,7 +17,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// overlay edits the directory of one node. It adds files and entries, and replaces or removes only the patches that init generated.
+// overlay edits the overlay directory of one node. It adds files and entries, but replaces or removes only the patches that
+// init generated.
 type overlay struct {
 	repository    *Repository
 	directory     string
@@ -27,13 +28,16 @@ type overlay struct {
 	patches       []patchEntry
 }
 
-// patchEntry is an item of the patches of a kustomization.
+// patchEntry is an item in the patches list of a kustomization.
 type patchEntry struct {
-	node      *kyaml.Node
-	pod       string    // the target as namespace/name; empty unless init generated the entry
-	isRemoval bool      // it removes the whole Pod
-	file      string    // the path of a generated patch in the repository
-	patch     patchFile // the content of that file
+	node *kyaml.Node
+	// pod is the target as namespace/name. It is empty unless init generated the entry.
+	pod string
+	// isRemoval is true if the entry removes the whole Pod.
+	isRemoval bool
+	// file is the repository path of a generated patch file, and patch is its content.
+	file  string
+	patch patchFile
 }
 
 func (e patchEntry) isUserWritten() bool { return e.pod == "" }
@@ -41,8 +45,8 @@ func (e patchEntry) isUserWritten() bool { return e.pod == "" }
 func (e patchEntry) isGeneratedFile() bool { return e.file != "" }
 
 func openOverlay(r *Repository, node string) (*overlay, error) {
-	o := &overlay{repository: r, directory: path.Join(overlaysFolder, node), node: node}
-	name := kustomization
+	o := &overlay{repository: r, directory: path.Join(overlaysDir, node), node: node}
+	name := kustomizationFile
 	for _, candidate := range konfig.RecognizedKustomizationFileNames() {
 		if r.hasFile(path.Join(o.directory, candidate)) {
 			name = candidate
@@ -60,8 +64,9 @@ func openOverlay(r *Repository, node string) (*overlay, error) {
 	return o, nil
 }
 
-// removalPatch matches the patch by which init removes a Pod. The first release named the namespace here, and not in a target.
-var removalPatch = regexp.MustCompile(`^\{apiVersion: v1, kind: Pod, metadata: \{(?:namespace: (\S+), )?name: "?([^"\s}]+)"?\}, \$patch: delete\}$`)
+// removalPatchPattern matches the inline patch that init generates to remove a Pod. The first release put the namespace in
+// the patch rather than in a target.
+var removalPatchPattern = regexp.MustCompile(`^\{apiVersion: v1, kind: Pod, metadata: \{(?:namespace: (\S+), )?name: "?([^"\s}]+)"?\}, \$patch: delete\}$`)
 
 func (o *overlay) parseEntry(node *kyaml.Node) patchEntry {
 	entry := patchEntry{node: node}
@@ -73,7 +78,7 @@ func (o *overlay) parseEntry(node *kyaml.Node) patchEntry {
 	if err := node.Decode(&fields); err != nil {
 		return entry
 	}
-	if match := removalPatch.FindStringSubmatch(fields.Patch); match != nil {
+	if match := removalPatchPattern.FindStringSubmatch(fields.Patch); match != nil {
 		entry.pod = cmp.Or(match[1], fields.Target["namespace"]) + "/" + match[2]
 		entry.isRemoval = true
 		return entry
@@ -85,7 +90,7 @@ func (o *overlay) parseEntry(node *kyaml.Node) patchEntry {
 	file := path.Join(o.directory, fields.Path)
 	data, err := fs.ReadFile(o.repository.tree, file)
 	if err != nil {
-		return entry // rendering reports this
+		return entry // Rendering reports this error.
 	}
 	if patch, isGenerated := parseGeneratedPatch(data); isGenerated {
 		entry.pod = fields.Target["namespace"] + "/" + strings.ReplaceAll(fields.Target["name"], `\.`, ".")
@@ -95,9 +100,10 @@ func (o *overlay) parseEntry(node *kyaml.Node) patchEntry {
 	return entry
 }
 
-// pinDependedOnPatches treats generated patches as user-written if a later patch of a user depends on them. New patches go to the end of
-// the list, which must not change what the user's patch does. current is the overlay as it renders now.
-func (o *overlay) pinDependedOnPatches(ctx context.Context, current render.Manifests) {
+// pinRequiredPatches marks generated patches as user-written if a later user patch depends on them. Regenerated patches
+// move to the end of the list, which must not change the effect of the user's patch. current holds the overlay's current
+// manifests.
+func (o *overlay) pinRequiredPatches(ctx context.Context, current render.Manifests) {
 	for _, m := range current {
 		if !o.hasUserPatchAfter(m) {
 			continue
@@ -138,8 +144,8 @@ func (o *overlay) splitPatches(m render.Manifest) (generated, others []patchEntr
 	return generated, others
 }
 
-// renderUnpatched renders the overlay without its generated patch files. If the Pods are invalid without them, as when a user's patch mounts
-// a volume that one of them adds, the files count as user-written from here on.
+// renderUnpatched renders the overlay without its generated patch files. If the Pods are invalid without them, for example
+// because a user patch mounts a volume that one of them adds, the files are treated as user-written from then on.
 func (o *overlay) renderUnpatched(ctx context.Context) (render.Manifests, error) {
 	set, err := o.render(ctx, slices.DeleteFunc(slices.Clone(o.patches), patchEntry.isGeneratedFile))
 	if err == nil || !slices.ContainsFunc(o.patches, patchEntry.isGeneratedFile) {
@@ -158,7 +164,7 @@ func (o *overlay) render(ctx context.Context, patches []patchEntry) (render.Mani
 	if err != nil {
 		return nil, err
 	}
-	tree := layered{o.repository.tree, map[string][]byte{o.kustomization.name: data}}
+	tree := layeredFS{o.repository.tree, map[string][]byte{o.kustomization.name: data}}
 	return render.Overlays(ctx, tree, []string{o.directory}, o.node)
 }
 
@@ -171,7 +177,7 @@ func (o *overlay) encode(patches []patchEntry) ([]byte, error) {
 	return o.kustomization.encode(withListItems(root, "patches", items))
 }
 
-// adopt makes the overlay render these Pods. unpatched is the result of renderUnpatched.
+// adopt updates the overlay so that it renders pods. unpatched must be the result of renderUnpatched.
 func (o *overlay) adopt(unpatched, pods render.Manifests) error {
 	for _, m := range pods {
 		var err error
@@ -197,7 +203,7 @@ func (o *overlay) addPod(m render.Manifest) error {
 	return nil
 }
 
-// patchPod replaces the generated patches of a Pod with those that turn from into to.
+// patchPod regenerates the patches of a Pod so that they transform the manifest from into the manifest to.
 func (o *overlay) patchPod(from, to render.Manifest) error {
 	patches, err := generatePatches(from, to)
 	if err != nil {
@@ -211,7 +217,7 @@ func (o *overlay) patchPod(from, to render.Manifest) error {
 	for _, patch := range patches {
 		data, err := patch.encode()
 		if err != nil {
-			return fmt.Errorf("encode the patch of Pod %s: %w", to, err)
+			return fmt.Errorf("encode patch for Pod %s: %w", to, err)
 		}
 		suffix := "-patch.yaml"
 		if patch.isOmissions {
@@ -219,7 +225,7 @@ func (o *overlay) patchPod(from, to render.Manifest) error {
 		}
 		name := o.chooseFileName(to, suffix)
 		o.repository.putFile(path.Join(o.directory, name), data)
-		node := kyaml.MustParse(fmt.Sprintf("path: %s\ntarget: %s\n", quoted(name), target(to.Namespace, to.Name))).YNode()
+		node := kyaml.MustParse(fmt.Sprintf("path: %s\ntarget: %s\n", quoteYAML(name), formatTarget(to.Namespace, to.Name))).YNode()
 		entries = append(entries, patchEntry{node: node, pod: to.String(), file: path.Join(o.directory, name), patch: patch})
 	}
 	hasSameFiles := slices.EqualFunc(old, entries, func(a, b patchEntry) bool { return a.file == b.file })
@@ -229,7 +235,7 @@ func (o *overlay) patchPod(from, to render.Manifest) error {
 	return nil
 }
 
-// chooseFileName returns a name for a file about a Pod that no file of the overlay has.
+// chooseFileName returns an unused file name in the overlay, derived from the Pod's file name and suffix.
 func (o *overlay) chooseFileName(m render.Manifest, suffix string) string {
 	stem := strings.TrimSuffix(m.File, ".yaml")
 	name := stem + suffix
@@ -239,9 +245,10 @@ func (o *overlay) chooseFileName(m render.Manifest, suffix string) string {
 	return name
 }
 
-// excludePod removes a Pod from this node. It still works if base loses the Pod, because the target of a patch may be missing.
+// excludePod adds a patch that removes a Pod from this node. The patch stays valid if the Pod is removed from the base,
+// because kustomize allows a target that matches nothing.
 func (o *overlay) excludePod(namespace, name string) {
-	text := fmt.Sprintf("target: %s\npatch: '{apiVersion: v1, kind: Pod, metadata: {name: %s}, $patch: delete}'\n", target(namespace, name), quoted(name))
+	text := fmt.Sprintf("target: %s\npatch: '{apiVersion: v1, kind: Pod, metadata: {name: %s}, $patch: delete}'\n", formatTarget(namespace, name), quoteYAML(name))
 	o.patches = append(o.patches, patchEntry{node: kyaml.MustParse(text).YNode(), pod: namespace + "/" + name, isRemoval: true})
 }
 
@@ -250,12 +257,14 @@ func (o *overlay) includePod(m render.Manifest) {
 	o.patches = slices.DeleteFunc(o.patches, func(e patchEntry) bool { return e.isRemoval && e.pod == m.String() })
 }
 
-// target selects one Pod. kustomize reads the name as a regular expression, and anchors it itself (api/types/selector.go).
-func target(namespace, name string) string {
-	return fmt.Sprintf("{kind: Pod, namespace: %s, name: %s}", quoted(namespace), quoted(regexp.QuoteMeta(name)))
+// formatTarget returns a kustomize selector for one Pod. kustomize treats the name as a regular expression and anchors it
+// (api/types/selector.go).
+func formatTarget(namespace, name string) string {
+	return fmt.Sprintf("{kind: Pod, namespace: %s, name: %s}", quoteYAML(namespace), quoteYAML(regexp.QuoteMeta(name)))
 }
 
-// updateValues writes the values that differ between previous and current into the values file, and reports whether there are any.
+// updateValues writes the values that differ between previous and current to the values file, and reports whether the file
+// changed.
 func (o *overlay) updateValues(previous, current map[string]string) (bool, error) {
 	name := path.Join(o.directory, valuesFile)
 	if maps.Equal(previous, current) || !o.repository.hasFile(name) {
@@ -284,10 +293,14 @@ func (o *overlay) updateValues(previous, current map[string]string) (bool, error
 	return changed, nil
 }
 
-// lateFields are the fields of a kustomization that kustomize applies after its patches (api/internal/target, configureBuiltinTransformers).
-var lateFields = []string{"images", "labels", "commonLabels", "commonAnnotations", "replacements", "patchesJson6902", "transformers", "namePrefix", "nameSuffix", "namespace"}
+// postPatchFields are the kustomization fields that kustomize applies after patches (api/internal/target,
+// configureBuiltinTransformers).
+var postPatchFields = []string{
+	"images", "labels", "commonLabels", "commonAnnotations", "replacements", "patchesJson6902", "transformers",
+	"namePrefix", "nameSuffix", "namespace",
+}
 
-// save puts the kustomization into the repository. It returns an error unless the overlay then renders these Pods.
+// save stores the kustomization in the repository. It returns an error unless the overlay then renders pods.
 func (o *overlay) save(ctx context.Context, pods render.Manifests) error {
 	data, err := o.encode(o.patches)
 	if err != nil {
@@ -296,14 +309,16 @@ func (o *overlay) save(ctx context.Context, pods render.Manifests) error {
 	o.repository.putFile(o.kustomization.name, data)
 	set, err := render.Overlays(ctx, o.repository.tree, []string{o.directory}, o.node)
 	for _, m := range pods {
-		if got := set.Of(m.File); err == nil && (got == nil || got.Digest != m.Digest) {
-			err = fmt.Errorf("%s: no patch in %s yields Pod %s as it runs", m.File, o.directory, m)
+		got := set.Of(m.File)
+		isReproduced := got != nil && got.Digest == m.Digest
+		if err == nil && !isReproduced {
+			err = fmt.Errorf("%s: no patch in %s can reproduce the running Pod %s", m.File, o.directory, m)
 		}
 	}
 	if err == nil {
 		return nil
 	}
-	for _, field := range lateFields {
+	for _, field := range postPatchFields {
 		if at := findKey(o.kustomization.root, field); at >= 0 {
 			err = fmt.Errorf("%w\n%s line %d: %s: kustomize applies this after all patches; if it differs from what the node runs, correct it and run init again",
 				err, o.kustomization.name, o.kustomization.root.Content[at].Line, field)
@@ -312,7 +327,7 @@ func (o *overlay) save(ctx context.Context, pods render.Manifests) error {
 	return err
 }
 
-// countChanges returns the size of the generated patches.
+// countChanges returns the number of operations in the generated patches, excluding tests.
 func (o *overlay) countChanges() int {
 	count := 0
 	for _, entry := range o.patches {

@@ -227,7 +227,7 @@ func TestAdd_KeepsReferences(t *testing.T) {
 			f := newTestFleet(t, "1.37", "cp-1", "cp-2")
 			f.customize()
 			files := f.installed("cp-1")
-			pod, err := fieldsOf([]byte(replaceOnce(t, string(f.render("cp-1").Of("kube-apiserver.yaml").Data), edit[0], edit[1])))
+			pod, err := decodeFields([]byte(replaceOnce(t, string(f.render("cp-1").Of("kube-apiserver.yaml").Data), edit[0], edit[1])))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -423,8 +423,8 @@ func TestOmittedForKubeadm_NamesFlagsAndVolumes(t *testing.T) {
 	f.customize()
 	f.replace("base/kube-scheduler.yaml", "    - kube-scheduler\n", "    - kube-scheduler\n    - --master=https://192.0.2.11:6443\n")
 	want := []string{
-		"kube-apiserver --audit-policy-file: names a file of a ConfigMap or Secret",
-		"kube-apiserver --encryption-provider-config: names a file of a ConfigMap or Secret",
+		"kube-apiserver --audit-policy-file: refers to a file from a ConfigMap or Secret",
+		"kube-apiserver --encryption-provider-config: refers to a file from a ConfigMap or Secret",
 		"kube-apiserver volume audit: is a ConfigMap or Secret",
 		"kube-apiserver volume encryption: is a ConfigMap or Secret",
 		"kube-scheduler --master: contains this node's name or address",

@@ -12,30 +12,41 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// The headers of generated patch files. A header ends with checksumPrefix and the checksum of the file's changes.
+// These are the headers of generated patch files. Each is followed by checksumPrefix and the checksum of the file's changes.
+// parseGeneratedPatch recognizes generated files by their exact text, so a header that is reworded must be kept below.
 const (
-	patchHeader = `# Where this node differs from base. Each change follows a test of what base has there, so that an edit of base fails here and is not lost.
-# Then correct the tests and the list indexes. perch init --into regenerates this file, unless you add a comment or edit a change.
+	patchHeader = `# This patch holds the node's differences from the base. Each change is preceded by a test of the base value, so that an
+# edit of the base fails here instead of being overridden. If a test fails, update the tests and list indexes.
+# perch init --into regenerates this file unless you add a comment or edit a change.
 `
-	omissionsHeader = `# This node did not run these parts of the repository when perch init --into read its manifests, so this patch removes them.
-# To restore them, delete this file and its entry in the kustomization. The Pod restarts for that.
+	omissionsHeader = `# This patch removes the items that were missing on this node when perch init --into read its manifests.
+# To restore them, delete this file and its entry in the kustomization. This restarts the Pod.
 `
 	checksumPrefix = "# checksum: "
 )
 
-// Earlier releases wrote these headers, without a checksum. The first release tested list items only.
+// Earlier versions of perch wrote these headers, which must not be changed.
 const (
+	// The first two headers have no checksum. Files with the first header test only list items.
 	firstPatchHeader = `# Where this node differs from base in more than its values. Places in a list are numbers: each is preceded by a test, so that
 # a list of base that changes before that place is an error and not another Pod. Then correct the numbers.
 `
 	secondPatchHeader = `# Where this node differs from base in more than its values. Each change is preceded by a test of what base has there, so that an edit of
 # base is an error here and not lost. Then correct the tests, and the places in lists, which are numbers.
 `
+
+	// These headers are followed by a checksum, like the current ones.
+	thirdPatchHeader = `# Where this node differs from base. Each change follows a test of what base has there, so that an edit of base fails here and is not lost.
+# Then correct the tests and the list indexes. perch init --into regenerates this file, unless you add a comment or edit a change.
+`
+	firstOmissionsHeader = `# This node did not run these parts of the repository when perch init --into read its manifests, so this patch removes them.
+# To restore them, delete this file and its entry in the kustomization. The Pod restarts for that.
+`
 )
 
 // patchFile is a JSON patch that init generates.
 type patchFile struct {
-	isOmissions bool // it only removes what the repository has and the node lacks
+	isOmissions bool // The patch only removes items that are in the repository but missing on the node.
 	operations  []operation
 }
 
@@ -56,19 +67,20 @@ func (p patchFile) changes() []operation {
 	return slices.DeleteFunc(slices.Clone(p.operations), func(o operation) bool { return o.Op == "test" })
 }
 
-// checksum covers neither tests nor paths, because people have to correct those after an edit of base.
+// checksum returns a short hash of the changes. It excludes tests and paths, because users must update those after editing
+// the base.
 func (p patchFile) checksum() string {
 	hash := sha256.New()
 	for _, change := range p.changes() {
-		value, _ := json.Marshal(change.Value) //nolint:errchkjson // the value was decoded from JSON
+		value, _ := json.Marshal(change.Value) //nolint:errchkjson // The value was decoded from JSON.
 		fmt.Fprintf(hash, "%s %s\n", change.Op, value)
 	}
 	return fmt.Sprintf("%.6x", hash.Sum(nil))
 }
 
-// parseGeneratedPatch reads a patch file. It returns false unless init generated the file and nobody has added to it.
+// parseGeneratedPatch parses a patch file. It returns false unless init generated the file and no user has extended it.
 func parseGeneratedPatch(data []byte) (patchFile, bool) {
-	text := normalizeText(data)
+	text := upgradeHeader(normalizeText(data))
 	var p patchFile
 	if err := yaml.UnmarshalStrict([]byte(text), &p.operations); err != nil {
 		return p, false
@@ -90,17 +102,30 @@ func parseGeneratedPatch(data []byte) (patchFile, bool) {
 	return p, false
 }
 
-// hasGeneratedShape reports whether an earlier release could have written the operations: it never appended with "-", and it
-// preceded each change with a test.
+// upgradeHeader replaces an earlier header that is followed by a checksum with its current equivalent.
+func upgradeHeader(text string) string {
+	if rest, found := strings.CutPrefix(text, thirdPatchHeader); found {
+		return patchHeader + rest
+	}
+	if rest, found := strings.CutPrefix(text, firstOmissionsHeader); found {
+		return omissionsHeader + rest
+	}
+	return text
+}
+
+// hasGeneratedShape reports whether an earlier release could have generated the operations. Those releases never appended
+// with "-", and preceded each change with a test.
 func (p patchFile) hasGeneratedShape(testsMappings bool) bool {
 	var previous operation
 	for _, o := range p.operations {
 		parent, last := path.Split(o.Path)
 		index, err := strconv.Atoi(last)
 		isListItem := err == nil
-		continuesInsertion := o.Op == "add" && previous.Op == "add" && isListItem && previous.Path == parent+strconv.Itoa(index-1)
-		needsTest := o.Op != "test" && !continuesInsertion && (isListItem || testsMappings && o.Op != "remove")
-		if last == "-" || needsTest && previous.Op != "test" {
+		isConsecutiveAdd := o.Op == "add" && previous.Op == "add"
+		continuesInsertion := isConsecutiveAdd && isListItem && previous.Path == parent+strconv.Itoa(index-1)
+		isTestedChange := isListItem || (testsMappings && o.Op != "remove")
+		needsTest := o.Op != "test" && !continuesInsertion && isTestedChange
+		if last == "-" || (needsTest && previous.Op != "test") {
 			return false
 		}
 		previous = o

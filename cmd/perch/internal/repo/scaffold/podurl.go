@@ -17,72 +17,74 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// MergeSources makes a folder with the manifests of the kubelet's folder, and the Pods that its staticPodURL has. The caller removes it.
-func MergeSources(ctx context.Context, folder, address string) (both string, err error) {
-	answer, err := fetch(ctx, address)
+// MergeSources creates a temporary directory that contains the manifests in dir and the Pods served at the staticPodURL
+// address. The caller must remove the directory.
+func MergeSources(ctx context.Context, dir, address string) (mergedDir string, err error) {
+	body, err := fetchStaticPods(ctx, address)
 	address = RedactURL(address)
 	if err != nil {
-		return "", fmt.Errorf("the staticPodURL %s: %w", address, err)
+		return "", fmt.Errorf("fetch staticPodURL %s: %w", address, err)
 	}
-	pods, err := podsOfList(answer)
+	pods, err := splitPodList(body)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", address, err)
 	}
-	if both, err = os.MkdirTemp("", "perch-init-"); err != nil {
+	if mergedDir, err = os.MkdirTemp("", "perch-init-"); err != nil {
 		return "", err
 	}
-	if err := os.CopyFS(both, os.DirFS(folder)); err != nil {
-		return both, err
+	if err := os.CopyFS(mergedDir, os.DirFS(dir)); err != nil {
+		return mergedDir, err
 	}
 	for name, text := range pods {
-		file := filepath.Join(both, name)
+		file := filepath.Join(mergedDir, name)
 		if _, err := os.Lstat(file); err == nil {
-			return both, fmt.Errorf("%s of %s and %s define the same Pod; take it out of one of them first", name, folder, address)
+			return mergedDir, fmt.Errorf("%s in %s and %s define the same Pod; remove it from one of them first", name, dir, address)
 		}
 		if err := os.WriteFile(file, text, 0o600); err != nil {
-			return both, err
+			return mergedDir, err
 		}
 	}
-	return both, nil
+	return mergedDir, nil
 }
 
-// RedactURL is a URL as people may see it.
+// RedactURL returns address with its password masked, for use in messages.
 func RedactURL(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
-		return "that is none"
+		return "(invalid URL)"
 	}
 	return u.Redacted()
 }
 
-const longestAnswer = 8 << 20
+const maxResponseBytes = 8 << 20
 
-// fetch asks as the kubelet does (pkg/kubelet/config/http.go).
-func fetch(ctx context.Context, address string) ([]byte, error) {
+// fetchStaticPods requests a staticPodURL as the kubelet does (pkg/kubelet/config/http.go).
+func fetchStaticPods(ctx context.Context, address string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return nil, errors.New("it cannot be parsed; write it like https://boot.example.com/pods, and percent-encode signs in a password") // url.Error repeats the URL with its password
+		// The original error is dropped because url.Error includes the URL with its password.
+		return nil, errors.New("expected a URL such as https://boot.example.com/pods; percent-encode any special characters in the password")
 	}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer response.Body.Close() //nolint:errcheck // it was only read
+	defer response.Body.Close() //nolint:errcheck // The body is only read.
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("it answers %s", response.Status)
+		return nil, fmt.Errorf("unexpected status %s", response.Status)
 	}
-	data, err := io.ReadAll(io.LimitReader(response.Body, longestAnswer+1))
-	if len(data) > longestAnswer {
-		return nil, fmt.Errorf("it answers more than %d MiB", longestAnswer>>20)
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+	if len(data) > maxResponseBytes {
+		return nil, fmt.Errorf("response exceeds %d MiB", maxResponseBytes>>20)
 	}
 	return data, err
 }
 
-// podsOfList returns the Pods of a Pod or a list of them, by the file that each would have in the kubelet's folder.
-func podsOfList(answer []byte) (map[string][]byte, error) {
-	document, err := fieldsOf(answer)
+// splitPodList splits a Pod or a list of Pods into manifests, keyed by their file names in the manifest directory.
+func splitPodList(body []byte) (map[string][]byte, error) {
+	document, err := decodeFields(body)
 	if err != nil {
 		return nil, err
 	}
@@ -96,13 +98,16 @@ func podsOfList(answer []byte) (map[string][]byte, error) {
 		metadata, _ := pod["metadata"].(map[string]any)
 		name, _ := metadata["name"].(string)
 		if name == "" || pod["spec"] == nil {
-			return nil, errors.New("it answers neither a Pod nor a list of Pods")
+			return nil, errors.New("response is neither a Pod nor a list of Pods")
 		}
-		if metadata["namespace"] == nil { // as the kubelet does
+		// The kubelet applies the same default.
+		if metadata["namespace"] == nil {
 			metadata["namespace"] = "default"
 		}
 		namespace, _ := metadata["namespace"].(string)
-		pod["apiVersion"], pod["kind"] = "v1", "Pod" // which items of a list need not say
+		// The items of a list may omit apiVersion and kind.
+		pod["apiVersion"] = "v1"
+		pod["kind"] = "Pod"
 		text, err := yaml.Marshal(pod)
 		if err != nil {
 			return nil, err
@@ -110,7 +115,7 @@ func podsOfList(answer []byte) (map[string][]byte, error) {
 		pods[render.FileName(namespace, name)] = text
 	}
 	if len(pods) == 0 {
-		return nil, errors.New("it answers no Pod")
+		return nil, errors.New("response contains no Pods")
 	}
 	return pods, nil
 }

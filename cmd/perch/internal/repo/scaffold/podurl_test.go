@@ -23,7 +23,7 @@ func TestManifestsOfBothSources(t *testing.T) {
 		"an empty list":   {"{kind: PodList, items: []}", "no Pod", nil},
 		"a page":          {"<html>", "cannot unmarshal", nil},
 		"one in both":     {strings.Replace(dns, "dns", "etcd", 1), "define the same Pod", nil},
-		"too much":        {strings.Repeat("#", longestAnswer+1), "more than 8 MiB", nil},
+		"too much":        {strings.Repeat("#", maxResponseBytes+1), "exceeds 8 MiB", nil},
 		"a missing thing": {"404", "404 Not Found", nil},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -12,24 +12,25 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// Rendering replaces a Pod's references to ConfigMaps and Secrets with directories of one node and with literal values. This file reverses
-// that for a running Pod, so that the repository keeps the references.
+// Rendering replaces a Pod's references to ConfigMaps and Secrets with node-local directories and literal values. This file
+// reverses that for a running Pod, so that the repository keeps the references.
 
 var containerLists = []string{"initContainers", "containers"}
 
-// sourceDocument returns a rendered Pod as the patches of its overlay see it.
+// sourceDocument returns a rendered Pod in the form that its overlay's patches apply to.
 func sourceDocument(m render.Manifest) (map[string]any, error) {
 	if m.Source == nil {
-		return decode(m.Content())
+		return decodePod(m.Content())
 	}
-	document, err := decode(m.Source)
+	document, err := decodePod(m.Source)
 	removeNameHashes("", document)
 	return document, err
 }
 
-// nameHash is the suffix that kustomize gives a generated object, and the references to it, after all patches
-// (sigs.k8s.io/kustomize/api/hasher, encode). A patch that contained it would break with the next edit of the object.
-var nameHash = regexp.MustCompile(`-[2456789bcdfghkmt]{10}$`)
+// nameHashPattern matches the suffix that kustomize appends to the names of generated objects, and to references to them,
+// after all patches (sigs.k8s.io/kustomize/api/hasher, encode). A patch that contained the suffix would break on the next
+// edit of the object.
+var nameHashPattern = regexp.MustCompile(`-[2456789bcdfghkmt]{10}$`)
 
 func removeNameHashes(field string, value any) {
 	switch value := value.(type) {
@@ -40,30 +41,34 @@ func removeNameHashes(field string, value any) {
 	case map[string]any:
 		isReference := slices.Contains([]string{"configMap", "configMapRef", "configMapKeyRef", "secret"}, field)
 		for key, child := range value {
-			if name, isString := child.(string); isString && isReference && (key == "name" || key == "secretName") {
-				value[key] = nameHash.ReplaceAllString(name, "")
+			isNameField := isReference && (key == "name" || key == "secretName")
+			if name, isString := child.(string); isString && isNameField {
+				value[key] = nameHashPattern.ReplaceAllString(name, "")
 			}
 			removeNameHashes(key, child)
 		}
 	}
 }
 
-// restoreReferences returns a running Pod with the references that the rendered Pod has in the repository. It fails if the running Pod
-// uses other content than the repository has, because only a copy of that content or a path of this node could describe it.
+// restoreReferences returns the running Pod with the ConfigMap and Secret references of its source in the repository. It
+// fails if the running Pod uses different content than the repository, because that could be expressed only as a copy of
+// the content or as a node-local path.
 func restoreReferences(rendered, running render.Manifest) (map[string]any, error) {
 	source, err := sourceDocument(rendered)
 	if err != nil {
 		return nil, err
 	}
-	result, err := decode(rendered.Content())
+	result, err := decodePod(rendered.Content())
 	if err != nil {
 		return nil, err
 	}
-	pod, err := decode(running.Content())
+	pod, err := decodePod(running.Content())
 	if err != nil {
 		return nil, err
 	}
-	sourceSpec, resultSpec, spec := asMap(source["spec"]), asMap(result["spec"]), asMap(pod["spec"])
+	sourceSpec := asMap(source["spec"])
+	resultSpec := asMap(result["spec"])
+	spec := asMap(pod["spec"])
 	restoreItems(asList(sourceSpec["volumes"]), asList(resultSpec["volumes"]), asList(spec["volumes"]))
 	if err := checkNoPrivatePaths(running, pod); err != nil {
 		return nil, fmt.Errorf("%w; run init --into in a checkout of the commit that the node runs, and merge the result", err)
@@ -72,34 +77,34 @@ func restoreReferences(rendered, running render.Manifest) (map[string]any, error
 	for _, list := range containerLists {
 		for _, item := range asList(spec[list]) {
 			container := asMap(item)
-			sourceContainer := findNamed(asList(sourceSpec[list]), nameOf(item))
-			resultContainer := findNamed(asList(resultSpec[list]), nameOf(item))
+			sourceContainer := findNamed(asList(sourceSpec[list]), itemName(item))
+			resultContainer := findNamed(asList(resultSpec[list]), itemName(item))
 			restoreMounts(sourceContainer, resultContainer, container, asList(spec["volumes"]))
 			if variable := restoreEnvironment(sourceContainer, resultContainer, container); variable != "" {
 				return nil, fmt.Errorf("%s: Pod %s, container %s: variable %s differs from the ConfigMap that sets it in the repository; "+
-					"change the ConfigMap or the manifest so that they agree, and run init again", running.File, running, nameOf(item), variable)
+					"make the ConfigMap and the manifest consistent, and run init again", running.File, running, itemName(item), variable)
 			}
 		}
 	}
 	return pod, nil
 }
 
-// checkNoPrivatePaths returns an error if a Pod document mounts a directory that perch wrote for a ConfigMap or Secret. Such a directory
-// exists on one disk only, and no push can restore it.
+// checkNoPrivatePaths returns an error if a Pod mounts a directory that perch wrote for a ConfigMap or Secret. Such a
+// directory exists only on that node's disk and cannot be restored from the repository.
 func checkNoPrivatePaths(m render.Manifest, pod map[string]any) error {
 	for i, volume := range asList(asMap(pod["spec"])["volumes"]) {
 		directory, _ := asMap(asMap(volume)["hostPath"])["path"].(string)
 		if strings.HasPrefix(directory, configmap.Root+"/") {
-			return fmt.Errorf("%s: spec.volumes[%d]: Pod %s mounts volume %q from a ConfigMap or Secret that the repository does not have with this content",
-				m.File, i, m, nameOf(volume))
+			return fmt.Errorf("%s: spec.volumes[%d]: Pod %s mounts volume %q from a ConfigMap or Secret whose content is not in the repository",
+				m.File, i, m, itemName(volume))
 		}
 	}
 	return nil
 }
 
-// checkCopyable returns an error if a manifest must not be copied into the repository as it is.
+// checkCopyable returns an error if a manifest cannot be copied into the repository unchanged.
 func checkCopyable(m render.Manifest) error {
-	pod, err := decode(m.Content())
+	pod, err := decodePod(m.Content())
 	if err != nil {
 		return err
 	}
@@ -118,17 +123,19 @@ func restoreItems(source, rendered, running []any) {
 	}
 }
 
-// restoreMounts restores the mounts of volumes that are references again. Rendering makes only those mounts read-only.
+// restoreMounts restores the mounts of volumes whose references were restored, because rendering makes those mounts
+// read-only.
 func restoreMounts(source, rendered, running map[string]any, volumes []any) {
 	mounts := asList(running["volumeMounts"])
 	for i, mount := range mounts {
-		if refers(findNamed(volumes, nameOf(mount))) {
+		if hasReference(findNamed(volumes, itemName(mount))) {
 			restoreItems(asList(source["volumeMounts"]), asList(rendered["volumeMounts"]), mounts[i:i+1])
 		}
 	}
 }
 
-// restoreEnvironment restores env and envFrom of a running container. It returns the name of a variable that prevents this, if any.
+// restoreEnvironment restores the env and envFrom fields of a running container. If a variable conflicts with the
+// repository, it returns the variable's name.
 func restoreEnvironment(source, rendered, running map[string]any) (conflict string) {
 	if reflect.DeepEqual(rendered["env"], running["env"]) {
 		delete(running, "env")
@@ -139,10 +146,10 @@ func restoreEnvironment(source, rendered, running map[string]any) (conflict stri
 		}
 		return ""
 	}
-	// The variables of envFrom come first, and those of env follow (render/configmap, environment).
+	// Rendering lists the variables from envFrom before those from env (see package render/configmap).
 	imported := asList(rendered["env"])
 	for _, variable := range slices.Backward(asList(source["env"])) {
-		if last := len(imported) - 1; last >= 0 && nameOf(imported[last]) == nameOf(variable) {
+		if last := len(imported) - 1; last >= 0 && itemName(imported[last]) == itemName(variable) {
 			imported = imported[:last]
 		}
 	}
@@ -154,12 +161,12 @@ func restoreEnvironment(source, rendered, running map[string]any) (conflict stri
 		imported = nil
 	}
 	for i, variable := range variables {
-		name := nameOf(variable)
+		name := itemName(variable)
 		written := findNamed(asList(source["env"]), name)
 		switch {
-		case refers(written) && reflect.DeepEqual(variable, any(findNamed(explicit, name))):
+		case hasReference(written) && reflect.DeepEqual(variable, any(findNamed(explicit, name))):
 			variables[i] = maps.Clone(written)
-		case refers(written), written == nil && findNamed(imported, name) != nil:
+		case hasReference(written), written == nil && findNamed(imported, name) != nil:
 			return name
 		}
 	}
@@ -180,10 +187,10 @@ func asList(value any) []any {
 	return list
 }
 
-// findNamed returns the first item of a list with a name, or nil.
+// findNamed returns the first list item with the given name, or nil.
 func findNamed(list []any, name string) map[string]any {
 	for _, item := range list {
-		if nameOf(item) == name {
+		if itemName(item) == name {
 			return asMap(item)
 		}
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-// Repair makes the component match whole names only, which that of the first release did not. It returns the number of places that it
-// changed. Comments stay, and paths that people wrote in another way.
-func Repair(folder string) (int, error) {
-	tree := os.DirFS(folder)
+// Repair rewrites the field paths that the first release generated in the component, so that they match whole names only.
+// It returns the number of paths changed. Comments and user-written paths in other forms are preserved.
+func Repair(dir string) (int, error) {
+	tree := os.DirFS(dir)
 	if err := CheckGenerated(tree); err != nil {
 		return 0, err
 	}
@@ -32,8 +32,9 @@ func Repair(folder string) (int, error) {
 	}
 	changed := 0
 	for _, node := range paths.Content() {
-		if exact := exactPath(node.Value); exact != node.Value {
-			node.Value, node.Style = exact, 0
+		if exact := anchorFieldPath(node.Value); exact != node.Value {
+			node.Value = exact
+			node.Style = 0
 			changed++
 		}
 	}
@@ -44,5 +45,5 @@ func Repair(folder string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return changed, durable.WriteFile(filepath.Join(folder, filepath.FromSlash(componentFile)), []byte(text))
+	return changed, durable.WriteFile(filepath.Join(dir, filepath.FromSlash(componentFile)), []byte(text))
 }

@@ -1,13 +1,14 @@
-// Package scaffold makes a fleet repository from a node's manifests, so that taking them over restarts no Pod.
+// Package scaffold generates a fleet repository from a node's manifests, such that adopting them restarts no Pod.
 //
-// What all nodes share goes into base, with the word PER-NODE where a value is one node's alone: its name, its address, and what holds
-// one of them. Each node has an overlay with a list of its values (values.yaml), which components/node-values puts into the Pods of base. What
-// else differs from base is a patch of that overlay; a Pod that cannot be told apart like this is in the overlay as a whole.
+// Everything that nodes share goes into the base, with the placeholder PER-NODE for node-specific values: the node's name,
+// its address, and values that contain either. Each node has an overlay with its values (values.yaml), which
+// components/node-values substitutes into the Pods of the base. Any other difference from the base becomes a patch in the
+// overlay. A Pod that cannot be split this way is copied into the overlay whole.
 //
-// Values do not become the downward API's $(HOST_IP), although that would make one file of many: it is another Pod for the kubelet,
-// which would restart it. The repository's README says how to do that later.
+// Values are not replaced with $(HOST_IP) from the downward API. That would let all nodes share one file, but it changes
+// the Pod, so the kubelet would restart it. The generated README explains how to make that change later.
 //
-// Nothing is written before it has been rendered and compared; see Repository.Write.
+// Nothing is written until the result has been rendered and compared; see Repository.Write.
 package scaffold
 
 import (
@@ -26,66 +27,76 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// The folders and files of a repository.
+// These constants define the layout of a generated repository.
 const (
-	baseFolder      = "base"
-	componentFile   = "components/node-values/kustomization.yaml"
-	overlaysFolder  = "overlays"
-	readmeFile      = "README.md"
-	kustomization   = "kustomization.yaml"
-	valuesFile      = "values.yaml"
-	baseFile        = baseFolder + "/" + kustomization
-	kustomizeHeader = "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\n"
+	baseDir           = "base"
+	componentFile     = "components/node-values/kustomization.yaml"
+	overlaysDir       = "overlays"
+	readmeFile        = "README.md"
+	kustomizationFile = "kustomization.yaml"
+	valuesFile        = "values.yaml"
+	baseFile          = baseDir + "/" + kustomizationFile
+	kustomizeHeader   = "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\n"
 )
 
 //go:embed readme.md
 var readme string
 
-// Repository is a fleet repository that is not written yet, or what a node adds to one.
+// Repository is an in-memory fleet repository, or a set of pending changes to an existing one.
 type Repository struct {
-	Overlay         string            // the node's folder
-	Values          map[string]string // values that only this node has
-	PatchedPods     []string          // Pods that differ from base in more than the values
-	OverlayOnlyPods []string          // Pods that only the overlay has
-	AbsentPods      []string          // Pods of base that the node does not run
-	PodsToStart     []string          // Pods that the repository has for this node, and that it does not run yet
-	PendingPods     []string          // Pods that the node runs from another commit, and that stay as the repository has them
-	IsUpdate        bool              // the repository had this node already
-	BaseUpgraded    bool              // base has this node's upgrade now, and other nodes that do not are patched
+	// Overlay is the path of the node's overlay directory.
+	Overlay string
+	// Values holds the node-specific values.
+	Values map[string]string
+	// PatchedPods lists the Pods that differ from the base in more than the node-specific values.
+	PatchedPods []string
+	// OverlayOnlyPods lists the Pods that are defined only in the overlay.
+	OverlayOnlyPods []string
+	// AbsentPods lists the Pods of the base that the node does not run.
+	AbsentPods []string
+	// PodsToStart lists the Pods that the repository assigns to the node but that it does not run yet.
+	PodsToStart []string
+	// PendingPods lists the Pods that the node runs from another commit. The repository keeps its version of them.
+	PendingPods []string
+	// IsUpdate is true if the repository already contained the node.
+	IsUpdate bool
+	// BaseUpgraded is true if the node's upgrade was applied to the base. Nodes that are not upgraded yet have patches.
+	BaseUpgraded bool
 
 	Omissions
-	OmissionPatches []string // the files that remove omissions for this node
+	// OmissionPatches lists the patch files that remove the omitted items for this node.
+	OmissionPatches []string
 
-	files map[string][]byte // what is to be written, by path
-	stale []string          // files that go
-	tree  layered           // all of the repository
+	files        map[string][]byte // files holds the contents to write, by path.
+	removedFiles []string
+	tree         layeredFS // tree is the existing repository with files layered on top.
 }
 
-// Tree returns the whole repository as it will be.
+// Tree returns the repository's files, including the pending ones.
 func (r Repository) Tree() fs.FS { return r.tree }
 
-// New makes a repository from the manifests of one node.
+// New generates a repository from the manifests of one node.
 func New(ctx context.Context, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
 	files, all, err := newBase(node, manifests)
 	if err != nil {
 		return Repository{}, err
 	}
 	files[readmeFile] = []byte(readme)
-	if files[nodeselect.File], err = withNode([]byte(fleetHead), path.Join(overlaysFolder, node.Name), node); err != nil {
+	if files[nodeselect.File], err = addFleetEntry([]byte(emptyFleetFile), path.Join(overlaysDir, node.Name), node); err != nil {
 		return Repository{}, err
 	}
-	return build(ctx, nil, files, node, all)
+	return buildRepository(ctx, nil, files, node, all)
 }
 
-// newBase makes base from a node's Pods, with the component that puts nodes' values into it. It returns the files, and all Pods:
-// those that do not fit into base come last.
+// newBase generates the base and the node-values component from a node's Pods. It returns the files and all Pods, with the
+// Pods that cannot be in the base last.
 func newBase(node nodeselect.Node, manifests render.Manifests) (files map[string][]byte, all render.Manifests, err error) {
 	for _, m := range manifests {
 		if err := checkCopyable(m); err != nil {
 			return nil, nil, err
 		}
 	}
-	shared, own, slots, err := divide(node, manifests)
+	shared, overlayOnly, slots, err := partitionPods(node, manifests)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -93,99 +104,103 @@ func newBase(node nodeselect.Node, manifests render.Manifests) (files map[string
 	var names []string
 	for _, m := range shared {
 		names = append(names, m.File)
-		if files[path.Join(baseFolder, m.File)], err = withPlaceholders(m, slots); err != nil {
+		if files[path.Join(baseDir, m.File)], err = insertPlaceholders(m, slots); err != nil {
 			return nil, nil, err
 		}
 	}
-	files[baseFile] = []byte(kustomizeHeader + list("resources", names))
-	files[componentFile] = component(slots)
-	return files, append(shared, own...), nil
+	files[baseFile] = []byte(kustomizeHeader + formatList("resources", names))
+	files[componentFile] = generateComponent(slots)
+	return files, append(shared, overlayOnly...), nil
 }
 
-// Add makes what a node adds to a repository of New: its overlay, and its entry in the fleet file. A node that is there already is updated;
-// see renew. Nothing changes for other nodes. The overlay is for the node's labels; its agent may know more, by which other overlays are for
-// it as well.
-func Add(ctx context.Context, existing fs.FS, node nodeselect.Node, known map[string]string, manifests render.Manifests) (Repository, error) {
+// Add adds a node's overlay and fleet file entry to a repository generated by New, or updates the overlay if the node is
+// already there. The manifests of other nodes do not change. The new entry selects node.Labels. agentLabels holds all of
+// the node's labels, which determine the other overlays that apply to it.
+func Add(ctx context.Context, existing fs.FS, node nodeselect.Node, agentLabels map[string]string, manifests render.Manifests) (Repository, error) {
 	if err := CheckGenerated(existing); err != nil {
 		return Repository{}, err
 	}
-	overlay := path.Join(overlaysFolder, node.Name)
+	overlay := path.Join(overlaysDir, node.Name)
 	data, err := fs.ReadFile(existing, nodeselect.File)
 	if err != nil {
 		return Repository{}, err
 	}
-	before, err := nodeselect.Parse(data)
+	fleet, err := nodeselect.Parse(data)
 	if err != nil {
 		return Repository{}, err
 	}
-	named := slices.ContainsFunc(before.Overlays, func(o nodeselect.Overlay) bool { return o.Path == overlay })
+	agentNode := nodeselect.Node{Name: node.Name, Labels: agentLabels}
+	isListed := slices.ContainsFunc(fleet.Overlays, func(o nodeselect.Overlay) bool { return o.Path == overlay })
 	switch _, err := fs.Stat(existing, overlay); {
-	case err == nil && named:
-		return renew(ctx, existing, before, nodeselect.Node{Name: node.Name, Labels: known}, manifests)
+	case err == nil && isListed:
+		return updateNode(ctx, existing, fleet, agentNode, manifests)
 	case err == nil:
-		return Repository{}, fmt.Errorf("the repository has %s already, which %s does not name: add an entry for it to keep it, or move it away", overlay, nodeselect.File)
-	case named:
-		return Repository{}, fmt.Errorf("%s names %s already: remove that entry to add the node anew", nodeselect.File, overlay)
+		return Repository{}, fmt.Errorf("%s already exists but is not listed in the fleet file (%s); "+
+			"add an entry to keep it, or move it elsewhere", overlay, nodeselect.File)
+	case isListed:
+		return Repository{}, fmt.Errorf("the fleet file (%s) already lists %s; remove that entry to add the node again", nodeselect.File, overlay)
 	}
-	fleet, err := withNode(data, overlay, node)
+	fleetFile, err := addFleetEntry(data, overlay, node)
 	if err != nil {
 		return Repository{}, err
 	}
-	rest, starts, err := otherOverlays(ctx, existing, before, nodeselect.Node{Name: node.Name, Labels: known}, manifests)
+	remaining, podsToStart, err := subtractOtherOverlays(ctx, existing, fleet, agentNode, manifests)
 	if err != nil {
 		return Repository{}, err
 	}
-	r, err := build(ctx, existing, map[string][]byte{nodeselect.File: fleet}, node, rest)
-	r.PodsToStart = starts
+	r, err := buildRepository(ctx, existing, map[string][]byte{nodeselect.File: fleetFile}, node, remaining)
+	r.PodsToStart = podsToStart
 	return r, err
 }
 
-// otherOverlays reads the overlays that apply to this node already, such as one for all nodes. It returns the Pods that still have to be
-// added, and names those that are new to the node.
-func otherOverlays(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nodeselect.Node, manifests render.Manifests) (rest render.Manifests, starts []string, err error) {
+// subtractOtherOverlays renders the overlays that already apply to the node, such as one for all nodes. It returns the
+// manifests that those overlays do not provide, and the names of their Pods that the node does not run yet.
+func subtractOtherOverlays(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nodeselect.Node, manifests render.Manifests) (remaining render.Manifests, podsToStart []string, err error) {
 	overlays, err := fleet.Select(node)
-	if none := new(nodeselect.NoMatchError); errors.As(err, &none) || err == nil && len(overlays) == 0 {
+	_, isNoMatch := errors.AsType[*nodeselect.NoMatchError](err)
+	if isNoMatch || (err == nil && len(overlays) == 0) {
 		return manifests, nil, nil
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	given, err := render.Overlays(ctx, existing, overlays, node.Name)
+	provided, err := render.Overlays(ctx, existing, overlays, node.Name)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s has overlays for this node already: %w", nodeselect.File, err)
+		return nil, nil, fmt.Errorf("render the overlays that the fleet file (%s) already assigns to this node: %w", nodeselect.File, err)
 	}
 	for _, m := range manifests {
-		switch other := given.Of(m.File); {
+		switch other := provided.Of(m.File); {
 		case other == nil:
-			rest = append(rest, m)
+			remaining = append(remaining, m)
 		case other.Digest != m.Digest:
-			return nil, nil, fmt.Errorf("%s gives this node Pod %s already, and another one than the one that runs; "+
-				"make them the same, or have %s name the nodes that the overlay is for", other.Overlay, m, nodeselect.File)
+			return nil, nil, fmt.Errorf("%s already defines Pod %s for this node, but it differs from the running Pod; "+
+				"make them identical, or restrict the overlay to other nodes in the fleet file (%s)", other.Overlay, m, nodeselect.File)
 		}
 	}
-	if len(rest) == 0 {
-		return nil, nil, fmt.Errorf("%s gives this node all that it runs already, by %s: there is nothing to add", nodeselect.File, strings.Join(overlays, ", "))
+	if len(remaining) == 0 {
+		return nil, nil, fmt.Errorf("nothing to add: the fleet file (%s) already assigns all of this node's Pods through %s",
+			nodeselect.File, strings.Join(overlays, ", "))
 	}
-	for _, m := range given {
+	for _, m := range provided {
 		if manifests.Of(m.File) == nil && !isStandIn(m) {
-			starts = append(starts, m.String())
+			podsToStart = append(podsToStart, m.String())
 		}
 	}
-	return rest, starts, nil
+	return remaining, podsToStart, nil
 }
 
-// CheckGenerated returns an error if a folder is not a repository of New.
+// CheckGenerated returns an error unless tree has the layout of a repository generated by New.
 func CheckGenerated(tree fs.FS) error {
 	for _, file := range []string{nodeselect.File, baseFile, componentFile} {
 		if _, err := fs.Stat(tree, file); err != nil {
-			return fmt.Errorf("this is no repository that perch init has made: %w", err)
+			return fmt.Errorf("not a repository created by perch init: %w", err)
 		}
 	}
 	return nil
 }
 
-// build adds a node's overlay to what files and the existing tree hold together.
-func build(ctx context.Context, existing fs.FS, files map[string][]byte, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
+// buildRepository layers files over the existing tree and adds the node's overlay.
+func buildRepository(ctx context.Context, existing fs.FS, files map[string][]byte, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
 	r := newRepository(existing, files, node.Name)
 	if err := r.createOverlay(ctx, node.Name, manifests); err != nil {
 		return r, err
@@ -194,7 +209,7 @@ func build(ctx context.Context, existing fs.FS, files map[string][]byte, node no
 	return r, err
 }
 
-// describeOverlay fills in how the node's finished overlay differs from base.
+// describeOverlay records in r how the node's completed overlay differs from the base.
 func (r *Repository) describeOverlay(node string, running render.Manifests) error {
 	o, err := openOverlay(r, node)
 	if err != nil {
@@ -215,9 +230,10 @@ func (r *Repository) describeOverlay(node string, running render.Manifests) erro
 		for _, resource := range o.resources {
 			document, err := readYAMLFile(r.tree, path.Join(r.Overlay, resource.Value))
 			if err != nil {
-				continue // a directory, such as base
+				continue // The resource is a directory, such as the base.
 			}
-			if pod := kyaml.NewRNode(document.root); isPod(pod) && pod.GetName() == m.Name && pod.GetNamespace() == m.Namespace {
+			pod := kyaml.NewRNode(document.root)
+			if isPod(pod) && pod.GetName() == m.Name && pod.GetNamespace() == m.Namespace {
 				addOnce(&r.OverlayOnlyPods, m.String())
 			}
 		}

@@ -20,108 +20,115 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// SkippedFile is a file that does not go into the repository. perch will not touch it.
+// SkippedFile is a file that is not imported into the repository and remains unmanaged.
 type SkippedFile struct {
 	File   string `json:"file"`
 	Reason string `json:"why"`
 }
 
-// ScanResult is the content of the folder with a node's manifests.
+// ScanResult describes the content of a manifest directory.
 type ScanResult struct {
 	Manifests      render.Manifests
 	SkippedFiles   []SkippedFile
-	CommentedFiles []string // files whose comments a repository does not keep
+	CommentedFiles []string // These files have comments, which the repository does not preserve.
 }
 
-// ScanDir reads the folder as the kubelet does, without the files to leave out. A manifest that perch would refuse to write is an error
-// with file, line and field.
-func ScanDir(folder, nodeName string, leaveOut []string) (ScanResult, error) {
-	scan, err := manifestdir.New(folder).Scan()
+// ScanDir reads a manifest directory as the kubelet does, skipping the files in leaveOut. If perch would refuse to write a
+// manifest, the error gives its file, line and field.
+func ScanDir(dir, nodeName string, leaveOut []string) (ScanResult, error) {
+	scan, err := manifestdir.New(dir).Scan()
 	if err != nil {
 		return ScanResult{}, err
 	}
-	var found ScanResult
+	var result ScanResult
 	var problems []error
 	for _, m := range scan.Pods() {
-		switch why := cannotBeAdopted(folder, m); {
+		switch reason := explainUnadoptable(dir, m); {
 		case slices.Contains(leaveOut, m.File):
-			found.leave(m.File, "as you asked")
-		case why != "":
-			found.leave(m.File, why)
+			result.skip(m.File, "excluded with --leave-out")
+		case reason != "":
+			result.skip(m.File, reason)
 		default:
-			found.Manifests = append(found.Manifests, m)
-			problems = append(problems, accepted(folder, nodeName, m))
-			if comment.Match(bytes.TrimPrefix(m.Data, []byte(render.UpdateNotice))) {
-				found.CommentedFiles = append(found.CommentedFiles, m.File)
+			result.Manifests = append(result.Manifests, m)
+			problems = append(problems, validateManifest(dir, nodeName, m))
+			if commentPattern.Match(bytes.TrimPrefix(m.Data, []byte(render.UpdateNotice))) {
+				result.CommentedFiles = append(result.CommentedFiles, m.File)
 			}
 		}
 	}
 	for _, file := range leaveOut {
-		if _, err := os.Lstat(filepath.Join(folder, file)); err != nil {
+		if _, err := os.Lstat(filepath.Join(dir, file)); err != nil {
 			problems = append(problems, fmt.Errorf("leave out %s: %w", file, err))
 		}
 	}
-	for _, shadow := range scan.Shadows(found.Manifests) {
-		problems = append(problems, fmt.Errorf("%s; move the one that is not meant out of the folder", shadow))
+	for _, shadow := range scan.Shadows(result.Manifests) {
+		problems = append(problems, fmt.Errorf("%s; move the unwanted file out of the manifest directory", shadow))
 	}
 	if err := errors.Join(problems...); err != nil {
 		return ScanResult{}, err
 	}
-	others := scan.Foreign(scan.Pods())
-	for _, file := range slices.Sorted(maps.Keys(others)) {
-		found.leave(file, others[file])
+	unmanaged := scan.Foreign(scan.Pods())
+	for _, file := range slices.Sorted(maps.Keys(unmanaged)) {
+		result.skip(file, unmanaged[file])
 	}
-	hidden, err := fs.Glob(os.DirFS(folder), ".*")
+	hidden, err := fs.Glob(os.DirFS(dir), ".*")
 	for _, file := range hidden {
-		found.leave(file, "the kubelet does not read names that start with a dot")
+		result.skip(file, "the kubelet ignores files whose names start with a dot")
 	}
-	return found, err
+	return result, err
 }
 
-func (f *ScanResult) leave(file, why string) {
-	f.SkippedFiles = append(f.SkippedFiles, SkippedFile{file, why})
+func (r *ScanResult) skip(file, reason string) {
+	r.SkippedFiles = append(r.SkippedFiles, SkippedFile{File: file, Reason: reason})
 }
 
-// cannotBeAdopted says why perch could not take over the manifest of a running Pod.
-func cannotBeAdopted(folder string, m render.Manifest) string {
+// explainUnadoptable returns the reason why perch cannot adopt the manifest of a running Pod, or "" if it can.
+func explainUnadoptable(dir string, m render.Manifest) string {
 	if name := render.FileName(m.Namespace, m.Name); name != m.File {
-		also, written := "", metav1.PartialObjectMetadata{}
-		if err := yaml.Unmarshal(m.Content(), &written); err == nil && written.Namespace == "" {
-			also = "write namespace: " + m.Namespace + " into its metadata and "
+		namespaceHint := ""
+		var object metav1.PartialObjectMetadata
+		if err := yaml.Unmarshal(m.Content(), &object); err == nil && object.Namespace == "" {
+			namespaceHint = "add namespace: " + m.Namespace + " to its metadata and "
 		}
-		return fmt.Sprintf("perch keeps Pod %s in %s, and the file's name is a part of what the Pod is to the kubelet; "+
-			"to take it over %srename the file, which restarts the Pod, and run init again", m, name, also)
+		return fmt.Sprintf("perch stores Pod %s in %s, and the kubelet treats the file name as part of the Pod's identity; "+
+			"to import it, %srename the file (which restarts the Pod), then run init again", m, name, namespaceHint)
 	}
-	if info, err := os.Lstat(filepath.Join(folder, m.File)); err != nil || !info.Mode().IsRegular() {
-		return "is no regular file, and perch replaces no others; put the file itself there, and run init again"
+	if info, err := os.Lstat(filepath.Join(dir, m.File)); err != nil || !info.Mode().IsRegular() {
+		return "not a regular file, so perch cannot manage it; replace it with a regular file, and run init again"
 	}
 	return ""
 }
 
-// accepted returns what perch would refuse to write of a manifest.
-func accepted(folder, nodeName string, m render.Manifest) error {
+// validateManifest returns an error if perch would refuse to write the manifest.
+func validateManifest(dir, nodeName string, m render.Manifest) error {
 	_, err := podcheck.Check(m.Data, nodeName)
-	problems, are := errors.AsType[strictyaml.Problems](err)
-	if !are {
+	problems, ok := errors.AsType[strictyaml.Problems](err)
+	if !ok {
 		return err
 	}
-	problems = slices.DeleteFunc(problems, func(p strictyaml.Problem) bool { // perch ran here before
-		return p.Field == "metadata.annotations["+render.DigestAnnotation+"]" || p.Field == "metadata.annotations["+render.AttemptAnnotation+"]" ||
-			p.Field == "metadata.uid" && m.Stamp.UID != ""
+	// Fields that perch itself wrote in an earlier run are not problems.
+	problems = slices.DeleteFunc(problems, func(p strictyaml.Problem) bool {
+		switch p.Field {
+		case "metadata.annotations[" + render.DigestAnnotation + "]", "metadata.annotations[" + render.AttemptAnnotation + "]":
+			return true
+		case "metadata.uid":
+			return m.Stamp.UID != ""
+		}
+		return false
 	})
 	if len(problems) == 0 {
 		return nil
 	}
-	path := filepath.Join(folder, m.File)
-	return fmt.Errorf("%w\nperch would not write this manifest of Pod %s, whether the kubelet runs it or not: mend it in place, which restarts the Pod if it changes what the kubelet reads, "+
-		"and run init again; or leave it to the kubelet alone with --leave-out %s", strictyaml.FileProblems{File: path, Problems: problems}, m, m.File)
+	path := filepath.Join(dir, m.File)
+	return fmt.Errorf("%w\nperch would reject the manifest of Pod %s even if the kubelet accepts it; fix it in place (which may restart the Pod) "+
+		"and run init again, or leave it unmanaged with --leave-out %s", strictyaml.FileProblems{File: path, Problems: problems}, m, m.File)
 }
 
-var comment = regexp.MustCompile(`(?m)^\s*#| #`)
+var commentPattern = regexp.MustCompile(`(?m)^\s*#| #`)
 
-// IsEmptyDir reports whether a folder may become a repository: it is missing, or has nothing but Git's own files.
-func IsEmptyDir(folder string) (bool, error) {
-	entries, err := os.ReadDir(folder)
+// IsEmptyDir reports whether dir is missing or contains nothing but .git.
+func IsEmptyDir(dir string) (bool, error) {
+	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
 	}

@@ -43,8 +43,8 @@ func TestOtherFilesAreSkippedAndNamed(t *testing.T) {
 		t.Errorf("found %v, commented %v", found.Manifests, found.CommentedFiles)
 	}
 	want := map[string]string{
-		"web.yaml": "perch keeps Pod default/web in default_web.yaml", "notes.txt": "is not a Pod manifest", ".a.yaml.swp": "a dot",
-		"hello.yaml": "write namespace: default into its metadata and rename the file", "asked.yaml": "as you asked", "old": "not a regular file", "linked.yaml": "is no regular file",
+		"web.yaml": "perch stores Pod default/web in default_web.yaml", "notes.txt": "is not a Pod manifest", ".a.yaml.swp": "a dot",
+		"hello.yaml": "add namespace: default to its metadata and rename the file", "asked.yaml": "excluded with --leave-out", "old": "not a regular file", "linked.yaml": "not a regular file, so perch cannot manage it",
 	}
 	for _, left := range found.SkippedFiles {
 		if part := want[left.File]; part == "" || !strings.Contains(left.Reason, part) {
@@ -65,7 +65,7 @@ func TestAManifestThatPerchWouldNotWriteIsNamedWithFileLineAndField(t *testing.T
 		"a field that the kubelet does not know": {map[string]string{"a.yaml": podWith("    hostNetwrok: true\n")}, []string{"a.yaml line 8: spec.containers[0].hostNetwrok: unknown field", "--leave-out a.yaml"}},
 		"a second document":                      {map[string]string{"a.yaml": podWith("") + "---\n" + podWith("")}, []string{"a.yaml line 9", "second document"}},
 		"no namespace":                           {map[string]string{"default_a.yaml": strings.Replace(podWith(""), ", namespace: kube-system", "", 1)}, []string{"default_a.yaml line 3: metadata.namespace"}},
-		"a copy beside it":                       {map[string]string{"a.yaml": podWith(""), "a.yaml.bak": podWith("")}, []string{"a.yaml.bak also defines Pod kube-system/a", "move the one"}},
+		"a copy beside it":                       {map[string]string{"a.yaml": podWith(""), "a.yaml.bak": podWith("")}, []string{"a.yaml.bak also defines Pod kube-system/a", "move the unwanted file"}},
 		"two of them":                            {map[string]string{"a.yaml": podWith("    x: 1\n"), "b.yaml": strings.Replace(podWith("    z: 1\n"), "name: a,", "name: b,", 1)}, []string{"a.yaml line 8: spec.containers[0].x", "b.yaml line 8: spec.containers[0].z"}},
 	} {
 		t.Run(name, func(t *testing.T) {

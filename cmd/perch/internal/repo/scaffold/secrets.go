@@ -17,9 +17,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// CheckSecrets returns an error with every value that looks like a secret and is not allowed, each as FILE:FIELD. Many people read a repository,
-// and its history keeps everything. The values themselves are not shown.
-func CheckSecrets(folder string, manifests render.Manifests, allowed []string) error {
+// CheckSecrets returns an error that lists, as FILE:FIELD, every value that looks like a secret and is not in allowed. A
+// repository has many readers and its history is permanent. The error never includes the values.
+func CheckSecrets(dir string, manifests render.Manifests, allowed []string) error {
 	var problems []error
 	unused := slices.Clone(allowed)
 	for _, m := range manifests {
@@ -27,83 +27,86 @@ func CheckSecrets(folder string, manifests render.Manifests, allowed []string) e
 		if err := yaml.Unmarshal(m.Content(), &doc); err != nil {
 			return err
 		}
-		// Earlier releases refused values that only describe a secret, so --allow-secrets may still name them.
-		wide := search{includesMetadata: true}
-		wide.value("", "", doc)
-		for _, p := range wide.found {
+		// Earlier releases also rejected secret metadata, so --allow-secrets must still accept those fields.
+		legacy := secretScanner{includesMetadata: true}
+		legacy.scanValue("", "", doc)
+		for _, p := range legacy.problems {
 			unused = slices.DeleteFunc(unused, func(field string) bool { return field == m.File+":"+p.Field })
 		}
-		s := search{}
-		s.value("", "", doc)
-		for _, p := range s.found {
-			at := m.File + ":" + p.Field
-			if slices.Contains(allowed, at) {
+		s := secretScanner{}
+		s.scanValue("", "", doc)
+		for _, p := range s.problems {
+			location := m.File + ":" + p.Field
+			if slices.Contains(allowed, location) {
 				continue
 			}
 			p.Line = strictyaml.Line(m.Data, p.Field)
-			problems = append(problems, fmt.Errorf("%s\n  if it is none, or may be read by all who can read the repository: --allow-secrets=%s", p.In(filepath.Join(folder, m.File)), at))
+			problems = append(problems, fmt.Errorf("%s\n  if this is not a secret, or everyone with access to the repository may read it, pass --allow-secrets=%s",
+				p.In(filepath.Join(dir, m.File)), location))
 		}
 	}
-	for _, at := range unused {
-		problems = append(problems, fmt.Errorf("--allow-secrets=%s: nothing there looks like a secret", at))
+	for _, location := range unused {
+		problems = append(problems, fmt.Errorf("--allow-secrets=%s: no suspected secret at this location", location))
 	}
 	if err := errors.Join(problems...); err != nil {
-		return fmt.Errorf("%w\nnothing was written; move secrets to files of the node that the Pod mounts by hostPath, which restarts it, and run init again", err)
+		return fmt.Errorf("%w\nnothing was written; move the secrets to files on the node, mount them with hostPath (which restarts the Pod), and run init again", err)
 	}
 	return nil
 }
 
-// search goes through a Pod.
-type search struct {
-	found            strictyaml.Problems
-	includesMetadata bool // it also finds values that only describe a secret
+// secretScanner finds suspected secrets in a decoded document.
+type secretScanner struct {
+	problems         strictyaml.Problems
+	includesMetadata bool // If set, values that only describe a secret are reported too.
 }
 
-// value checks the value of a field. Called is the name that goes with it, such as that of a variable.
-func (s *search) value(field, called string, v any) {
+// scanValue recursively scans the value of a field. name is the name associated with the value, such as a variable name.
+func (s *secretScanner) scanValue(field, name string, v any) {
 	switch v := v.(type) {
 	case map[string]any:
-		name, _ := v["name"].(string)
+		entryName, _ := v["name"].(string)
 		for _, key := range slices.Sorted(maps.Keys(v)) {
-			at := strings.TrimPrefix(field+"."+key, ".")
+			childField := strings.TrimPrefix(field+"."+key, ".")
 			if parent := field[strings.LastIndexByte(field, '.')+1:]; parent == "annotations" || parent == "labels" {
-				at = field + "[" + key + "]"
+				childField = field + "[" + key + "]"
 			}
-			if key == "value" && name != "" {
-				s.value(at, name, v[key])
+			if key == "value" && entryName != "" {
+				s.scanValue(childField, entryName, v[key])
 				continue
 			}
-			s.value(at, key, v[key])
+			s.scanValue(childField, key, v[key])
 		}
 	case []any:
 		for i, item := range v {
-			at, before := fmt.Sprintf("%s[%d]", field, i), ""
+			itemField := fmt.Sprintf("%s[%d]", field, i)
+			var previous string
 			if i > 0 {
-				before, _ = v[i-1].(string)
+				previous, _ = v[i-1].(string)
 			}
-			if strings.HasPrefix(before, "-") && !strings.Contains(before, "=") { // --token and its value side by side
-				s.value(at, before, item)
+			// The item may be the value of the preceding flag, as in "--token", "value".
+			if strings.HasPrefix(previous, "-") && !strings.Contains(previous, "=") {
+				s.scanValue(itemField, previous, item)
 				continue
 			}
-			s.value(at, "", item)
+			s.scanValue(itemField, "", item)
 		}
 	case string:
-		s.text(field, called, v)
+		s.scanString(field, name, v)
 	}
 }
 
-// Names that are never secret, names that are, and names that are unless the value is a number, a duration or a switch, such as a token's
-// lifetime.
+// These patterns classify a setting by its name. A name that matches tokenNamePattern indicates a secret unless the value
+// is a number, a duration or a boolean, as for a token's lifetime.
 var (
-	noSecret   = regexp.MustCompile(`(?i)(file|path|dir|url|mode|name)$`)
-	secretName = regexp.MustCompile(`(?i)passw|passphrase|passwd|(^|[^a-z])(psk|pwd)($|[^a-z])|([^a-z]|peer|^)pass$|secret|credential|(^|[^a-z])creds?($|[^a-z])|(api|app|account|access|private|encryption|master|licen[cs]e)[-_.]?key|auth[-_.]pass`)
-	tokenName  = regexp.MustCompile(`(?i)token|bearer|authorization`)
+	nonSecretNamePattern = regexp.MustCompile(`(?i)(file|path|dir|url|mode|name)$`)
+	secretNamePattern    = regexp.MustCompile(`(?i)passw|passphrase|passwd|(^|[^a-z])(psk|pwd)($|[^a-z])|([^a-z]|peer|^)pass$|secret|credential|(^|[^a-z])creds?($|[^a-z])|(api|app|account|access|private|encryption|master|licen[cs]e)[-_.]?key|auth[-_.]pass`)
+	tokenNamePattern     = regexp.MustCompile(`(?i)token|bearer|authorization`)
 )
 
-// Values that are secret under any name.
-var secretShapes = []struct {
-	what  string
-	shape *regexp.Regexp
+// secretValuePatterns match values that are secret regardless of their name.
+var secretValuePatterns = []struct {
+	description string
+	pattern     *regexp.Regexp
 }{
 	{"a private key", regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY`)},
 	{"a password in a URL", regexp.MustCompile(`[a-z][a-z0-9+.-]*://[^/\s:@]*:[^/\s@]+@`)},
@@ -112,85 +115,91 @@ var secretShapes = []struct {
 	{"an access key", regexp.MustCompile(`\b(AKIA|ASIA)[A-Z0-9]{16}\b|\b(gh[oprsu]|github_pat|gl(pat|dt|rt|ptt|cbt|soat|ft|agent)|xox[a-z]|xapp|dckr_[op]at|dop_v1|[rs]k_(live|test)|hv[brs])[_.-][A-Za-z0-9_-]{10,}` +
 		`|\b(npm_|pypi-|sk-|AIza|ya29\.)[A-Za-z0-9_-]{20,}|\bSG\.[A-Za-z0-9_-]{16,}\.|\bAGE-SECRET-KEY-1`)},
 	{"a bootstrap token", regexp.MustCompile(`\b[a-z0-9]{6}\.[a-z0-9]{16}\b`)},
-	{"a webhook that whoever knows it may call", regexp.MustCompile(`://(hooks\.slack\.com/services|discord(app)?\.com/api/webhooks)/[A-Za-z0-9]`)},
+	{"a secret webhook URL", regexp.MustCompile(`://(hooks\.slack\.com/services|discord(app)?\.com/api/webhooks)/[A-Za-z0-9]`)},
 	{"a password for a command", regexp.MustCompile(`\s-u[A-Za-z][^\s:]*:[^\s:/$]|\bmysql[a-z]*\s(.*\s)?-p[^\s$]`)},
 	{"a password in a configuration", regexp.MustCompile(`(?i)\b(auth_pass|requirepass|masterauth)\s+[^\s$]|\bauth\s+[A-Za-z][^\s:]*:[^\s:/$]`)},
 	{"the password of a BGP peer", regexp.MustCompile(`:\d+:[^:,\s]+:(true|false)\b`)},
 }
 
-// A variable or field and its value somewhere in a text, as before the command in a shell, in the description of a connection, or in JSON.
-var variableInText = regexp.MustCompile(`(?:^|[\s;&|({,"'])([A-Za-z_][A-Za-z0-9_]*)(?:=|["']?:\s*)["']?([^\s"',;}]+)`)
+// inlineVariablePattern matches an assignment inside a string, as in a shell command, a connection string or JSON.
+var inlineVariablePattern = regexp.MustCompile(`(?:^|[\s;&|({,"'])([A-Za-z_][A-Za-z0-9_]*)(?:=|["']?:\s*)["']?([^\s"',;}]+)`)
 
-// What has a user and a password in one, such as curl -u and etcdctl --user; numbers are those of a user and a group.
+// These patterns match user:password settings, such as curl -u and etcdctl --user. A numeric pair is a UID and GID.
 var (
-	userName        = regexp.MustCompile(`(?i)(^|[-_.])(u|user|auth|login|userpass|userpwd)$`)
-	userAndPassword = regexp.MustCompile(`^[^:/\s]+:([^:/\s$][^\s]*)$`)
-	number          = regexp.MustCompile(`^\d+$`)
+	userSettingPattern  = regexp.MustCompile(`(?i)(^|[-_.])(u|user|auth|login|userpass|userpwd)$`)
+	userPasswordPattern = regexp.MustCompile(`^[^:/\s]+:([^:/\s$][^\s]*)$`)
+	numberPattern       = regexp.MustCompile(`^\d+$`)
 )
 
-// A flag and its value somewhere in a text, as in the script of a shell.
-var flagInText = regexp.MustCompile(`(?:^|\s)--?([A-Za-z][A-Za-z0-9_.-]*)[= ]["']?([^\s"']+)`)
+// inlineFlagPattern matches a flag and its value inside a string, as in a shell script.
+var inlineFlagPattern = regexp.MustCompile(`(?:^|\s)--?([A-Za-z][A-Za-z0-9_.-]*)[= ]["']?([^\s"']+)`)
 
-func (s *search) text(field, called, value string) {
-	for _, known := range secretShapes {
-		if known.shape.MatchString(value) {
-			s.found.Add(field, "holds %s", known.what)
+func (s *secretScanner) scanString(field, name, value string) {
+	for _, known := range secretValuePatterns {
+		if known.pattern.MatchString(value) {
+			s.problems.Add(field, "contains %s", known.description)
 			return
 		}
 	}
-	if s.isSecret(called, value) {
-		s.found.Add(field, "%s looks like a secret", strings.TrimLeft(called, "-"))
+	if s.isSecret(name, value) {
+		s.problems.Add(field, "%s looks like a secret", strings.TrimLeft(name, "-"))
 		return
 	}
-	for _, variable := range variableInText.FindAllStringSubmatch(value, -1) {
+	for _, variable := range inlineVariablePattern.FindAllStringSubmatch(value, -1) {
 		if s.isSecret(variable[1], variable[2]) {
-			s.found.Add(field, "%s looks like a secret", variable[1])
+			s.problems.Add(field, "%s looks like a secret", variable[1])
 			return
 		}
 	}
-	for _, flag := range flagInText.FindAllStringSubmatch(value, -1) {
+	for _, flag := range inlineFlagPattern.FindAllStringSubmatch(value, -1) {
 		if s.isSecret(flag[1], flag[2]) {
-			s.found.Add(field, "--%s looks like a secret", flag[1])
+			s.problems.Add(field, "--%s looks like a secret", flag[1])
 			return
 		}
 	}
 }
 
-// Values that only refer to a secret: a path, whose first part is a word, and a variable.
-var secretReference = regexp.MustCompile(`^/[a-z][a-z0-9._-]+(/[A-Za-z0-9@._-]+)+/?$|^\$[({A-Za-z_]|^` + "`")
+// secretReferencePattern matches values that only refer to a secret: a path whose first element is a word, or a shell
+// expansion.
+var secretReferencePattern = regexp.MustCompile(`^/[a-z][a-z0-9._-]+(/[A-Za-z0-9@._-]+)+/?$|^\$[({A-Za-z_]|^` + "`")
 
-// isSecret judges a value by its name. A path is no secret: the file stays on the node.
-func (s *search) isSecret(called, value string) bool {
-	if value == "" || secretReference.MatchString(value) {
+// isSecret reports whether a value looks like a secret, given its name. A path is not a secret, because the file stays on
+// the node.
+func (s *secretScanner) isSecret(name, value string) bool {
+	if value == "" || secretReferencePattern.MatchString(value) {
 		return false
 	}
-	if both := userAndPassword.FindStringSubmatch(value); both != nil && userName.MatchString(called) && !number.MatchString(both[1]) {
+	match := userPasswordPattern.FindStringSubmatch(value)
+	hasPassword := match != nil && !numberPattern.MatchString(match[1])
+	if hasPassword && userSettingPattern.MatchString(name) {
 		return true
 	}
 	if _, err := strconv.ParseBool(value); err == nil && len(value) > 1 {
 		return false
 	}
-	if noSecret.MatchString(called) || !s.includesMetadata && describesSecret(called, value) {
+	isIgnoredMetadata := !s.includesMetadata && isSecretMetadata(name, value)
+	if nonSecretNamePattern.MatchString(name) || isIgnoredMetadata {
 		return false
 	}
-	if secretName.MatchString(called) {
+	if secretNamePattern.MatchString(name) {
 		return true
 	}
-	if !tokenName.MatchString(called) {
+	if !tokenNamePattern.MatchString(name) {
 		return false
 	}
-	if called == "auth-token" && (value == "simple" || strings.HasPrefix(value, "jwt,")) { // etcd's kinds of tokens
+	// etcd's --auth-token selects a token type.
+	if name == "auth-token" && (value == "simple" || strings.HasPrefix(value, "jwt,")) {
 		return false
 	}
-	if etcdClusterName.MatchString(called) {
+	if etcdClusterTokenPattern.MatchString(name) {
 		return false
 	}
-	_, notNumber := strconv.ParseFloat(value, 64)
-	_, notDuration := time.ParseDuration(value)
-	return notNumber != nil && notDuration != nil && !notSecretValues[value]
+	_, numberErr := strconv.ParseFloat(value, 64)
+	_, durationErr := time.ParseDuration(value)
+	return numberErr != nil && durationErr != nil && !tokenAPIVersions[value]
 }
 
-// secretMetadata pairs the names of settings that describe a secret with the values that such a setting has. Both must match.
+// secretMetadata lists the name and value patterns of settings that only describe a secret. Both patterns must match.
 var secretMetadata = []struct{ name, value *regexp.Regexp }{
 	{
 		regexp.MustCompile(`(?i)(version|revision|generation|count|length|size|limit|ttl|timeout|interval|period|[-_.]age|seconds|days|syncs|retries|rotated|updated|[-_.]at)$`),
@@ -210,18 +219,18 @@ var secretMetadata = []struct{ name, value *regexp.Regexp }{
 	},
 }
 
-// describesSecret reports whether a setting is about a secret without being one, such as its version.
-func describesSecret(called, value string) bool {
+// isSecretMetadata reports whether a setting only describes a secret, for example its version.
+func isSecretMetadata(name, value string) bool {
 	for _, metadata := range secretMetadata {
-		if metadata.name.MatchString(called) && metadata.value.MatchString(value) {
+		if metadata.name.MatchString(name) && metadata.value.MatchString(value) {
 			return true
 		}
 	}
 	return false
 }
 
-// etcdClusterName matches the so-called token by which etcd tells clusters apart.
-var etcdClusterName = regexp.MustCompile(`(?i)^-*(etcd_)?initial[-_]cluster[-_]token$`)
+// etcdClusterTokenPattern matches etcd's initial cluster token, which identifies a cluster and is not a secret.
+var etcdClusterTokenPattern = regexp.MustCompile(`(?i)^-*(etcd_)?initial[-_]cluster[-_]token$`)
 
-// notSecretValues are versions of the API, in flags and fields of Kubernetes about tokens.
-var notSecretValues = map[string]bool{"v1": true, "v1beta1": true}
+// tokenAPIVersions are the API versions that appear in Kubernetes flags and fields related to tokens.
+var tokenAPIVersions = map[string]bool{"v1": true, "v1beta1": true}

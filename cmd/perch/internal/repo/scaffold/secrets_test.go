@@ -18,27 +18,27 @@ func TestSecretsAreNotCopied(t *testing.T) {
 		"a variable":                     {`    env: [{name: A, value: b}, {name: DB_PASSWORD, value: hunter2}]`, `spec.containers[0].env[1].value: DB_PASSWORD looks`},
 		"a number as a password":         {`    env: [{name: PASSWORD, value: "123456789012"}]`, `PASSWORD looks`},
 		"a script":                       {`    command: [sh, -c, "exec a --secret-key hunter2"]`, `--secret-key looks`},
-		"a URL":                          {`    args: ["--upstream=https://me:hunter2@example.com"]`, `holds a password in a URL`},
-		"a header of a probe":            {"    livenessProbe: {httpGet: {port: 1, httpHeaders: [{name: X-Any, value: Basic aHVudGVyMjpodW50ZXIy}]}}", `holds an Authorization header`},
+		"a URL":                          {`    args: ["--upstream=https://me:hunter2@example.com"]`, `contains a password in a URL`},
+		"a header of a probe":            {"    livenessProbe: {httpGet: {port: 1, httpHeaders: [{name: X-Any, value: Basic aHVudGVyMjpodW50ZXIy}]}}", `contains an Authorization header`},
 		"another header":                 {"    livenessProbe: {httpGet: {port: 1, httpHeaders: [{name: Authorization, value: hunter2hunter2}]}}", `Authorization looks`},
-		"a private key":                  {"    env: [{name: A, value: \"-----BEGIN RSA PRIVATE KEY-----\\nx\"}]", `holds a private key`},
-		"a signed token":                 {`    env: [{name: A, value: eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln}]`, `holds a signed token`},
-		"a bootstrap token":              {`    args: [join, abcdef.0123456789abcdef]`, `holds a bootstrap token`},
-		"a peer of kube-vip":             {`    env: [{name: bgp_peers, value: "192.0.2.1:65000:hunter2:false"}]`, `holds the password of a BGP peer`},
+		"a private key":                  {"    env: [{name: A, value: \"-----BEGIN RSA PRIVATE KEY-----\\nx\"}]", `contains a private key`},
+		"a signed token":                 {`    env: [{name: A, value: eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln}]`, `contains a signed token`},
+		"a bootstrap token":              {`    args: [join, abcdef.0123456789abcdef]`, `contains a bootstrap token`},
+		"a peer of kube-vip":             {`    env: [{name: bgp_peers, value: "192.0.2.1:65000:hunter2:false"}]`, `contains the password of a BGP peer`},
 		"a password of kube-vip":         {`    env: [{name: bgp_peerpass, value: hunter2}]`, `bgp_peerpass looks`},
 		"a password of keepalived":       {`    env: [{name: KEEPALIVED_AUTH_PASS, value: hunter2}]`, `KEEPALIVED_AUTH_PASS looks`},
 		"a password that begins with /":  {`    env: [{name: DB_PASSWORD, value: /hunter2vQz8mPqR3w==}]`, `DB_PASSWORD looks`},
 		"a variable in a script":         {`    command: [sh, -c, "PGPASSWORD=hunter2 exec backup"]`, `PGPASSWORD looks`},
 		"a user with a password":         {`    command: [sh, -c, "etcdctl --user root:hunter2 snapshot save /b"]`, `--user looks`},
 		"the same apart":                 {`    command: [curl, -u, "me:hunter2"]`, `u looks`},
-		"a token with a known prefix":    {`    env: [{name: A, value: hvs.hunter2hunter2}]`, `holds an access key`},
+		"a token with a known prefix":    {`    env: [{name: A, value: hvs.hunter2hunter2}]`, `contains an access key`},
 		"a field in JSON":                {`    env: [{name: A, value: '{"user":"me","password":"hunter2"}'}]`, `password looks`},
 		"a field in YAML":                {"    env:\n    - name: A\n      value: |\n        user: me\n        secretKey: hunter2\n", `secretKey looks`},
-		"a user glued to its flag":       {`    command: [sh, -c, "curl -ume:hunter2 http://example.com"]`, `holds a password for a command`},
-		"a password of mysqldump":        {`    command: [sh, -c, "mysqldump -u root -phunter2 db"]`, `holds a password for a command`},
-		"a configuration of haproxy":     {`    env: [{name: CONFIG, value: "stats auth admin:hunter2"}]`, `holds a password in a configuration`},
-		"a configuration of keepalived":  {`    command: [sh, -c, "echo auth_pass hunter2 > /c"]`, `holds a password in a configuration`},
-		"a webhook":                      {`    args: ["--to=https://hooks.slack.com/services/T0/B0/hunter2"]`, `holds a webhook`},
+		"a user glued to its flag":       {`    command: [sh, -c, "curl -ume:hunter2 http://example.com"]`, `contains a password for a command`},
+		"a password of mysqldump":        {`    command: [sh, -c, "mysqldump -u root -phunter2 db"]`, `contains a password for a command`},
+		"a configuration of haproxy":     {`    env: [{name: CONFIG, value: "stats auth admin:hunter2"}]`, `contains a password in a configuration`},
+		"a configuration of keepalived":  {`    command: [sh, -c, "echo auth_pass hunter2 > /c"]`, `contains a password in a configuration`},
+		"a webhook":                      {`    args: ["--to=https://hooks.slack.com/services/T0/B0/hunter2"]`, `contains a secret webhook URL`},
 		"what a script reads":            {"    command: [sh, -c, 'PASSWORD=`cat /run/pw` TOKEN=$(cat /run/t) exec a -u $USER:$PASSWORD']", ""},
 		"a user and a group":             {`    args: ["--user=1000:1000", "--user=root:$(PW)"]`, ""},
 		"a file's name":                  {`    args: [--token-auth-file=/etc/t.csv, --service-account-signing-key-file=/etc/sa.key, --etcd-password-file=secret.txt]`, ""},
@@ -88,7 +88,7 @@ func TestOnlyAllowedSecretsAreCopied(t *testing.T) {
 		t.Error(err)
 	}
 	err = CheckSecrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]", "a.yaml:spec.containers[0].args[1]", "b.yaml:spec"})
-	if err == nil || !strings.Contains(err.Error(), "--allow-secrets=b.yaml:spec: nothing there looks like a secret") {
+	if err == nil || !strings.Contains(err.Error(), "--allow-secrets=b.yaml:spec: no suspected secret at this location") {
 		t.Errorf("error %v, want one about what allows nothing", err)
 	}
 }

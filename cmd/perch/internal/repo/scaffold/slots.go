@@ -14,27 +14,28 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// placeholder stands in base where each node has its own value.
+// placeholder marks a node-specific value in the base.
 const placeholder = "PER-NODE"
 
-// slot is a field of a Pod in base for which each node has its own value.
+// slot is a field of a Pod in the base that is filled with a node-specific value.
 type slot struct {
-	key       string // of the ConfigMap with the node's values
+	key       string // key is the value's key in the node's values ConfigMap.
 	namespace string
 	pod       string
-	path      string // as kustomize's replacements write it
-	flag      bool   // the value is what follows the first "="
+	path      string // path is a field path in the syntax of kustomize replacements.
+	isFlag    bool   // For a flag, the value is the part after the first "=".
 }
 
-// of names the Pod as its manifest does.
-func (s slot) of() string { return s.namespace + "/" + s.pod }
+// podName returns the Pod's name as namespace/name.
+func (s slot) podName() string { return s.namespace + "/" + s.pod }
 
-// divide separates the Pods that base can have, with their slots, from those that only this node can have.
-func divide(node nodeselect.Node, manifests render.Manifests) (shared, own render.Manifests, slots []slot, err error) {
-	marks := newIdentity(node.Name, manifests)
-	values := map[string]string{} // by key
+// partitionPods separates the Pods that can be shared in the base from those that must stay in the node's overlay. It also
+// returns the slots of the shared Pods.
+func partitionPods(node nodeselect.Node, manifests render.Manifests) (shared, overlayOnly render.Manifests, slots []slot, err error) {
+	identity := newNodeIdentity(node.Name, manifests)
+	values := map[string]string{}
 	for _, m := range manifests {
-		w := slotWalker{marks: marks, manifest: m, values: maps.Clone(values)}
+		w := slotWalker{identity: identity, manifest: m, values: maps.Clone(values)}
 		var doc any
 		if err := yaml.Unmarshal(m.Content(), &doc); err != nil {
 			return nil, nil, nil, fmt.Errorf("decode %s: %w", m.File, err)
@@ -42,50 +43,53 @@ func divide(node nodeselect.Node, manifests render.Manifests) (shared, own rende
 		if w.document, err = kyaml.Parse(string(m.Content())); err != nil {
 			return nil, nil, nil, fmt.Errorf("decode %s: %w", m.File, err)
 		}
-		if w.walk(doc, nil); w.unaddressable {
-			own = append(own, m)
+		w.walk(doc, nil)
+		if w.unaddressable {
+			overlayOnly = append(overlayOnly, m)
 			continue
 		}
-		shared, slots, values = append(shared, m), append(slots, w.slots...), w.values
+		shared = append(shared, m)
+		slots = append(slots, w.slots...)
+		values = w.values
 	}
-	return shared, own, slots, nil
+	return shared, overlayOnly, slots, nil
 }
 
 // slotWalker finds the slots of one Pod.
 type slotWalker struct {
-	marks         identity
+	identity      nodeIdentity
 	manifest      render.Manifest
 	document      *kyaml.RNode
 	slots         []slot
 	values        map[string]string
-	unaddressable bool // a value of the node is at a place that kustomize cannot address
+	unaddressable bool // The Pod has a node-specific value in a field that kustomize cannot address.
 }
 
-// Names are references: they are the same on every node, and so is the image.
-var sameEverywhere = []string{"apiVersion", "kind", "name", "namespace", "labels", "image", "mountPath", "fieldPath"}
+// sharedFields never become slots, because names, references and images are the same on every node.
+var sharedFields = []string{"apiVersion", "kind", "name", "namespace", "labels", "image", "mountPath", "fieldPath"}
 
 func (w *slotWalker) walk(value any, path []string) {
 	switch value := value.(type) {
 	case map[string]any:
 		for _, key := range slices.Sorted(maps.Keys(value)) {
-			if !slices.Contains(sameEverywhere, key) {
+			if !slices.Contains(sharedFields, key) {
 				w.walk(value[key], append(slices.Clone(path), key))
 			}
 		}
 	case []any:
 		for i, item := range value {
-			w.walk(item, append(slices.Clone(path), element(item, i)))
+			w.walk(item, append(slices.Clone(path), itemSelector(item, i)))
 		}
 	case string:
-		w.text(value, path)
+		w.visitString(value, path)
 	}
 }
 
 var flagPattern = regexp.MustCompile(`^(--?[A-Za-z][A-Za-z0-9_.-]*)=`)
 
-// element returns the name or the flag by which kustomize finds an item of a list, even after others were added or
-// removed.
-func element(item any, i int) string {
+// itemSelector returns the path element that identifies a list item by its name or flag, so that kustomize still finds the
+// item after others are added or removed.
+func itemSelector(item any, i int) string {
 	if fields, ok := item.(map[string]any); ok {
 		if name, ok := fields["name"].(string); ok {
 			return "[name=" + name + "]"
@@ -96,45 +100,48 @@ func element(item any, i int) string {
 			return "[=" + flag[1] + "=]"
 		}
 	}
-	return fmt.Sprint("#", i) // there is no such name
+	return fmt.Sprint("#", i) // This element matches nothing, which makes the item unaddressable.
 }
 
-func (w *slotWalker) text(value string, path []string) {
+func (w *slotWalker) visitString(value string, path []string) {
 	last := path[len(path)-1]
-	s := slot{namespace: w.manifest.Namespace, pod: w.manifest.Name, flag: strings.HasPrefix(last, "[=")}
-	if s.flag {
+	s := slot{namespace: w.manifest.Namespace, pod: w.manifest.Name, isFlag: strings.HasPrefix(last, "[=")}
+	if s.isFlag {
 		_, value, _ = strings.Cut(value, "=")
 	}
-	if !w.marks.own(w.manifest, last, value) {
+	if !w.identity.isNodeSpecific(w.manifest, last, value) {
 		return
 	}
-	s.path = fieldPath(path)
-	if found, ok := s.value(w.document); !ok || found != value {
+	s.path = formatFieldPath(path)
+	if found, ok := s.readValue(w.document); !ok || found != value {
 		w.unaddressable = true
 		return
 	}
-	s.key = w.key(path, value)
+	s.key = w.assignKey(path, value)
 	w.slots = append(w.slots, s)
 }
 
-var notInKey = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
+var invalidKeyCharsPattern = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
 
-// key names a value: "name" and "address" if it is just that, else after its Pod and its flag or field.
-func (w *slotWalker) key(path []string, value string) string {
+// assignKey records a value and returns its key. The node's name and address use the keys "name" and "address". Other keys
+// are derived from the Pod and the flag or field.
+func (w *slotWalker) assignKey(path []string, value string) string {
 	switch value {
-	case w.marks.name:
+	case w.identity.name:
 		w.values["name"] = value
 		return "name"
-	case w.marks.address:
+	case w.identity.address:
 		w.values["address"] = value
 		return "address"
 	}
-	file, last := strings.TrimSuffix(w.manifest.File, ".yaml"), path[len(path)-1]
+	file := strings.TrimSuffix(w.manifest.File, ".yaml")
+	last := path[len(path)-1]
 	tail := strings.Trim(last, "[]=-")
 	switch {
 	case strings.HasPrefix(last, "[="):
 	case len(path) == 3 && path[1] == "annotations":
-		for _, s := range w.slots { // kubeadm's annotations say what a flag says
+		// kubeadm's annotations repeat the value of a flag, so they share its key.
+		for _, s := range w.slots {
 			if w.values[s.key] == value {
 				return s.key
 			}
@@ -145,7 +152,7 @@ func (w *slotWalker) key(path []string, value string) string {
 	case len(path) >= 3:
 		tail = strings.Join(path[len(path)-3:], ".")
 	}
-	key := strings.Trim(notInKey.ReplaceAllString(file+"."+tail, "-"), "-")
+	key := strings.Trim(invalidKeyCharsPattern.ReplaceAllString(file+"."+tail, "-"), "-")
 	for n, base := 2, key; ; n++ {
 		if other, taken := w.values[key]; !taken || other == value {
 			w.values[key] = value

@@ -22,58 +22,77 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// StandIn is a static Pod for the time in which a normal one cannot run, made from that as it runs. It is an overlay of its own.
+// StandIn is a static Pod that substitutes for a regular Pod while that Pod cannot run. It is generated from the running
+// Pod and has its own overlay.
 type StandIn struct {
-	Overlay    string   `json:"overlay"`
-	Pod        string   `json:"pod"`
-	Selector   string   `json:"for"` // the labels of the normal Pods
+	Overlay string `json:"overlay"`
+	Pod     string `json:"pod"`
+	// Selector is the label selector of the regular Pods.
+	Selector   string   `json:"for"`
 	ConfigMaps []string `json:"configMaps"`
-	Missing    []string `json:"missing"` // what the Pod refers to, and is not in the overlay: Secrets, and ConfigMaps that are no files
+	// Missing lists the referenced objects that are not in the overlay: Secrets, and ConfigMaps that could not be copied.
+	Missing []string `json:"missing"`
 
 	repository Repository
 }
 
 const (
-	standInsFolder = "standins"
-	podFile        = "pod.yaml"
+	standInsDir = "standins"
+	podFile     = "pod.yaml"
 )
 
-// madeBy are the labels that a controller gives its Pods. They end with the next change of it.
-var madeBy = []string{"pod-template-hash", "controller-revision-hash", "pod-template-generation"}
+// controllerLabels are the labels that controllers add to their Pods. They change with each update of the Pod template.
+var controllerLabels = []string{"pod-template-hash", "controller-revision-hash", "pod-template-generation"}
 
-// NewStandIn makes one for a Pod of this node. Volumes is where the kubelet has that Pod's. It returns an error if the result is none that perch would take.
-func NewStandIn(ctx context.Context, tree fs.FS, pod *corev1.Pod, volumes string) (StandIn, error) {
+// NewStandIn generates a stand-in for a Pod on this node. volumesDir is the kubelet's volume directory for that Pod. It
+// returns an error if perch would reject the result.
+func NewStandIn(ctx context.Context, tree fs.FS, pod *corev1.Pod, volumesDir string) (StandIn, error) {
 	name := pod.Name
 	for _, owner := range pod.OwnerReferences {
 		name = strings.TrimSuffix(owner.Name, "-"+pod.Labels["pod-template-hash"])
 	}
-	selected := labels.Set(maps.Clone(pod.Labels))
-	maps.DeleteFunc(selected, func(key, _ string) bool { return slices.Contains(madeBy, key) })
-	if len(selected) == 0 {
-		return StandIn{}, fmt.Errorf("the Pod %s/%s has no label by which others of its kind could be known; give it one where it is made", pod.Namespace, pod.Name)
+	selector := labels.Set(maps.Clone(pod.Labels))
+	maps.DeleteFunc(selector, func(key, _ string) bool { return slices.Contains(controllerLabels, key) })
+	if len(selector) == 0 {
+		return StandIn{}, fmt.Errorf("the Pod %s/%s has no stable label to select it by; add one to its Pod template", pod.Namespace, pod.Name)
 	}
-	s := StandIn{Overlay: path.Join(standInsFolder, name), Pod: pod.Namespace + "/" + name + "-standin", Selector: selected.String(), ConfigMaps: []string{}, Missing: []string{},
-		repository: Repository{Overlay: path.Join(standInsFolder, name), files: map[string][]byte{}}}
+	overlay := path.Join(standInsDir, name)
+	s := StandIn{
+		Overlay:    overlay,
+		Pod:        pod.Namespace + "/" + name + "-standin",
+		Selector:   selector.String(),
+		ConfigMaps: []string{},
+		Missing:    []string{},
+		repository: Repository{Overlay: overlay, files: map[string][]byte{}},
+	}
 	if _, err := fs.Stat(tree, s.Overlay); err == nil {
-		return StandIn{}, fmt.Errorf("%s is in the repository already; remove it to make the stand-in anew", s.Overlay)
+		return StandIn{}, fmt.Errorf("%s already exists in the repository; remove it to regenerate the stand-in", s.Overlay)
 	}
-	spec, problems := staticSpec(pod)
-	generated, err := s.copyConfigMaps(pod, volumes)
+	spec, problems := toStaticPodSpec(pod)
+	generated, err := s.copyConfigMaps(pod, volumesDir)
 	if err := errors.Join(append(problems, err)...); err != nil {
 		return StandIn{}, err
 	}
-	s.refersTo(spec)
-	plain, err := plainSpec(spec)
+	s.recordMissingReferences(spec)
+	compactSpec, err := toCompactSpec(spec)
 	if err != nil {
 		return StandIn{}, err
 	}
-	document := map[string]any{"apiVersion": "v1", "kind": "Pod", "spec": plain,
-		"metadata": map[string]any{"name": name + "-standin", "namespace": pod.Namespace, "annotations": map[string]string{podcheck.StandsInFor: s.Selector}}}
+	document := map[string]any{
+		"apiVersion": "v1",
+		"kind":       "Pod",
+		"metadata": map[string]any{
+			"name":        name + "-standin",
+			"namespace":   pod.Namespace,
+			"annotations": map[string]string{podcheck.StandsInFor: s.Selector},
+		},
+		"spec": compactSpec,
+	}
 	text, err := yaml.Marshal(document)
 	if err != nil {
 		return StandIn{}, err
 	}
-	s.add(podFile, text)
+	s.addFile(podFile, text)
 	kustomize := map[string]any{"resources": []string{podFile}}
 	if len(generated) > 0 {
 		kustomize["configMapGenerator"] = generated
@@ -81,16 +100,18 @@ func NewStandIn(ctx context.Context, tree fs.FS, pod *corev1.Pod, volumes string
 	if text, err = yaml.Marshal(kustomize); err != nil {
 		return StandIn{}, err
 	}
-	s.add(kustomization, append([]byte(kustomizeHeader), text...))
+	s.addFile(kustomizationFile, append([]byte(kustomizeHeader), text...))
 	if len(s.Missing) == 0 {
-		_, err = render.Overlays(ctx, layered{tree, s.repository.files}, []string{s.Overlay}, "node")
+		_, err = render.Overlays(ctx, layeredFS{tree, s.repository.files}, []string{s.Overlay}, "node")
 	}
 	return s, err
 }
 
-func (s StandIn) add(file string, data []byte) { s.repository.files[path.Join(s.Overlay, file)] = data }
+func (s StandIn) addFile(file string, data []byte) {
+	s.repository.files[path.Join(s.Overlay, file)] = data
+}
 
-// CheckSecrets returns an error with every value of the Pod that looks like a secret and is not allowed; see Secrets.
+// CheckSecrets runs the package-level CheckSecrets on the stand-in's Pod.
 func (s StandIn) CheckSecrets(allowed []string) error {
 	manifest, err := render.Parse(podFile, s.repository.files[path.Join(s.Overlay, podFile)])
 	if err != nil {
@@ -99,46 +120,62 @@ func (s StandIn) CheckSecrets(allowed []string) error {
 	return CheckSecrets(s.Overlay, render.Manifests{manifest}, allowed)
 }
 
-// Write adds the stand-in to the repository in a folder.
-func (s StandIn) Write(folder string) error { return s.repository.Write(folder) }
+// Write adds the stand-in to the repository in dir.
+func (s StandIn) Write(dir string) error { return s.repository.Write(dir) }
 
-// FleetEntry is the line of the fleet file that gives it to a node.
+// FleetEntry returns the fleet file entry that assigns the stand-in to a node.
 func (s StandIn) FleetEntry(node string) string {
-	return fmt.Sprintf("- {path: %s, nodeNames: [%s]}", quoted(s.Overlay), quoted(node))
+	return fmt.Sprintf("- {path: %s, nodeNames: [%s]}", quoteYAML(s.Overlay), quoteYAML(node))
 }
 
-// tokens is where a Pod finds that of its service account.
-const tokens = "/var/run/secrets/kubernetes.io/serviceaccount" //nolint:gosec // a folder
+// serviceAccountMountPath is the path at which a Pod's service account token is mounted.
+const serviceAccountMountPath = "/var/run/secrets/kubernetes.io/serviceaccount" //nolint:gosec // This is a path, not a credential.
 
-// staticSpec leaves out what the API server has added, and what a static Pod, or a stand-in, cannot have.
-func staticSpec(pod *corev1.Pod) (*corev1.PodSpec, []error) {
+// toStaticPodSpec returns a copy of the Pod's spec without the fields that the API server added and those that a static Pod
+// or stand-in cannot have. It also returns an error for each unsupported volume.
+func toStaticPodSpec(pod *corev1.Pod) (*corev1.PodSpec, []error) {
 	spec := pod.Spec.DeepCopy()
 	var problems []error
-	refuse := func(format string, args ...any) {
+	reject := func(format string, args ...any) {
 		problems = append(problems, fmt.Errorf("the Pod %s/%s "+format, append([]any{pod.Namespace, pod.Name}, args...)...))
 	}
 	for _, v := range spec.Volumes {
 		switch {
 		case v.Projected != nil && slices.ContainsFunc(v.Projected.Sources, func(p corev1.VolumeProjection) bool { return p.ServiceAccountToken != nil }):
-			refuse("mounts a token of its service account, which a static Pod cannot have: it ends, and only an API server makes another one. "+
-				"If its program does without, set automountServiceAccountToken: false where the Pod is made, and run this again (volume %s)", v.Name)
+			reject("mounts a service account token, which a static Pod cannot use because only the API server can renew it; "+
+				"if the Pod does not need the token, set automountServiceAccountToken: false in its Pod template, and run init again (volume %s)", v.Name)
 		case v.Projected != nil:
-			refuse("has the volume %s, which is put together from several sources; mount its ConfigMaps one by one, and run this again", v.Name)
+			reject("has the projected volume %s; mount its ConfigMaps separately, and run init again", v.Name)
 		case v.PersistentVolumeClaim != nil || v.Ephemeral != nil || v.CSI != nil:
-			refuse("has the volume %s, which only an API server can give it; a static Pod has none like that", v.Name)
+			reject("has the volume %s, which requires the API server and is not supported in static Pods", v.Name)
 		}
 	}
-	spec.NodeName, spec.NodeSelector, spec.Affinity, spec.Tolerations, spec.TopologySpreadConstraints = "", nil, nil, nil, nil
-	spec.SchedulerName, spec.PreemptionPolicy, spec.Overhead, spec.Resources = "", nil, nil, nil
-	spec.ServiceAccountName, spec.DeprecatedServiceAccount, spec.AutomountServiceAccountToken, spec.EnableServiceLinks = "", "", nil, nil
-	spec.EphemeralContainers, spec.ReadinessGates, spec.SchedulingGates = nil, nil, nil
-	spec.PriorityClassName, spec.Priority = podcheck.StandInPriorityClass, new(int32(podcheck.StandInPriority))
+	spec.NodeName = ""
+	spec.NodeSelector = nil
+	spec.Affinity = nil
+	spec.Tolerations = nil
+	spec.TopologySpreadConstraints = nil
+	spec.SchedulerName = ""
+	spec.PreemptionPolicy = nil
+	spec.Overhead = nil
+	spec.Resources = nil
+	spec.ServiceAccountName = ""
+	spec.DeprecatedServiceAccount = ""
+	spec.AutomountServiceAccountToken = nil
+	spec.EnableServiceLinks = nil
+	spec.EphemeralContainers = nil
+	spec.ReadinessGates = nil
+	spec.SchedulingGates = nil
+	spec.PriorityClassName = podcheck.StandInPriorityClass
+	spec.Priority = new(int32(podcheck.StandInPriority))
 	for _, containers := range [][]corev1.Container{spec.InitContainers, spec.Containers} {
 		for i := range containers {
 			c := &containers[i]
-			c.Resources, c.TerminationMessagePath, c.TerminationMessagePolicy = corev1.ResourceRequirements{}, "", ""
+			c.Resources = corev1.ResourceRequirements{}
+			c.TerminationMessagePath = ""
+			c.TerminationMessagePolicy = ""
 			c.Ports = slices.DeleteFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.HostPort > 0 })
-			c.VolumeMounts = slices.DeleteFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == tokens })
+			c.VolumeMounts = slices.DeleteFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == serviceAccountMountPath })
 			if c.ImagePullPolicy != corev1.PullNever {
 				c.ImagePullPolicy = corev1.PullIfNotPresent
 			}
@@ -147,8 +184,8 @@ func staticSpec(pod *corev1.Pod) (*corev1.PodSpec, []error) {
 	return spec, problems
 }
 
-// plainSpec is for people: without what is empty.
-func plainSpec(spec *corev1.PodSpec) (map[string]any, error) {
+// toCompactSpec converts spec to a map and drops empty resources and securityContext fields for readability.
+func toCompactSpec(spec *corev1.PodSpec) (map[string]any, error) {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(spec)
 	if err != nil {
 		return nil, err
@@ -161,7 +198,7 @@ func plainSpec(spec *corev1.PodSpec) (map[string]any, error) {
 	for _, part := range parts {
 		part, _ := part.(map[string]any)
 		for _, key := range []string{"resources", "securityContext"} {
-			if value, is := part[key].(map[string]any); is && len(value) == 0 {
+			if value, ok := part[key].(map[string]any); ok && len(value) == 0 {
 				delete(part, key)
 			}
 		}
@@ -169,20 +206,21 @@ func plainSpec(spec *corev1.PodSpec) (map[string]any, error) {
 	return fields, nil
 }
 
-// copyConfigMaps copies those that the Pod mounts, as the kubelet has written them, and returns what makes ConfigMaps of them again. One with a secret is missing
-// from the overlay.
-func (s *StandIn) copyConfigMaps(pod *corev1.Pod, volumes string) (generated []any, err error) {
-	contents := map[string]map[string][]byte{} // by ConfigMap, which may be mounted twice, and by key
+// copyConfigMaps copies the Pod's mounted ConfigMaps from the kubelet's volume directory and returns configMapGenerator
+// entries for them. A ConfigMap that may contain a secret is added to s.Missing instead.
+func (s *StandIn) copyConfigMaps(pod *corev1.Pod, volumesDir string) (generated []any, err error) {
+	// The contents are indexed by ConfigMap name and then by key, because a ConfigMap may be mounted more than once.
+	contents := map[string]map[string][]byte{}
 	for _, v := range pod.Spec.Volumes {
 		if v.ConfigMap == nil {
 			continue
 		}
 		name := v.ConfigMap.Name
-		keys := map[string]string{} // by file
+		keyByPath := map[string]string{}
 		for _, item := range v.ConfigMap.Items {
-			keys[item.Path] = item.Key
+			keyByPath[item.Path] = item.Key
 		}
-		mounted := os.DirFS(filepath.Join(volumes, "kubernetes.io~configmap", v.Name, "..data"))
+		mounted := os.DirFS(filepath.Join(volumesDir, "kubernetes.io~configmap", v.Name, "..data"))
 		err := fs.WalkDir(mounted, ".", func(file string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() {
 				return err
@@ -190,24 +228,30 @@ func (s *StandIn) copyConfigMaps(pod *corev1.Pod, volumes string) (generated []a
 			if contents[name] == nil {
 				contents[name] = map[string][]byte{}
 			}
-			contents[name][cmp.Or(keys[file], file)], err = fs.ReadFile(mounted, file)
+			contents[name][cmp.Or(keyByPath[file], file)], err = fs.ReadFile(mounted, file)
 			return err
 		})
-		if optional := v.ConfigMap.Optional; err != nil && !(errors.Is(err, fs.ErrNotExist) && optional != nil && *optional) {
-			return nil, fmt.Errorf("ConfigMap %s as the kubelet has written it for Pod %s/%s: %w", name, pod.Namespace, pod.Name, err)
+		isOptional := v.ConfigMap.Optional != nil && *v.ConfigMap.Optional
+		if isOptional && errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read ConfigMap %s from the volumes of Pod %s/%s: %w", name, pod.Namespace, pod.Name, err)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
-		files, secret := []string{}, ""
+		var files []string
+		var secretReason string
 		for _, key := range slices.Sorted(maps.Keys(contents[name])) {
-			files, secret = append(files, path.Join(name, key)), cmp.Or(secret, secretIn(key, contents[name][key]))
+			files = append(files, path.Join(name, key))
+			secretReason = cmp.Or(secretReason, findSecret(key, contents[name][key]))
 		}
-		if secret != "" {
-			s.Missing = append(s.Missing, fmt.Sprintf("ConfigMap %s (%s)", name, secret))
+		if secretReason != "" {
+			s.Missing = append(s.Missing, fmt.Sprintf("ConfigMap %s (%s)", name, secretReason))
 			continue
 		}
 		for key, data := range contents[name] {
-			s.add(path.Join(name, key), data)
+			s.addFile(path.Join(name, key), data)
 		}
 		generated = append(generated, map[string]any{"name": name, "namespace": pod.Namespace, "files": files})
 		s.ConfigMaps = append(s.ConfigMaps, name)
@@ -215,25 +259,26 @@ func (s *StandIn) copyConfigMaps(pod *corev1.Pod, volumes string) (generated []a
 	return generated, nil
 }
 
-// refersTo notes what the Pod needs and perch cannot copy: what is secret is for people to encrypt, and of variables the kubelet keeps no files.
-func (s *StandIn) refersTo(spec *corev1.PodSpec) {
-	needs := func(kind, name string) {
-		if what := kind + " " + name; !slices.Contains(s.Missing, what) && !(kind == "ConfigMap" && slices.Contains(s.ConfigMaps, name)) {
-			s.Missing = append(s.Missing, what)
+// recordMissingReferences records the referenced objects that perch cannot copy: Secrets, which the user must encrypt, and
+// ConfigMaps used only for environment variables, for which the kubelet writes no files.
+func (s *StandIn) recordMissingReferences(spec *corev1.PodSpec) {
+	require := func(kind, name string) {
+		if isCopied := kind == "ConfigMap" && slices.Contains(s.ConfigMaps, name); !isCopied {
+			addOnce(&s.Missing, kind+" "+name)
 		}
 	}
 	for _, v := range spec.Volumes {
 		if v.Secret != nil {
-			needs("Secret", v.Secret.SecretName)
+			require("Secret", v.Secret.SecretName)
 		}
 	}
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		for _, from := range c.EnvFrom {
 			if from.SecretRef != nil {
-				needs("Secret", from.SecretRef.Name)
+				require("Secret", from.SecretRef.Name)
 			}
 			if from.ConfigMapRef != nil {
-				needs("ConfigMap", from.ConfigMapRef.Name)
+				require("ConfigMap", from.ConfigMapRef.Name)
 			}
 		}
 		for _, e := range c.Env {
@@ -241,10 +286,10 @@ func (s *StandIn) refersTo(spec *corev1.PodSpec) {
 				continue
 			}
 			if ref := e.ValueFrom.SecretKeyRef; ref != nil {
-				needs("Secret", ref.Name)
+				require("Secret", ref.Name)
 			}
 			if ref := e.ValueFrom.ConfigMapKeyRef; ref != nil {
-				needs("ConfigMap", ref.Name)
+				require("ConfigMap", ref.Name)
 			}
 		}
 	}

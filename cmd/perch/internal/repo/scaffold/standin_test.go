@@ -115,7 +115,7 @@ spec:
 			t.Errorf("%s is\n%s\n%v, want\n%s", file, text, err, want)
 		}
 	}
-	if _, err := NewStandIn(t.Context(), os.DirFS(repository), podOf(t, cache), volumes); err == nil || !strings.Contains(err.Error(), "in the repository already") {
+	if _, err := NewStandIn(t.Context(), os.DirFS(repository), podOf(t, cache), volumes); err == nil || !strings.Contains(err.Error(), "already exists in the repository") {
 		t.Errorf("made once more: %v", err)
 	}
 }
@@ -127,7 +127,7 @@ func TestSecretsOfAPodDoNotGetIntoItsStandIn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"ConfigMap node-local-dns (Corefile: holds a password in a configuration)"}; !slices.Equal(made.Missing, want) {
+	if want := []string{"ConfigMap node-local-dns (Corefile: contains a password in a configuration)"}; !slices.Equal(made.Missing, want) {
 		t.Errorf("missing is %q, want %q", made.Missing, want)
 	}
 	for file, text := range made.repository.files {
@@ -147,8 +147,8 @@ func TestWhatAStandInCannotHave(t *testing.T) {
 	volumes := mountedConfigMap(t, "config-volume", "Corefile.base", ".:53 {}\n")
 	for name, c := range map[string]struct{ old, next, says, missing string }{
 		"a token":                          {"  volumes:\n", "  volumes:\n  - {name: kube-api-access-9t, projected: {sources: [{serviceAccountToken: {path: token}}]}}\n", "automountServiceAccountToken: false", ""},
-		"a disk":                           {"  volumes:\n", "  volumes:\n  - {name: data, persistentVolumeClaim: {claimName: data}}\n", "volume data, which only an API server can give it", ""},
-		"no label":                         {"k8s-app: node-local-dns, ", "", "no label", ""},
+		"a disk":                           {"  volumes:\n", "  volumes:\n  - {name: data, persistentVolumeClaim: {claimName: data}}\n", "volume data, which requires the API server", ""},
+		"no label":                         {"k8s-app: node-local-dns, ", "", "no stable label", ""},
 		"an etcd":                          {"registry.k8s.io/dns/k8s-dns-node-cache:1.26.7", "registry.k8s.io/etcd:3.6.8-0", "etcd cannot have a stand-in", ""},
 		"a Secret is named and not copied": {"  volumes:\n", "  volumes:\n  - {name: key, secret: {secretName: dns-key}}\n", "", "Secret dns-key"},
 		"a variable":                       {"    resources:", "    envFrom: [{configMapRef: {name: zone}}]\n    resources:", "", "ConfigMap zone"},

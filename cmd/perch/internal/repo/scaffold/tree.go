@@ -9,14 +9,15 @@ import (
 	"testing/fstest"
 )
 
-// layered is a tree with files that are not written yet. It supports what render uses: Open for files, ReadDir for folders.
-type layered struct {
-	under fs.FS // nil: there is nothing yet
+// layeredFS layers pending files over an existing tree. It implements only the operations that rendering needs: Open for
+// files and ReadDir for directories.
+type layeredFS struct {
+	lower fs.FS // lower is nil for a new repository.
 	files map[string][]byte
 }
 
-// newFiles returns the files that are not written yet.
-func (l layered) newFiles() fstest.MapFS {
+// pendingFS returns the pending files as a file system.
+func (l layeredFS) pendingFS() fstest.MapFS {
 	tree := fstest.MapFS{}
 	for name, data := range l.files {
 		tree[name] = &fstest.MapFile{Data: data, Mode: 0o644}
@@ -24,24 +25,24 @@ func (l layered) newFiles() fstest.MapFS {
 	return tree
 }
 
-func (l layered) Open(name string) (fs.File, error) {
-	if file, err := l.newFiles().Open(name); err == nil || l.under == nil {
+func (l layeredFS) Open(name string) (fs.File, error) {
+	if file, err := l.pendingFS().Open(name); err == nil || l.lower == nil {
 		return file, err
 	}
-	return l.under.Open(name)
+	return l.lower.Open(name)
 }
 
-func (l layered) ReadDir(name string) ([]fs.DirEntry, error) {
-	all, err := l.newFiles().ReadDir(name)
-	if l.under == nil {
+func (l layeredFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	all, err := l.pendingFS().ReadDir(name)
+	if l.lower == nil {
 		return all, err
 	}
-	under, missing := fs.ReadDir(l.under, name)
+	lowerEntries, lowerErr := fs.ReadDir(l.lower, name)
 	if err != nil {
-		return under, missing
+		return lowerEntries, lowerErr
 	}
-	for _, e := range under {
-		if !slices.ContainsFunc(all, func(over fs.DirEntry) bool { return over.Name() == e.Name() }) {
+	for _, e := range lowerEntries {
+		if !slices.ContainsFunc(all, func(upper fs.DirEntry) bool { return upper.Name() == e.Name() }) {
 			all = append(all, e)
 		}
 	}
@@ -49,34 +50,34 @@ func (l layered) ReadDir(name string) ([]fs.DirEntry, error) {
 	return all, nil
 }
 
-// newRepository starts the changes for a node. existing is nil for a new repository.
+// newRepository returns a Repository for changes to one node. existing is nil for a new repository.
 func newRepository(existing fs.FS, files map[string][]byte, node string) Repository {
-	return Repository{Overlay: path.Join(overlaysFolder, node), files: files, tree: layered{existing, files}}
+	return Repository{Overlay: path.Join(overlaysDir, node), files: files, tree: layeredFS{existing, files}}
 }
 
-// clone returns a repository whose files can change independently.
+// clone returns a copy of r whose files can be changed independently.
 func (r *Repository) clone() Repository {
 	cloned := *r
 	cloned.files = maps.Clone(r.files)
-	cloned.stale = slices.Clone(r.stale)
-	cloned.tree = layered{r.tree.under, cloned.files}
+	cloned.removedFiles = slices.Clone(r.removedFiles)
+	cloned.tree = layeredFS{r.tree.lower, cloned.files}
 	return cloned
 }
 
 func (r *Repository) hasFile(name string) bool {
 	_, err := fs.Stat(r.tree, name)
-	return err == nil && !slices.Contains(r.stale, name)
+	return err == nil && !slices.Contains(r.removedFiles, name)
 }
 
 func (r *Repository) putFile(name string, data []byte) {
 	r.files[name] = data
-	r.stale = slices.DeleteFunc(r.stale, func(stale string) bool { return stale == name })
+	r.removedFiles = slices.DeleteFunc(r.removedFiles, func(removed string) bool { return removed == name })
 }
 
-// removeFile marks a file for removal. It stays visible in the tree, where no kustomization names it any more.
+// removeFile marks a file for removal. The file stays visible in the tree, but no kustomization refers to it anymore.
 func (r *Repository) removeFile(name string) {
 	delete(r.files, name)
 	if r.hasFile(name) {
-		r.stale = append(r.stale, name)
+		r.removedFiles = append(r.removedFiles, name)
 	}
 }

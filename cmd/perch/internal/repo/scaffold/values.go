@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -11,11 +12,11 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// valuesName is the ConfigMap that a node's values are in. It is never rendered: only replacements read it.
+// valuesName is the name of the ConfigMap that holds a node's values. Only replacements read it; it is never rendered.
 const valuesName = "node-values"
 
-// nodes returns what kustomize finds at a slot; for a flag, with any value.
-func (s slot) nodes(document *kyaml.RNode) []*kyaml.RNode {
+// findNodes returns the YAML nodes that the slot's path matches. A flag matches regardless of its value.
+func (s slot) findNodes(document *kyaml.RNode) []*kyaml.RNode {
 	path := strings.Replace(s.path, "="+placeholder+itemEnd, "=", 1)
 	list, err := document.Pipe(&kyaml.PathMatcher{Path: utils.SmarterPathSplitter(path, ".")})
 	if err != nil || list == nil {
@@ -25,21 +26,21 @@ func (s slot) nodes(document *kyaml.RNode) []*kyaml.RNode {
 	return found
 }
 
-// value reads what a Pod has at a slot.
-func (s slot) value(document *kyaml.RNode) (string, bool) {
-	found := s.nodes(document)
+// readValue returns the value of the slot in a Pod. It returns false unless the path matches exactly one scalar.
+func (s slot) readValue(document *kyaml.RNode) (string, bool) {
+	found := s.findNodes(document)
 	if len(found) != 1 || found[0].YNode().Kind != kyaml.ScalarNode {
 		return "", false
 	}
 	value := found[0].YNode().Value
-	if s.flag {
+	if s.isFlag {
 		_, value, _ = strings.Cut(value, "=")
 	}
 	return value, true
 }
 
-// withPlaceholders returns a Pod for base.
-func withPlaceholders(m render.Manifest, slots []slot) ([]byte, error) {
+// insertPlaceholders returns the manifest with the placeholder in each of its slots, for use in the base.
+func insertPlaceholders(m render.Manifest, slots []slot) ([]byte, error) {
 	document, err := kyaml.Parse(string(m.Content()))
 	if err != nil {
 		return nil, fmt.Errorf("decode %s: %w", m.File, err)
@@ -48,10 +49,11 @@ func withPlaceholders(m render.Manifest, slots []slot) ([]byte, error) {
 		if s.namespace != m.Namespace || s.pod != m.Name {
 			continue
 		}
-		for _, found := range s.nodes(document) {
+		for _, found := range s.findNodes(document) {
 			node := found.YNode()
 			flag, _, _ := strings.Cut(node.Value, "=")
-			if node.Value = placeholder; s.flag {
+			node.Value = placeholder
+			if s.isFlag {
 				node.Value = flag + "=" + placeholder
 			}
 			node.Style = 0
@@ -61,10 +63,12 @@ func withPlaceholders(m render.Manifest, slots []slot) ([]byte, error) {
 	return []byte(text), err
 }
 
-// valuesOf reads a node's values from its Pods. A value that no Pod has gets the placeholder, since nothing uses it.
-func valuesOf(slots []slot, name string, manifests render.Manifests) map[string]string {
-	values, known := map[string]string{}, map[string]string{"name": name} // a Pod may name another node where the first one's named its own
-	if address := newIdentity(name, manifests).address; address != "" {
+// extractValues reads a node's values from its Pods. A value that no Pod uses is set to the placeholder.
+func extractValues(slots []slot, name string, manifests render.Manifests) map[string]string {
+	values := map[string]string{}
+	// The name is not read from a slot, because a Pod may refer to another node where the first node referred to itself.
+	known := map[string]string{"name": name}
+	if address := newNodeIdentity(name, manifests).address; address != "" {
 		known["address"] = address
 	}
 	documents := map[string]*kyaml.RNode{}
@@ -74,27 +78,25 @@ func valuesOf(slots []slot, name string, manifests render.Manifests) map[string]
 		}
 	}
 	for _, s := range slots {
-		if _, found := known[s.key]; !found && documents[s.of()] != nil {
-			if value, ok := s.value(documents[s.of()]); ok {
+		if _, found := known[s.key]; !found && documents[s.podName()] != nil {
+			if value, ok := s.readValue(documents[s.podName()]); ok {
 				known[s.key] = value
 			}
 		}
-		if values[s.key] = known[s.key]; values[s.key] == "" {
-			values[s.key] = placeholder
-		}
+		values[s.key] = cmp.Or(known[s.key], placeholder)
 	}
 	return values
 }
 
-func valuesDocument(values map[string]string) []byte {
+func encodeValues(values map[string]string) []byte {
 	data, err := yaml.Marshal(map[string]any{"data": values})
 	if err != nil {
-		panic("scaffold: marshal texts: " + err.Error())
+		panic("scaffold: marshal values: " + err.Error())
 	}
-	return append([]byte(valuesHead), data...)
+	return append([]byte(valuesHeader), data...)
 }
 
-const valuesHead = `# What is this node's alone. components/node-values puts it into the Pods of base; it becomes no object of its own.
+const valuesHeader = `# Node-specific values. components/node-values substitutes them into the Pods of the base. This ConfigMap is not deployed.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -13,27 +13,28 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-// Write writes the new files into the folder, and nothing elsewhere. The fleet file is the last by its name: without it a folder is no
-// repository, and an overlay that it does not name has no effect. If a step fails, those before are undone.
-func (r Repository) Write(folder string) (err error) {
+// Write writes the pending changes to dir and touches nothing outside it. Files are written in lexical order, so the fleet
+// file comes last: without it the directory is not a repository, and an overlay that it does not list has no effect. If a
+// step fails, the earlier steps are undone.
+func (r Repository) Write(dir string) (err error) {
 	var undo []func() error
 	defer func() {
 		if err == nil {
 			return
 		}
-		for _, back := range slices.Backward(undo) {
-			err = errors.Join(err, back())
+		for _, undoStep := range slices.Backward(undo) {
+			err = errors.Join(err, undoStep())
 		}
 	}()
-	for _, part := range r.parts() {
-		if _, err := os.Lstat(filepath.Join(folder, part)); err == nil {
-			return fmt.Errorf("%s has come into being meanwhile", filepath.Join(folder, part))
+	for _, path := range r.newPaths() {
+		if _, err := os.Lstat(filepath.Join(dir, path)); err == nil {
+			return fmt.Errorf("%s was created by another process", filepath.Join(dir, path))
 		}
 	}
-	for _, name := range append(slices.Sorted(maps.Keys(r.files)), r.stale...) {
-		file := filepath.Join(folder, filepath.FromSlash(name))
-		made, err := makeFolders(filepath.Dir(file))
-		undo = append(undo, func() error { return os.RemoveAll(made) })
+	for _, name := range append(slices.Sorted(maps.Keys(r.files)), r.removedFiles...) {
+		file := filepath.Join(dir, filepath.FromSlash(name))
+		created, err := createDirs(filepath.Dir(file))
+		undo = append(undo, func() error { return os.RemoveAll(created) })
 		if err != nil {
 			return err
 		}
@@ -46,38 +47,38 @@ func (r Repository) Write(folder string) (err error) {
 			if isNew {
 				return durable.Remove(file)
 			}
-			return os.WriteFile(file, old, 0o644) //nolint:gosec // a repository holds no secrets, and is there to be read
+			return os.WriteFile(file, old, 0o644) //nolint:gosec // Repository files contain no secrets.
 		})
-		if slices.Contains(r.stale, name) {
+		if slices.Contains(r.removedFiles, name) {
 			err = durable.Remove(file)
 		} else if isNew || !bytes.Equal(old, r.files[name]) {
-			err = os.WriteFile(file, r.files[name], 0o644) //nolint:gosec // likewise
+			err = os.WriteFile(file, r.files[name], 0o644) //nolint:gosec // Repository files contain no secrets.
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return durable.SyncDir(folder)
+	return durable.SyncDir(dir)
 }
 
-// parts returns the files and folders that must not exist yet.
-func (r Repository) parts() []string {
+// newPaths returns the files and directories that must not exist before Write.
+func (r Repository) newPaths() []string {
 	_, isNew := r.files[baseFile]
 	switch {
 	case r.IsUpdate:
 		return nil
 	case isNew:
-		return []string{readmeFile, baseFolder, "components", overlaysFolder}
+		return []string{readmeFile, baseDir, "components", overlaysDir}
 	}
 	return []string{filepath.FromSlash(r.Overlay)}
 }
 
-// makeFolders creates a folder and those above it. It returns the topmost new one; empty if there is none.
-func makeFolders(folder string) (made string, err error) {
-	for path := folder; ; path = filepath.Dir(path) {
+// createDirs creates dir and any missing parents. It returns the topmost directory that it created, or "" if dir existed.
+func createDirs(dir string) (created string, err error) {
+	for path := dir; ; path = filepath.Dir(path) {
 		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-			return made, os.MkdirAll(folder, 0o755)
+			return created, os.MkdirAll(dir, 0o755)
 		}
-		made = path
+		created = path
 	}
 }

@@ -126,29 +126,29 @@ func TestWhatCannotBeAdded(t *testing.T) {
 		_, err := Add(context.Background(), os.DirFS(folder), nodeselect.Node{Name: node}, nil, manifests)
 		return err
 	}
-	if err := add("cp-1"); err == nil || !strings.Contains(err.Error(), "no repository that perch init has made") {
+	if err := add("cp-1"); err == nil || !strings.Contains(err.Error(), "not a repository created by perch init") {
 		t.Errorf("error %v, want that of a folder of something else", err)
 	}
 	if err := repository(t).Write(folder); err != nil {
 		t.Fatal(err)
 	}
 	fleet := filesOf(t, folder)[nodeselect.File]
-	put(t, folder, nodeselect.File, fleetHead)
-	if err := add("cp-1"); err == nil || !strings.Contains(err.Error(), "has overlays/cp-1 already, which perch.yaml does not name") {
+	put(t, folder, nodeselect.File, emptyFleetFile)
+	if err := add("cp-1"); err == nil || !strings.Contains(err.Error(), "overlays/cp-1 already exists but is not listed in the fleet file") {
 		t.Errorf("error %v, want that of a folder that is there", err)
 	}
 	put(t, folder, nodeselect.File, fleet)
 	if err := os.RemoveAll(filepath.Join(folder, "overlays/cp-1")); err != nil {
 		t.Fatal(err)
 	}
-	if err := add("cp-1"); err == nil || !strings.Contains(err.Error(), "perch.yaml names overlays/cp-1 already") {
+	if err := add("cp-1"); err == nil || !strings.Contains(err.Error(), "(perch.yaml) already lists overlays/cp-1") {
 		t.Errorf("error %v, want that of an entry that is there", err)
 	}
 }
 
 func TestTheFleetFileKeepsWhatPeopleWroteIntoIt(t *testing.T) {
 	text := "# ours\napiVersion: perch/v1alpha1\nkind: Fleet\noverlays: # by rack\n- path: overlays/cp-1 # the first\n  nodeNames: [cp-1]\noverrides:\n- guard: EtcdVersion\n  of: kube-system/etcd 3.7.3 -> 3.6.16\n"
-	got, err := withNode([]byte(text), "overlays/on", nodeselect.Node{Name: "on", Labels: map[string]string{"a.b/c": "", "tier": "yes"}})
+	got, err := addFleetEntry([]byte(text), "overlays/on", nodeselect.Node{Name: "on", Labels: map[string]string{"a.b/c": "", "tier": "yes"}})
 	if err != nil {
 		t.Fatal(err)
 	}

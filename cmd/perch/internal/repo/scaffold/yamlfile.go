@@ -13,15 +13,15 @@ import (
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 )
 
-// yamlFile is a YAML file that people also edit. Encoding it keeps their comments, blank lines and line endings.
+// yamlFile is a YAML file that users also edit. Encoding preserves its comments, blank lines and line endings.
 type yamlFile struct {
-	name     string
-	root     *kyaml.Node // the top-level mapping, which callers edit
-	document *kyaml.Node
-	original []byte
-	comments []string
-	unedited string // the encoding before any edit
-	hasMore  bool   // the file has further documents
+	name             string
+	root             *kyaml.Node // root is the top-level mapping, which callers edit in place.
+	document         *kyaml.Node
+	original         []byte
+	comments         []string
+	unedited         string // unedited is the encoding of the document before any edit.
+	hasMoreDocuments bool
 }
 
 func readYAMLFile(tree fs.FS, name string) (*yamlFile, error) {
@@ -38,7 +38,7 @@ func readYAMLFile(tree fs.FS, name string) (*yamlFile, error) {
 		return nil, fmt.Errorf("parse %s: the document is not a mapping", name)
 	}
 	f.root = f.document.Content[0]
-	f.hasMore = !errors.Is(decoder.Decode(&kyaml.Node{}), io.EOF)
+	f.hasMoreDocuments = !errors.Is(decoder.Decode(&kyaml.Node{}), io.EOF)
 	f.comments = collectComments(f.document)
 	f.unedited, err = f.marshal(f.root)
 	return f, err
@@ -60,7 +60,7 @@ func (f *yamlFile) marshal(root *kyaml.Node) (string, error) {
 	return string(data), nil
 }
 
-// encode returns the file with root as its content. Without an edit, that is the original byte for byte.
+// encode returns the file's text with root as its content. If nothing was edited, it returns the original bytes.
 func (f *yamlFile) encode(root *kyaml.Node) ([]byte, error) {
 	text, err := f.marshal(root)
 	if err != nil {
@@ -69,7 +69,7 @@ func (f *yamlFile) encode(root *kyaml.Node) ([]byte, error) {
 	if text == f.unedited {
 		return f.original, nil
 	}
-	if f.hasMore {
+	if f.hasMoreDocuments {
 		return nil, fmt.Errorf("%s has more than one YAML document, so init cannot edit it; keep one document in the file, and run init again", f.name)
 	}
 	missing := findMissingComments(f.comments, text)
@@ -104,17 +104,18 @@ func findMissingComments(comments []string, text string) []string {
 	return slices.DeleteFunc(slices.Clone(comments), func(comment string) bool { return strings.Contains(text, comment) })
 }
 
-// restoreLayout puts back what the encoder drops: blank lines, the spacing within unchanged lines, and the comments of removed nodes.
+// restoreLayout restores the formatting that the encoder drops: blank lines, the spacing within unchanged lines, and the
+// comments of removed nodes.
 func restoreLayout(original, encoded string, missingComments []string) string {
 	oldLines, oldWords := splitLines(original)
 	newLines, newWords := splitLines(encoded)
-	common := commonLengths(oldWords, newWords)
+	common := computeLCSLengths(oldWords, newWords)
 	var result []string
 	for i, j := 0, 0; i < len(oldLines) || j < len(newLines); {
 		switch {
 		case i < len(oldLines) && j < len(newLines) && oldWords[i] == newWords[j]:
 			line := newLines[j]
-			if indentOf(line) == indentOf(oldLines[i]) {
+			if leadingSpaces(line) == leadingSpaces(oldLines[i]) {
 				line = oldLines[i]
 			}
 			result = append(result, line)
@@ -128,7 +129,7 @@ func restoreLayout(original, encoded string, missingComments []string) string {
 			if line == "" {
 				result = append(result, "")
 			} else if at := slices.IndexFunc(missingComments, func(c string) bool { return strings.HasSuffix(line, c) }); at >= 0 {
-				result = append(result, indentOf(oldLines[i])+missingComments[at])
+				result = append(result, leadingSpaces(oldLines[i])+missingComments[at])
 			}
 			i++
 		}
@@ -136,7 +137,7 @@ func restoreLayout(original, encoded string, missingComments []string) string {
 	return strings.Join(result, "\n") + "\n"
 }
 
-// splitLines returns the lines of a text, and the same lines without their spacing.
+// splitLines returns the lines of text, and the same lines with all whitespace removed.
 func splitLines(text string) (lines []string, words []any) {
 	lines = strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	for _, line := range lines {
@@ -145,16 +146,16 @@ func splitLines(text string) (lines []string, words []any) {
 	return lines, words
 }
 
-func indentOf(line string) string {
+func leadingSpaces(line string) string {
 	return line[:len(line)-len(strings.TrimLeft(line, " "))]
 }
 
 func hasSameContent(a, b string) bool {
-	first, err := fieldsOf([]byte(a))
+	first, err := decodeFields([]byte(a))
 	if err != nil {
 		return false
 	}
-	second, err := fieldsOf([]byte(b))
+	second, err := decodeFields([]byte(b))
 	return err == nil && reflect.DeepEqual(first, second)
 }
 
@@ -179,7 +180,7 @@ func findValue(mapping *kyaml.Node, key string) *kyaml.Node {
 	return nil
 }
 
-// listItems returns a copy of the list under a key of a mapping node.
+// listItems returns a copy of the list stored under key in a mapping node.
 func listItems(mapping *kyaml.Node, key string) []*kyaml.Node {
 	if list := findValue(mapping, key); list != nil {
 		return slices.Clone(list.Content)
@@ -187,7 +188,7 @@ func listItems(mapping *kyaml.Node, key string) []*kyaml.Node {
 	return nil
 }
 
-// withListItems returns a copy of a mapping node with other items under a key. A list that becomes empty is removed.
+// withListItems returns a copy of a mapping node with the list under key replaced by items. An emptied list is removed.
 func withListItems(mapping *kyaml.Node, key string, items []*kyaml.Node) *kyaml.Node {
 	if slices.Equal(items, listItems(mapping, key)) {
 		return mapping
@@ -217,7 +218,7 @@ func newStringNode(value string) *kyaml.Node {
 	return node
 }
 
-// setString changes a scalar node and keeps its comments.
+// setString sets a node to a string value and preserves its comments.
 func setString(node *kyaml.Node, value string) {
 	node.Kind = kyaml.ScalarNode
 	node.Tag = kyaml.NodeTagString

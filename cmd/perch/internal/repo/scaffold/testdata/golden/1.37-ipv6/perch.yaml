@@ -1,4 +1,4 @@
-# Which overlays are for which nodes.
+# The fleet file assigns overlays to nodes.
 apiVersion: perch/v1alpha1
 kind: Fleet
 overlays:

@@ -1,6 +1,6 @@
-# Puts each node's values, which are in the values.yaml of its overlay, in the place of PER-NODE in base. Flags and containers are
-# found by their names, so others may come and go before and after them. kustomize reads a name as a regular expression on the item's
-# text, with its quotes and comment: so each is held at both ends.
+# Replaces PER-NODE in the base with the values from the values.yaml of each node's overlay. Flags and containers are
+# matched by name, so you can add or remove others around them. kustomize matches a name as a regular expression against
+# the item's text, including quotes and comments, so each pattern is anchored at both ends.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 replacements:

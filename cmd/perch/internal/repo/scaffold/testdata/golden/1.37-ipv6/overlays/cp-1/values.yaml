@@ -1,4 +1,4 @@
-# What is this node's alone. components/node-values puts it into the Pods of base; it becomes no object of its own.
+# Node-specific values. components/node-values substitutes them into the Pods of the base. This ConfigMap is not deployed.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,5 +1,6 @@
-# Where this node differs from base. Each change follows a test of what base has there, so that an edit of base fails here and is not lost.
-# Then correct the tests and the list indexes. perch init --into regenerates this file, unless you add a comment or edit a change.
+# This patch holds the node's differences from the base. Each change is preceded by a test of the base value, so that an
+# edit of the base fails here instead of being overridden. If a test fails, update the tests and list indexes.
+# perch init --into regenerates this file unless you add a comment or edit a change.
 # checksum: dea1128fad4f
 - op: test
   path: /spec/containers/0/name

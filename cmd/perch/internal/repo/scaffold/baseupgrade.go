@@ -16,37 +16,38 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// podVersions are the Pods of the node that is being updated.
+// podVersions holds three versions of the Pods of the node that is being updated.
 type podVersions struct {
-	previous  render.Manifests // as the repository had them
-	unpatched render.Manifests // the same without generated patches
+	previous  render.Manifests // These are rendered from the repository before the update.
+	unpatched render.Manifests // These are rendered without the generated patches.
 	running   render.Manifests
 }
 
-// moveBase returns the repository with the node's upgrade in base, or nil if base stays. While few nodes are upgraded, these have patches.
-// Base moves once it takes smaller patches to keep the other nodes as they are, so the last upgrade leaves none.
-func (r *Repository) moveBase(ctx context.Context, others nodeselect.Fleet, node string, pods podVersions) *Repository {
-	moved := r.clone()
-	if !moved.upgradeBase(node, pods) {
+// tryUpgradeBase returns a copy of the repository with the node's upgrade applied to the base, or nil if the base should
+// stay unchanged. While only a few nodes are upgraded, those nodes have patches. The base is upgraded once patching the
+// remaining nodes takes fewer changes, so no patches are left after the last node's upgrade.
+func (r *Repository) tryUpgradeBase(ctx context.Context, others nodeselect.Fleet, node string, pods podVersions) *Repository {
+	upgraded := r.clone()
+	if !upgraded.upgradeBase(node, pods) {
 		return nil
 	}
-	own := nodeselect.Overlay{Path: r.Overlay}
-	own.NodeNames = []string{node}
+	nodeEntry := nodeselect.Overlay{Path: r.Overlay}
+	nodeEntry.NodeNames = []string{node}
 	growth := 0
-	for _, entry := range append([]nodeselect.Overlay{own}, others.Overlays...) {
+	for _, entry := range append([]nodeselect.Overlay{nodeEntry}, others.Overlays...) {
 		name := path.Base(entry.Path)
 		before, err := render.Overlays(ctx, r.tree, []string{entry.Path}, name)
 		if err != nil {
 			return nil
 		}
-		if entry.Path == path.Join(overlaysFolder, name) && slices.Equal(entry.NodeNames, []string{name}) {
-			added, err := r.rebaseOverlay(ctx, &moved, name, before)
+		if entry.Path == path.Join(overlaysDir, name) && slices.Equal(entry.NodeNames, []string{name}) {
+			added, err := r.rebaseOverlay(ctx, &upgraded, name, before)
 			if err != nil {
 				return nil
 			}
 			growth += added
 		}
-		after, err := render.Overlays(ctx, moved.tree, []string{entry.Path}, name)
+		after, err := render.Overlays(ctx, upgraded.tree, []string{entry.Path}, name)
 		if err != nil || after.Digest() != before.Digest() {
 			return nil
 		}
@@ -54,19 +55,20 @@ func (r *Repository) moveBase(ctx context.Context, others nodeselect.Fleet, node
 	if growth >= 0 {
 		return nil
 	}
-	moved.BaseUpgraded = true
-	return &moved
+	upgraded.BaseUpgraded = true
+	return &upgraded
 }
 
-// rebaseOverlay patches a node's overlay in moved so that it renders the same Pods as in r. It returns by how many changes its patches grow.
-func (r *Repository) rebaseOverlay(ctx context.Context, moved *Repository, node string, pods render.Manifests) (int, error) {
+// rebaseOverlay patches a node's overlay in upgraded so that it renders the same Pods as in r. It returns the increase in
+// the number of patch changes, which may be negative.
+func (r *Repository) rebaseOverlay(ctx context.Context, upgraded *Repository, node string, pods render.Manifests) (int, error) {
 	o, err := openOverlay(r, node)
 	if err != nil {
 		return 0, err
 	}
 	before := o.countChanges()
-	o.pinDependedOnPatches(ctx, pods)
-	o.repository = moved
+	o.pinRequiredPatches(ctx, pods)
+	o.repository = upgraded
 	unpatched, err := o.renderUnpatched(ctx)
 	if err != nil {
 		return 0, err
@@ -77,20 +79,23 @@ func (r *Repository) rebaseOverlay(ctx context.Context, moved *Repository, node 
 	if err := o.save(ctx, pods); err != nil {
 		return 0, err
 	}
-	if o, err = openOverlay(moved, node); err != nil {
+	if o, err = openOverlay(upgraded, node); err != nil {
 		return 0, err
 	}
 	return o.countChanges() - before, nil
 }
 
-// upgradeBase edits the Pods of base in place, and reports whether any changed. A file that cannot be edited stays as it is.
+// upgradeBase edits the Pods of the base in place and reports whether any changed. It skips files that it cannot edit.
 func (r *Repository) upgradeBase(node string, pods podVersions) bool {
 	edited := false
-	marks := newIdentity(node, pods.running)
-	for _, pod := range podsOfBase(r.tree) {
+	identity := newNodeIdentity(node, pods.running)
+	for _, pod := range readBasePods(r.tree) {
 		name := render.FileName(pod.namespace, pod.name)
-		previous, unpatched, running := pods.previous.Of(name), pods.unpatched.Of(name), pods.running.Of(name)
-		if previous == nil || unpatched == nil || running == nil || unpatched.Digest == running.Digest {
+		previous := pods.previous.Of(name)
+		unpatched := pods.unpatched.Of(name)
+		running := pods.running.Of(name)
+		isInAllVersions := previous != nil && unpatched != nil && running != nil
+		if !isInAllVersions || unpatched.Digest == running.Digest {
 			continue
 		}
 		file, err := readYAMLFile(r.tree, pod.file)
@@ -101,7 +106,7 @@ func (r *Repository) upgradeBase(node string, pods podVersions) bool {
 		if err != nil {
 			continue
 		}
-		upgrader := podUpgrader{pod: unpatched.Pod, marks: marks}
+		upgrader := podUpgrader{pod: unpatched.Pod, identity: identity}
 		upgrader.upgrade(file.root, "", versions)
 		if data, err := file.encode(file.root); err == nil && !slices.Equal(data, file.original) {
 			r.putFile(pod.file, data)
@@ -111,7 +116,7 @@ func (r *Repository) upgradeBase(node string, pods podVersions) bool {
 	return edited
 }
 
-// fieldVersions is one field in each of podVersions; nil where it is missing.
+// fieldVersions holds the value of one field in each of the podVersions. A missing field is nil.
 type fieldVersions struct{ previous, unpatched, running any }
 
 func newFieldVersions(previous, unpatched, running render.Manifest) (versions fieldVersions, err error) {
@@ -125,11 +130,12 @@ func newFieldVersions(previous, unpatched, running render.Manifest) (versions fi
 	return versions, err
 }
 
-// podUpgrader applies an upgrade to a Pod of base: new image tags, new fields and items, and the removal of kubeadm's own flags and volumes.
-// Any other value may be a person's, so it stays, and the node's patch holds the difference.
+// podUpgrader applies an upgrade to a Pod of the base: it updates image tags, adds new fields and items, and removes
+// kubeadm defaults that the node no longer has. Any other value may have been set by a user, so it is kept and the node's
+// patch records the difference.
 type podUpgrader struct {
-	pod   *corev1.Pod
-	marks identity
+	pod      *corev1.Pod
+	identity nodeIdentity
 }
 
 func (u podUpgrader) upgrade(node *kyaml.Node, field string, v fieldVersions) {
@@ -140,8 +146,8 @@ func (u podUpgrader) upgrade(node *kyaml.Node, field string, v fieldVersions) {
 		u.upgradeList(node, field, v)
 	case kyaml.ScalarNode:
 		image, _ := v.running.(string)
-		isWrittenHere := field == "image" && v.unpatched == node.Value
-		if isWrittenHere && imageRepository(image) == imageRepository(node.Value) {
+		isDefinedInBase := field == "image" && v.unpatched == node.Value
+		if isDefinedInBase && imageRepository(image) == imageRepository(node.Value) {
 			setString(node, image)
 		}
 	}
@@ -197,16 +203,17 @@ func (u podUpgrader) upgradeList(node *kyaml.Node, field string, v fieldVersions
 	}
 }
 
-// isPositionalArgument reports whether an item is a word other than --flag=value. It may replace another word rather than add to the list.
+// isPositionalArgument reports whether an item is an argument that is not of the form --flag=value. Such an argument may
+// replace another one rather than extend the list.
 func isPositionalArgument(item any) bool {
 	word, isWord := item.(string)
 	return isWord && !flagPattern.MatchString(word)
 }
 
-// newSharedNode returns a field as YAML if the upgrade has added it and it suits all nodes; otherwise nil.
+// newSharedNode returns a field as a YAML node if the upgrade added it and it is valid for all nodes, and nil otherwise.
 func (u podUpgrader) newSharedNode(v fieldVersions) *kyaml.Node {
 	isNew := v.previous == nil && v.unpatched == nil
-	if !isNew || refers(v.running) || u.marks.isMentionedIn(fmt.Sprint(v.running)) {
+	if !isNew || hasReference(v.running) || u.identity.isMentionedIn(fmt.Sprint(v.running)) {
 		return nil
 	}
 	text, err := yaml.Marshal(v.running)

@@ -12,9 +12,9 @@ import (
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
-// renew updates the overlay of a node that the repository has already, as after `kubeadm upgrade` or a new disk. Nothing changes for the
-// other nodes.
-func renew(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
+// updateNode updates the overlay of a node that is already in the repository, for example after "kubeadm upgrade" or a disk
+// replacement. The manifests of other nodes do not change.
+func updateNode(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
 	r := newRepository(existing, map[string][]byte{}, node.Name)
 	r.IsUpdate = true
 	previous, err := render.Overlays(ctx, existing, []string{r.Overlay}, node.Name)
@@ -23,29 +23,31 @@ func renew(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nod
 	}
 	others := fleet
 	others.Overlays = slices.DeleteFunc(slices.Clone(fleet.Overlays), func(o nodeselect.Overlay) bool { return o.Path == r.Overlay })
-	running, starts, err := otherOverlays(ctx, existing, others, node, manifests)
+	running, podsToStart, err := subtractOtherOverlays(ctx, existing, others, node, manifests)
 	if err != nil {
 		return Repository{}, err
 	}
-	r.PodsToStart = starts
+	r.PodsToStart = podsToStart
 	unpatched, err := r.updateOverlay(ctx, node.Name, previous, running)
 	if err != nil {
 		return Repository{}, err
 	}
-	if moved := r.moveBase(ctx, others, node.Name, podVersions{previous: previous, unpatched: unpatched, running: r.withoutPending(running)}); moved != nil {
-		r = *moved
+	versions := podVersions{previous: previous, unpatched: unpatched, running: r.withoutPending(running)}
+	if upgraded := r.tryUpgradeBase(ctx, others, node.Name, versions); upgraded != nil {
+		r = *upgraded
 	}
 	err = r.describeOverlay(node.Name, running)
 	return r, err
 }
 
-// updateOverlay makes the node's overlay render the running Pods. It returns the overlay's Pods without generated patches.
+// updateOverlay updates the node's overlay to render the running Pods. It returns the overlay's Pods as rendered without
+// generated patches.
 func (r *Repository) updateOverlay(ctx context.Context, node string, previous, running render.Manifests) (render.Manifests, error) {
 	o, err := openOverlay(r, node)
 	if err != nil {
 		return nil, err
 	}
-	o.pinDependedOnPatches(ctx, previous)
+	o.pinRequiredPatches(ctx, previous)
 	for _, m := range previous {
 		if got := running.Of(m.File); got != nil && isPending(m, *got) {
 			r.PendingPods = append(r.PendingPods, m.String())
@@ -56,15 +58,17 @@ func (r *Repository) updateOverlay(ctx context.Context, node string, previous, r
 		return nil, err
 	}
 	adopted := r.withoutPending(running)
-	r.Values = valuesOf(slots, node, running)
-	hasNewValues, err := o.updateValues(valuesOf(slots, node, previous), valuesOf(slots, node, adopted))
+	r.Values = extractValues(slots, node, running)
+	hasNewValues, err := o.updateValues(extractValues(slots, node, previous), extractValues(slots, node, adopted))
 	if err != nil {
 		return nil, err
 	}
 	var changed render.Manifests
 	for _, m := range adopted {
 		o.includePod(m)
-		if was := previous.Of(m.File); was == nil || was.Digest != m.Digest || hasNewValues {
+		old := previous.Of(m.File)
+		isChanged := old == nil || old.Digest != m.Digest
+		if isChanged || hasNewValues {
 			changed = append(changed, m)
 		}
 	}
@@ -79,20 +83,21 @@ func (r *Repository) updateOverlay(ctx context.Context, node string, previous, r
 		switch {
 		case running.Of(m.File) != nil, isStandIn(m):
 		case len(controlplane.Of(m.Pod)) > 0:
-			// kubeadm writes every component that a node should run, and an etcd that starts without data may found a second cluster.
+			// kubeadm writes every component that a node should run, and an etcd that starts without data could
+			// bootstrap a second cluster.
 			o.excludePod(m.Namespace, m.Name)
 		default:
-			// A new disk lacks the Pods that only the repository has.
+			// After a disk replacement, the node lacks the Pods that exist only in the repository.
 			r.PodsToStart = append(r.PodsToStart, m.String())
 		}
 	}
-	r.record(previous, adopted)
-	r.record(unpatched, adopted)
+	r.addMissing(previous, adopted)
+	r.addMissing(unpatched, adopted)
 	return unpatched, o.save(ctx, adopted)
 }
 
-// isPending reports whether perch wrote a running Pod from another commit, and no patch could keep that version without detaching a
-// ConfigMap, a Secret or a stand-in. The repository's version stays then.
+// isPending reports whether perch installed the running Pod from another commit, and no patch could reproduce it without
+// detaching a ConfigMap, a Secret or a stand-in. In that case the repository keeps its own version.
 func isPending(desired, running render.Manifest) bool {
 	if desired.Digest == running.Digest || running.Stamp.Digest != running.Digest {
 		return false
@@ -105,8 +110,9 @@ func (r *Repository) withoutPending(set render.Manifests) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return slices.Contains(r.PendingPods, m.String()) })
 }
 
-// isStandIn reports whether a Pod is in staticPodPath only while it is needed, so that its absence means nothing.
+// isStandIn reports whether a Pod is a stand-in. A stand-in is in the manifest directory only while it is needed, so its
+// absence is not significant.
 func isStandIn(m render.Manifest) bool {
-	_, is := standin.Of(m.Pod)
-	return is
+	_, ok := standin.Of(m.Pod)
+	return ok
 }

@@ -73,7 +73,7 @@ func TestAFlagThatAnUpgradeHasDroppedIsNamed(t *testing.T) {
 
 func TestKubeadmGetsFlagsInEveryForm(t *testing.T) {
 	c := corev1.Container{Command: []string{"kube-apiserver", "--allow-privileged", "--event-ttl", "2h", "--profiling"}, Args: []string{"--v=3", "--secure-port", "6443"}}
-	got := extraArgs(c, kubeadmFlags[controlplane.APIServer], pki, func(string) bool { return false })
+	got := findExtraArgs(c, kubeadmFlags[controlplane.APIServer], defaultPKIDir, func(string) bool { return false })
 	if want := []kubeadmArg{{"event-ttl", "2h"}, {"profiling", "true"}, {"v", "3"}}; !slices.Equal(got, want) {
 		t.Errorf("got %v", got)
 	}

@@ -10,24 +10,24 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// kubeadmEtcdVolumes are the only volumes that kubeadm gives etcd (cmd/kubeadm/app/phases/etcd/local.go).
+// kubeadmEtcdVolumes are the only volumes that kubeadm mounts in etcd (cmd/kubeadm/app/phases/etcd/local.go).
 var kubeadmEtcdVolumes = []string{"etcd-data", "etcd-certs"}
 
-// ListKubeadmOmissions names the flags and volumes that ForKubeadm leaves out although kubeadm does not set them itself, each with the reason.
+// ListKubeadmOmissions lists the non-default flags and volumes that GenerateKubeadmConfig omits, each with the reason.
 func ListKubeadmOmissions(node string, set render.Manifests) []string {
 	var omitted []string
-	marks := newIdentity(node, set)
+	identity := newNodeIdentity(node, set)
 	for _, m := range set {
 		for _, c := range controlplane.Of(m.Pod) {
-			defaults, isKubeadms := kubeadmFlags[c.Name]
-			if !isKubeadms {
+			defaults, isKubeadmComponent := kubeadmFlags[c.Name]
+			if !isKubeadmComponent {
 				continue
 			}
-			mounts := configMapMounts(m.Pod.Spec, c.Container)
-			for _, arg := range extraArgs(c.Container, defaults, certificatesDir(set), func(string) bool { return false }) {
-				if namesFileIn(mounts, arg.Value) {
-					addOnce(&omitted, fmt.Sprintf("%s --%s: names a file of a ConfigMap or Secret", c.Name, arg.Name))
-				} else if marks.isMentionedIn(arg.Value) {
+			mounts := configMapMountPaths(m.Pod.Spec, c.Container)
+			for _, arg := range findExtraArgs(c.Container, defaults, findCertificatesDir(set), func(string) bool { return false }) {
+				if hasPathUnder(mounts, arg.Value) {
+					addOnce(&omitted, fmt.Sprintf("%s --%s: refers to a file from a ConfigMap or Secret", c.Name, arg.Name))
+				} else if identity.isMentionedIn(arg.Value) {
 					addOnce(&omitted, fmt.Sprintf("%s --%s: contains this node's name or address", c.Name, arg.Name))
 				}
 			}
@@ -50,7 +50,7 @@ func ListKubeadmOmissions(node string, set render.Manifests) []string {
 	return omitted
 }
 
-// explainOmittedVolume returns why a ClusterConfiguration cannot describe a volume, or "" if it can.
+// explainOmittedVolume returns the reason why a ClusterConfiguration cannot express a volume, or "" if it can.
 func explainOmittedVolume(component string, volume corev1.Volume) string {
 	switch {
 	case isConfigMap(volume.HostPath):

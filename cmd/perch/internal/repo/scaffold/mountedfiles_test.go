@@ -51,7 +51,7 @@ func TestFilesThatPodsMountBecomeConfigMaps(t *testing.T) {
 	for _, f := range mounted {
 		names = append(names, strings.TrimPrefix(f.Path, dir+"/")+" "+strings.TrimPrefix(f.SecretReason, dir+"/"))
 	}
-	if want := []string{"haproxy.cfg ", "errors ", "peers.conf peers.conf: holds a password in a configuration"}; !slices.Equal(names, want) {
+	if want := []string{"haproxy.cfg ", "errors ", "peers.conf peers.conf: contains a password in a configuration"}; !slices.Equal(names, want) {
 		t.Fatalf("found %q", names)
 	}
 	r, err := New(t.Context(), node, manifests)
@@ -68,10 +68,10 @@ func TestFilesThatPodsMountBecomeConfigMaps(t *testing.T) {
 	wantNoChange(t, folder, "cp-1", filepath.Join(dir, "manifests"))
 
 	files := filesOf(t, folder)
-	if !strings.Contains(files["components/files/kustomization.yaml"], "#   "+useFiles+"\n") {
+	if !strings.Contains(files["components/files/kustomization.yaml"], "#   "+filesComponentEntry+"\n") {
 		t.Errorf("it does not say how to use it:\n%s", files["components/files/kustomization.yaml"])
 	}
-	put(t, folder, baseFile, files[baseFile]+useFiles+"\n")
+	put(t, folder, baseFile, files[baseFile]+filesComponentEntry+"\n")
 	pod := rendered(t, folder, "cp-1").Of("haproxy.yaml")
 	if found := contents(*pod); !slices.Equal(found, []string{"haproxy.cfg=global\n", "503.http=HTTP/1.0 503\n", "504.http=HTTP/1.0 504\n", "505.http="}) {
 		t.Errorf("the Pod mounts %q", found)
