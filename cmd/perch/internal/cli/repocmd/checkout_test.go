@@ -58,19 +58,19 @@ func TestFilesOnTheDiskAreJudgedAsNodesGetThem(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		disk := onDiskAt(root)
-		onDisk, err := validateTree(t.Context(), disk, side{}, anyNode, "")
+		disk := newCheckout(root)
+		onDisk, err := validateTree(t.Context(), disk, revisionTree{}, placeholderNodeName, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		inGit, err := validateTree(t.Context(), commit.FS(), side{}, anyNode, "")
+		inGit, err := validateTree(t.Context(), commit.FS(), revisionTree{}, placeholderNodeName, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		onDisk.Warnings = append(onDisk.Warnings, disk.tooLarge()...)
+		onDisk.Warnings = append(onDisk.Warnings, disk.largeFileWarnings()...)
 		for where, v := range map[string]Validation{"on the disk": onDisk, "in Git": inGit} {
 			var text strings.Builder
-			if err := v.text(&text); err != nil {
+			if err := v.printText(&text); err != nil {
 				t.Fatal(err)
 			}
 			if said := strings.Contains(text.String(), c.says); !said || (c.says == "") != (v.Valid && len(v.Warnings) == 0) {

@@ -13,22 +13,27 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// Comparison is what diff prints.
+// Comparison is the output of perch diff.
 type Comparison struct {
 	From         comparedRevision `json:"from"`
 	To           comparedRevision `json:"to"`
 	Nodes        int              `json:"nodes"`
 	ChangedNodes int              `json:"changedNodes"`
-	Restarts     int              `json:"restarts"` // Pods, on all nodes
-	Starts       int              `json:"starts"`
-	Stops        int              `json:"stops"`
-	Changes      []comparedChange `json:"changes"`
-	NotCompared  []string         `json:"notCompared"` // nodes for which REV1 is broken
-	Refusals     []finding        `json:"refusals"`    // changes that the nodes would refuse
-	Errors       []finding        `json:"errors"`      // in REV2
-	Warnings     []finding        `json:"warnings"`    // errors in REV1, and guards that cannot protect REV2
+	// Restarts, Starts and Stops count Pods across all nodes.
+	Restarts int              `json:"restarts"`
+	Starts   int              `json:"starts"`
+	Stops    int              `json:"stops"`
+	Changes  []comparedChange `json:"changes"`
+	// NotCompared lists the nodes for which REV1 is invalid.
+	NotCompared []string `json:"notCompared"`
+	// Refusals lists the changes that the nodes would refuse.
+	Refusals []finding `json:"refusals"`
+	// Errors lists the errors in REV2.
+	Errors []finding `json:"errors"`
+	// Warnings lists the errors in REV1 and the guards that are ineffective in REV2.
+	Warnings []finding `json:"warnings"`
 
-	Downtimes []nodesDowntime `json:"downtimes,omitempty"`
+	Downtimes []sharedDowntime `json:"downtimes,omitempty"`
 }
 
 type comparedRevision struct {
@@ -37,14 +42,14 @@ type comparedRevision struct {
 	Subject  string `json:"subject"`
 }
 
-// comparedChange is a change of one Pod, for all nodes on which it is the same.
+// comparedChange is a change to one Pod, with the nodes on which the change is identical.
 type comparedChange struct {
 	explain.Change
 	Nodes []string `json:"nodes"`
 }
 
-// changesOf returns the changes from one set to another. Their order is for the node to plan.
-func changesOf(before, after render.Manifests) (changes []manifestdir.Change) {
+// diffManifests returns the changes that turn before into after. They are not in the order in which a node applies them.
+func diffManifests(before, after render.Manifests) (changes []manifestdir.Change) {
 	for i, m := range after {
 		switch old := before.Of(m.File); {
 		case old == nil:
@@ -61,8 +66,9 @@ func changesOf(before, after render.Manifests) (changes []manifestdir.Change) {
 	return changes
 }
 
-// add counts a change of one node. Known has the index of each earlier change.
-func (c *Comparison) add(node string, change manifestdir.Change, known map[string]int) {
+// addChange records a change on one node and merges it with identical changes on other nodes. indexByKey holds the index
+// in c.Changes of each change recorded so far.
+func (c *Comparison) addChange(node string, change manifestdir.Change, indexByKey map[string]int) {
 	switch change.Action {
 	case manifestdir.Add:
 		c.Starts++
@@ -78,28 +84,28 @@ func (c *Comparison) add(node string, change manifestdir.Change, known map[strin
 			key += m.Digest
 		}
 	}
-	i, ok := known[key]
+	i, ok := indexByKey[key]
 	if !ok {
 		i = len(c.Changes)
-		known[key] = i
+		indexByKey[key] = i
 		c.Changes = append(c.Changes, comparedChange{Change: explain.Of(change)})
 	}
 	c.Changes[i].Nodes = append(c.Changes[i].Nodes, node)
 }
 
-// sort orders the changes as a node does: by waves, removals last.
-func (c *Comparison) sort() {
-	last := map[manifestdir.Action]int{manifestdir.Remove: 1}
+// sortChanges sorts the changes in the order in which a node applies them: by wave, with removals last.
+func (c *Comparison) sortChanges() {
+	rank := map[manifestdir.Action]int{manifestdir.Remove: 1}
 	slices.SortStableFunc(c.Changes, func(a, b comparedChange) int {
-		return cmp.Or(cmp.Compare(last[a.Action], last[b.Action]), cmp.Compare(a.Wave, b.Wave), cmp.Compare(a.File, b.File))
+		return cmp.Or(cmp.Compare(rank[a.Action], rank[b.Action]), cmp.Compare(a.Wave, b.Wave), cmp.Compare(a.File, b.File))
 	})
 }
 
-func (c Comparison) text(out io.Writer) error {
+func (c Comparison) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	w.Printf("From %s\nTo   %s\n", c.From, c.To)
 	for _, change := range c.Changes {
-		w.Printf("\n%s: Pod %s %s %s; %s\n%s", change.File, change.Pod, change.Effect(), onNodes(change.Nodes, c.Nodes), change.Why, terminal.NewPaint(out).Diff(change.Diff))
+		w.Printf("\n%s: Pod %s %s %s; %s\n%s", change.File, change.Pod, change.Effect(), describeNodes(change.Nodes, c.Nodes), change.Why, terminal.NewPaint(out).Diff(change.Diff))
 	}
 	w.Printf("\n")
 	printFindings(w, "", c.Refusals, c.Nodes)
@@ -117,16 +123,18 @@ func (r comparedRevision) String() string {
 	return r.Revision + "  " + sanitize.Hash(r.Commit) + "  " + r.Subject
 }
 
-// summary is one line.
+// summary returns a one-line summary of the comparison.
 func (c Comparison) summary() string {
 	text := "No changes."
 	if len(c.Changes) > 0 {
-		text = fmt.Sprintf("%d of %s change. Pods to restart: %d, to start: %d, to stop: %d.", c.ChangedNodes, terminal.Plural(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
+		text = fmt.Sprintf("%d of %s would change. Pods to restart: %d, to start: %d, to stop: %d.",
+			c.ChangedNodes, terminal.Plural(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
 	} else if len(c.NotCompared)+len(c.Errors) > 0 {
 		text = "No changes on the nodes that could be compared."
 	}
 	if n := len(c.NotCompared); n > 0 {
-		text += fmt.Sprintf(" %s (%s) cannot be compared, since %s is broken for them.", terminal.Plural(n, "node"), firstFew(c.NotCompared), c.From.Revision)
+		text += fmt.Sprintf(" %s (%s) cannot be compared because %s is invalid for them.",
+			terminal.Plural(n, "node"), abbreviateList(c.NotCompared), c.From.Revision)
 	}
 	if n := len(c.Refusals); n > 0 {
 		text += fmt.Sprintf(" %s would be refused.", terminal.Plural(n, "change"))

@@ -20,64 +20,67 @@ import (
 )
 
 type diffFlags struct {
-	nodes     string
-	mergeBase bool
+	inventoryPath string
+	mergeBase     bool
 }
 
+// NewDiff returns the diff command.
 func NewDiff(o *cli.Options) *cobra.Command {
 	var flags diffFlags
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "diff REV1 REV2 [DIR]",
 		Short: "Show which Pods would restart on which nodes between two revisions of a fleet repository",
-		Long: `diff renders what every node of an inventory would run at two revisions of the git repository in DIR, and says which
-Pods would restart, start or stop on which nodes, and why. It needs no configuration and no node, asks no server, and
-leaves the work tree alone.
+		Long: `Render every node of an inventory at two revisions of the Git repository in DIR, and show which Pods would restart,
+start or stop on which nodes, and why. The command needs no agent configuration, node or network access, and does not
+modify the working tree.
 
-A revision is a branch, a tag, a remote branch, HEAD or a hash, with ~N and ^N after it as git has them; "." or WORKTREE
-stands for the files as they are on the disk. REV1..REV2 and REV1...REV2 mean what they do for git diff. Without DIR it is the
-current folder. The inventory is that of perch validate.
+A revision is a branch, tag, remote branch, HEAD or commit hash, optionally followed by ~N or ^N. Use "." or WORKTREE
+for the working tree. REV1..REV2 and REV1...REV2 have the same meaning as in git diff. DIR defaults to the current
+directory. See perch validate for the inventory format.
 
-It exits with 0 if no Pod changes and with 6 if one does, or if a node cannot be compared since REV1 is broken for it.
-What is wrong with REV2 is reported as by validate, and it exits with 1. It says as well which changes the nodes would refuse,
-like an etcd that goes back to an older version, and how they can be had all the same; and for how long an API server or an etcd
-is down.`,
+The output also lists the changes that nodes would refuse, such as an etcd downgrade, with the overrides that force
+them, and the expected downtime of API servers and etcd.
+
+The command exits with 0 if no Pod changes, and with 6 if a Pod changes or if a node cannot be compared because REV1 is
+invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with 1.`,
 		Example: `  perch diff main..HEAD --nodes nodes.yaml
 
-  # What does this branch change, whatever has happened on main since?
+  # Show only the changes of this branch, ignoring later commits on main
   perch diff origin/main HEAD . --nodes nodes.yaml --merge-base
 
-  # A table to show with a pull request
+  # Print a table for a pull request comment
   perch diff origin/main HEAD . --nodes nodes.yaml -o markdown
 
-  # What is not committed yet
+  # Show uncommitted changes
   perch diff HEAD . . --nodes nodes.yaml`,
 		Args: cobra.RangeArgs(1, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			rev1, rev2, dir, err := revisions(args, &flags.mergeBase)
+			rev1, rev2, dir, err := parseRevisionArgs(args, &flags.mergeBase)
 			if err != nil {
 				return err
 			}
-			c, err := diff(cmd, rev1, rev2, dir, flags)
+			c, err := runDiff(cmd, rev1, rev2, dir, flags)
 			if err != nil {
 				return cli.Failed(err)
 			}
-			show := c.text
+			show := c.printText
 			if o.Output == "markdown" {
-				show = c.markdown
+				show = c.printMarkdown
 			}
-			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), c, show)), c.exitStatus())
+			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), c, show)), c.exitError())
 		},
 	}, "markdown")
-	cmd.Flags().StringVar(&flags.nodes, "nodes", "", "the inventory `file` that names the nodes (required)")
-	cmd.Flags().BoolVar(&flags.mergeBase, "merge-base", false, "compare with the commit at which REV2 has left REV1, in place of REV1")
-	cmd.MarkFlagRequired("nodes") //nolint:errcheck // the flag is defined two lines above
+	cmd.Flags().StringVar(&flags.inventoryPath, "nodes", "", "inventory `file` that lists the nodes (required)")
+	cmd.Flags().BoolVar(&flags.mergeBase, "merge-base", false, "compare REV2 with the merge base of REV1 and REV2 instead of with REV1")
+	cmd.MarkFlagRequired("nodes") //nolint:errcheck // The flag is defined above.
 	return cmd
 }
 
-// revisions parses the arguments. A revision has no ".." in its name (git-check-ref-format(1)).
-func revisions(args []string, mergeBase *bool) (rev1, rev2, dir string, err error) {
+// parseRevisionArgs parses the arguments of diff, and sets *mergeBase for a three-dot range. Ranges are unambiguous
+// because a ref name cannot contain ".." (git-check-ref-format(1)).
+func parseRevisionArgs(args []string, mergeBase *bool) (rev1, rev2, dir string, err error) {
 	for _, dots := range []string{"...", ".."} {
-		if before, after, is := strings.Cut(args[0], dots); is {
+		if before, after, isRange := strings.Cut(args[0], dots); isRange {
 			*mergeBase = *mergeBase || dots == "..."
 			args = append([]string{cmp.Or(before, "HEAD"), cmp.Or(after, "HEAD")}, args[1:]...)
 			break
@@ -89,10 +92,10 @@ func revisions(args []string, mergeBase *bool) (rev1, rev2, dir string, err erro
 	case 3:
 		return args[0], args[1], args[2], nil
 	}
-	return "", "", "", errors.New("name two revisions, like main..HEAD")
+	return "", "", "", errors.New("two revisions are required, for example main..HEAD")
 }
 
-func (c Comparison) exitStatus() error {
+func (c Comparison) exitError() error {
 	switch {
 	case len(c.Errors) > 0:
 		return &cli.ExitError{Code: cli.ExitFailed}
@@ -102,112 +105,115 @@ func (c Comparison) exitStatus() error {
 	return nil
 }
 
-func diff(cmd *cobra.Command, rev1, rev2, dir string, flags diffFlags) (c Comparison, err error) {
-	nodes, err := inventory.Load(flags.nodes)
+func runDiff(cmd *cobra.Command, rev1, rev2, dir string, flags diffFlags) (c Comparison, err error) {
+	nodes, err := inventory.Load(flags.inventoryPath)
 	if err != nil {
 		return c, err
 	}
-	before, after, err := openSides(rev1, rev2, dir, flags.mergeBase)
+	before, after, err := openRevisions(rev1, rev2, dir, flags.mergeBase)
 	if err != nil {
 		return c, err
 	}
-	m := terminal.NewMeter(cmd.ErrOrStderr(), "compared %d of %d nodes", 2*len(nodes))
-	defer m.Clear()
+	meter := terminal.NewMeter(cmd.ErrOrStderr(), "compared %d of %d nodes", 2*len(nodes))
+	defer meter.Clear()
 	batch := render.NewBatch(before.tree)
-	old, err := surveyFleet(cmd.Context(), before.tree, batch, nodes, m.Step)
+	old, err := renderFleet(cmd.Context(), before.tree, batch, nodes, meter.Step)
 	if err != nil {
 		return c, fmt.Errorf("at %s: %w", before.Revision, err)
 	}
-	next, err := surveyFleet(cmd.Context(), after.tree, batch.Beside(after.tree), nodes, m.Step)
+	next, err := renderFleet(cmd.Context(), after.tree, batch.Beside(after.tree), nodes, meter.Step)
 	if err != nil {
 		return c, fmt.Errorf("at %s: %w", after.Revision, err)
 	}
-	c = compareSurveys(nodes, old, next)
-	c.Refusals = refusals(nodes, old, next, "")
-	c.From, c.To = before.comparedRevision, after.comparedRevision
-	c.Errors, c.Warnings = at(after.Revision, next.errors.list()), at(before.Revision, old.errors.list())
-	c.Warnings = append(c.Warnings, at(after.Revision, guardWarningsByNode(nodes, next))...)
+	c = compareFleets(nodes, old, next)
+	c.Refusals = findRefusals(nodes, old, next, "")
+	c.From = before.comparedRevision
+	c.To = after.comparedRevision
+	c.Errors = setRevision(after.Revision, next.errors.list())
+	c.Warnings = setRevision(before.Revision, old.errors.list())
+	c.Warnings = append(c.Warnings, setRevision(after.Revision, collectGuardWarningsByNode(nodes, next))...)
 	return c, nil
 }
 
-// side is one of the two revisions.
-type side struct {
+// revisionTree is a revision with its files.
+type revisionTree struct {
 	comparedRevision
 	tree   fs.FS
-	commit *gitsrc.Commit // nil for the files on the disk
+	commit *gitsrc.Commit // The commit is nil for the working tree.
 }
 
-// ciLimits allow a whole fleet to be read; all else has the limits of a node.
-var ciLimits = gitsrc.Limits{Files: 1 << 24, TotalBytes: 16 << 30}
+// fleetLimits raises the limits on file count and total size so that a whole fleet can be read. The other limits keep
+// their defaults, as on a node.
+var fleetLimits = gitsrc.Limits{Files: 1 << 24, TotalBytes: 16 << 30}
 
-func openSides(rev1, rev2, dir string, mergeBase bool) (before, after side, err error) {
-	if mergeBase && (onDisk(rev1) || onDisk(rev2)) {
-		return before, after, errors.New("--merge-base: the files on the disk have none; name two commits")
+func openRevisions(rev1, rev2, dir string, mergeBase bool) (before, after revisionTree, err error) {
+	if mergeBase && (isWorkTree(rev1) || isWorkTree(rev2)) {
+		return before, after, errors.New("--merge-base requires two commits and cannot be used with the working tree")
 	}
 	var repository *gitsrc.Repository
-	if !onDisk(rev1) || !onDisk(rev2) {
-		if repository, err = gitsrc.OpenRepository(dir, ciLimits); err != nil {
+	if !isWorkTree(rev1) || !isWorkTree(rev2) {
+		if repository, err = gitsrc.OpenRepository(dir, fleetLimits); err != nil {
 			return before, after, err
 		}
 	}
-	if before, err = openSide(repository, rev1, dir); err != nil {
+	if before, err = openRevision(repository, rev1, dir); err != nil {
 		return before, after, err
 	}
-	if after, err = openSide(repository, rev2, dir); err != nil || !mergeBase {
+	if after, err = openRevision(repository, rev2, dir); err != nil || !mergeBase {
 		return before, after, err
 	}
 	base, err := repository.MergeBase(before.commit, after.commit)
 	if err != nil {
 		return before, after, err
 	}
-	return commitSide(rev1+" (merge base)", base), after, nil
+	return newCommitTree(rev1+" (merge base)", base), after, nil
 }
 
-// onDisk reports whether a revision means the files in the folder. A branch of the name WORKTREE is heads/WORKTREE.
-func onDisk(revision string) bool { return revision == "." || revision == "WORKTREE" }
+// isWorkTree reports whether revision refers to the working tree. A branch named WORKTREE is written as heads/WORKTREE.
+func isWorkTree(revision string) bool { return revision == "." || revision == "WORKTREE" }
 
-func openSide(repository *gitsrc.Repository, revision, dir string) (side, error) {
-	if onDisk(revision) {
-		root, err := os.OpenRoot(dir) // and never closed: it is read until the end
+func openRevision(repository *gitsrc.Repository, revision, dir string) (revisionTree, error) {
+	if isWorkTree(revision) {
+		root, err := os.OpenRoot(dir) // The root is never closed, because it is read until the command exits.
 		if err != nil {
-			return side{}, err
+			return revisionTree{}, err
 		}
-		return side{comparedRevision: comparedRevision{Revision: "WORKTREE", Subject: "the files on the disk"}, tree: onDiskAt(root)}, nil
+		return revisionTree{comparedRevision: comparedRevision{Revision: "WORKTREE", Subject: "working tree"}, tree: newCheckout(root)}, nil
 	}
 	commit, err := repository.Commit(revision)
 	if err != nil {
-		return side{}, err
+		return revisionTree{}, err
 	}
-	return commitSide(revision, commit), nil
+	return newCommitTree(revision, commit), nil
 }
 
-func commitSide(revision string, commit *gitsrc.Commit) side {
-	return side{comparedRevision: comparedRevision{revision, commit.Hash, commit.Subject}, tree: commit.FS(), commit: commit}
+func newCommitTree(revision string, commit *gitsrc.Commit) revisionTree {
+	return revisionTree{comparedRevision: comparedRevision{revision, commit.Hash, commit.Subject}, tree: commit.FS(), commit: commit}
 }
 
-// compareSurveys compares the Pods of each node.
-func compareSurveys(nodes []nodeselect.Node, old, next *survey) Comparison {
+// compareFleets compares the Pods of each node between two revisions.
+func compareFleets(nodes []nodeselect.Node, old, next *renderedFleet) Comparison {
 	c := Comparison{Nodes: len(nodes), NotCompared: []string{}, Changes: []comparedChange{}}
-	known := map[string]int{}
+	indexByKey := map[string]int{}
 	for _, node := range nodes {
 		after, ok := next.sets[node.Name]
 		if !ok {
-			continue // there is an error for it
+			continue // The node is already listed in next.errors.
 		}
 		before := old.sets[node.Name]
-		if old.broken(node.Name) {
+		if old.isInvalidFor(node.Name) {
 			c.NotCompared = append(c.NotCompared, node.Name)
 			continue
 		}
-		changes := changesOf(before, after)
+		changes := diffManifests(before, after)
 		for _, change := range changes {
-			c.add(node.Name, change, known)
+			c.addChange(node.Name, change, indexByKey)
 		}
 		c.Downtimes = addDowntimes(c.Downtimes, node.Name, explain.Downtimes(changes))
 		if len(changes) > 0 {
 			c.ChangedNodes++
 		}
 	}
-	c.sort()
+	c.sortChanges()
 	return c
 }

@@ -8,19 +8,20 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// nodesDowntime is a downtime that is the same on some nodes.
-type nodesDowntime struct {
+// sharedDowntime is a downtime with the nodes that it applies to.
+type sharedDowntime struct {
 	explain.Downtime
-	Nodes []string `json:"nodes,omitempty"` // none if no inventory names them
+	// Nodes is empty if no inventory was given.
+	Nodes []string `json:"nodes,omitempty"`
 }
 
-// addDowntimes adds those of a node, or of none.
-func addDowntimes(all []nodesDowntime, node string, found []explain.Downtime) []nodesDowntime {
+// addDowntimes merges the downtimes of a node into all. The node name is empty if there is no inventory.
+func addDowntimes(all []sharedDowntime, node string, found []explain.Downtime) []sharedDowntime {
 	for _, d := range found {
-		i := slices.IndexFunc(all, func(other nodesDowntime) bool { return other.Downtime == d })
+		i := slices.IndexFunc(all, func(other sharedDowntime) bool { return other.Downtime == d })
 		if i < 0 {
 			i = len(all)
-			all = append(all, nodesDowntime{Downtime: d})
+			all = append(all, sharedDowntime{Downtime: d})
 		}
 		if node != "" {
 			all[i].Nodes = append(all[i].Nodes, node)
@@ -29,17 +30,17 @@ func addDowntimes(all []nodesDowntime, node string, found []explain.Downtime) []
 	return all
 }
 
-// downtimesSince returns those of the changes from the old set of that name. If there are no old sets to compare with, it returns those of
-// any change to come that a setting would shorten.
-func downtimesSince(old map[string]render.Manifests, name string, set render.Manifests) []explain.Downtime {
+// estimateDowntimes returns the downtimes caused by changing from old[name] to set. If old is nil, it returns the
+// downtimes of future restarts that a setting could reduce.
+func estimateDowntimes(old map[string]render.Manifests, name string, set render.Manifests) []explain.Downtime {
 	if old != nil {
-		return explain.Downtimes(changesOf(old[name], set))
+		return explain.Downtimes(diffManifests(old[name], set))
 	}
-	return shortenable(set)
+	return findReducibleDowntimes(set)
 }
 
-// shortenable returns the downtimes of restarts that a setting would shorten.
-func shortenable(set render.Manifests) []explain.Downtime {
+// findReducibleDowntimes returns the restart downtimes that a setting could reduce.
+func findReducibleDowntimes(set render.Manifests) []explain.Downtime {
 	var changes []manifestdir.Change
 	for i, m := range set {
 		changes = append(changes, manifestdir.Change{Action: manifestdir.Replace, File: m.File, Old: &set[i], New: &set[i]})
@@ -47,8 +48,8 @@ func shortenable(set render.Manifests) []explain.Downtime {
 	return slices.DeleteFunc(explain.Downtimes(changes), func(d explain.Downtime) bool { return d.ShortenedBy == "" })
 }
 
-// downtimeFindings are what is printed.
-func downtimeFindings(all []nodesDowntime) []finding {
+// downtimeFindings converts downtimes to findings for printing.
+func downtimeFindings(all []sharedDowntime) []finding {
 	var list []finding
 	for _, d := range all {
 		list = append(list, finding{Pod: d.Pod, Nodes: d.Nodes, Message: "while it restarts, " + d.String()})

@@ -12,87 +12,93 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// finding is one mistake in a fleet repository, for all nodes and overlays that have it.
+// finding is a problem in a fleet repository, with all nodes and overlays that it affects.
 type finding struct {
-	Revision string   `json:"revision,omitempty"` // at which it was found; empty where only one is looked at
-	Nodes    []string `json:"nodes"`              // empty: the fleet file itself, or an overlay that no node uses
+	// Revision is the revision that has the problem. It is empty if only one revision is checked.
+	Revision string `json:"revision,omitempty"`
+	// Nodes is empty for a problem in the fleet file or in an overlay that no node uses.
+	Nodes    []string `json:"nodes"`
 	Overlays []string `json:"overlays,omitempty"`
 	File     string   `json:"file,omitempty"`
 	Line     int      `json:"line,omitempty"`
 	Pod      string   `json:"pod,omitempty"`
 	Field    string   `json:"field,omitempty"`
-	Message  string   `json:"message"` // where it names a node, that is the first one
+	// Message describes the problem. If it mentions a node, it is the message for the first affected node.
+	Message string `json:"message"`
 }
 
-// findings collects mistakes in the order in which they are found.
-type findings struct {
-	all   []finding
-	known map[string]int // where each is
+// findingSet collects findings in insertion order and merges duplicates.
+type findingSet struct {
+	items      []finding
+	indexByKey map[string]int
 }
 
-// add adds a mistake of one node, or of none. Messages that differ in the node's name only are the same.
-func (fs *findings) add(node, overlay string, f finding) {
+// add records a finding for a node and an overlay, either of which may be empty. Findings whose messages differ only in
+// the node name are merged.
+func (s *findingSet) add(node, overlay string, f finding) {
 	message := f.Message
 	if node != "" {
 		message = strings.ReplaceAll(message, node, "\x00")
 	}
-	same := fs.one(fmt.Sprintf("%q %d %q %q %q", f.File, f.Line, f.Pod, f.Field, message), f)
-	if node != "" && (len(same.Nodes) == 0 || same.Nodes[len(same.Nodes)-1] != node) {
-		same.Nodes = append(same.Nodes, node)
+	merged := s.getOrAdd(fmt.Sprintf("%q %d %q %q %q", f.File, f.Line, f.Pod, f.Field, message), f)
+	isRepeated := len(merged.Nodes) > 0 && merged.Nodes[len(merged.Nodes)-1] == node
+	if node != "" && !isRepeated {
+		merged.Nodes = append(merged.Nodes, node)
 	}
-	if overlay != "" && !slices.Contains(same.Overlays, overlay) {
-		same.Overlays = append(same.Overlays, overlay)
+	if overlay != "" && !slices.Contains(merged.Overlays, overlay) {
+		merged.Overlays = append(merged.Overlays, overlay)
 	}
 }
 
-// one returns the finding of a key, which may be new.
-func (fs *findings) one(key string, f finding) *finding {
-	if fs.known == nil {
-		fs.known = map[string]int{}
+// getOrAdd returns the finding stored under key, and stores f first if there is none.
+func (s *findingSet) getOrAdd(key string, f finding) *finding {
+	if s.indexByKey == nil {
+		s.indexByKey = map[string]int{}
 	}
-	if _, is := fs.known[key]; !is {
+	if _, exists := s.indexByKey[key]; !exists {
 		f.Nodes = []string{}
-		fs.known[key], fs.all = len(fs.all), append(fs.all, f)
+		s.indexByKey[key] = len(s.items)
+		s.items = append(s.items, f)
 	}
-	return &fs.all[fs.known[key]]
+	return &s.items[s.indexByKey[key]]
 }
 
-// addError adds the mistakes in an error of one node, or of none.
-func (fs *findings) addError(node string, err error) {
-	var rendering render.Problems
-	var file strictyaml.FileProblems
+// addError records a finding for each problem in err. The node name may be empty.
+func (s *findingSet) addError(node string, err error) {
+	var renderProblems render.Problems
+	var fileProblems strictyaml.FileProblems
 	switch {
-	case errors.As(err, &rendering):
-		for _, p := range rendering {
-			fs.add(node, p.Overlay, finding{File: p.File, Line: p.Line, Pod: p.Pod, Field: p.Field, Message: p.Message})
+	case errors.As(err, &renderProblems):
+		for _, p := range renderProblems {
+			s.add(node, p.Overlay, finding{File: p.File, Line: p.Line, Pod: p.Pod, Field: p.Field, Message: p.Message})
 		}
-	case errors.As(err, &file):
-		for _, p := range file.Problems {
-			fs.add(node, "", finding{File: file.File, Line: p.Line, Field: p.Field, Message: p.Message})
+	case errors.As(err, &fileProblems):
+		for _, p := range fileProblems.Problems {
+			s.add(node, "", finding{File: fileProblems.File, Line: p.Line, Field: p.Field, Message: p.Message})
 		}
 	default:
-		fs.add(node, "", finding{Message: err.Error()})
+		s.add(node, "", finding{Message: err.Error()})
 	}
 }
 
-// maxWants keeps a message readable; perch render lists all for one node.
-const maxWants = 5
+// maxListedSelectors limits the overlay selectors in a message to keep it readable. perch render lists all of them.
+const maxListedSelectors = 5
 
-// addNoMatch adds one finding for all nodes without an overlay, whatever their labels.
-func (fs *findings) addNoMatch(none *nodeselect.NoMatchError, line int) {
-	wants := none.Wants
-	if more := len(wants) - maxWants; more > 0 {
-		wants = append(slices.Clone(wants[:maxWants]), fmt.Sprintf("and %d more", more))
+// addNoMatch records a node that no overlay selects. All such nodes share one finding, regardless of their labels.
+func (s *findingSet) addNoMatch(noMatch *nodeselect.NoMatchError, line int) {
+	selectors := noMatch.Wants
+	if omitted := len(selectors) - maxListedSelectors; omitted > 0 {
+		selectors = append(slices.Clone(selectors[:maxListedSelectors]), fmt.Sprintf("and %d more", omitted))
 	}
-	same := fs.one("no match", finding{File: nodeselect.File, Line: line, Field: "overlays",
-		Message: fmt.Sprintf("no overlay is for node %s: %s", none.Node, strings.Join(wants, "; "))})
-	same.Nodes = append(same.Nodes, none.Node.Name)
+	message := fmt.Sprintf("no overlay matches node %s: %s", noMatch.Node, strings.Join(selectors, "; "))
+	merged := s.getOrAdd("no match", finding{File: nodeselect.File, Line: line, Field: "overlays", Message: message})
+	merged.Nodes = append(merged.Nodes, noMatch.Node.Name)
 }
 
-// list returns the findings as they are printed: none is no null in JSON.
-func (fs *findings) list() []finding { return append([]finding{}, fs.all...) }
+// list returns a copy of the findings. The result is never nil, so that an empty list is encoded as [] in JSON.
+func (s *findingSet) list() []finding { return append([]finding{}, s.items...) }
 
-// String is the line that is printed, without the nodes.
+// String formats the finding as one line, without the affected nodes.
 func (f finding) String() string {
 	text := render.Problem{File: f.File, Line: f.Line, Pod: f.Pod, Field: f.Field, Message: f.Message}.String()
 	if f.Revision != "" {
@@ -101,40 +107,40 @@ func (f finding) String() string {
 	return sanitize.Middle(text, strictyaml.MaxLine)
 }
 
-// where names the nodes and the overlays; empty if there are none.
-func (f finding) where(nodes int) string {
+// describeScope describes the affected overlays and nodes. It returns "" if there are none.
+func (f finding) describeScope(totalNodes int) string {
 	switch {
 	case len(f.Nodes) > 0 && len(f.Overlays) > 0:
-		return fmt.Sprintf("by %s, %s", few("overlay", f.Overlays), onNodes(f.Nodes, nodes))
+		return fmt.Sprintf("in %s, %s", formatNamedList("overlay", f.Overlays), describeNodes(f.Nodes, totalNodes))
 	case len(f.Nodes) > 0:
-		return onNodes(f.Nodes, nodes)
+		return describeNodes(f.Nodes, totalNodes)
 	case len(f.Overlays) > 0:
-		return fmt.Sprintf("by %s, which no node uses", few("overlay", f.Overlays))
+		return fmt.Sprintf("in %s, which no node uses", formatNamedList("overlay", f.Overlays))
 	}
 	return ""
 }
 
-// maxNames is how many nodes or overlays are named to a person; -o json has all.
-const maxNames = 5
+// maxListedNames limits the node or overlay names in text output. JSON output lists all of them.
+const maxListedNames = 5
 
-func few(kind string, names []string) string {
+func formatNamedList(kind string, names []string) string {
 	if len(names) == 1 {
 		return kind + " " + names[0]
 	}
-	return fmt.Sprintf("%d %ss: %s", len(names), kind, firstFew(names))
+	return fmt.Sprintf("%d %ss: %s", len(names), kind, abbreviateList(names))
 }
 
-func firstFew(names []string) string {
-	if len(names) > maxNames {
-		return strings.Join(names[:maxNames-1], ", ") + ", …"
+func abbreviateList(names []string) string {
+	if len(names) > maxListedNames {
+		return strings.Join(names[:maxListedNames-1], ", ") + ", …"
 	}
 	return strings.Join(names, ", ")
 }
 
-// onNodes names some of the fleet's nodes.
-func onNodes(names []string, all int) string {
-	if len(names) == all && all > maxNames {
-		return fmt.Sprintf("on all %d nodes", all)
+// describeNodes returns a phrase such as "on node cp-1" or "on all 9 nodes".
+func describeNodes(names []string, totalNodes int) string {
+	if len(names) == totalNodes && totalNodes > maxListedNames {
+		return fmt.Sprintf("on all %d nodes", totalNodes)
 	}
-	return "on " + few("node", names)
+	return "on " + formatNamedList("node", names)
 }

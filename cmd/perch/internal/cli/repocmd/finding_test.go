@@ -14,7 +14,7 @@ import (
 )
 
 func TestTheSameFindingOfManyNodesIsOne(t *testing.T) {
-	var fs findings
+	var fs findingSet
 	for i := range 37 {
 		node := fmt.Sprintf("cp-%d", i+1)
 		fs.addError(node, render.Problems{
@@ -28,12 +28,12 @@ func TestTheSameFindingOfManyNodesIsOne(t *testing.T) {
 	if len(list) != 3 || len(list[0].Nodes) != 37 || !reflect.DeepEqual(list[0].Overlays, []string{"a", "b"}) || !reflect.DeepEqual(list[1].Nodes, []string{"cp-1"}) {
 		t.Fatalf("%+v", list)
 	}
-	for i, want := range []string{"by 2 overlays: a, b, on 37 nodes: cp-1, cp-2, cp-3, cp-4, …", "by overlay a, on node cp-1", "on node cp-2"} {
-		if where := list[i].where(40); where != want {
+	for i, want := range []string{"in 2 overlays: a, b, on 37 nodes: cp-1, cp-2, cp-3, cp-4, …", "in overlay a, on node cp-1", "on node cp-2"} {
+		if where := list[i].describeScope(40); where != want {
 			t.Errorf("%q, want %q", where, want)
 		}
 	}
-	if where := list[0].where(37); where != "by 2 overlays: a, b, on all 37 nodes" {
+	if where := list[0].describeScope(37); where != "in 2 overlays: a, b, on all 37 nodes" {
 		t.Error(where)
 	}
 }
@@ -43,7 +43,7 @@ func TestMarkupOfTheRepositoryIsEscaped(t *testing.T) {
 		Changes: []comparedChange{{explain.Change{Pod: "n/p", File: "n_p.yaml", Why: "changed: a|b`c`\n| x", Diff: "+ ```\n+ </details>\n"}, []string{"cp-1"}}},
 		Errors:  []finding{{Message: "`\n\n# heading", Nodes: []string{"cp-1"}}}}
 	var out bytes.Buffer
-	if err := c.markdown(&out); err != nil {
+	if err := c.printMarkdown(&out); err != nil {
 		t.Fatal(err)
 	}
 	for _, bad := range []string{"<img", "@team", " [a](b)", "`c`", "*d*", "\n# heading", "\n| x", "\n```diff"} {
@@ -54,15 +54,15 @@ func TestMarkupOfTheRepositoryIsEscaped(t *testing.T) {
 	if !strings.Contains(out.String(), "\n````diff\n+ ```\n+ </details>\n````\n") {
 		t.Errorf("the fence is closed by the diff:\n%s", out.String())
 	}
-	c.Changes[0].Diff = strings.Repeat("x", maxMarkdown+1)
+	c.Changes[0].Diff = strings.Repeat("x", maxCommentBytes+1)
 	out.Reset()
-	if err := c.markdown(&out); err != nil || out.Len() > 2000 || !strings.Contains(out.String(), "left out") {
+	if err := c.printMarkdown(&out); err != nil || out.Len() > 2000 || !strings.Contains(out.String(), "omitted") {
 		t.Errorf("%d bytes, %v", out.Len(), err)
 	}
 	c.Changes = slices.Repeat([]comparedChange{{explain.Change{Pod: "kube-system/etcd", File: "kube-system_etcd.yaml", Why: "changed: spec.containers[etcd].image", Diff: strings.Repeat("x", 500)}, []string{"cp-1"}}}, 1000)
 	c.Errors, c.Warnings = slices.Repeat(c.Errors, 2000), slices.Repeat(c.Errors, 2000)
 	out.Reset()
-	if err := c.markdown(&out); err != nil || out.Len() > 65_536 {
+	if err := c.printMarkdown(&out); err != nil || out.Len() > 65_536 {
 		t.Errorf("GitHub does not take %d bytes, %v", out.Len(), err)
 	}
 }

@@ -8,15 +8,16 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 )
 
-// guardWarnings returns the reasons why guards cannot protect a node with these Pods: broad overrides, and images without a version.
-func guardWarnings(fleet nodeselect.Fleet, set render.Manifests) []string {
+// collectGuardWarnings returns warnings about anything that makes guards ineffective for set: overly broad overrides and
+// images without a version.
+func collectGuardWarnings(fleet nodeselect.Fleet, set render.Manifests) []string {
 	return slices.Concat(guard.OverrideWarnings(fleet.Overrides, set), guard.VersionWarnings(set))
 }
 
-// guardWarningsByNode returns each of these warnings once, with the nodes that it applies to.
-func guardWarningsByNode(nodes []nodeselect.Node, s *survey) []finding {
-	var found findings
-	byDigest := map[string][]string{} // Many nodes have the same set.
+// collectGuardWarningsByNode returns each guard warning once, with the nodes that it applies to.
+func collectGuardWarningsByNode(nodes []nodeselect.Node, s *renderedFleet) []finding {
+	var found findingSet
+	byDigest := map[string][]string{} // Warnings are cached because many nodes have the same manifests.
 	for _, node := range nodes {
 		set, isValid := s.sets[node.Name]
 		if !isValid {
@@ -24,21 +25,22 @@ func guardWarningsByNode(nodes []nodeselect.Node, s *survey) []finding {
 		}
 		digest := set.Digest()
 		if _, isKnown := byDigest[digest]; !isKnown {
-			byDigest[digest] = guardWarnings(s.fleet, set)
+			byDigest[digest] = collectGuardWarnings(s.fleet, set)
 		}
 		for _, message := range byDigest[digest] {
-			warning := found.one(message, finding{Message: message})
+			warning := found.getOrAdd(message, finding{Message: message})
 			warning.Nodes = append(warning.Nodes, node.Name)
 		}
 	}
 	return found.list()
 }
 
-// guardWarningsByOverlay is guardWarningsByNode without an inventory: each overlay counts as the whole set of a node.
-func guardWarningsByOverlay(fleet nodeselect.Fleet, sets map[string]render.Manifests) []finding {
-	var found findings
+// collectGuardWarningsByOverlay is like collectGuardWarningsByNode, but needs no inventory: it treats each overlay as the
+// complete set of a node's manifests.
+func collectGuardWarningsByOverlay(fleet nodeselect.Fleet, sets map[string]render.Manifests) []finding {
+	var found findingSet
 	for _, overlay := range fleet.Overlays {
-		for _, message := range guardWarnings(fleet, sets[overlay.Path]) {
+		for _, message := range collectGuardWarnings(fleet, sets[overlay.Path]) {
 			found.add("", "", finding{Message: message})
 		}
 	}

@@ -24,120 +24,131 @@ import (
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
-// initOptions are the flags of init.
+// initOptions holds the flags of perch init.
 type initOptions struct {
-	node      nodeselect.Node   // with the labels that its overlay is for
-	labels    map[string]string // all that its agent knows
-	manifests string
-	into      bool
-	leaveOut  []string
-	allowed   []string
-	named     bool // by the flag
-	repair    bool
-	files     bool // those that Pods mount go into the repository
-	pod       string
-	url       string // the kubelet's staticPodURL
+	// node holds the node's name and the labels that its overlay selects.
+	node nodeselect.Node
+	// agentLabels holds all labels of the node, including those from the agent configuration.
+	agentLabels map[string]string
+	// hasNodeFlag is true if the node name was set with --node.
+	hasNodeFlag bool
+
+	manifestDir    string
+	into           bool
+	leaveOut       []string
+	allowedSecrets []string
+	repair         bool
+	withFiles      bool
+	pod            string
+	staticPodURL   string
 }
 
-func NewInit(o *cli.Options, find FindPod) *cobra.Command {
+// NewInit returns the init command. It calls findPod to look up the Pod given with --pod.
+func NewInit(o *cli.Options, findPod PodFinder) *cobra.Command {
 	var i initOptions
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "init DIR",
-		Short: "Make a fleet repository from this node's manifests",
-		Long: `init reads the manifests that the kubelet of this node runs, and makes a fleet repository in DIR: what nodes share in
-base, what is one node's alone (its name, its address, and what holds them) in an overlay of its own, and perch.yaml. It
-renders the result as the agent will, and compares it with the manifests in place: the first perch run restarts nothing,
-or there is no repository. It writes nothing outside DIR, and does not run git.
+		Short: "Create a fleet repository from this node's manifests",
+		Long: `Create a fleet repository in DIR from the static Pod manifests of this node. The repository consists of a base with
+everything that nodes share, an overlay with the node-specific values (such as the node's name and address), and the
+fleet file, perch.yaml. The result is rendered and compared with the current manifests, and is written only if the first
+perch run would restart no Pod. The command writes nothing outside DIR and does not run Git.
 
-With --into a further node is added to such a repository; nothing changes for the nodes in it. A node that is in it already is taken in as it
-runs now: so the manifests that kubeadm upgrade has written get into the repository. Files, patches, comments and stand-ins that
-you wrote are kept. init names the flags and volumes that the repository has and the node runs without.
+With --into, the node is added to an existing repository without affecting the other nodes. If the repository already
+contains the node, its overlay is updated to match the current manifests; use this to import the manifests written by
+kubeadm upgrade. Your own files, patches, comments and stand-ins are preserved. The command lists the flags and volumes
+that are in the repository but missing on the node.
 
-Secrets do not belong into a repository: a value that looks like one is an error. init names the files that Pods mount from this node. With
---with-files it copies them, as ConfigMaps that no Pod uses yet; files that may hold secrets stay on the node.
-Comments of manifests are lost. Addresses do not become the downward API's $(HOST_IP): that would be another Pod, which
-restarts. The README.md in the repository says how to do that later.`,
+Secrets must not be committed, so a value that looks like a secret is an error. The command lists the files that Pods
+mount from this node. With --with-files, it copies them into ConfigMaps that no Pod uses yet. Files that may contain
+secrets stay on the node.
+
+Comments in manifests are not preserved. Addresses are not replaced with $(HOST_IP) from the downward API, because that
+would restart the Pod. The generated README.md explains how to make that change later.`,
 		Example: `  perch init fleet
 
-  # On the second node, in a clone of the repository
+  # Add a second node to a clone of the repository
   perch init --into fleet
 
-  # On a node that kubeadm has upgraded, in a clone of the repository
+  # Import the manifests of a node after kubeadm upgrade
   perch init --into fleet
 
-  # A repository that an older perch init has made: base may have longer names than those of nodes' values
+  # Fix a repository from an older perch init, whose replacements also match longer names
   perch init --repair fleet
 
-  # A stand-in for a Pod that the cluster runs on this node
+  # Create a stand-in for a Pod that the cluster runs on this node
   perch init --pod kube-system/node-local-dns-x7k2p --into fleet
 
-  # From a copy of a node's manifests
+  # Create a repository from a copy of a node's manifests
   perch init fleet --node cp-1 --manifests ./cp-1/manifests`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if i.repair {
-				return repair(cmd, o, args[0])
+				return runInitRepair(cmd, o, args[0])
 			}
 			if i.pod != "" {
-				return standInFor(cmd, o, find, i.pod, args[0], i.allowed)
+				return runInitStandIn(cmd, o, findPod, i.pod, args[0], i.allowedSecrets)
 			}
-			if err := errors.Join(i.complete(o.Config), i.apart(args[0])); err != nil {
+			if err := errors.Join(i.complete(o.Config), i.validateTargetDir(args[0])); err != nil {
 				return cli.Exit(cli.ExitUsage, err)
 			}
 			result, err := i.run(cmd.Context(), args[0])
 			if err != nil {
 				return cli.Failed(err)
 			}
-			return cli.Failed(o.Print(cmd.OutOrStdout(), result, result.text))
+			return cli.Failed(o.Print(cmd.OutOrStdout(), result, result.printText))
 		},
 	})
 	flags := cmd.Flags()
-	flags.StringVar(&i.node.Name, "node", "", "the node's `name` (default: the kubelet's)")
-	flags.StringToStringVarP(&i.node.Labels, "label", "l", nil, "have the overlay wait for a label, as `key=value`, that the agent's configuration gives the node; may be repeated")
-	flags.StringVar(&i.manifests, "manifests", "/etc/kubernetes/manifests", "the kubelet's staticPodPath, or a copy of that `folder`")
-	flags.StringVar(&i.url, "static-pod-url", "", "take over the Pods that the kubelet has from its staticPodURL, too")
-	flags.BoolVar(&i.into, "into", false, "add this node to the repository that is in DIR, or take in what it runs now")
-	flags.BoolVar(&i.repair, "repair", false, "have components/node-values of the repository in DIR find whole names only, and do nothing else")
+	flags.StringVar(&i.node.Name, "node", "", "node `name` (default: the kubelet's node name)")
+	flags.StringToStringVarP(&i.node.Labels, "label", "l", nil, "apply the overlay only if the agent configuration has this `key=value` label; may be repeated")
+	flags.StringVar(&i.manifestDir, "manifests", "/etc/kubernetes/manifests", "manifest `directory` (the kubelet's staticPodPath), or a copy of it")
+	flags.StringVar(&i.staticPodURL, "static-pod-url", "", "also import the Pods that the kubelet fetches from this staticPodURL")
+	flags.BoolVar(&i.into, "into", false, "add this node to the existing repository in DIR, or update its overlay")
+	flags.BoolVar(&i.repair, "repair", false, "only fix components/node-values in DIR so that it matches names exactly")
 	cmd.MarkFlagsMutuallyExclusive("repair", "into")
-	flags.BoolVar(&i.files, "with-files", false, "make ConfigMaps of the files that Pods mount from this node")
-	for _, other := range []string{"repair", "into", "node"} { // the files are those of this machine, and each further node may have others
+	flags.BoolVar(&i.withFiles, "with-files", false, "create ConfigMaps from the files that Pods mount from this node")
+	// The files are read from this machine and may differ on other nodes.
+	for _, other := range []string{"repair", "into", "node"} {
 		cmd.MarkFlagsMutuallyExclusive("with-files", other)
 	}
-	flags.StringArrayVar(&i.leaveOut, "leave-out", nil, "leave a `file` of the manifests to the kubelet alone; may be repeated")
-	flags.StringArrayVar(&i.allowed, "allow-secrets", nil, "take over a value that looks like a secret, as the error names it: `FILE:FIELD`; may be repeated")
-	flags.StringVar(&i.pod, "pod", "", "with --into, make a stand-in for a normal Pod that runs on this node, as `NAMESPACE/NAME`, and do nothing else")
+	flags.StringArrayVar(&i.leaveOut, "leave-out", nil, "leave this manifest `file` unmanaged; may be repeated")
+	flags.StringArrayVar(&i.allowedSecrets, "allow-secrets", nil, "import the value at `FILE:FIELD` even though it looks like a secret; may be repeated")
+	flags.StringVar(&i.pod, "pod", "", "only create a stand-in for the regular Pod `NAMESPACE/NAME` on this node; requires --into")
 	for _, other := range []string{"repair", "with-files", "node", "label", "manifests", "static-pod-url", "leave-out"} {
 		cmd.MarkFlagsMutuallyExclusive("pod", other)
 	}
 	return cmd
 }
 
-// complete sets what the flags leave out. This node's labels decide which other overlays are for it. Its agent may have no configuration yet.
-func (i *initOptions) complete(configuration string) error {
-	i.labels = map[string]string{}
-	if i.named = i.node.Name != ""; !i.named {
-		agents, _ := config.Check(configuration, nil) //nolint:errcheck // what is valid counts
-		maps.Copy(i.labels, agents.Node.Labels)
+// complete fills in the node's name and labels. The labels determine which other overlays apply to the node. The agent
+// configuration does not have to exist yet.
+func (i *initOptions) complete(configPath string) error {
+	i.agentLabels = map[string]string{}
+	i.hasNodeFlag = i.node.Name != ""
+	if !i.hasNodeFlag {
+		agentConfig, _ := config.Check(configPath, nil) //nolint:errcheck // The valid part of the configuration is enough.
+		maps.Copy(i.agentLabels, agentConfig.Node.Labels)
 		name, err := config.NodeName()
 		if err != nil {
-			return fmt.Errorf("the node's name: %w; give it with --node", err)
+			return fmt.Errorf("determine node name: %w; specify it with --node", err)
 		}
 		i.node.Name = name
 	}
-	maps.Copy(i.labels, i.node.Labels)
+	maps.Copy(i.agentLabels, i.node.Labels)
 	return i.node.Validate()
 }
 
-// apart refuses a folder that the kubelet reads.
-func (i *initOptions) apart(folder string) error {
-	inside, err := filepath.Abs(folder)
+// validateTargetDir returns an error if dir is inside the manifest directory.
+func (i *initOptions) validateTargetDir(dir string) error {
+	absDir, err := filepath.Abs(dir)
 	if err != nil {
 		return err
 	}
-	manifests, _ := os.Stat(i.manifests)
-	for path := inside; ; path = filepath.Dir(path) {
-		if at, err := os.Stat(path); err == nil && os.SameFile(at, manifests) {
-			return fmt.Errorf("%s lies in %s, which the kubelet reads; name a folder elsewhere", folder, i.manifests)
+	manifestDirInfo, _ := os.Stat(i.manifestDir)
+	for path := absDir; ; path = filepath.Dir(path) {
+		if info, err := os.Stat(path); err == nil && os.SameFile(info, manifestDirInfo) {
+			return fmt.Errorf("%s is inside the manifest directory %s; choose another directory", dir, i.manifestDir)
 		}
 		if path == filepath.Dir(path) {
 			return nil
@@ -145,108 +156,137 @@ func (i *initOptions) apart(folder string) error {
 	}
 }
 
-func (i *initOptions) run(ctx context.Context, folder string) (_ Initialised, err error) {
-	from := i.manifests
-	if i.url != "" {
-		both, err := scaffold.MergeSources(ctx, i.manifests, i.url)
-		defer os.RemoveAll(both) //nolint:errcheck // it is a copy
+func (i *initOptions) run(ctx context.Context, dir string) (_ Initialised, err error) {
+	source := i.manifestDir
+	if i.staticPodURL != "" {
+		mergedDir, err := scaffold.MergeSources(ctx, i.manifestDir, i.staticPodURL)
+		defer os.RemoveAll(mergedDir) //nolint:errcheck // The directory is a temporary copy.
 		if err != nil {
 			return Initialised{}, fmt.Errorf("%w\nnothing was written", err)
 		}
-		i.url = scaffold.RedactURL(i.url)
-		from, i.manifests = i.manifests+" and "+i.url, both
+		i.staticPodURL = scaffold.RedactURL(i.staticPodURL)
+		source = i.manifestDir + " and " + i.staticPodURL
+		i.manifestDir = mergedDir
 		defer func() {
-			if err != nil { // the copy is gone by then
-				err = errors.New(strings.ReplaceAll(err.Error(), both+string(filepath.Separator), "(the folder or the URL) "))
+			// Errors must not refer to the temporary directory, which is removed before they are printed.
+			if err != nil {
+				err = errors.New(strings.ReplaceAll(err.Error(), mergedDir+string(filepath.Separator), "(manifest directory or URL) "))
 			}
 		}()
 	}
-	if _, err := os.Stat(i.manifests); errors.Is(err, fs.ErrNotExist) {
-		return Initialised{}, fmt.Errorf("%w; name the folder from which this node's kubelet reads static Pods: --manifests FOLDER", err)
+	if _, err := os.Stat(i.manifestDir); errors.Is(err, fs.ErrNotExist) {
+		return Initialised{}, fmt.Errorf("%w; specify the kubelet's manifest directory with --manifests DIRECTORY", err)
 	}
-	found, err := scaffold.ScanDir(i.manifests, i.node.Name, i.leaveOut)
+	scanned, err := scaffold.ScanDir(i.manifestDir, i.node.Name, i.leaveOut)
 	if err != nil {
 		return Initialised{}, err
 	}
-	if err := scaffold.CheckSecrets(i.manifests, found.Manifests, i.allowed); err != nil {
+	if err := scaffold.CheckSecrets(i.manifestDir, scanned.Manifests, i.allowedSecrets); err != nil {
 		return Initialised{}, err
 	}
-	if len(found.Manifests) == 0 {
-		return Initialised{}, fmt.Errorf("%s holds no static Pod to take over%s", i.manifests, leftOut(found.SkippedFiles))
+	if len(scanned.Manifests) == 0 {
+		return Initialised{}, fmt.Errorf("%s contains no static Pods to import%s", i.manifestDir, formatSkippedFiles(scanned.SkippedFiles))
 	}
-	repository, err := i.make(ctx, folder, found)
+	repository, err := i.buildRepository(ctx, dir, scanned)
 	if err != nil {
 		return Initialised{}, fmt.Errorf("%w\nnothing was written", err)
 	}
 	var mounted []scaffold.MountedFile
-	if !i.named { // else the manifests may be a copy of another node's
-		mounted = scaffold.FindMountedFiles(found.Manifests)
+	// With --node the manifests may be a copy from another node, so the local files may not belong to them.
+	if !i.hasNodeFlag {
+		mounted = scaffold.FindMountedFiles(scanned.Manifests)
 	}
-	if i.files {
+	if i.withFiles {
 		if err := repository.AddFiles(ctx, i.node, mounted); err != nil {
 			return Initialised{}, fmt.Errorf("%w\nnothing was written; run init without --with-files", err)
 		}
 	}
-	digest, err := i.verify(ctx, repository, found.Manifests)
+	digest, err := i.verify(ctx, repository, scanned.Manifests)
 	if err != nil {
 		return Initialised{}, fmt.Errorf("%w\nnothing was written", err)
 	}
-	if err := repository.Write(folder); err != nil {
-		return Initialised{}, fmt.Errorf("write the repository: %w", err)
+	if err := repository.Write(dir); err != nil {
+		return Initialised{}, fmt.Errorf("write repository: %w", err)
 	}
-	result := Initialised{Folder: folder, Node: i.node.Name, Overlay: repository.Overlay, Digest: digest,
-		Pods: []string{}, Values: append([]string{}, slices.Sorted(maps.Keys(repository.Values))...),
-		Patched: append([]string{}, repository.PatchedPods...), Own: append([]string{}, repository.OverlayOnlyPods...), Starts: repository.PodsToStart, Absent: append([]string{}, repository.AbsentPods...),
-		Pending: repository.PendingPods, Omissions: repository.Omissions, OmissionPatches: repository.OmissionPatches,
-		LeftOut: append([]scaffold.SkippedFile{}, found.SkippedFiles...), Comments: append([]string{}, found.CommentedFiles...), added: i.into, renewed: repository.IsUpdate, moved: repository.BaseUpgraded, from: from, url: i.url, agents: i.agents(),
-		Downtimes: shortenable(found.Manifests), Files: mounted, OtherFiles: scaffold.FindConflictingFiles(repository.Tree(), mounted), withFiles: i.files}
-	for _, m := range found.Manifests {
+	result := Initialised{
+		Dir:              dir,
+		Node:             i.node.Name,
+		Overlay:          repository.Overlay,
+		Digest:           digest,
+		Pods:             []string{},
+		Values:           append([]string{}, slices.Sorted(maps.Keys(repository.Values))...),
+		PatchedPods:      append([]string{}, repository.PatchedPods...),
+		OverlayOnlyPods:  append([]string{}, repository.OverlayOnlyPods...),
+		AbsentPods:       append([]string{}, repository.AbsentPods...),
+		PodsToStart:      repository.PodsToStart,
+		PendingPods:      repository.PendingPods,
+		Omissions:        repository.Omissions,
+		OmissionPatches:  repository.OmissionPatches,
+		SkippedFiles:     append([]scaffold.SkippedFile{}, scanned.SkippedFiles...),
+		CommentedFiles:   append([]string{}, scanned.CommentedFiles...),
+		Downtimes:        findReducibleDowntimes(scanned.Manifests),
+		MountedFiles:     mounted,
+		ConflictingFiles: scaffold.FindConflictingFiles(repository.Tree(), mounted),
+
+		isExistingRepository: i.into,
+		isUpdate:             repository.IsUpdate,
+		baseUpgraded:         repository.BaseUpgraded,
+		withFiles:            i.withFiles,
+		source:               source,
+		staticPodURL:         i.staticPodURL,
+		nodeConfig:           i.formatNodeConfig(),
+	}
+	for _, m := range scanned.Manifests {
 		result.Pods = append(result.Pods, m.String())
 	}
 	return result, nil
 }
 
-// make builds the repository in memory.
-func (i *initOptions) make(ctx context.Context, folder string, found scaffold.ScanResult) (scaffold.Repository, error) {
+// buildRepository builds the repository in memory.
+func (i *initOptions) buildRepository(ctx context.Context, dir string, scanned scaffold.ScanResult) (scaffold.Repository, error) {
 	if i.into {
-		existing, err := os.OpenRoot(folder) // and never closed: the repository is read until the end
+		existing, err := os.OpenRoot(dir) // The root is never closed, because it is read until the command exits.
 		if err != nil {
 			return scaffold.Repository{}, err
 		}
-		if err := i.checkLeftOut(ctx, existing.FS()); err != nil {
+		if err := i.validateLeaveOut(ctx, existing.FS()); err != nil {
 			return scaffold.Repository{}, err
 		}
-		return scaffold.Add(ctx, existing.FS(), i.node, i.labels, found.Manifests)
+		return scaffold.Add(ctx, existing.FS(), i.node, i.agentLabels, scanned.Manifests)
 	}
-	empty, err := scaffold.IsEmptyDir(folder)
+	empty, err := scaffold.IsEmptyDir(dir)
 	if err != nil {
 		return scaffold.Repository{}, err
 	}
 	if !empty {
-		hint := "name a folder that is empty or not there"
-		if scaffold.CheckGenerated(os.DirFS(folder)) == nil {
-			hint = "to add this node to the repository in it: perch init --into " + folder
+		hint := "choose an empty or nonexistent directory"
+		if scaffold.CheckGenerated(os.DirFS(dir)) == nil {
+			hint = "to add this node to the existing repository, run: perch init --into " + dir
 		}
-		return scaffold.Repository{}, fmt.Errorf("%s is not empty; %s", folder, hint)
+		return scaffold.Repository{}, fmt.Errorf("%s is not empty; %s", dir, hint)
 	}
-	return scaffold.New(ctx, i.node, found.Manifests)
+	return scaffold.New(ctx, i.node, scanned.Manifests)
 }
 
-// checkLeftOut refuses to leave out a Pod that the repository has for this node: the agent would remove a manifest that it no longer renders.
-func (i *initOptions) checkLeftOut(ctx context.Context, tree fs.FS) error {
+// validateLeaveOut rejects --leave-out for a Pod that the repository already assigns to this node, because the agent would
+// remove a manifest that it no longer renders.
+func (i *initOptions) validateLeaveOut(ctx context.Context, tree fs.FS) error {
 	if len(i.leaveOut) == 0 {
 		return nil
 	}
-	set, _ := agent.RenderManifests(ctx, tree, nodeselect.Node{Name: i.node.Name, Labels: i.labels}) //nolint:errcheck // a new node has no Pods, and Add reports other errors
+	node := nodeselect.Node{Name: i.node.Name, Labels: i.agentLabels}
+	set, _ := agent.RenderManifests(ctx, tree, node) //nolint:errcheck // A new node has no Pods, and Add reports other errors.
 	for _, file := range i.leaveOut {
 		if m := set.Of(file); m != nil {
-			return fmt.Errorf("--leave-out %s: %s has Pod %s for this node; run init without this flag, or remove the Pod from the repository first", file, m.Overlay, m)
+			return fmt.Errorf("--leave-out %s: %s defines Pod %s for this node; "+
+				"run init without this flag, or remove the Pod from the repository first", file, m.Overlay, m)
 		}
 	}
 	return nil
 }
 
-// isExpectedChange reports whether the agent would make a change without init, too. It installs a stand-in only when that is needed.
+// isExpectedChange reports whether the agent would make the change regardless of init. Adding a stand-in is expected,
+// because the agent installs it only when it is needed.
 func isExpectedChange(repository scaffold.Repository, change manifestdir.Change) bool {
 	if change.Action != manifestdir.Add {
 		return slices.Contains(repository.PendingPods, change.Pod())
@@ -255,16 +295,17 @@ func isExpectedChange(repository scaffold.Repository, change manifestdir.Change)
 	return isStandIn || slices.Contains(repository.PodsToStart, change.Pod())
 }
 
-// verify renders the repository as the agent will. It returns an error if a Pod on this node would restart, start or stop.
-func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository, found render.Manifests) (string, error) {
-	set, err := agent.RenderManifests(ctx, repository.Tree(), nodeselect.Node{Name: i.node.Name, Labels: i.labels})
-	if i.named && errors.As(err, new(*nodeselect.NoMatchError)) {
-		return "", fmt.Errorf("%w; and with --node, give init these labels too: --label KEY=VALUE", err)
+// verify renders the repository as the agent would and returns the digest. It returns an error if a Pod on this node
+// would unexpectedly restart, start or stop.
+func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository, scanned render.Manifests) (string, error) {
+	set, err := agent.RenderManifests(ctx, repository.Tree(), nodeselect.Node{Name: i.node.Name, Labels: i.agentLabels})
+	if i.hasNodeFlag && errors.As(err, new(*nodeselect.NoMatchError)) {
+		return "", fmt.Errorf("%w; when using --node, also pass the node's labels with --label KEY=VALUE", err)
 	}
 	if err != nil {
 		return "", err
 	}
-	scan, err := manifestdir.New(i.manifests).Scan()
+	scan, err := manifestdir.New(i.manifestDir).Scan()
 	if err != nil {
 		return "", err
 	}
@@ -274,11 +315,11 @@ func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository
 			continue
 		}
 		e := explain.Of(change)
-		problems = append(problems, fmt.Errorf("%s: Pod %s would be another one than the one that runs; %s", filepath.Join(i.manifests, e.File), e.Pod, e.Why))
+		problems = append(problems, fmt.Errorf("%s: rendered Pod %s differs from the running Pod; %s", filepath.Join(i.manifestDir, e.File), e.Pod, e.Why))
 	}
-	for _, m := range found {
+	for _, m := range scanned {
 		if set.Of(m.File) == nil {
-			problems = append(problems, fmt.Errorf("%s: Pod %s would be missing from the repository", filepath.Join(i.manifests, m.File), m))
+			problems = append(problems, fmt.Errorf("%s: Pod %s would be missing from the repository", filepath.Join(i.manifestDir, m.File), m))
 		}
 	}
 	return set.Digest(), errors.Join(problems...)

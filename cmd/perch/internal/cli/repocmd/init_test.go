@@ -25,7 +25,7 @@ func TestInitKnowsTheLabelsOfTheAgent(t *testing.T) {
 	write("manifests/etcd.yaml", etcdPod)
 	run := func(i initOptions) Initialised {
 		t.Helper()
-		i.manifests = manifests
+		i.manifestDir = manifests
 		if err := i.complete(configuration); err != nil {
 			t.Fatal(err)
 		}
@@ -51,15 +51,15 @@ func TestInitKnowsTheLabelsOfTheAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	write("fleet/perch.yaml", string(text)+"- path: overlays/all\n  nodeSelector: {matchLabels: {role: control-plane}}\n")
-	if made := run(initOptions{into: true}); len(made.Own) > 0 {
-		t.Errorf("%v is in both overlays", made.Own)
+	if made := run(initOptions{into: true}); len(made.OverlayOnlyPods) > 0 {
+		t.Errorf("%v is in both overlays", made.OverlayOnlyPods)
 	}
 }
 
 // Not every kubelet reads the folder of kubeadm, and nobody should make an empty one for init.
 func TestInitAsksForTheFolderOfTheKubelet(t *testing.T) {
-	i := initOptions{manifests: filepath.Join(t.TempDir(), "manifests")}
-	if _, err := i.run(t.Context(), filepath.Join(t.TempDir(), "fleet")); err == nil || !strings.Contains(err.Error(), "--manifests FOLDER") {
+	i := initOptions{manifestDir: filepath.Join(t.TempDir(), "manifests")}
+	if _, err := i.run(t.Context(), filepath.Join(t.TempDir(), "fleet")); err == nil || !strings.Contains(err.Error(), "--manifests DIRECTORY") {
 		t.Error(err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// kubeletVersion is a flag: the oldest kubelet that has to accept the Pods.
+// kubeletVersion is the value of --kubelet: the version of the oldest kubelet that must accept the Pods.
 type kubeletVersion string
 
 func (v *kubeletVersion) String() string { return string(*v) }
@@ -17,15 +17,15 @@ func (v *kubeletVersion) Type() string   { return "version" }
 
 func (v *kubeletVersion) Set(text string) error {
 	if _, err := utilversion.ParseMajorMinor(text); err != nil {
-		return fmt.Errorf("%w; write it like v1.34", err)
+		return fmt.Errorf("%w; expected a version such as v1.34", err)
 	}
 	*v = kubeletVersion(text)
 	return nil
 }
 
-// refuses returns what that kubelet would refuse, or run without some of its fields, as render.Problems. Without a version the newest
-// kubelet counts. Rendering has checked its rules already.
-func (v kubeletVersion) refuses(set render.Manifests) error {
+// checkPods returns render.Problems for the fields that a kubelet of this version would reject or ignore. An empty version
+// means the newest kubelet, whose rules were already checked during rendering.
+func (v kubeletVersion) checkPods(set render.Manifests) error {
 	var problems render.Problems
 	for _, m := range set {
 		for _, p := range (podcheck.Kubelet{Version: string(v)}).Refuses(m.Content()) {

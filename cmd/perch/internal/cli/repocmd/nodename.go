@@ -6,11 +6,11 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// defaultNodeName returns the node to render an overlay for when the caller names none. An overlay for exactly one node may set
-// spec.nodeName, which is valid on that node only.
+// defaultNodeName returns the node name to render an overlay with when none is specified. An overlay for exactly one node
+// uses that node's name, because it may set spec.nodeName, which is valid only on that node.
 func defaultNodeName(overlay nodeselect.Overlay) string {
 	if len(overlay.NodeNames) == 1 && !strings.ContainsAny(overlay.NodeNames[0], `*?[\`) {
 		return overlay.NodeNames[0]
 	}
-	return anyNode
+	return placeholderNodeName
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/perch-gitops/perch/sync/agent"
 )
 
-// Rendered is what render prints.
+// RenderResult is the output of perch render.
 type Rendered struct {
 	Node      string             `json:"node"`
 	Digest    string             `json:"digest"`
@@ -32,23 +32,25 @@ type renderedManifest struct {
 	Content map[string]any `json:"content"`
 }
 
+// NewRender returns the render command.
 func NewRender(o *cli.Options) *cobra.Command {
 	var node nodeselect.Node
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "render DIR",
-		Short: "Print the manifests that a fleet repository means for a node",
-		Long: `render reads the fleet repository in a folder, selects the overlays for a node, renders and checks them, and prints
-the result. It needs no configuration and no node: run it before you push.
+		Short: "Print a node's manifests from a fleet repository",
+		Long: `Select a node's overlays from the fleet repository in DIR, then render, validate and print them. The command needs no
+agent configuration or node, so you can run it before you push.
 
-With -o kubeadm it prints what the control plane has beyond kubeadm's own defaults, as the fields of kubeadm's ClusterConfiguration. kubeadm upgrade and join
-write manifests by that, and know nothing of the repository: what is missing there is gone after the next upgrade. A comment names the flags
-and volumes that a ClusterConfiguration cannot hold, such as those of ConfigMaps and Secrets.`,
+With -o kubeadm, the command prints the control-plane settings that differ from kubeadm's defaults, as fields of a
+ClusterConfiguration. kubeadm upgrade and kubeadm join generate manifests from the ClusterConfiguration, not from the
+repository, so any setting that is missing there is lost in the next upgrade. A comment lists the flags and volumes that
+a ClusterConfiguration cannot express, such as those that use ConfigMaps or Secrets.`,
 		Example: `  perch render examples/fleet --node cp-1 --label node-role.kubernetes.io/control-plane=
 
-  # Which files would a node get?
+  # List the files that a node would get
   perch render . --node edge-7 -o json | jq -r '.manifests[].file'
 
-  # Before kubeadm upgrade: merge this into data.ClusterConfiguration
+  # Before kubeadm upgrade, merge the output into data.ClusterConfiguration
   perch render . --node cp-1 -o kubeadm
   kubectl -n kube-system edit configmap kubeadm-config`,
 		Args: cobra.ExactArgs(1),
@@ -60,28 +62,28 @@ and volumes that a ClusterConfiguration cannot hold, such as those of ConfigMaps
 			if err != nil {
 				return cli.Failed(err)
 			}
-			defer tree.Close() //nolint:errcheck // opened for reading: nothing is lost
-			manifests, err := agent.RenderManifests(cmd.Context(), onDiskAt(tree), node)
+			defer tree.Close() //nolint:errcheck // The root is only read.
+			manifests, err := agent.RenderManifests(cmd.Context(), newCheckout(tree), node)
 			if err != nil {
 				return cli.Failed(err)
 			}
 			if o.Output == "kubeadm" {
-				return cli.Failed(writeForKubeadm(cmd.OutOrStdout(), node.Name, manifests))
+				return cli.Failed(writeKubeadmConfig(cmd.OutOrStdout(), node.Name, manifests))
 			}
-			r, err := newRendered(node.Name, manifests)
+			r, err := newRenderResult(node.Name, manifests)
 			if err != nil {
 				return cli.Failed(err)
 			}
 			return cli.Failed(o.Print(cmd.OutOrStdout(), r, func(out io.Writer) error { return writeManifests(out, manifests) }))
 		},
 	}, "kubeadm")
-	cmd.Flags().StringVar(&node.Name, "node", "", "the node's `name` (required)")
-	cmd.Flags().StringToStringVarP(&node.Labels, "label", "l", nil, "one of the node's labels, as `key=value`; may be repeated")
-	cmd.MarkFlagRequired("node") //nolint:errcheck // the flag is defined one line above
+	cmd.Flags().StringVar(&node.Name, "node", "", "node `name` (required)")
+	cmd.Flags().StringToStringVarP(&node.Labels, "label", "l", nil, "node label as `key=value`; may be repeated")
+	cmd.MarkFlagRequired("node") //nolint:errcheck // The flag is defined above.
 	return cmd
 }
 
-func newRendered(node string, manifests render.Manifests) (Rendered, error) {
+func newRenderResult(node string, manifests render.Manifests) (Rendered, error) {
 	r := Rendered{Node: node, Digest: manifests.Digest(), Manifests: []renderedManifest{}}
 	for _, m := range manifests {
 		var content map[string]any
@@ -93,7 +95,7 @@ func newRendered(node string, manifests render.Manifests) (Rendered, error) {
 	return r, nil
 }
 
-func writeForKubeadm(out io.Writer, node string, manifests render.Manifests) error {
+func writeKubeadmConfig(out io.Writer, node string, manifests render.Manifests) error {
 	fields, err := scaffold.GenerateKubeadmConfig(node, manifests)
 	if err != nil {
 		return err
@@ -101,22 +103,22 @@ func writeForKubeadm(out io.Writer, node string, manifests render.Manifests) err
 	w := &terminal.Writer{Out: out}
 	omitted := scaffold.ListKubeadmOmissions(node, manifests)
 	if len(omitted) > 0 {
-		w.Printf("# Warning: these cannot be in a ClusterConfiguration, so kubeadm upgrade and kubeadm join start the control plane without them:\n")
+		w.Printf("# Warning: a ClusterConfiguration cannot express these settings, so kubeadm upgrade and kubeadm join start the control plane without them:\n")
 		for _, item := range omitted {
 			w.Printf("#   %s\n", item)
 		}
 	}
 	switch {
 	case len(fields) > 0:
-		w.Printf("# Fields of kubeadm's ClusterConfiguration (kubeadm.k8s.io/v1beta4), by the manifests of node %s. What else they have, such as resources or further\n"+
-			"# containers, kubeadm takes as patches: kubeadm upgrade apply --patches.\n%s", node, fields)
+		w.Printf("# Fields of kubeadm's ClusterConfiguration (kubeadm.k8s.io/v1beta4), derived from the manifests of node %s.\n"+
+			"# Pass other settings, such as resources or additional containers, as patches: kubeadm upgrade apply --patches.\n%s", node, fields)
 	case len(omitted) == 0:
-		w.Printf("# The control plane of node %s has no flag, variable or folder of the host that kubeadm would not give it by itself.\n", node)
+		w.Printf("# The control plane of node %s has no flags, environment variables or host paths beyond kubeadm's defaults.\n", node)
 	}
 	return w.Err
 }
 
-// writeManifests prints a stream of YAML documents, each with its file name.
+// writeManifests writes the manifests as a YAML stream, with a comment that gives the file name of each.
 func writeManifests(out io.Writer, manifests render.Manifests) error {
 	w := &terminal.Writer{Out: out}
 	for _, m := range manifests {

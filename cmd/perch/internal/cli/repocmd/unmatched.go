@@ -17,68 +17,78 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// unmatched finds images and patches of kustomizations that have no effect. kustomize ignores them, so a mistyped name would go unnoticed.
-type unmatched struct {
+// unmatchedChecker finds the images and patches in kustomizations that match nothing. kustomize silently ignores them, so
+// a mistyped name would go unnoticed.
+type unmatchedChecker struct {
 	tree    fs.FS
-	entries []*unmatchedEntry
+	entries []*kustomizationEntry
 }
 
-type unmatchedEntry struct {
+type kustomizationEntry struct {
 	finding
-	matched bool // for one of the overlays that use the file
+	matched bool // The entry has an effect in at least one overlay that includes its file.
 }
 
-// warn checks the overlays that could be rendered. Their Pods are in sets.
-func (u *unmatched) warn(fleet nodeselect.Fleet, sets map[string]render.Manifests, into *findings) {
+// collectWarnings checks the overlays that rendered successfully, whose manifests are in sets, and adds to warnings.
+func (u *unmatchedChecker) collectWarnings(fleet nodeselect.Fleet, sets map[string]render.Manifests, warnings *findingSet) {
 	for _, overlay := range fleet.Overlays {
-		if set, is := sets[overlay.Path]; is {
-			u.folder(overlay.Path, set, nil, false)
+		if set, isRendered := sets[overlay.Path]; isRendered {
+			u.checkKustomization(overlay.Path, set, nil, false)
 			for _, warning := range set.Warnings() {
-				into.add("", "", finding{File: warning.File, Line: warning.Line, Field: warning.Field, Message: warning.Message})
+				warnings.add("", "", finding{File: warning.File, Line: warning.Line, Field: warning.Field, Message: warning.Message})
 			}
 		}
 	}
 	for _, entry := range u.entries {
 		if !entry.matched {
-			into.add("", "", entry.finding)
+			warnings.add("", "", entry.finding)
 		}
 	}
 }
 
-// folder checks a kustomization and those below it. They get the images of those above, and whether those change names.
-func (u *unmatched) folder(dir string, set render.Manifests, above []types.Image, named bool) {
-	file, doc, k := u.read(dir)
+// checkKustomization checks the kustomization in dir and those that it includes. parentImages holds the image overrides
+// of the including kustomizations, and isRenamed is true if any of them adds a name prefix or suffix.
+func (u *unmatchedChecker) checkKustomization(dir string, set render.Manifests, parentImages []types.Image, isRenamed bool) {
+	file, doc, k := u.readKustomization(dir)
 	if file == "" {
 		return
 	}
-	named = named || k.NamePrefix != "" || k.NameSuffix != ""
+	isRenamed = isRenamed || k.NamePrefix != "" || k.NameSuffix != ""
 	for i, image := range k.Images {
-		made := cmp.Or(image.NewName, image.Name)
-		again := slices.ContainsFunc(above, func(a types.Image) bool { return a.Name == made })
-		u.entry(file, doc, fmt.Sprintf("images[%d]", i), again || hasImage(set, made), "no container has the image %q, so this changes nothing; images are compared without tag and digest, and with their registry", image.Name)
+		newName := cmp.Or(image.NewName, image.Name)
+		isOverridden := slices.ContainsFunc(parentImages, func(parent types.Image) bool { return parent.Name == newName })
+		u.recordEntry(file, doc, fmt.Sprintf("images[%d]", i), isOverridden || hasImage(set, newName),
+			"no container uses image %q, so this entry has no effect; the name must include the registry, but no tag or digest", image.Name)
 	}
 	for i, patch := range k.Patches {
-		if target := patch.Target; target != nil && target.Name != "" && target.LabelSelector == "" && target.AnnotationSelector == "" {
-			u.entry(file, doc, fmt.Sprintf("patches[%d]", i), named || hasPod(set, target) || u.takesName(dir, patch), "no Pod is called %q, so this changes nothing", target.Name)
+		target := patch.Target
+		if target == nil || target.Name == "" {
+			continue
 		}
+		if target.LabelSelector != "" || target.AnnotationSelector != "" {
+			continue
+		}
+		matched := isRenamed || hasPod(set, target) || u.isDeleteOrRename(dir, patch)
+		u.recordEntry(file, doc, fmt.Sprintf("patches[%d]", i), matched, "no Pod is named %q, so this patch has no effect", target.Name)
 	}
-	above = slices.Concat(above, k.Images)
-	for _, below := range slices.Concat(k.Resources, k.Components) {
-		u.folder(path.Join(dir, below), set, above, named)
+	parentImages = slices.Concat(parentImages, k.Images)
+	for _, child := range slices.Concat(k.Resources, k.Components) {
+		u.checkKustomization(path.Join(dir, child), set, parentImages, isRenamed)
 	}
 }
 
-func (u *unmatched) entry(file string, doc strictyaml.Document, field string, matched bool, format string, args ...any) {
-	i := slices.IndexFunc(u.entries, func(e *unmatchedEntry) bool { return e.File == file && e.Field == field })
+func (u *unmatchedChecker) recordEntry(file string, doc strictyaml.Document, field string, matched bool, format string, args ...any) {
+	i := slices.IndexFunc(u.entries, func(e *kustomizationEntry) bool { return e.File == file && e.Field == field })
 	if i < 0 {
 		i = len(u.entries)
-		u.entries = append(u.entries, &unmatchedEntry{finding: finding{File: file, Line: doc.Near(field), Field: field, Message: fmt.Sprintf(format, args...)}})
+		u.entries = append(u.entries, &kustomizationEntry{finding: finding{File: file, Line: doc.Near(field), Field: field, Message: fmt.Sprintf(format, args...)}})
 	}
 	u.entries[i].matched = u.entries[i].matched || matched
 }
 
-// read returns the kustomization of a folder, and no file if there is none that can be read. Such a mistake was reported before.
-func (u *unmatched) read(dir string) (file string, doc strictyaml.Document, k types.Kustomization) {
+// readKustomization reads the kustomization in dir. The file name is empty if there is no readable kustomization, which
+// rendering has already reported.
+func (u *unmatchedChecker) readKustomization(dir string) (file string, doc strictyaml.Document, k types.Kustomization) {
 	for _, name := range konfig.RecognizedKustomizationFileNames() {
 		content, err := fs.ReadFile(u.tree, path.Join(dir, name))
 		if err != nil {
@@ -106,29 +116,37 @@ func hasImage(set render.Manifests, name string) bool {
 	})
 }
 
-// takesName reports whether a patch deletes its Pods, as perch init writes it for a node that lacks one of base, or gives them other names.
-func (u *unmatched) takesName(dir string, patch types.Patch) bool {
+// isDeleteOrRename reports whether a patch deletes or renames its target. perch init generates a delete patch for a node
+// that does not run a Pod of the base.
+func (u *unmatchedChecker) isDeleteOrRename(dir string, patch types.Patch) bool {
 	text := []byte(patch.Patch)
 	if patch.Path != "" {
-		text, _ = fs.ReadFile(u.tree, path.Join(dir, patch.Path)) //nolint:errcheck // render has read it
+		text, _ = fs.ReadFile(u.tree, path.Join(dir, patch.Path)) //nolint:errcheck // Rendering has already read the file.
+	}
+	if patch.Options != nil && patch.Options.AllowNameChange {
+		return true
 	}
 	docs, _ := strictyaml.Documents(text)
-	return patch.Options != nil && patch.Options.AllowNameChange || slices.ContainsFunc(docs, func(d strictyaml.Document) bool {
-		verb, _ := d.Scalar("$patch")
-		takes := verb == "delete"
-		for i := range d.Len("") {
-			at, _ := d.Scalar(fmt.Sprintf("[%d].path", i))
-			takes = takes || at == "/metadata/name"
+	return slices.ContainsFunc(docs, func(d strictyaml.Document) bool {
+		if directive, _ := d.Scalar("$patch"); directive == "delete" {
+			return true
 		}
-		return takes
+		for i := range d.Len("") {
+			if pointer, _ := d.Scalar(fmt.Sprintf("[%d].path", i)); pointer == "/metadata/name" {
+				return true
+			}
+		}
+		return false
 	})
 }
 
-// hasPod selects as kustomize does (api/types/selector.go): the whole name has to match.
+// hasPod reports whether target selects a Pod in set. As in kustomize, the pattern must match the whole name
+// (api/types/selector.go).
 func hasPod(set render.Manifests, target *types.Selector) bool {
 	name, err := regexp.Compile("^(?:" + target.Name + ")$")
-	if err != nil || target.Kind != "" && target.Kind != "Pod" {
-		return true // that is none of ours
+	isOtherKind := target.Kind != "" && target.Kind != "Pod"
+	if err != nil || isOtherKind {
+		return true // Such targets are outside the scope of this check.
 	}
 	return slices.ContainsFunc(set, func(m render.Manifest) bool { return name.MatchString(m.Name) })
 }

@@ -1,4 +1,4 @@
-// Package repocmd has the commands about a fleet repository. They need neither a node nor a cluster.
+// Package repocmd implements the commands that operate on a fleet repository. They need neither a node nor a cluster.
 package repocmd
 
 import (
@@ -18,35 +18,41 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Validation is what validate prints.
+// Validation is the output of perch validate without an inventory.
 type Validation struct {
-	Valid    bool              `json:"valid"`
-	Error    string            `json:"error,omitempty"` // of perch.yaml itself, or of base
-	Overlays []overlayValidity `json:"overlays"`
-	Refusals []finding         `json:"refusals"` // changes since another revision that the nodes would refuse
-	Warnings []finding         `json:"warnings"`
+	Valid bool `json:"valid"`
+	// Error describes a problem in the fleet file or the base.
+	Error    string          `json:"error,omitempty"`
+	Overlays []overlayResult `json:"overlays"`
+	// Refusals lists the changes since the --since revision that the nodes would refuse.
+	Refusals []finding `json:"refusals"`
+	Warnings []finding `json:"warnings"`
 
-	Downtimes []nodesDowntime `json:"downtimes,omitempty"` // for the changes since another revision; without one, those that a setting would shorten
+	// Downtimes lists the downtimes caused by the changes since the --since revision. Without --since, it lists the
+	// downtimes that a setting could reduce.
+	Downtimes []sharedDowntime `json:"downtimes,omitempty"`
 }
 
-type overlayValidity struct {
+type overlayResult struct {
 	Path  string   `json:"path"`
 	Pods  []string `json:"pods"`
 	Error string   `json:"error,omitempty"`
 }
 
+// NewValidate returns the validate command.
 func NewValidate(o *cli.Options) *cobra.Command {
-	var node, nodes, from string
+	var node, inventoryPath, sinceRevision string
 	var kubelet kubeletVersion
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "validate DIR",
-		Short: "Check every overlay of a fleet repository as each node would",
-		Long: `validate reads perch.yaml and renders and checks every overlay that it names, whichever node it is for. It needs no
-configuration and no node, so it can run before a merge. It exits with 1 if anything is wrong.
+		Short: "Validate the overlays of a fleet repository",
+		Long: `Render and validate every overlay listed in the fleet file (perch.yaml) in DIR, regardless of the nodes that it
+selects. The command needs no agent configuration or node, so it can run before a merge. It exits with 1 if it finds
+errors.
 
-Whether two overlays that go to one node fit together depends on the node. With --nodes, which names an inventory, what
-every node would run is rendered and checked as a whole, and what is wrong on many nodes is reported once. The inventory is a
-file such as
+Whether overlays conflict depends on which of them a node combines. With --nodes, the complete set of manifests is
+rendered and validated for every node in an inventory, and an error that affects many nodes is reported once. The
+inventory is a file such as this:
 
   apiVersion: perch/v1alpha1
   kind: Inventory
@@ -54,27 +60,28 @@ file such as
   - name: cp-1
     labels: {node-role.kubernetes.io/control-plane: ""}
 
-or what kubectl get nodes -o yaml prints. Its labels have to be those of node.labels in the agents' configuration: an agent
-knows no others, also if its node has more of them in Kubernetes.
+The output of kubectl get nodes -o yaml is also accepted. The labels must match node.labels in each agent configuration,
+because the agent does not use the labels of its Node object.
 
-An older kubelet refuses some fields of Pods that a newer one takes, and ends a Pod whose file it refuses. A node's agent checks
-by the version of its own kubelet; --kubelet names the oldest of the fleet, so that this shows before a merge.
+An older kubelet rejects some Pod fields that a newer one accepts, and terminates a Pod whose manifest it rejects. Each
+agent validates against the version of its own kubelet. Set --kubelet to the oldest version in the fleet to catch such
+errors before a merge.
 
-With --since it also says which changes since that revision the nodes would refuse, like an etcd that goes back to an older
-version: each revision may be valid, and the way between them not. And it says for how long an API server or an etcd is down
-for these changes. Without --since it names the settings that would shorten this.`,
+With --since, the command also reports the changes since that revision that nodes would refuse, such as an etcd
+downgrade; two revisions can each be valid while the change between them is not. It also estimates the API server and
+etcd downtime that the changes cause. Without --since, it lists the settings that would reduce such downtime.`,
 		Example: `  perch validate examples/fleet
 
-  # What every node would run, before a merge
+  # Validate the manifests of every node before a merge
   perch validate . --nodes nodes.yaml
 
-  # Would a node refuse what this branch changes?
+  # Check whether any node would refuse the changes on this branch
   perch validate . --nodes nodes.yaml --since origin/main
 
-  # The same for a fleet whose oldest kubelet is 1.34
+  # Validate for a fleet whose oldest kubelet is 1.34
   perch validate . --nodes nodes.yaml --kubelet v1.34
 
-  # Which nodes does each error concern?
+  # List the nodes affected by each error
   perch validate . --nodes nodes.yaml -o json | jq -r '.errors[] | .message, .nodes[]'`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -82,73 +89,77 @@ for these changes. Without --since it names the settings that would shorten this
 			if err != nil {
 				return cli.Failed(err)
 			}
-			defer tree.Close() //nolint:errcheck // opened for reading: nothing is lost
-			before, err := since(from, args[0])
+			defer tree.Close() //nolint:errcheck // The root is only read.
+			before, err := openSinceRevision(sinceRevision, args[0])
 			if err != nil {
 				return cli.Failed(err)
 			}
-			files := onDiskAt(tree)
-			if nodes != "" {
-				v, err := validateFleet(cmd.Context(), files, before, nodes, kubelet, cmd.ErrOrStderr())
+			files := newCheckout(tree)
+			if inventoryPath != "" {
+				v, err := validateFleet(cmd.Context(), files, before, inventoryPath, kubelet, cmd.ErrOrStderr())
 				if err != nil {
 					return cli.Failed(err)
 				}
-				v.Warnings = append(v.Warnings, files.tooLarge()...)
-				return printValidation(o, cmd, v, v.text, v.Valid)
+				v.Warnings = append(v.Warnings, files.largeFileWarnings()...)
+				return printValidation(o, cmd, v, v.printText, v.Valid)
 			}
 			v, err := validateTree(cmd.Context(), files, before, node, kubelet)
 			if err != nil {
 				return cli.Failed(err)
 			}
-			v.Warnings = append(v.Warnings, files.tooLarge()...)
-			return printValidation(o, cmd, v, v.text, v.Valid)
+			v.Warnings = append(v.Warnings, files.largeFileWarnings()...)
+			return printValidation(o, cmd, v, v.printText, v.Valid)
 		},
 	})
-	cmd.Flags().StringVar(&node, "node", anyNode, "check as the node with this `name` would")
-	cmd.Flags().StringVar(&nodes, "nodes", "", "check what each node of this inventory `file` would run, as a whole")
-	cmd.Flags().StringVar(&from, "since", "", "say also what the nodes would refuse of the changes since this `revision`")
-	cmd.Flags().Var(&kubelet, "kubelet", "check as a kubelet of this `version` would (default: the newest that perch knows)")
+	cmd.Flags().StringVar(&node, "node", placeholderNodeName, "node `name` to render the overlays with")
+	cmd.Flags().StringVar(&inventoryPath, "nodes", "", "validate the complete manifests of every node in this inventory `file`")
+	cmd.Flags().StringVar(&sinceRevision, "since", "", "also report the changes since this `revision` that nodes would refuse")
+	cmd.Flags().Var(&kubelet, "kubelet", "kubelet `version` to validate against (default: the newest supported version)")
 	cmd.MarkFlagsMutuallyExclusive("node", "nodes")
 	return cmd
 }
 
-// printValidation prints the findings, and exits with 1 unless the repository is valid.
-func printValidation(o *cli.Options, cmd *cobra.Command, data any, text func(io.Writer) error, valid bool) error {
-	err := o.Print(cmd.OutOrStdout(), data, text)
+// printValidation prints the result, and returns an error with exit code 1 if the repository is invalid.
+func printValidation(o *cli.Options, cmd *cobra.Command, data any, printText func(io.Writer) error, valid bool) error {
+	err := o.Print(cmd.OutOrStdout(), data, printText)
 	if err == nil && !valid {
 		return &cli.ExitError{Code: cli.ExitFailed}
 	}
 	return cli.Failed(err)
 }
 
-func validateTree(ctx context.Context, tree fs.FS, before side, node string, kubelet kubeletVersion) (v Validation, err error) {
-	v = Validation{Valid: true, Overlays: []overlayValidity{}, Refusals: []finding{}, Warnings: []finding{}}
+func validateTree(ctx context.Context, tree fs.FS, before revisionTree, node string, kubelet kubeletVersion) (v Validation, err error) {
+	v = Validation{Valid: true, Overlays: []overlayResult{}, Refusals: []finding{}, Warnings: []finding{}}
 	data, err := fs.ReadFile(tree, nodeselect.File)
 	if err != nil {
-		v.Error, v.Valid = fmt.Sprintf("read the fleet file at the root of the repository: %v", err), false
+		v.Error = fmt.Sprintf("read the fleet file at the root of the repository: %v", err)
+		v.Valid = false
 		return v, nil
 	}
 	fleet, err := nodeselect.Parse(data)
 	if err != nil {
-		v.Error, v.Valid = err.Error(), false
+		v.Error = err.Error()
+		v.Valid = false
 		return v, nil
 	}
 	if err := scaffold.CheckBase(tree); err != nil {
-		v.Error, v.Valid = err.Error(), false
+		v.Error = err.Error()
+		v.Valid = false
 	}
 	sets := map[string]render.Manifests{}
 	for _, overlay := range fleet.Overlays {
-		result := overlayValidity{Path: overlay.Path, Pods: []string{}}
+		result := overlayResult{Path: overlay.Path, Pods: []string{}}
 		name := node
-		if name == anyNode {
+		if name == placeholderNodeName {
 			name = defaultNodeName(overlay)
 		}
 		manifests, err := render.Overlays(ctx, tree, []string{overlay.Path}, name)
 		if err == nil {
-			err = cmp.Or(kubelet.refuses(manifests), scaffold.CheckPods(tree, manifests))
+			err = cmp.Or(kubelet.checkPods(manifests), scaffold.CheckPods(tree, manifests))
 		}
 		if err != nil {
-			result.Error, v.Valid = err.Error(), false
+			result.Error = err.Error()
+			v.Valid = false
 		} else {
 			sets[overlay.Path] = manifests
 		}
@@ -157,26 +168,26 @@ func validateTree(ctx context.Context, tree fs.FS, before side, node string, kub
 		}
 		v.Overlays = append(v.Overlays, result)
 	}
-	var warnings findings
-	(&unmatched{tree: tree}).warn(fleet, sets, &warnings)
-	v.Warnings = append(warnings.list(), guardWarningsByOverlay(fleet, sets)...)
+	var warnings findingSet
+	(&unmatchedChecker{tree: tree}).collectWarnings(fleet, sets, &warnings)
+	v.Warnings = append(warnings.list(), collectGuardWarningsByOverlay(fleet, sets)...)
 	var old map[string]render.Manifests
 	if before.tree != nil {
-		var broken []finding
-		if old, broken, err = byOverlay(ctx, before, fleet); err != nil {
+		var uncheckedOverlays []finding
+		if old, uncheckedOverlays, err = renderByOverlay(ctx, before, fleet); err != nil {
 			return v, err
 		}
-		v.Warnings = append(v.Warnings, broken...)
-		v.Refusals = refusedByOverlay(old, sets, fleet, kubelet)
+		v.Warnings = append(v.Warnings, uncheckedOverlays...)
+		v.Refusals = findRefusalsByOverlay(old, sets, fleet, kubelet)
 		v.Valid = v.Valid && len(v.Refusals) == 0
 	}
 	for _, overlay := range fleet.Overlays {
-		v.Downtimes = addDowntimes(v.Downtimes, "", downtimesSince(old, overlay.Path, sets[overlay.Path]))
+		v.Downtimes = addDowntimes(v.Downtimes, "", estimateDowntimes(old, overlay.Path, sets[overlay.Path]))
 	}
 	return v, nil
 }
 
-func (v Validation) text(out io.Writer) error {
+func (v Validation) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	if v.Error != "" {
 		w.Printf("%s\n", v.Error)

@@ -6,7 +6,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 )
 
-// printOmissions names what the repository has for the node and the node runs without, and how to restore it.
+// printOmissions lists the items that are in the repository but missing on the node, and explains how to restore them.
 func (r Initialised) printOmissions(w *terminal.Writer) {
 	var lines []string
 	for _, part := range []struct {
@@ -14,7 +14,7 @@ func (r Initialised) printOmissions(w *terminal.Writer) {
 		items []string
 	}{
 		{"flags", r.LostFlags},
-		{"values of flags", r.ChangedFlags},
+		{"flag values", r.ChangedFlags},
 		{"volumes", r.LostVolumes},
 		{"variables", r.LostVariables},
 		{"containers", r.LostContainers},
@@ -28,8 +28,8 @@ func (r Initialised) printOmissions(w *terminal.Writer) {
 	}
 	w.Printf("\nWarning: node %s runs without these parts of the repository:\n\n  %s\n\n", r.Node, strings.Join(lines, "\n  "))
 	for _, file := range r.OmissionPatches {
-		w.Printf("To restore what %s removes, delete that file and its entry in the kustomization. The Pod restarts for that.\n", file)
+		w.Printf("To restore the items that %s removes, delete that file and its entry in the kustomization. This restarts the Pod.\n", file)
 	}
-	w.Printf("Review the patches in %s before you push. kubeadm writes only what its ClusterConfiguration has; to print the fields for that:\n\n", r.Overlay)
-	w.Printf("  perch render %s --node %s -o kubeadm\n", r.Folder, r.Node)
+	w.Printf("Review the patches in %s before you push. kubeadm keeps only the settings in its ClusterConfiguration. To print the fields to add, run:\n\n", r.Overlay)
+	w.Printf("  perch render %s --node %s -o kubeadm\n", r.Dir, r.Node)
 }

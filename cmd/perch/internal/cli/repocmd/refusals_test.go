@@ -38,14 +38,14 @@ func TestValidateSaysWhatItCannotCompare(t *testing.T) {
 	}
 	for _, c := range []struct{ dir, revision, refuses, warns, fails string }{
 		{dir: r.Dir, revision: whole, refuses: "EtcdVersion"},
-		{dir: r.Dir, revision: broken, warns: "is broken there"},
+		{dir: r.Dir, revision: broken, warns: "is invalid at this revision"},
 		{dir: partial, revision: whole, fails: "--since: "},
 	} {
-		before, err := since(c.revision, c.dir)
+		before, err := openSinceRevision(c.revision, c.dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		byOverlay, err := validateTree(t.Context(), os.DirFS(c.dir), before, anyNode, "")
+		byOverlay, err := validateTree(t.Context(), os.DirFS(c.dir), before, placeholderNodeName, "")
 		said(t, byOverlay.Refusals, c.refuses)
 		said(t, byOverlay.Warnings, c.warns)
 		failed(t, err, c.fails)
