@@ -28,7 +28,7 @@ func advised(r *rig) {
 	r.until(time.Minute, "the metrics are in another folder", func() bool { return r.exists("/srv/metrics/perch.prom") })
 
 	r.do("chown", "nobody", "/srv/metrics") // as node_exporter's folder is on Fedora
-	r.says("systemctl restart perch", "/srv/metrics belongs to another user", "CapabilityBoundingSet=CAP_DAC_OVERRIDE")
+	r.says("systemctl restart perch", "/srv/metrics is owned by another user", "CapabilityBoundingSet=CAP_DAC_OVERRIDE")
 	r.do("rm", "/srv/metrics/perch.prom")
 	r.write(widened, "[Service]\nReadWritePaths=/srv/metrics\nCapabilityBoundingSet=CAP_DAC_OVERRIDE\n", 0o644)
 	r.do("systemctl", "daemon-reload")

@@ -164,7 +164,7 @@ func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 func TestInstallingAsItIsWritten(t *testing.T) {
 	s := fleetSite(t)
 	for _, block := range []string{section(t, "docs/install.md", "First start", 1)[0], section(t, "README.md", "Install", 2)[1]} {
-		says(t, s.tour(block), "perch.yaml: good", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "[exit code 6]", "perch is enabled")
+		says(t, s.tour(block), "perch.yaml: valid", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "[exit code 6]", "perch is enabled")
 	}
 }
 
@@ -196,7 +196,7 @@ func TestOperationsAsTheyAreWritten(t *testing.T) {
 	says(t, s.tour(block("Roll back")), "and be held there until", "released: the node will follow Git again", "Confirmed: this node runs")
 	says(t, s.tour(block("Hold a node")), "held: no new changes will start", "released: ", "held: changes that affect Pod kube-system/etcd", "released Pod kube-system/etcd")
 	says(t, s.tour(block("Retry a revision")), "nothing was rolled back on this node", "Unchanged: this node runs")
-	says(t, s.tour(block("Change the agent's configuration")), "perch.yaml: good: node cp-1 follows")
+	says(t, s.tour(block("Change the agent's configuration")), "perch.yaml: valid: node cp-1 follows")
 	agent.says("reloaded the agent configuration", 1)
 	agent.says("agent started", 2)
 	s.answers("state.sock")

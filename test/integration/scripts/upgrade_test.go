@@ -40,7 +40,7 @@ func TestTheWayOfAnUpgradeInARepositorysOwnREADME(t *testing.T) {
 		run(node, "perch once")
 	}
 	for _, node := range nodes {
-		if out := run(node, "cd fleet\n"+here.Replace(blocks[1][1])); !strings.Contains(out, "3.6.8 is too old to upgrade to 3.7") || !strings.Contains(out, "no Pod of any node restarts") {
+		if out := run(node, "cd fleet\n"+here.Replace(blocks[1][1])); !strings.Contains(out, "3.6.8 is too old to upgrade to 3.7") || !strings.Contains(out, "restarts no Pod on any node") {
 			t.Errorf("on %s they say\n%s", node, out)
 		}
 	}
