@@ -186,7 +186,7 @@ func (s *site) member(outcome string) (fleet.Member, fleetview.Node) {
 		}
 		late := time.Now().After(deadline)
 		if len(seen.Members) == 1 && (string(seen.Members[0].Outcome) == outcome || late) {
-			return seen.Members[0], fleetview.Of(seen).Groups[0].Nodes[0]
+			return seen.Members[0], fleetview.NewReport(seen).Groups[0].Nodes[0]
 		}
 		if late {
 			s.t.Fatalf("the cluster knows %+v", seen)
@@ -247,7 +247,7 @@ func TestStatusIsTheSameEverywhere(t *testing.T) {
 				if now.State != "Confirmed" || now.Confirmed.Digest != first.Digest || string(last.Outcome) != c.outcome || now.Newest.Commit != s.repo.Head() || now.UpToDate() != c.runs {
 					t.Errorf("status: %s", s.run("status", "-o", "json"))
 				}
-				if says := strings.Contains(screen, "the node runs what Git names"); says != c.runs {
+				if says := strings.Contains(screen, "the node is up to date with Git"); says != c.runs {
 					t.Errorf("what Git names runs: %t. The screen says\n%s", c.runs, screen)
 				}
 				refused, waits := "", ""

@@ -19,7 +19,7 @@ func TestEveryFieldAndFlagHasItsPlaceInTheDocuments(t *testing.T) {
 	for page, all := range map[string][]string{
 		"agent-config.md": fields(reflect.TypeFor[config.AgentConfiguration](), ""),
 		"fleet-file.md":   fields(reflect.TypeFor[nodeselect.Fleet](), ""),
-		"cli.md":          usages(newRoot()),
+		"cli.md":          usages(newRootCommand()),
 	} {
 		text, err := os.ReadFile("../../docs/" + page)
 		if err != nil {

@@ -1,4 +1,4 @@
-// Command perch changes a Kubernetes control plane with git push: a GitOps agent for the static Pods of one node.
+// Command perch is a GitOps agent for the static Pods of a Kubernetes node.
 package main
 
 import (
@@ -21,32 +21,32 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// renderChild is the argument with which this program renders one overlay for its parent process, and does nothing
-// else.
-const renderChild = "render-child"
+// renderChildArg is the argument that makes the process render a single overlay for its parent and exit.
+const renderChildArg = "render-child"
 
-// version and commit are set by the linker, see the Makefile.
+// version and commit are set by the linker. See the Makefile.
 var version, commit string
 
 func main() {
-	cli.Built(version, commit)
-	if len(os.Args) == 2 && os.Args[1] == renderChild {
+	cli.SetBuildInfo(version, commit)
+	if len(os.Args) == 2 && os.Args[1] == renderChildArg {
 		os.Exit(render.Child(os.Stdin, os.Stdout, os.Stderr))
 	}
-	if self, err := os.Executable(); err == nil {
+	if executable, err := os.Executable(); err == nil {
+		// /proc/self/exe refers to the running binary even after a package upgrade has replaced the file.
 		if _, err := os.Stat("/proc/self/exe"); err == nil {
-			self = "/proc/self/exe" // the same program, also when a package has replaced its file meanwhile
+			executable = "/proc/self/exe"
 		}
-		render.Isolate(self, renderChild)
+		render.Isolate(executable, renderChildArg)
 	}
 	os.Exit(Main(os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// Main runs perch and returns its exit code. Data goes to stdout, messages for people to stderr.
+// Main runs perch and returns its exit code. It writes results to stdout and diagnostics to stderr.
 func Main(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	root := newRoot()
+	root := newRootCommand()
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
@@ -54,69 +54,88 @@ func Main(args []string, stdout, stderr io.Writer) int {
 	if err == nil {
 		return cli.ExitOK
 	}
-	coded, is := errors.AsType[*cli.ExitError](err)
-	if !is {
-		coded = &cli.ExitError{Code: cli.ExitUsage, Err: cli.WrongCall(cmd, args, err)} // cobra's own errors are about the command line
+	exitErr, ok := errors.AsType[*cli.ExitError](err)
+	if !ok {
+		// Errors without an exit code come from cobra, which reports only usage errors.
+		exitErr = &cli.ExitError{Code: cli.ExitUsage, Err: cli.WithUsageHint(cmd, args, err)}
 	}
-	if coded.Err != nil {
-		fmt.Fprintln(stderr, "perch:", cli.WithRootHint(coded.Err))
+	if exitErr.Err != nil {
+		fmt.Fprintln(stderr, "perch:", cli.WithSudoHint(exitErr.Err))
 	}
-	return coded.Code
+	return exitErr.Code
 }
 
-// writers are commands that only the build of the packages has: see man.go.
-var writers []func() *cobra.Command
+// packagingCommands holds the constructors of commands that exist only in the packaging build. See man.go.
+var packagingCommands []func() *cobra.Command
 
-func newRoot() *cobra.Command {
+func newRootCommand() *cobra.Command {
 	o := &cli.Options{}
 	root := &cobra.Command{
 		Use:   "perch",
-		Short: "Change a Kubernetes control plane with git push",
-		Long: `perch keeps the static Pods of a Kubernetes node at what a Git repository says, and returns to the last good
-revision when a new one does not get healthy. It needs no API server: it is what brings the API server up.
+		Short: "Manage Kubernetes static Pods with GitOps",
+		Long: `perch syncs the static Pods of a Kubernetes node with a Git repository, and rolls
+back to the last good revision if a new one fails its health checks. It does not
+depend on the API server, so it can manage the control plane itself.
 
-Exit codes: 0 done, or nothing to do; 1 failed: the node is unchanged, or what is under way goes on with the next sync;
-2 bad usage or configuration; 3 rolled back; 4 refused, held by an operator, or waiting for its window, its rollout slot or etcd;
-5 degraded: the node is unhealthy with its last good revision, too. plan and diff exit with 6 if there are changes.`,
-		Example: `  # What would a push change on this node, and why?
+Exit codes:
+  0  success, or nothing to do
+  1  failed; the node is unchanged, or the next sync resumes the change
+  2  invalid usage or configuration
+  3  rolled back
+  4  refused, held, or waiting for a maintenance window, a rollout slot or etcd
+  5  degraded; the node is unhealthy even on its last good revision
+  6  changes found (plan and diff only)`,
+		Example: `  # Preview the changes that the next sync would make on this node
   perch plan
 
-  # What does this node run, what does it wait for, and what is to be done?
+  # Show the current revision, health and suggested next step
   perch status
 
-  # Back to the revision before, and stay there
+  # Roll back to the previous revision and hold the node there
   perch rollback --reason "API server slow since the push"`,
 		Version:       cli.Version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
 	flags := root.PersistentFlags()
-	flags.StringVar(&o.Config, "config", config.DefaultPath, "the agent's configuration `file`")
-	flags.BoolVarP(&o.Verbose, "verbose", "v", false, "log what happens at each poll, too")
-	root.AddCommand(
-		nodecmd.NewRun(o),
-		nodecmd.NewOnce(o),
-		nodecmd.NewSync(o),
-		nodecmd.NewPlan(o),
+	flags.StringVar(&o.Config, "config", config.DefaultPath, "path to the agent configuration `file`")
+	flags.BoolVarP(&o.Verbose, "verbose", "v", false, "enable debug logging, including every poll")
+	cli.AddLogFormatFlag(o, root)
+
+	addCommandGroup(root, "node", "Node Commands:",
+		nodecmd.NewRunCommand(o),
+		nodecmd.NewOnceCommand(o),
+		nodecmd.NewSyncCommand(o),
+		nodecmd.NewPlanCommand(o),
+		nodecmd.NewStatusCommand(o),
+		nodecmd.NewHistoryCommand(o),
+		nodecmd.NewRollbackCommand(o),
+		nodecmd.NewHoldCommand(o),
+		nodecmd.NewReleaseCommand(o),
+		nodecmd.NewRetryCommand(o),
+	)
+	addCommandGroup(root, "repository", "Repository Commands:",
+		repocmd.NewInit(o, nodecmd.FindPod),
 		repocmd.NewRender(o),
 		repocmd.NewValidate(o),
-		nodecmd.NewStatus(o),
-		nodecmd.NewHistory(o),
-		nodecmd.NewRollback(o),
-		nodecmd.NewHold(o),
-		nodecmd.NewRelease(o),
-		nodecmd.NewRetry(o),
-		newHelpAPI(),
-		configcmd.NewConfig(o),
 		repocmd.NewDiff(o),
-		fleetcmd.NewFleet(o),
-		repocmd.NewInit(o, nodecmd.FindPod),
-		cli.NewVersion(o),
 	)
-	for _, writer := range writers {
-		root.AddCommand(writer())
+	addCommandGroup(root, "fleet", "Fleet Commands:", fleetcmd.NewFleetCommand(o))
+	addCommandGroup(root, "configuration", "Configuration Commands:", configcmd.NewConfig(o))
+	root.AddCommand(cli.NewVersionCommand(o), newAPIHelpTopic())
+	for _, newCommand := range packagingCommands {
+		root.AddCommand(newCommand())
 	}
 	root.SetVersionTemplate("perch {{.Version}}\n")
-	complete(o, root)
+	registerCompletions(o, root)
 	return root
+}
+
+// addCommandGroup adds commands to root and lists them under a common title in the help.
+func addCommandGroup(root *cobra.Command, id, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: id, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = id
+		root.AddCommand(cmd)
+	}
 }

@@ -19,55 +19,78 @@ import (
 	"github.com/perch-gitops/perch/packaging"
 )
 
-// The build tag keeps the writer of man pages, and what it needs, out of the product.
-func init() { writers = append(writers, newMan) }
+// The build tag keeps the man page generator and its dependencies out of the released binary.
+func init() { packagingCommands = append(packagingCommands, newManCommand) }
 
-// newMan writes what the packages install beside the program: a man page for every command, the configuration's, and completions.
-func newMan() *cobra.Command {
-	var date int64
+// newManCommand returns the command that generates the man pages and shell completions for the packages.
+func newManCommand() *cobra.Command {
+	var timestamp int64
 	cmd := &cobra.Command{
 		Use:    "man DIR",
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			root, dir := cmd.Root(), args[0]
+			root := cmd.Root()
+			dir := args[0]
 			root.DisableAutoGenTag = true
-			day := time.Unix(date, 0).UTC() // written out by doc in the zone that it has
+			// Cobra prints the date in the location of the time value, so use UTC.
+			day := time.Unix(timestamp, 0).UTC()
 			header := &doc.GenManHeader{Section: "1", Date: &day, Source: "perch " + cli.Version, Manual: "perch"}
 			return cli.Failed(errors.Join(
 				doc.GenManTree(root, header, dir),
-				addSections(dir),
+				addCommonSections(dir),
 				writeFleetFilePage(filepath.Join(dir, "perch-fleet.yaml.5"), day),
-				os.WriteFile(filepath.Join(dir, "perch.yaml.5"), configurationPage(day), 0o644), //nolint:gosec // for all to read
+				os.WriteFile(filepath.Join(dir, "perch.yaml.5"), renderConfigurationPage(day), 0o644), //nolint:gosec // Man pages are world-readable.
 				root.GenBashCompletionFileV2(filepath.Join(dir, "perch.bash"), true),
 				root.GenFishCompletionFile(filepath.Join(dir, "perch.fish"), true),
 				root.GenZshCompletionFile(filepath.Join(dir, "_perch"))))
 		},
 	}
-	cmd.Flags().Int64Var(&date, "date", 0, "the pages' date, in seconds since 1970")
+	cmd.Flags().Int64Var(&timestamp, "date", 0, "date of the man pages as a Unix timestamp")
 	return cmd
 }
 
-// common is what each command's page says before it names others.
-const common = `.SH EXIT STATUS
-0 done, or nothing to do; 1 failed, and the node is unchanged, or what is in progress goes on with the next sync; 2 bad usage or configuration; 3 rolled back;
-4 refused, held or waiting; 5 degraded; 6 there are changes (plan and diff). What a command has of its own stands above.
+// commonSections holds the sections that every command's man page has before SEE ALSO.
+const commonSections = `.SH EXIT STATUS
+Unless the description above states otherwise:
+.TP
+.B 0
+Success, or nothing to do.
+.TP
+.B 1
+Failed. The node is unchanged, or the next sync resumes the change.
+.TP
+.B 2
+Invalid usage or configuration.
+.TP
+.B 3
+Rolled back.
+.TP
+.B 4
+Refused, held or waiting.
+.TP
+.B 5
+Degraded.
+.TP
+.B 6
+Changes found (plan and diff only).
 .SH FILES
 .TP
 .I /etc/perch/perch.yaml
-the agent\(aqs configuration; see perch.yaml(5)
+The agent configuration. See perch.yaml(5).
 .TP
 .I /etc/perch/hold
-that it exists holds the node
+If this file exists, the node is held.
 .TP
 .I /run/perch/perch.sock
-where the agent answers; see perch\-api(1)
+The agent\(aqs API socket. See perch\-api(1).
 .TP
 .I /var/lib/perch
-what the agent remembers, and the revisions that it keeps
+The agent\(aqs state and retained revisions.
 `
 
-func addSections(dir string) error {
+// addCommonSections inserts commonSections into each command's man page in dir.
+func addCommonSections(dir string) error {
 	pages, err := filepath.Glob(filepath.Join(dir, "*.1"))
 	if err != nil {
 		return err
@@ -77,35 +100,37 @@ func addSections(dir string) error {
 		if err != nil {
 			return err
 		}
-		const last = ".SH SEE ALSO"
-		if err := os.WriteFile(page, []byte(strings.Replace(string(text), last, common+last, 1)), 0o644); err != nil { //nolint:gosec // for all to read
+		const seeAlso = ".SH SEE ALSO"
+		if err := os.WriteFile(page, []byte(strings.Replace(string(text), seeAlso, commonSections+seeAlso, 1)), 0o644); err != nil { //nolint:gosec // Man pages are world-readable.
 			return err
 		}
 	}
 	return nil
 }
 
-// writeFleetFilePage writes perch-fleet.yaml(5), the page of the documents.
+// writeFleetFilePage generates perch-fleet.yaml(5) from the fleet file reference in docs/.
 func writeFleetFilePage(path string, day time.Time) error {
 	text, err := os.ReadFile("docs/fleet-file.md")
 	if err != nil {
 		return err
 	}
-	title := fmt.Sprintf("%% PERCH-FLEET.YAML 5 %q %q perch\n\n# NAME\n\nperch-fleet.yaml - the perch.yaml of a fleet repository: what its nodes run, and when\n\n# SYNOPSIS\n\n**perch.yaml** at the root of the repository\n\n# DESCRIPTION\n\n", day.Format("Jan 2006"), "perch "+cli.Version)
-	_, page, _ := strings.Cut(string(text), "\n")                                    // without its heading
-	return os.WriteFile(path, md2man.Render([]byte(title+forTerminal(page))), 0o644) //nolint:gosec // for all to read
+	title := fmt.Sprintf("%% PERCH-FLEET.YAML 5 %q %q perch\n\n# NAME\n\nperch-fleet.yaml - the fleet file, which defines what each node runs and when it is updated\n\n# SYNOPSIS\n\n**perch.yaml** at the root of the repository\n\n# DESCRIPTION\n\n", day.Format("Jan 2006"), "perch "+cli.Version)
+	// The title replaces the heading on the first line.
+	_, page, _ := strings.Cut(string(text), "\n")
+	return os.WriteFile(path, md2man.Render([]byte(title+simplifyMarkdown(page))), 0o644) //nolint:gosec // Man pages are world-readable.
 }
 
-var link = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
+var linkPattern = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
 
-// forTerminal makes lists of tables, which would be wider than a page, and leaves out where links lead.
-func forTerminal(text string) string {
+// simplifyMarkdown removes link targets and converts tables, which would be too wide for a man page, to lists.
+func simplifyMarkdown(text string) string {
 	var lines []string
-	for line := range strings.Lines(link.ReplaceAllString(text, "$1")) {
+	for line := range strings.Lines(linkPattern.ReplaceAllString(text, "$1")) {
 		cells, isRow := strings.CutPrefix(strings.TrimSpace(line), "| ")
 		switch {
 		case strings.HasPrefix(line, "|--"):
-			lines = lines[:len(lines)-1] // a list does not need the column names
+			// Drop the header row, which a list does not need.
+			lines = lines[:len(lines)-1]
 		case isRow:
 			lines = append(lines, "- "+strings.ReplaceAll(strings.TrimSuffix(cells, " |"), " | ", ": ")+"\n")
 		default:
@@ -115,21 +140,22 @@ func forTerminal(text string) string {
 	return strings.Join(lines, "")
 }
 
-// configurationPage is perch.yaml(5): the sample, which a test holds to be complete and true.
-func configurationPage(day time.Time) []byte {
+// renderConfigurationPage generates perch.yaml(5) from the sample agent configuration. A test verifies that the sample
+// is complete and accurate.
+func renderConfigurationPage(day time.Time) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH PERCH.YAML 5 %q %q perch\n", day.Format("Jan 2006"), "perch "+cli.Version)
 	b.WriteString(`.SH NAME
-perch.yaml \- configuration of the perch agent
+perch.yaml \- perch agent configuration
 .SH SYNOPSIS
 .I /etc/perch/perch.yaml
 .SH DESCRIPTION
 The agent does nothing until
 .B source.url
-is set. Every other setting has a default, which the comments below show, or an example where there is none. The file is read strictly: an unknown field, a
-field in the wrong case or a key that stands there twice is an error.
+is set. All other settings are optional. The comments below show the default of each setting, or an example if it has
+no default. The file is parsed strictly: unknown fields, fields with the wrong case and duplicate keys are errors.
 .B perch config check
-names everything that is wrong, with line and field.
+reports every error with its line and field.
 .SH SETTINGS
 .EX
 `)

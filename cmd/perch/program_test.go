@@ -77,7 +77,7 @@ func TestSyncWaitExitsWithTheOutcome(t *testing.T) {
 func TestWhatSyncPrints(t *testing.T) {
 	socket := answering(t, api.Result{Outcome: "Confirmed", Digest: "0123456789abcdef", Health: "Healthy"})
 	for _, c := range []struct{ args, want string }{
-		{"", "accepted: the agent polls Git now; perch status shows what comes of it\n"},
+		{"", "accepted: the agent is polling Git; run perch status to see the outcome\n"},
 		{"-o json", "{\n  \"accepted\": true\n}\n"},
 		{"-o yaml", "accepted: true\n"},
 		{"--wait", "Confirmed: this node runs revision 0123456789ab and is healthy\n"},
@@ -101,7 +101,7 @@ func TestSyncWaitWarnsOfAMirror(t *testing.T) {
 	if code := Main([]string{"sync", "--wait", "--socket", socket}, &stdout, &stderr); code != 0 {
 		t.Errorf("exits with %d: %s", code, &stderr)
 	}
-	if want := "Unchanged: this node runs revision 0123456789ab\nbut a mirror is followed, which may be behind: fetch https://git.example.com main: 401 Unauthorized\n"; stdout.String() != want {
+	if want := "Unchanged: this node runs revision 0123456789ab\nwarning: using a mirror, which may be out of date: fetch https://git.example.com main: 401 Unauthorized\n"; stdout.String() != want {
 		t.Errorf("printed %q", &stdout)
 	}
 }

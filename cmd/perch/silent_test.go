@@ -37,7 +37,7 @@ func TestANodeIsHeldThoughItsAgentHangs(t *testing.T) {
 	if hold := state.ReadHolds(filepath.Join(dir, "state"), "").Node; hold == nil || hold.Reason != "disk" {
 		t.Errorf("held: %+v", hold)
 	}
-	if !strings.Contains(out.String(), "does not answer") || strings.Contains(out.String(), "No agent") {
+	if !strings.Contains(out.String(), "is not responding") || strings.Contains(out.String(), "No agent") {
 		t.Errorf("said: %s", out.String())
 	}
 }

@@ -39,7 +39,7 @@ var (
 	// printed is what commands print as JSON, and what the agent's socket and receivers of notifications are sent.
 	printed = map[string]any{
 		"perch status": status.Node{}, "perch history": state.Past{}, "perch plan": nodecmd.Preview{}, "perch once": nodecmd.SyncResult{}, "perch sync": nodecmd.SyncAccepted{},
-		"perch sync --wait": nodecmd.SyncResult{}, "perch hold, release, retry and rollback": nodecmd.Answer{},
+		"perch sync --wait": nodecmd.SyncResult{}, "perch hold, release, retry and rollback": nodecmd.OperationResult{},
 		"perch init": repocmd.Initialised{}, "perch render": repocmd.Rendered{}, "perch validate": repocmd.Validation{}, "perch validate --nodes": repocmd.FleetValidation{}, "perch diff": repocmd.Comparison{},
 		"perch fleet status": fleetcmd.Status{}, "perch fleet pause, resume and unlock, and retry --fleet": fleetcmd.Result{},
 		"perch config check": configcmd.Check{}, "perch version": cli.VersionInfo{},
@@ -55,14 +55,14 @@ var (
 )
 
 func TestReleasedInterfacesStay(t *testing.T) {
-	root := newRoot()
+	root := newRootCommand()
 	root.InitDefaultCompletionCmd()
 	for file, lines := range map[string][]string{
 		"commands.txt": commands(root),
 		"outcomes.txt": outcomes(),
 		"printed.txt":  shapes(printed, true),
 		"taken.txt":    shapes(taken, false),
-		"routes.txt":   matches(newHelpAPI().Long, `(?m)^  ((?:GET|POST) +/\S+)`),
+		"routes.txt":   matches(newAPIHelpTopic().Long, `(?m)^  ((?:GET|POST) +/\S+)`),
 		"metrics.txt":  shownMetrics(t),
 		"alerts.txt":   matches(textOf(t, "examples/monitoring/perch-alerts.yaml"), `- alert: (\w+)`),
 		"cluster.txt":  matches(textOf(t, "sync", "render"), `(Label|Annotation|ControlLease)\w*\s*= "((?:perch/|fleet)[^"]*)"`),

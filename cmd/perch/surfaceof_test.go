@@ -24,7 +24,7 @@ import (
 )
 
 // exits finds the exit codes in a command's help.
-var exits = regexp.MustCompile(`(?:[:;,]|also|with) ([0-6]) [a-z]`)
+var exits = regexp.MustCompile(`(?m)^  ([0-6])  [a-z]`)
 
 // commands returns the subcommands of a command: how many arguments they take, their flags with type and default, their formats, and
 // their exit codes.
@@ -47,8 +47,8 @@ func commands(c *cobra.Command) (all []string) {
 			say("writes %s", format)
 		}
 	}
-	if help := strings.Join(strings.Fields(c.Long), " "); strings.Contains(help, "xit code") {
-		for _, code := range exits.FindAllStringSubmatch(help, -1) {
+	if _, table, ok := strings.Cut(c.Long, "Exit codes:\n"); ok {
+		for _, code := range exits.FindAllStringSubmatch(table, -1) {
 			say("exits with %s", code[1])
 		}
 	}

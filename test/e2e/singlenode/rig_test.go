@@ -174,7 +174,7 @@ func (r *rig) end(with syscall.Signal) {
 // once runs perch once and returns its exit code and what it said.
 func (r *rig) once() (int, string) {
 	r.Helper()
-	command := exec.Command(binary, "once", "--config", r.config)
+	command := exec.Command(binary, "once", "--log-format", "json", "--config", r.config)
 	said := &strings.Builder{}
 	command.Stderr = said
 	err := command.Run()

@@ -20,7 +20,7 @@ func (s *steered) waits(what, note, reason string) {
 	if last := s.lastSync(); last.Waits == nil || last.Waits.For != what || last.Wanted == nil || last.Wanted.Subject != note {
 		s.Errorf("the last sync is %+v, want a wait of %s for %s", last, note, what)
 	}
-	s.must(0, "Waits:", "status")
+	s.must(0, "Waiting:     ", "status")
 	s.mustRun(s.now.note)
 }
 
@@ -156,7 +156,7 @@ func rollbackWhileIdle(s *steered) string {
 func rollbackWithoutAnAgent(s *steered) string {
 	same, newest, older := s.same("store"), s.now, s.before
 	s.kill()
-	s.must(0, "No agent runs on this node now", "rollback", older.digest[:12])
+	s.must(0, "No agent is running on this node", "rollback", older.digest[:12])
 	s.returns(older)
 	s.start()
 	s.up()

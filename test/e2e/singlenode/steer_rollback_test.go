@@ -19,7 +19,7 @@ func rollbacksInFlight(s *steered) {
 	s.cell("forward", "kill and rollback", func(s *steered) string {
 		return rolledBackLater(s, func() {
 			s.kill()
-			s.must(0, "No agent runs on this node now", "rollback")
+			s.must(0, "No agent is running on this node", "rollback")
 			s.start()
 			s.up()
 		})

@@ -33,14 +33,14 @@ func TestTheAgentsKeepToWhatAnOperatorDoes(t *testing.T) {
 	s.eventually("the rights of operators", func() bool {
 		return exec.Command(s.bin+"/perch", "fleet", "status", "--config", s.At("none.yaml"), "--kubeconfig", s.operator).Run() == nil
 	})
-	s.perch(0, "no agent has written", "fleet", "status")
+	s.perch(0, "no agent in this cluster has registered", "fleet", "status")
 
 	canary := nodeselect.Group{Name: "first"}
 	s.node("cp-1", nodeselect.Place{Group: canary})
 	rest := nodeselect.Place{Group: nodeselect.Group{Name: "rest"}, Index: 1, Before: []nodeselect.Group{canary}}
 	s.node("cp-2", rest)
 	s.node("cp-3", rest)
-	s.perch(0, "node cp-1 is a control-plane node, and no agent", "fleet", "status")
+	s.perch(0, "node cp-1 is a control plane node, but no agent", "fleet", "status")
 	for name := range s.agents {
 		s.settle(name, true)
 	}
@@ -55,16 +55,16 @@ func TestTheAgentsKeepToWhatAnOperatorDoes(t *testing.T) {
 func (s *site) pausing() {
 	s.atOnce() // and none of them finds a Lease
 	s.perch(4, "is not paused", "fleet", "resume")
-	s.perch(4, "the groups are first, rest", "fleet", "pause", "--group", "frist", "--reason", "x")
+	s.perch(4, "known groups: first, rest", "fleet", "pause", "--group", "frist", "--reason", "x")
 	s.perch(0, "all groups are paused", "fleet", "pause", "--reason", "a look at\nthe disks")
 	s.waits("cp-1", "the rollout was paused by olga on ")
 	s.waits("cp-1", ": a look at the disks; run `perch fleet resume` to continue")
-	s.perch(0, "It was paused already, by olga on", "fleet", "pause", "--reason", "again")
+	s.perch(0, "It was already paused by olga on", "fleet", "pause", "--reason", "again")
 	s.perch(0, "group first is paused", "fleet", "pause", "--group", "first", "--reason", "x")
-	s.perch(0, "group first is paused by olga", "fleet", "resume") // still
+	s.perch(0, "group first is still paused by olga", "fleet", "resume")
 	s.waits("cp-1", "group \"first\" was paused")
 	s.perch(4, "group rest is not paused", "fleet", "resume", "--group", "rest")
-	s.perch(0, "group first goes on", "fleet", "resume", "--group", "first")
+	s.perch(0, "resumed group first", "fleet", "resume", "--group", "first")
 	if left := s.annotations("fleet"); len(left) != 0 {
 		s.t.Errorf("the control Lease has still %v", left)
 	}
@@ -77,7 +77,7 @@ func (s *site) status() {
 	s.t.Helper()
 	err := s.take("cp-2")
 	s.perch(0, err.Error(), "fleet", "status")
-	s.perch(0, "0 of 3 nodes run it; node cp-1 holds a rollout slot", "fleet", "status")
+	s.perch(0, "0 of 3 nodes updated; node cp-1 holds a rollout slot", "fleet", "status")
 	var report struct {
 		Commit string
 		Done   bool
@@ -116,12 +116,12 @@ func (s *site) watching() {
 	says := func(text string) func() bool {
 		return func() bool { data, _ := os.ReadFile(s.At("watch.log")); return strings.Contains(string(data), text) }
 	}
-	s.eventually("a first look", says("0 of 3 nodes run it"))
+	s.eventually("a first look", says("0 of 3 nodes updated"))
 	a := s.agents["cp-1"]
 	a.runs(newCommit)
 	a.now.Waits = nil
 	s.settle("cp-1", true)
-	s.eventually("a second look", says("1 of 3 nodes run it"))
+	s.eventually("a second look", says("1 of 3 nodes updated"))
 	if err := command.Process.Signal(os.Interrupt); err != nil {
 		s.t.Fatal(err)
 	}
@@ -135,12 +135,12 @@ func (s *site) unlocking() {
 	s.waits("cp-3", "node cp-2 has held a rollout slot")
 	s.perch(4, "node cp-3 holds no rollout slot", "fleet", "unlock", "cp-3", "--reason", "x")
 	s.perch(4, "node cp-2 holds slot rest-0", "fleet", "unlock", "cp-4", "--reason", "x")
-	s.perch(4, "nobody holds slot first-0", "fleet", "unlock", "first-0", "--reason", "x")
-	s.perch(4, "node cp-2 may be alive (Ready, no outcome known), and changing", "fleet", "unlock", "cp-2", "--reason", "x")
+	s.perch(4, "slot first-0 is not held", "fleet", "unlock", "first-0", "--reason", "x")
+	s.perch(4, "node cp-2 may be alive (Ready, outcome unknown) and in the middle of a change", "fleet", "unlock", "cp-2", "--reason", "x")
 	s.staleLook()
 	s.waits("cp-3", "node cp-2 has held a rollout slot")
 	said := s.perch(0, "slot rest-0 of group rest is free", "fleet", "unlock", "cp-2", "--force", "--reason", "it was looked at")
-	if !strings.Contains(said, "Node cp-2 (Ready, no outcome known) may still be changing") || strings.Contains(said, "No Event") {
+	if !strings.Contains(said, "Node cp-2 (Ready, outcome unknown) may still be changing") || strings.Contains(said, "Failed to create an Event") {
 		s.t.Errorf("%s", said)
 	}
 	var mark rule.Mark
@@ -208,9 +208,9 @@ func (s *site) retrying() {
 		s.t.Errorf("%v, want a refusal", err)
 	}
 	s.perch(0, "Blocked:     commit b1b1b1b1b1b1 by node cp-1", "fleet", "status")
-	s.perch(4, "no node wants, runs or has blocked a commit ffff", "retry", "--fleet", "--commit", "ffff", "--reason", "x")
-	s.perch(0, "may be tried again, also on cp-1", "retry", "--fleet", "--commit", "b1b1", "--reason", "the registry was down")
-	s.perch(0, "may be tried again, by olga on ", "fleet", "status")
+	s.perch(4, "commit ffff is not desired, running or blocked on any node", "retry", "--fleet", "--commit", "ffff", "--reason", "x")
+	s.perch(0, "is unblocked, including on cp-1", "retry", "--fleet", "--commit", "b1b1", "--reason", "the registry was down")
+	s.perch(0, "unblocked by olga on ", "fleet", "status")
 	s.waits("cp-3", "is waiting for earlier group \"first\"") // and is not refused any more
 	dir := s.t.TempDir()
 	bad.Cluster = s.restarted("cp-1", dir)
@@ -283,7 +283,7 @@ func TestSteeringARolloutAsItIsWritten(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s\n%s", err, script, out)
 	}
-	for _, want := range []string{"node cp-1 holds a rollout slot", "all groups are paused", "the fleet goes on", "slot control-plane-0 of group control-plane is free", "may be tried again, also on cp-1"} {
+	for _, want := range []string{"node cp-1 holds a rollout slot", "all groups are paused", "resumed the fleet", "slot control-plane-0 of group control-plane is free", "is unblocked, including on cp-1"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("%q is not said in\n%s", want, out)
 		}

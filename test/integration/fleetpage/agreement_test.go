@@ -25,7 +25,7 @@ type shownNode struct {
 const readNode = `(() => {
   const cell = %s, text = (element) => element.innerText.trim();
   cell.click();
-  return { Kind: cell.dataset.kind, Title: text(document.querySelector('#node h2')), Said: [...document.querySelectorAll('#node > .said')].map(text),
+  return { Kind: cell.dataset.kind, Title: text(document.querySelector('#node h2')), Said: [...document.querySelectorAll('#node > .message')].map(text),
     Facts: Object.fromEntries([...document.querySelectorAll('#node dt')].map((name) => [text(name), text(name.nextElementSibling)])) };
 })()`
 
@@ -120,7 +120,7 @@ func (p printedFleet) differs(name string, shown shownNode) (differences []strin
 	slot, _, _ := strings.Cut(row["SLOT"], " ")
 	for what, pair := range map[string][2]string{
 		"NODE": {row["NODE"], shown.Title}, "GROUP": {row["GROUP"], first("Group")}, "READY": {row["READY"], first("Ready")}, "TARGET": {row["TARGET"], first("Target")},
-		"RUNNING": {row["RUNNING"], first("Running")}, "OUTCOME": {row["OUTCOME"], first("Outcome")}, "SLOT": {slot, first("Rollout slot")}, "WAITS": {row["WAITS"], first("Waits")},
+		"RUNNING": {row["RUNNING"], first("Running")}, "OUTCOME": {row["OUTCOME"], first("Outcome")}, "SLOT": {slot, first("Rollout slot")}, "WAITING": {row["WAITING"], first("Waiting for")},
 		"SINCE": {fmt.Sprint(row["SINCE"] != "-"), fmt.Sprint(strings.Contains(shown.Facts["Outcome"], " for "))}, "the state": {p.states[name], shown.Kind},
 	} {
 		if pair[0] != pair[1] || pair[0] == "" {
@@ -135,9 +135,9 @@ func (p printedFleet) differs(name string, shown shownNode) (differences []strin
 	return differences
 }
 
-var age = regexp.MustCompile(`since [0-9smhd]+`)
+var age = regexp.MustCompile(`\(for [0-9smhd]+\)`)
 
 // ageless is a line without its ages: the page and the command are a second or two apart.
-func ageless(line string) string { return age.ReplaceAllString(oneLine(line), "since") }
+func ageless(line string) string { return age.ReplaceAllString(oneLine(line), "(for)") }
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

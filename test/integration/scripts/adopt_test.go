@@ -34,15 +34,15 @@ func TestAdoptingKubeadmAsItIsWritten(t *testing.T) {
 			t.Errorf("on %s perch plan says\n%s", node, out)
 		}
 	}
-	const down = "kube-apiserver is down for up to 30 s, and then until it has started"
-	if out := run("cp-3/fleet", "perch validate .\n"); !strings.Contains(out, down+"; once it has --shutdown-watch-termination-grace-period=2s") {
+	const down = "kube-apiserver is down for up to 30 s plus its startup time"
+	if out := run("cp-3/fleet", "perch validate .\n"); !strings.Contains(out, down+"; --shutdown-watch-termination-grace-period=2s would reduce") {
 		t.Errorf("before the flag is there perch validate says\n%s", out)
 	}
 	if out := run("cp-3/fleet", shorten[0]); strings.Contains(out, "is down") {
 		t.Errorf("with the flag perch validate says\n%s", out)
 	}
 	for _, node := range []string{"cp-1", "cp-2", "cp-3"} {
-		if out := run(node, "perch plan || test $? = 6\n"); !strings.Contains(out, "\nMeanwhile "+down+".\n") || !strings.Contains(out, "Pods to restart: 1, to start: 0, to stop: 0") {
+		if out := run(node, "perch plan || test $? = 6\n"); !strings.Contains(out, "\nDowntime: "+down+".\n") || !strings.Contains(out, "Pods to restart: 1, to start: 0, to stop: 0") {
 			t.Errorf("on %s perch plan says\n%s", node, out)
 		}
 	}

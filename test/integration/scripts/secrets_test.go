@@ -182,7 +182,7 @@ func TestNothingThatPerchWritesOrSaysHoldsASecret(t *testing.T) {
 		t.Error("sops updatekeys has restarted the Pod")
 	}
 	v.write(encryption, v.fixture("second.yaml"))
-	says(t, v.commits("another key"), "changed: file encryption/config.yaml", "an encrypted file with the digest")
+	says(t, v.commits("another key"), "changed: file encryption/config.yaml", "encrypted file with digest")
 	second := v.mounted("config.yaml")
 	if second == first || !strings.Contains(second, "aHVudGVyMi1zZWNvbmQt") {
 		t.Errorf("the Pod reads %q", second)

@@ -101,7 +101,7 @@ func TestATerminal(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.eventually("the status is shown", func() bool { return strings.Contains(screen.shows(), "Last sync:") })
-			if text := screen.shows(); strings.Contains(text, green+"Confirmed: the node runs") != c.colours || strings.Contains(text, "\x1b") != c.colours {
+			if text := screen.shows(); strings.Contains(text, green+"Confirmed: the node is up to date") != c.colours || strings.Contains(text, "\x1b") != c.colours {
 				t.Errorf("%q", text)
 			}
 		})
@@ -144,7 +144,7 @@ func TestATerminalIsToldTheSteps(t *testing.T) {
 	screen := newScreen(t, 100)
 	sync := s.on(screen, nil, "sync", "--wait")
 	s.eventually("the step is shown", func() bool {
-		return strings.Contains(screen.shows(), "Ctrl-C ends the waiting") && strings.Contains(screen.shows(), "waiting until the node is healthy")
+		return strings.Contains(screen.shows(), "Ctrl-C stops waiting") && strings.Contains(screen.shows(), "waiting until the node is healthy")
 	})
 	sync.Process.Signal(syscall.SIGINT)                 //nolint:errcheck // it runs
 	if sync.Wait(); sync.ProcessState.ExitCode() != 1 { //nolint:errcheck // it fails

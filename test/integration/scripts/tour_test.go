@@ -151,7 +151,7 @@ func TestGettingStartedAsItIsWritten(t *testing.T) {
 	agent := s.run("perch.yaml")
 	agent.says("agent started", 1)
 	s.answers("state.sock")
-	says(t, s.tour(after), "accepted: the agent polls Git now", "the node runs what Git names")
+	says(t, s.tour(after), "accepted: the agent is polling Git", "the node is up to date with Git")
 }
 
 func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
@@ -174,7 +174,7 @@ func TestATrialAsItIsWrittenChangesNothing(t *testing.T) {
 	agent := s.run("perch.yaml")
 	agent.says("waits: this node is", 1)
 	s.answers("state.sock")
-	says(t, s.tour(blocks[1]), "a trial", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "would not begin this revision", "[exit code 4]")
+	says(t, s.tour(blocks[1]), "a trial", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "would not apply this revision", "[exit code 4]")
 	if found := s.sh("ls -A manifests"); found != "" {
 		t.Errorf("on a node that is held there is now\n%s", found)
 	}
@@ -192,7 +192,7 @@ func TestOperationsAsTheyAreWritten(t *testing.T) {
 	s.sh("cd fleet; sed -i 's/- kube-scheduler$/&\\n    - --v=3/' base/kube-scheduler.yaml; git commit -q -a -m 'scheduler: say more'; git push -q origin HEAD:main")
 	s.sh("perch sync --wait --config perch.yaml")
 	s.answers("state.sock")
-	says(t, s.tour(block("See where a node stands")), "the node runs what Git names", "scheduler: say more", "Confirmed")
+	says(t, s.tour(block("See where a node stands")), "the node is up to date with Git", "scheduler: say more", "Confirmed")
 	says(t, s.tour(block("Roll back")), "and be held there until", "released: the node will follow Git again", "Confirmed: this node runs")
 	says(t, s.tour(block("Hold a node")), "held: no new changes will start", "released: ", "held: changes that affect Pod kube-system/etcd", "released Pod kube-system/etcd")
 	says(t, s.tour(block("Retry a revision")), "nothing was rolled back on this node", "Unchanged: this node runs")

@@ -4,21 +4,29 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// The exit codes. Scripts decide by them, so they never change.
+// These are the exit codes of perch. Scripts depend on them, so they must not change.
 const (
-	ExitOK         = 0
-	ExitFailed     = 1 // the node is unchanged, or the next sync continues its change
-	ExitUsage      = 2 // or bad configuration
+	// ExitOK means that the command succeeded or had nothing to do.
+	ExitOK = 0
+	// ExitFailed means that the node is unchanged, or that the next sync resumes the change.
+	ExitFailed = 1
+	// ExitUsage means that the command line or the agent configuration is invalid.
+	ExitUsage = 2
+	// exitRolledBack means that the change was rolled back.
 	exitRolledBack = 3
-	ExitRefused    = 4
-	ExitDegraded   = 5
-	ExitChanges    = 6 // plan and diff
+	// ExitRefused means that the change was refused or has to wait.
+	ExitRefused = 4
+	// ExitDegraded means that the node is unhealthy even on its last good revision.
+	ExitDegraded = 5
+	// ExitChanges means that plan or diff found changes.
+	ExitChanges = 6
 )
 
-// ExitError ends the program with a code. A nil Err has been reported already.
+// ExitError is an error that determines the exit code of the process.
 type ExitError struct {
 	Code int
-	Err  error
+	// Err is nil if the error has already been reported.
+	Err error
 }
 
 func (e *ExitError) Error() string {
@@ -30,9 +38,10 @@ func (e *ExitError) Error() string {
 
 func (e *ExitError) Unwrap() error { return e.Err }
 
+// WrapFailure wraps err in an ExitError with the code ExitFailed. It returns nil if err is nil.
 func Failed(err error) error { return Exit(ExitFailed, err) }
 
-// Exit returns nil for a nil error.
+// WithExitCode wraps err in an ExitError with the given code. It returns nil if err is nil.
 func Exit(code int, err error) error {
 	if err == nil {
 		return nil

@@ -1,39 +1,19 @@
-// Package cli has what all commands of perch share: their flags, output formats, exit codes and usage errors.
+// Package cli provides the flags, output formats, exit codes and usage errors that all perch commands share.
 package cli
 
-import (
-	"io"
-
-	"github.com/sirupsen/logrus"
-
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-)
-
-// Options are the flags that every command has.
+// Options holds the flags that are common to all commands.
 type Options struct {
-	Config  string
-	Output  string
+	// ConfigPath is the path of the agent configuration.
+	Config string
+	// Output is the output format.
+	Output string
+	// Verbose enables debug logging.
 	Verbose bool
-	printed bool // a YAML document; another one has to begin with ---
-}
+	// LogFormat is the value of --log-format. It is empty if the flag is not set.
+	LogFormat LogFormat
+	// Daemon is true for the long-running agent, whose logs are usually collected instead of read on a terminal.
+	Daemon bool
 
-// Load reads the configuration. An invalid one is a usage error.
-func (o *Options) Load() (config.AgentConfiguration, error) {
-	c, err := config.Load(o.Config)
-	return c, Exit(ExitUsage, err)
-}
-
-// Logger writes text to a terminal and JSON to anything else.
-func (o *Options) Logger(out io.Writer) *logrus.Logger {
-	log := logrus.New()
-	log.SetOutput(out)
-	log.SetFormatter(&logrus.JSONFormatter{DisableHTMLEscape: true}) // an override that is copied from a log needs its >
-	if terminal.IsTerminal(out) {
-		log.SetFormatter(&logrus.TextFormatter{FullTimestamp: true})
-	}
-	if o.Verbose {
-		log.SetLevel(logrus.DebugLevel)
-	}
-	return log
+	// printedYAML is true once a YAML document has been printed. Further documents need a separator.
+	printedYAML bool
 }

@@ -11,24 +11,26 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// WithOutput adds the flag -o with text, json, yaml and further formats. The value is checked before the command runs.
-func WithOutput(o *Options, cmd *cobra.Command, more ...string) *cobra.Command {
-	formats := slices.Concat([]string{"text", "json"}, more)
-	choice := strings.Join(formats, ", ") + " or yaml"
-	cmd.Flags().StringVarP(&o.Output, "output", "o", "text", "output `format`: "+choice)
-	cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(append(formats, "yaml"), cobra.ShellCompDirectiveNoFileComp)) //nolint:errcheck // the flag is defined in the line above
+// WithOutputFlag adds the --output flag to cmd and returns cmd. The flag accepts text, json, yaml and extraFormats,
+// and is validated before the command runs.
+func WithOutput(o *Options, cmd *cobra.Command, extraFormats ...string) *cobra.Command {
+	formats := slices.Concat([]string{"text", "json"}, extraFormats)
+	choices := strings.Join(formats, ", ") + " or yaml"
+	formats = append(formats, "yaml")
+	cmd.Flags().StringVarP(&o.Output, "output", "o", "text", "output `format`: "+choices)
+	cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)) //nolint:errcheck // The flag is defined above.
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if o.Output == "yaml" || slices.Contains(formats, o.Output) {
+		if slices.Contains(formats, o.Output) {
 			return nil
 		}
-		return Exit(ExitUsage, fmt.Errorf("--output %q: must be %s", o.Output, choice))
+		return Exit(ExitUsage, fmt.Errorf("invalid --output %q: must be %s", o.Output, choices))
 	}
 	return cmd
 }
 
-// Print writes data in the chosen format; text is written by the caller's function. Repeated calls write a stream that can be parsed as
-// one.
-func (o *Options) Print(out io.Writer, data any, text func(io.Writer) error) error {
+// Print writes data in the selected output format, using printText for text. The output of repeated calls forms a
+// valid JSON or YAML stream.
+func (o *Options) Print(out io.Writer, data any, printText func(io.Writer) error) error {
 	switch o.Output {
 	case "json":
 		encoder := json.NewEncoder(out)
@@ -40,13 +42,13 @@ func (o *Options) Print(out io.Writer, data any, text func(io.Writer) error) err
 		if err != nil {
 			return err
 		}
-		if o.printed {
+		if o.printedYAML {
 			encoded = append([]byte("---\n"), encoded...)
 		}
-		o.printed = true
+		o.printedYAML = true
 		_, err = out.Write(encoded)
 		return err
 	default:
-		return text(out)
+		return printText(out)
 	}
 }

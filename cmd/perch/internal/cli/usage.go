@@ -4,52 +4,61 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 )
 
-// Group makes a command of subcommands. Alone it shows them; for an unknown one it suggests a similar name.
+// NewCommandGroup configures cmd as a parent of subcommands and returns it. An unknown subcommand is an error that
+// suggests similar names.
 func Group(cmd *cobra.Command) *cobra.Command {
 	cmd.SuggestionsMinimumDistance = 2
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return nil
 		}
-		text := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
-		if meant := cmd.SuggestionsFor(args[0]); len(meant) > 0 {
-			text += "; did you mean " + strings.Join(meant, " or ") + "?"
+		message := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
+		if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
+			message += "; did you mean " + strings.Join(suggestions, " or ") + "?"
 		}
-		return errors.New(text)
+		return errors.New(message)
 	}
 	return cmd
 }
 
-// WrongCall adds the usage of a command to an error.
-func WrongCall(cmd *cobra.Command, args []string, err error) error {
-	hint := ""
-	for _, arg := range args {
-		if arg == "--dry-run" {
-			hint = "; perch plan shows what would change, and changes nothing"
-		}
-		name := strings.TrimLeft(arg, "-–—")
-		flag := cmd.Flags().Lookup(strings.SplitN(name, "=", 2)[0])
-		if flag != nil && !strings.HasPrefix(arg, "--") && arg != name {
-			hint = fmt.Sprintf("; instead of %q type --%s, with two short dashes", arg, name)
-		}
-	}
-	if hint == "" && cmd.Flags().Lookup("reason") != nil && strings.HasPrefix(err.Error(), "unknown command") {
-		hint = "; a reason stands behind --reason"
-	}
-	if hint == "" && strings.HasPrefix(err.Error(), "accepts") && strings.Contains(cmd.Use, " DIR") {
-		hint = "; DIR is the folder of the repository, such as ."
-	}
-	return fmt.Errorf("%w%s\nusage: %s\nsee: %s --help", err, hint, cmd.UseLine(), cmd.CommandPath())
+// WithUsageHint appends the usage line of cmd to err, along with a hint if args contain a common mistake.
+func WithUsageHint(cmd *cobra.Command, args []string, err error) error {
+	return fmt.Errorf("%w%s\nusage: %s\nsee: %s --help", err, findUsageHint(cmd, args, err), cmd.UseLine(), cmd.CommandPath())
 }
 
-// WithRootHint suggests sudo if a permission is missing.
-func WithRootHint(err error) error {
-	if !errors.Is(err, os.ErrPermission) || os.Geteuid() == 0 || strings.Contains(err.Error(), "sudo") {
+// findUsageHint returns the hint for a common mistake in args, or an empty string.
+func findUsageHint(cmd *cobra.Command, args []string, err error) string {
+	for _, arg := range slices.Backward(args) {
+		name := strings.TrimLeft(arg, "-–—")
+		hasWrongDashes := arg != name && !strings.HasPrefix(arg, "--")
+		flagName, _, _ := strings.Cut(name, "=")
+		if hasWrongDashes && cmd.Flags().Lookup(flagName) != nil {
+			return fmt.Sprintf("; use --%s (two hyphens) instead of %q", name, arg)
+		}
+		if arg == "--dry-run" {
+			return "; use `perch plan` to preview changes"
+		}
+	}
+	if cmd.Flags().Lookup("reason") != nil && strings.HasPrefix(err.Error(), "unknown command") {
+		return "; use --reason to give a reason"
+	}
+	if strings.HasPrefix(err.Error(), "accepts") && strings.Contains(cmd.Use, " DIR") {
+		return `; DIR is the repository directory, for example "."`
+	}
+	return ""
+}
+
+// WithSudoHint appends a suggestion to use sudo if err is a permission error and the user is not root.
+func WithSudoHint(err error) error {
+	isRoot := os.Geteuid() == 0
+	hasHint := strings.Contains(err.Error(), "sudo")
+	if !errors.Is(err, os.ErrPermission) || isRoot || hasHint {
 		return err
 	}
 	return fmt.Errorf("%w; try again with sudo", err)

@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Version and Commit identify this build; Built sets them.
+// Version and Commit identify this build. They are set by SetBuildInfo.
 var Version, Commit = "devel", "unknown"
 
-// Built takes the values of the linker. After `go install` there are none, and Go's build information is used.
-func Built(version, commit string) {
+// SetBuildInfo sets Version and Commit to the values provided by the linker. If those are empty, as they are after
+// `go install`, it uses the build information embedded by Go.
+func SetBuildInfo(version, commit string) {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		if info.Main.Version != "(devel)" {
 			version = cmp.Or(version, info.Main.Version)
@@ -25,22 +26,25 @@ func Built(version, commit string) {
 			}
 		}
 	}
-	Version, Commit = cmp.Or(version, Version), cmp.Or(commit, Commit)
+	Version = cmp.Or(version, Version)
+	Commit = cmp.Or(commit, Commit)
 }
 
-// VersionInfo is what perch version prints.
+// VersionInfo is the output of `perch version`.
 type VersionInfo struct {
-	Version    string `json:"version"`
-	Commit     string `json:"commit"`
-	Kubernetes string `json:"kubernetes"` // whose rules check Pods
+	Version string `json:"version"`
+	Commit  string `json:"commit"`
+	// Kubernetes is the Kubernetes version whose rules are used to validate Pods.
+	Kubernetes string `json:"kubernetes"`
 	Go         string `json:"go"`
 	Platform   string `json:"platform"`
 }
 
-func NewVersion(o *Options) *cobra.Command {
+// NewVersionCommand returns the version command.
+func NewVersionCommand(o *Options) *cobra.Command {
 	return WithOutput(o, &cobra.Command{
 		Use:     "version",
-		Short:   "Show the version of perch and of the Kubernetes rules that it checks Pods by",
+		Short:   "Print the perch version and the Kubernetes version used to validate Pods",
 		Example: `  perch version -o json`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -53,7 +57,7 @@ func NewVersion(o *Options) *cobra.Command {
 	})
 }
 
-// kubernetesVersion is the version of the module whose validation render/podcheck links in.
+// kubernetesVersion returns the version of the Kubernetes module that render/podcheck uses for validation.
 func kubernetesVersion() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, module := range info.Deps {

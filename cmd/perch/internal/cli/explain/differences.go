@@ -10,66 +10,70 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// maxDifferences keeps a reason readable; the diff has the rest.
+// maxDifferences limits how many fields or files a reason lists. The diff shows all of them.
 const maxDifferences = 6
 
-// differences names the fields in which two documents differ, like spec.containers[etcd].image. Items of a list that
-// have names are compared by name.
-func differences(a, b []byte) []string {
+// findChangedFields returns the paths of the fields that differ between two YAML documents, such as
+// spec.containers[etcd].image. List items that have a name are matched by name.
+func findChangedFields(a, b []byte) []string {
 	var before, after any
 	if yaml.Unmarshal(a, &before) != nil || yaml.Unmarshal(b, &after) != nil {
-		return []string{"the content"}
+		return []string{"file content"}
 	}
-	fields := compare("", before, after)
+	fields := compareValues("", before, after)
 	if len(fields) > maxDifferences {
 		fields = append(fields[:maxDifferences], fmt.Sprintf("and %d more", len(fields)-maxDifferences))
 	}
 	return fields
 }
 
-func compare(path string, a, b any) []string {
+// compareValues returns the paths at or below path at which a and b differ.
+func compareValues(path string, a, b any) []string {
 	if reflect.DeepEqual(a, b) {
 		return nil
 	}
-	before, isMap := asMap(a)
-	after, isMapToo := asMap(b)
-	if !isMap || !isMapToo {
+	before, beforeIsMap := toMap(a)
+	after, afterIsMap := toMap(b)
+	if !beforeIsMap || !afterIsMap {
 		return []string{path}
 	}
-	all := maps.Clone(before)
-	maps.Copy(all, after)
+	union := maps.Clone(before)
+	maps.Copy(union, after)
 	var fields []string
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		fields = append(fields, compare(join(path, key), before[key], after[key])...)
+	for _, key := range slices.Sorted(maps.Keys(union)) {
+		fields = append(fields, compareValues(joinPath(path, key), before[key], after[key])...)
 	}
-	if len(fields) == 0 { // lists of the same items
+	if len(fields) == 0 {
+		// The values are lists that contain the same items in a different order.
 		return []string{path + " (order)"}
 	}
 	return fields
 }
 
-// asMap returns a mapping as it is, and a list of items with names of their own as a mapping by "[name]".
-func asMap(v any) (map[string]any, bool) {
+// toMap returns a map unchanged, and converts a list of uniquely named items to a map with keys of the form "[name]".
+// It returns false for any other value.
+func toMap(v any) (map[string]any, bool) {
 	switch v := v.(type) {
 	case map[string]any:
 		return v, true
 	case []any:
-		named := map[string]any{}
+		items := map[string]any{}
 		for _, item := range v {
 			fields, _ := item.(map[string]any)
-			name, ok := fields["name"].(string)
-			name = "[" + name + "]"
-			if _, twice := named[name]; !ok || twice { // a container may mount a volume at several places
+			name, hasName := fields["name"].(string)
+			key := "[" + name + "]"
+			// Names are not always unique: a container can mount the same volume at several paths.
+			if _, isDuplicate := items[key]; !hasName || isDuplicate {
 				return nil, false
 			}
-			named[name] = item
+			items[key] = item
 		}
-		return named, true
+		return items, true
 	}
 	return nil, false
 }
 
-func join(path, key string) string {
+func joinPath(path, key string) string {
 	if path == "" || strings.HasPrefix(key, "[") {
 		return path + key
 	}

@@ -12,7 +12,7 @@ func TestEveryDifferenceHasAName(t *testing.T) {
 		{"env: [{name: A, value: b}]", "env: [{name: A, value: c}]", "env[A].value"},
 		{"mounts: [{name: a, path: /b}, {name: a, path: /c}]", "mounts: [{name: a, path: /d}, {name: a, path: /c}]", "mounts"},
 	} {
-		if got := differences([]byte(test.a), []byte(test.b)); len(got) == 0 || !slices.Contains(got, test.want) {
+		if got := findChangedFields([]byte(test.a), []byte(test.b)); len(got) == 0 || !slices.Contains(got, test.want) {
 			t.Errorf("%s and %s differ in %q, want %s", test.a, test.b, got, test.want)
 		}
 	}

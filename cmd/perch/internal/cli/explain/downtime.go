@@ -13,112 +13,135 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// Downtime says for how long a server answers nobody while its Pod restarts.
-type Downtime struct {
-	Pod     string `json:"pod"`
-	Server  string `json:"server"`  // kube-apiserver or etcd
-	Seconds int64  `json:"seconds"` // at most, before it starts again; no setting says how long its start takes
+const (
+	// watchGraceFlag is the kube-apiserver flag that makes it close watches during shutdown.
+	watchGraceFlag = "shutdown-watch-termination-grace-period"
 
-	ShortenedBy string `json:"shortenedBy,omitempty"` // a setting that the new Pod lacks
-	ShortenedTo int64  `json:"shortenedTo,omitempty"` // seconds, of each later restart
+	// mirrorPodDeletionSeconds is how long the kubelet waits before it starts etcd in a new Pod. The API server must
+	// first delete the old mirror Pod, and without etcd that request blocks until it times out. See
+	// requestTimeoutUpperBound in k8s.io/apiserver/pkg/endpoints/handlers.
+	mirrorPodDeletionSeconds = 34
+)
+
+// Downtime estimates how long a server is unavailable while its Pod restarts.
+type Downtime struct {
+	Pod string `json:"pod"`
+	// Server is kube-apiserver or etcd.
+	Server string `json:"server"`
+	// Seconds is the maximum time until the server is started again. It excludes the startup time, which cannot be
+	// derived from the manifest.
+	Seconds int64 `json:"seconds"`
+
+	// SuggestedFlag is a flag that would reduce the downtime and that the new Pod does not set.
+	ShortenedBy string `json:"shortenedBy,omitempty"`
+	// ReducedSeconds is the downtime in seconds of later restarts once that flag is set.
+	ShortenedTo int64 `json:"shortenedTo,omitempty"`
 }
 
 func (d Downtime) String() string {
-	who := d.Server
-	if who == controlplane.Etcd {
-		who += ", and with it each API server that needs it,"
+	subject := d.Server
+	if subject == controlplane.Etcd {
+		subject += " (and every API server that depends on it)"
 	}
-	text := fmt.Sprintf("%s is down for up to %d s, and then until it has started", who, d.Seconds)
+	text := fmt.Sprintf("%s is down for up to %d s plus its startup time", subject, d.Seconds)
 	if d.ShortenedBy != "" {
-		text += fmt.Sprintf("; once it has %s, for up to %d s", d.ShortenedBy, d.ShortenedTo)
+		text += fmt.Sprintf("; %s would reduce later restarts to %d s", d.ShortenedBy, d.ShortenedTo)
 	}
 	return text
 }
 
-// Downtimes returns those that changes cause. How a Pod ends depends on the old manifest; what would shorten it has to be in the new one.
+// EstimateDowntimes returns the downtimes that the changes cause. The estimate is based on the old manifest, which
+// determines how the Pod shuts down. The suggested flag is based on the new manifest.
 func Downtimes(changes []manifestdir.Change) []Downtime {
-	var all []Downtime
+	var downtimes []Downtime
 	for _, change := range changes {
-		if !restarts(change) {
+		if !isRestart(change) {
 			continue
 		}
 		for _, server := range controlplane.Of(change.Old.Pod) {
-			ends, is := endings[server.Name]
-			if !is {
+			estimateShutdown, ok := shutdownEstimators[server.Name]
+			if !ok {
 				continue
 			}
-			d := Downtime{Pod: change.Pod(), Server: server.Name, Seconds: ends(server, grace(change.Old.Pod))}
+			d := Downtime{Pod: change.Pod(), Server: server.Name, Seconds: estimateShutdown(server, gracePeriodSeconds(change.Old.Pod))}
 			if server.Name == controlplane.Etcd && !change.GoesInPlace() {
-				d.Seconds += mirrorPod
+				d.Seconds += mirrorPodDeletionSeconds
 			}
-			if next, runs := controlplane.Find(change.New.Pod, server.Name); runs {
-				if setting, to := shorten(next); to < d.Seconds {
-					d.ShortenedBy, d.ShortenedTo = setting, to
+			if newServer, ok := controlplane.Find(change.New.Pod, server.Name); ok {
+				if flag, seconds := suggestShutdownFlag(newServer); seconds < d.Seconds {
+					d.ShortenedBy = flag
+					d.ShortenedTo = seconds
 				}
 			}
-			all = append(all, d)
+			downtimes = append(downtimes, d)
 		}
 	}
-	return all
+	return downtimes
 }
 
-// endings say how many seconds may pass from the moment a server stops answering until the kubelet starts it again.
-var endings = map[string]func(server controlplane.Component, grace int64) int64{
-	controlplane.APIServer: apiServerEnds,
-	controlplane.Etcd:      etcdEnds,
+// shutdownEstimators maps a server name to a function that returns the maximum number of seconds between the moment
+// the server stops serving and the moment the kubelet starts it again.
+var shutdownEstimators = map[string]func(server controlplane.Component, graceSeconds int64) int64{
+	controlplane.APIServer: estimateAPIServerShutdown,
+	controlplane.Etcd:      estimateEtcdShutdown,
 }
 
-// grace is how many seconds the kubelet gives a Pod to end before it kills it, and never less than two (minimumGracePeriodInSeconds in
-// pkg/kubelet/kuberuntime).
-func grace(pod *corev1.Pod) int64 {
+// gracePeriodSeconds returns how long the kubelet waits for a Pod to terminate before it kills it. The minimum is two
+// seconds. See minimumGracePeriodInSeconds in pkg/kubelet/kuberuntime.
+func gracePeriodSeconds(pod *corev1.Pod) int64 {
 	if seconds := pod.Spec.TerminationGracePeriodSeconds; seconds != nil {
 		return max(2, *seconds)
 	}
 	return 30
 }
 
-const watchGrace = "shutdown-watch-termination-grace-period"
-
-// apiServerEnds follows RunWithContext in k8s.io/apiserver/pkg/server: after its delay, in which it serves on, an API server waits for open
-// connections as long as a request may take. Watches do not end by themselves, unless one of two flags has it end them.
-func apiServerEnds(server controlplane.Component, grace int64) int64 {
-	wait, watches := seconds(server, "request-timeout", 60), seconds(server, watchGrace, 0)
-	if retry, _ := strconv.ParseBool(server.Get("shutdown-send-retry-after")); retry {
-		wait = watches + 2
-	} else if watches > 0 {
-		wait = watches
+// estimateAPIServerShutdown mirrors RunWithContext in k8s.io/apiserver/pkg/server. The API server keeps serving during
+// its shutdown delay, and then waits up to the request timeout for open connections. Watches stay open unless one of
+// two flags makes the server close them.
+func estimateAPIServerShutdown(server controlplane.Component, graceSeconds int64) int64 {
+	drainSeconds := parseFlagSeconds(server, "request-timeout", 60)
+	watchSeconds := parseFlagSeconds(server, watchGraceFlag, 0)
+	if sendsRetryAfter, _ := strconv.ParseBool(server.Get("shutdown-send-retry-after")); sendsRetryAfter {
+		drainSeconds = watchSeconds + 2
+	} else if watchSeconds > 0 {
+		drainSeconds = watchSeconds
 	}
-	return min(wait, max(0, grace-seconds(server, "shutdown-delay-duration", 0)))
+	delaySeconds := parseFlagSeconds(server, "shutdown-delay-duration", 0)
+	return min(drainSeconds, max(0, graceSeconds-delaySeconds))
 }
 
-// mirrorPod is how many seconds the kubelet waits before it starts an etcd in a new Pod: its API server has to delete the old mirror Pod first. Without
-// etcd that takes until the request times out (requestTimeoutUpperBound in k8s.io/apiserver/pkg/endpoints/handlers).
-const mirrorPod = 34
-
-// etcdEnds: etcd waits for its clients' streams for 5 s and two elections (ReqTimeout in its server/config).
-func etcdEnds(server controlplane.Component, grace int64) int64 {
-	election, err := strconv.ParseInt(server.Get("election-timeout"), 10, 32) // milliseconds
+// estimateEtcdShutdown returns how long etcd waits for client streams: five seconds plus two election timeouts. See
+// ReqTimeout in etcd's server/config.
+func estimateEtcdShutdown(server controlplane.Component, graceSeconds int64) int64 {
+	electionMillis, err := strconv.ParseInt(server.Get("election-timeout"), 10, 32)
 	if err != nil {
-		election = 1000
+		electionMillis = 1000
 	}
-	return min(5+2*election/1000, grace)
+	return min(5+2*electionMillis/1000, graceSeconds)
 }
 
-// shorten names a setting that a server lacks, and the seconds that its end takes with it.
-func shorten(server controlplane.Component) (setting string, to int64) {
+// suggestShutdownFlag returns an unset flag that would speed up the server's shutdown, and the resulting shutdown
+// time. The flag is empty if there is nothing to suggest.
+func suggestShutdownFlag(server controlplane.Component) (flag string, seconds int64) {
+	if server.Name != controlplane.APIServer {
+		return "", 0
+	}
+	// Older API servers do not support the flag and would fail to start with it.
 	v := server.Version()
-	knows := v != nil && v.AtLeast(version.MajorMinor(1, 27)) // an older API server does not start with a flag that it does not know
-	if server.Name == controlplane.APIServer && knows && server.Hidden == "" && server.Get(watchGrace) == "" {
-		return "--" + watchGrace + "=2s", 2
+	isSupported := v != nil && v.AtLeast(version.MajorMinor(1, 27))
+	isUnset := server.Hidden == "" && server.Get(watchGraceFlag) == ""
+	if isSupported && isUnset {
+		return "--" + watchGraceFlag + "=2s", 2
 	}
 	return "", 0
 }
 
-// seconds is the value of a flag that takes a duration, rounded up.
-func seconds(server controlplane.Component, flag string, unset int64) int64 {
+// parseFlagSeconds returns the value of a duration flag in seconds, rounded up. It returns defaultSeconds if the flag
+// is unset or invalid.
+func parseFlagSeconds(server controlplane.Component, flag string, defaultSeconds int64) int64 {
 	d, err := time.ParseDuration(server.Get(flag))
 	if err != nil {
-		return unset
+		return defaultSeconds
 	}
 	return int64(math.Ceil(d.Seconds()))
 }

@@ -58,23 +58,23 @@ func TestForHowLongAServerIsDown(t *testing.T) {
 func TestTheOldPodSaysHowLongAndTheNewOneWhatIsMissing(t *testing.T) {
 	slow, fast := manifest(t, "kube-apiserver:v1.37.2", "", "kube-apiserver"), manifest(t, "kube-apiserver:v1.37.2", "", "kube-apiserver, --shutdown-watch-termination-grace-period=2s")
 	etcd := func(tag, flags string) *render.Manifest { return manifest(t, "etcd:"+tag, "", "etcd"+flags) }
-	const etcdIsDown = "etcd, and with it each API server that needs it, is down for up to "
+	const etcdIsDown = "etcd (and every API server that depends on it) is down for up to "
 	for name, tt := range map[string]struct {
 		change manifestdir.Change
 		want   string
 	}{
-		"the kubelet updates an etcd in place": {manifestdir.Change{Action: manifestdir.Replace, Old: etcd("3.6.16-0", ""), New: etcd("3.7.3-0", "")}, etcdIsDown + "7 s, and then until it has started"},
-		"and no etcd with another flag":        {manifestdir.Change{Action: manifestdir.Replace, Old: etcd("3.6.16-0", ""), New: etcd("3.7.3-0", ", --name=x")}, etcdIsDown + "41 s, and then until it has started"},
-		"the flag comes":                       {manifestdir.Change{Action: manifestdir.Replace, Old: slow, New: fast}, "kube-apiserver is down for up to 30 s, and then until it has started"},
-		"it never comes":                       {manifestdir.Change{Action: manifestdir.Replace, Old: slow, New: slow}, "kube-apiserver is down for up to 30 s, and then until it has started; once it has --shutdown-watch-termination-grace-period=2s, for up to 2 s"},
-		"the flag goes":                        {manifestdir.Change{Action: manifestdir.Replace, Old: fast, New: slow}, "kube-apiserver is down for up to 2 s, and then until it has started"},
-		"it makes way":                         {manifestdir.Change{Action: manifestdir.Remove, Old: fast, New: fast}, "kube-apiserver is down for up to 2 s, and then until it has started"},
+		"the kubelet updates an etcd in place": {manifestdir.Change{Action: manifestdir.Replace, Old: etcd("3.6.16-0", ""), New: etcd("3.7.3-0", "")}, etcdIsDown + "7 s plus its startup time"},
+		"and no etcd with another flag":        {manifestdir.Change{Action: manifestdir.Replace, Old: etcd("3.6.16-0", ""), New: etcd("3.7.3-0", ", --name=x")}, etcdIsDown + "41 s plus its startup time"},
+		"the flag comes":                       {manifestdir.Change{Action: manifestdir.Replace, Old: slow, New: fast}, "kube-apiserver is down for up to 30 s plus its startup time"},
+		"it never comes":                       {manifestdir.Change{Action: manifestdir.Replace, Old: slow, New: slow}, "kube-apiserver is down for up to 30 s plus its startup time; --shutdown-watch-termination-grace-period=2s would reduce later restarts to 2 s"},
+		"the flag goes":                        {manifestdir.Change{Action: manifestdir.Replace, Old: fast, New: slow}, "kube-apiserver is down for up to 2 s plus its startup time"},
+		"it makes way":                         {manifestdir.Change{Action: manifestdir.Remove, Old: fast, New: fast}, "kube-apiserver is down for up to 2 s plus its startup time"},
 		"it comes back then":                   {manifestdir.Change{Action: manifestdir.Add, Old: fast, New: fast}, ""},
 		"it is new":                            {manifestdir.Change{Action: manifestdir.Add, New: slow}, ""},
 		"it goes for good":                     {manifestdir.Change{Action: manifestdir.Remove, Old: slow}, ""},
 		"nobody talks to it":                   {manifestdir.Change{Action: manifestdir.Replace, Old: manifest(t, "kube-scheduler:v1.37.2", "", "kube-scheduler"), New: slow}, ""},
 		"the file is no Pod":                   {manifestdir.Change{Action: manifestdir.Replace, New: slow}, ""},
-		"another one runs then":                {manifestdir.Change{Action: manifestdir.Replace, Old: slow, New: manifest(t, "web:1", "", "web")}, "kube-apiserver is down for up to 30 s, and then until it has started"},
+		"another one runs then":                {manifestdir.Change{Action: manifestdir.Replace, Old: slow, New: manifest(t, "web:1", "", "web")}, "kube-apiserver is down for up to 30 s plus its startup time"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := ""

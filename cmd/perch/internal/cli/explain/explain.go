@@ -1,4 +1,4 @@
-// Package explain says what a changed manifest does to its Pod, and why.
+// Package explain describes how a manifest change affects its Pod.
 package explain
 
 import (
@@ -10,58 +10,70 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
+// Change describes the effect of a manifest change on its Pod.
 type Change struct {
-	Pod     string             `json:"pod"`
-	File    string             `json:"file"`
-	Action  manifestdir.Action `json:"action"`
-	Wave    int                `json:"wave,omitempty"`
-	Restart bool               `json:"restarts"` // a running Pod ends and a new one starts
-	Why     string             `json:"why"`
-	Diff    string             `json:"diff"`
+	Pod    string             `json:"pod"`
+	File   string             `json:"file"`
+	Action manifestdir.Action `json:"action"`
+	Wave   int                `json:"wave,omitempty"`
+	// Restart is true if a running Pod is terminated and a new one is started.
+	Restart bool   `json:"restarts"`
+	Why     string `json:"why"`
+	Diff    string `json:"diff"`
 
-	rests bool
+	// standby is true if the Pod is a stand-in that does not run after the change.
+	standby bool
 }
 
-// Of explains the effect of one change on its Pod.
+// DescribeChange returns the effect of a manifest change on its Pod, with the reason and a diff.
 func Of(change manifestdir.Change) Change {
-	e := Change{Pod: change.Pod(), File: change.File, Action: change.Action, Restart: restarts(change), rests: rests(change)}
+	c := Change{
+		Pod:     change.Pod(),
+		File:    change.File,
+		Action:  change.Action,
+		Restart: isRestart(change),
+		standby: isStandby(change),
+	}
 	var before, after string
 	if change.Old != nil {
 		before = string(change.Old.Content())
 	}
 	if change.New != nil {
-		after, e.Wave = string(change.New.Content()), change.New.Wave()
+		after = string(change.New.Content())
+		c.Wave = change.New.Wave()
 	}
-	files, diff := fileChanges(change.Old, change.New)
-	e.Diff = udiff.Unified("a/"+change.File, "b/"+change.File, before, after) + diff
+	changedFiles, filesDiff := diffMountedFiles(change.Old, change.New)
+	c.Diff = udiff.Unified("a/"+change.File, "b/"+change.File, before, after) + filesDiff
 	switch {
-	case e.rests && !isStandIn(change.Old):
-		e.Why = StandIn
+	case c.standby && !isStandIn(change.Old):
+		c.Why = StandInReason
 	case change.Early:
-		e.Why = "new on this node; it may have to wait for the Pod whose place it takes, and is then written once more"
+		c.Why = "new on this node; if it has to wait for the Pod that it replaces, its manifest is rewritten afterward"
 	case change.Action == manifestdir.Add && change.Old != nil:
-		e.Why = "comes back after it has made way"
+		c.Why = "restored after its temporary removal"
 	case change.Action == manifestdir.Add:
-		e.Why = "new on this node"
+		c.Why = "new on this node"
 	case change.Action == manifestdir.Remove && change.New != nil:
-		e.Why = "makes way for a Pod that takes over its port or its folder, and comes back"
+		c.Why = "temporarily removed so that another Pod can take over its port or directory"
 	case change.Action == manifestdir.Remove:
-		e.Why = "no longer in the repository for this node"
+		c.Why = "no longer in the repository for this node"
 	default:
-		e.Why = whyReplaced(change.Old, change.New, files)
+		c.Why = explainReplacement(change.Old, change.New, changedFiles)
 	}
-	return e
+	return c
 }
 
-func restarts(change manifestdir.Change) bool {
-	return change.Old != nil && change.New != nil && change.Action != manifestdir.Add && !rests(change)
+// isRestart reports whether a change terminates a running Pod and starts a new one.
+func isRestart(change manifestdir.Change) bool {
+	hasBothVersions := change.Old != nil && change.New != nil
+	return hasBothVersions && change.Action != manifestdir.Add && !isStandby(change)
 }
 
-// Effect is what happens to the Pod, as a verb.
+// Effect returns a verb that describes what happens to the Pod.
 func (c Change) Effect() string {
 	switch {
-	case c.rests:
-		return "rests"
+	case c.standby:
+		return "stands by"
 	case c.Action == manifestdir.Add:
 		return "starts"
 	case c.Action == manifestdir.Remove:
@@ -71,15 +83,17 @@ func (c Change) Effect() string {
 	}
 }
 
-func whyReplaced(old, next *render.Manifest, files []string) string {
+// explainReplacement returns the reason why a manifest is replaced.
+func explainReplacement(current, desired *render.Manifest, changedFiles []string) string {
 	switch {
-	case old == nil:
-		return "the file in place is not a manifest that the kubelet can read"
-	case old.Digest == next.Digest && old.Stamp.Attempt == 0:
-		return "written once more, now that the Pod whose place it takes is gone"
-	case old.Digest == next.Digest:
+	case current == nil:
+		return "the existing file is not a manifest that the kubelet can read"
+	case current.Digest == desired.Digest && current.Stamp.Attempt == 0:
+		return "rewritten now that the Pod it replaces has terminated"
+	case current.Digest == desired.Digest:
 		return "the file's perch/digest annotation does not match its content"
 	default:
-		return "changed: " + strings.Join(named(differences(old.Content(), next.Content()), files), ", ")
+		fields := findChangedFields(current.Content(), desired.Content())
+		return "changed: " + strings.Join(replaceVolumeFields(fields, changedFiles), ", ")
 	}
 }

@@ -15,35 +15,39 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// files are what a Pod mounts in place of ConfigMaps and Secrets, as text, by volume and path.
-func files(m *render.Manifest) map[string]string {
-	all := map[string]string{}
+// listMountedFiles returns the printable content of the ConfigMap and Secret files that a Pod mounts, keyed by volume
+// name and path. A nil manifest has no files.
+func listMountedFiles(m *render.Manifest) map[string]string {
+	files := map[string]string{}
 	if m == nil {
-		return all
+		return files
 	}
-	paths := map[string]configmap.Folder{}
-	for _, folder := range m.Volumes {
-		paths[folder.Path()] = folder
+	dirsByPath := map[string]configmap.Folder{}
+	for _, dir := range m.Volumes {
+		dirsByPath[dir.Path()] = dir
 	}
 	for _, volume := range m.Pod.Spec.Volumes {
 		if volume.HostPath == nil {
 			continue
 		}
-		for _, file := range paths[volume.HostPath.Path].Files {
-			all[volume.Name+"/"+file.Path] = shown(file)
+		for _, file := range dirsByPath[volume.HostPath.Path].Files {
+			files[volume.Name+"/"+file.Path] = redactFile(file)
 		}
 	}
-	return all
+	return files
 }
 
-// text shows what a terminal would obey, and what cannot be seen, as Go writes it.
-func text(data []byte) string {
+// escapeContent makes data safe to print on a terminal. It replaces control and invisible characters with Go escape
+// sequences, and binary data with a placeholder.
+func escapeContent(data []byte) string {
 	if !utf8.Valid(data) || slices.Contains(data, 0) {
-		return fmt.Sprintf("%d bytes that are no text\n", len(data))
+		return fmt.Sprintf("binary data (%d bytes)\n", len(data))
 	}
 	var b strings.Builder
 	for _, r := range string(data) {
-		if r != '\n' && r != '\t' && (sanitize.IsControl(r) || sanitize.IsInvisible(r)) {
+		isWhitespace := r == '\n' || r == '\t'
+		isUnprintable := sanitize.IsControl(r) || sanitize.IsInvisible(r)
+		if isUnprintable && !isWhitespace {
 			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
 		} else {
 			b.WriteRune(r)
@@ -52,35 +56,39 @@ func text(data []byte) string {
 	return b.String()
 }
 
-// DiffFile returns a unified diff of two versions of a file that is safe to print on a terminal.
+// DiffFile returns a unified diff of two versions of a file. The diff is safe to print on a terminal.
 func DiffFile(name string, before, after []byte) string {
-	return udiff.Unified("a/"+name, "b/"+name, text(before), text(after))
+	return udiff.Unified("a/"+name, "b/"+name, escapeContent(before), escapeContent(after))
 }
 
-// fileChanges returns which files change between two manifests, and how. One that is missing mounts none.
-func fileChanges(old, next *render.Manifest) (names []string, diff string) {
-	before, after := files(old), files(next)
-	all := maps.Clone(before)
-	maps.Copy(all, after)
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		was, there := before[name]
-		is, stays := after[name]
-		if was == is && there == stays {
+// diffMountedFiles returns the names and a unified diff of the mounted files that differ between two manifests. Either
+// manifest can be nil.
+func diffMountedFiles(current, desired *render.Manifest) (names []string, diff string) {
+	before := listMountedFiles(current)
+	after := listMountedFiles(desired)
+	union := maps.Clone(before)
+	maps.Copy(union, after)
+	for _, name := range slices.Sorted(maps.Keys(union)) {
+		oldContent, existsBefore := before[name]
+		newContent, existsAfter := after[name]
+		if oldContent == newContent && existsBefore == existsAfter {
 			continue
 		}
 		names = append(names, name)
-		diff += udiff.Unified("a/"+name, "b/"+name, was, is)
+		diff += udiff.Unified("a/"+name, "b/"+name, oldContent, newContent)
 	}
 	return names, diff
 }
 
-// named puts files in the place of the fields that differ since they do: a folder's name is the digest of its files.
-func named(fields, files []string) []string {
+// replaceVolumeFields replaces the fields that changed only because mounted files changed with the names of those
+// files. Such fields change because a volume directory is named after the digest of its files.
+func replaceVolumeFields(fields, files []string) []string {
 	if len(files) == 0 {
 		return fields
 	}
 	fields = slices.DeleteFunc(fields, func(field string) bool {
-		return strings.HasPrefix(field, "spec.volumes[") && strings.HasSuffix(field, "].hostPath.path") || strings.HasSuffix(field, configmap.Annotation)
+		isHostPath := strings.HasPrefix(field, "spec.volumes[") && strings.HasSuffix(field, "].hostPath.path")
+		return isHostPath || strings.HasSuffix(field, configmap.Annotation)
 	})
 	for i, file := range files {
 		if i == maxDifferences {

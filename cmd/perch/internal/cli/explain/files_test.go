@@ -31,7 +31,7 @@ func TestAChangedFileIsShownAsText(t *testing.T) {
 		t.Errorf("it shows\n%s", e.Diff)
 	}
 	e = Of(manifestdir.Change{Action: manifestdir.Add, File: "a.yaml", New: mounting(t, "\x00")})
-	if !strings.HasSuffix(e.Diff, "+1 bytes that are no text\n") {
+	if !strings.HasSuffix(e.Diff, "+binary data (1 bytes)\n") {
 		t.Errorf("a new one shows\n%s", e.Diff)
 	}
 }

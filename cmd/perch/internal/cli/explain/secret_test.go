@@ -26,7 +26,7 @@ func TestOfASecretOnlyThatItChangesIsShown(t *testing.T) {
 			mounts(configmap.File{Encrypted: &configmap.Encrypted{Digest: strings.Repeat("b", 64), Text: []byte("hunter3")}})},
 	} {
 		e := Of(manifestdir.Change{Action: manifestdir.Replace, File: "a.yaml", Old: ends[0], New: ends[1]})
-		if e.Why != "changed: file v/password" || strings.Contains(e.Diff, "hunter") || strings.Count(e.Diff, "with the digest") != 2 {
+		if e.Why != "changed: file v/password" || strings.Contains(e.Diff, "hunter") || strings.Count(e.Diff, "with digest") != 2 {
 			t.Errorf("%s: %s\n%s", name, e.Why, e.Diff)
 		}
 	}

@@ -6,19 +6,20 @@ import (
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
-// StandIn says why a Pod ends that the repository still names.
-const StandIn = "becomes a stand-in, which starts only while the normal Pod cannot run"
+// StandInReason explains why a Pod is stopped although it is still in the repository.
+const StandInReason = "becomes a stand-in, which runs only while the regular Pod cannot"
 
 func isStandIn(m *render.Manifest) bool {
 	if m == nil {
 		return false
 	}
-	_, is := standin.Of(m.Pod)
-	return is
+	_, ok := standin.Of(m.Pod)
+	return ok
 }
 
-// rests reports whether a change only makes a stand-in ready. One that is in place runs.
-func rests(change manifestdir.Change) bool {
-	runs := isStandIn(change.Old) && change.Old.Stamp != render.Stamp{}
-	return isStandIn(change.New) && !runs
+// isStandby reports whether a change only prepares a stand-in without running it. A stand-in whose manifest is already
+// in the manifest directory is running.
+func isStandby(change manifestdir.Change) bool {
+	isRunning := isStandIn(change.Old) && change.Old.Stamp != render.Stamp{}
+	return isStandIn(change.New) && !isRunning
 }

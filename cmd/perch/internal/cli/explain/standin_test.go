@@ -23,9 +23,9 @@ func TestWhatAChangeDoesToAStandIn(t *testing.T) {
 		effect    string
 		why       string
 	}{
-		{"a new one", nil, manifest("dns:1", standsIn), "rests", "becomes a stand-in"},
-		{"one that was a static Pod", manifest("dns:1", "a: b"), manifest("dns:1", standsIn), "rests", "becomes a stand-in"},
-		{"one that changes while it rests", manifest("dns:1", standsIn), manifest("dns:2", standsIn), "rests", "changed: "},
+		{"a new one", nil, manifest("dns:1", standsIn), "stands by", "becomes a stand-in"},
+		{"one that was a static Pod", manifest("dns:1", "a: b"), manifest("dns:1", standsIn), "stands by", "becomes a stand-in"},
+		{"one that changes while it rests", manifest("dns:1", standsIn), manifest("dns:2", standsIn), "stands by", "changed: "},
 		{"one that changes while it runs", manifest("dns:1", standsIn+`, perch/digest: x, perch/attempt: "1"`), manifest("dns:2", standsIn), "restarts", "changed: "},
 	} {
 		change := manifestdir.Change{Action: manifestdir.Replace, File: "dns.yaml", Old: c.old, New: c.next}

@@ -1,4 +1,4 @@
-// Package fleetcmd has the commands about all nodes of a cluster.
+// Package fleetcmd implements the commands that operate on all nodes of a cluster.
 package fleetcmd
 
 import (
@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -16,100 +17,155 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// Cluster says how to reach a fleet's cluster.
-type Cluster struct{ Kubeconfig, Namespace string }
+// maxMessageBytes limits the length of text that is read from the cluster and shown to the user.
+const maxMessageBytes = 4 << 10
 
-func NewFleet(o *cli.Options) *cobra.Command {
-	at := &Cluster{}
+// ClusterFlags holds the flags that select the cluster and namespace of a fleet.
+type ClusterFlags struct {
+	Kubeconfig string
+	Namespace  string
+}
+
+// Result is the output of the commands that modify a fleet.
+type Result struct {
+	Message string `json:"message"`
+	// Mark records who made the modification, when and why.
+	Mark *rule.Mark `json:"mark,omitempty"`
+	// Previous is the mark that was replaced or removed.
+	Previous *rule.Mark `json:"before,omitempty"`
+	// Notes lists further information, such as conditions that still block the fleet.
+	Notes []string `json:"still,omitempty"`
+}
+
+// NewFleetCommand returns the fleet command and its subcommands.
+func NewFleetCommand(o *cli.Options) *cobra.Command {
+	cluster := &ClusterFlags{}
 	parent := cli.Group(&cobra.Command{
 		Use:   "fleet",
-		Short: "Look after the nodes of a cluster that change one after the other",
-		Long: `Where kubernetes.kubeconfig is set on the nodes, they change one after the other: in the groups of the fleet file's rollout, and in a group so
-many at once as its maxUnavailable says. These commands show how far a commit has come, and steer that. They work on any machine with a
-kubeconfig, be it a node or not, and need no configuration of perch.
+		Short: "Manage fleet rollouts",
+		Long: `Nodes that have kubernetes.kubeconfig set roll out each commit group by group, in
+the order defined in the fleet file. Within a group, maxUnavailable limits how many
+nodes change at once. These commands show and control the progress of a rollout.
+They run on any machine with a kubeconfig and need no agent configuration.
 
-Who may do that is in examples/cluster (operators.yaml). Exit codes: 0 done; 1 the cluster did not answer, or not as hoped: the message
-says what was changed before, else nothing was; 2 bad usage; 4 refused, since it would not have the desired effect.`,
+See examples/cluster/operators.yaml for the required RBAC permissions.
+
+Exit codes:
+  0  success
+  1  a request to the cluster failed; the error lists any changes already made
+  2  invalid usage
+  4  refused, because the command would not have the intended effect`,
 		Example: `  perch fleet status --watch
-  perch fleet pause --reason "the API servers of this site are being repaired"`,
+  perch fleet pause --reason "API server maintenance at this site"`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return errors.Join(cmd.Help(), &cli.ExitError{Code: cli.ExitUsage})
 		},
 	})
-	at.flags(parent.PersistentFlags())
-	parent.AddCommand(newFleetStatus(o, at), newFleetPause(o, at), newFleetResume(o, at), newFleetUnlock(o, at), newFleetServe(o, at))
+	cluster.addFlags(parent.PersistentFlags())
+	parent.AddCommand(
+		newStatusCommand(o, cluster),
+		newPauseCommand(o, cluster),
+		newResumeCommand(o, cluster),
+		newUnlockCommand(o, cluster),
+		newServeCommand(o, cluster),
+	)
 	return parent
 }
 
-func (at *Cluster) flags(flags *pflag.FlagSet) {
-	flags.StringVar(&at.Kubeconfig, "kubeconfig", "", "`file` by which to reach the cluster; default: $KUBECONFIG, or else kubernetes.kubeconfig of the\n"+
-		"configuration (for reading only: an agent may not change the fleet), /etc/kubernetes/admin.conf, ~/.kube/config")
-	flags.StringVar(&at.Namespace, "namespace", "", "`name` of the namespace of the fleet's Leases; default: that of the configuration, or perch-system")
+func (f *ClusterFlags) addFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&f.Kubeconfig, "kubeconfig", "", "path to the kubeconfig `file` (default: $KUBECONFIG, kubernetes.kubeconfig in the agent\n"+
+		"configuration for read-only commands, /etc/kubernetes/admin.conf, or ~/.kube/config)")
+	flags.StringVar(&f.Namespace, "namespace", "", "`namespace` of the fleet's Leases (default: from the agent configuration, or perch-system)")
 }
 
-// Config returns a connection for reading.
-func (at Cluster) Config(o *cli.Options) (fleet.Config, error) { return at.connect(o, true) }
+// ToReadConfig returns the client configuration for commands that only read the fleet.
+func (f ClusterFlags) ToReadConfig(o *cli.Options) (fleet.Config, error) { return f.toConfig(o, true) }
 
-// connect uses the agent's credentials only if it may: they must not allow to change the whole fleet.
-func (at Cluster) connect(o *cli.Options, agents bool) (fleet.Config, error) {
-	own, err := config.Load(o.Config) // only nodes have one
+// toConfig returns the client configuration. It considers the agent's kubeconfig only if readOnly is true, because an
+// agent's credentials must not be able to modify the whole fleet.
+func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, error) {
+	agentConfig, err := config.Load(o.Config)
 	if err != nil {
-		own = config.AgentConfiguration{}
+		// Only nodes have an agent configuration.
+		agentConfig = config.AgentConfiguration{}
 	}
 	c := fleet.Config{Operator: true, Version: cli.Version}
-	c.Namespace = cmp.Or(at.Namespace, own.Kubernetes.Namespace, config.DefaultNamespace)
-	c.Kubeconfig = cmp.Or(at.Kubeconfig, os.Getenv("KUBECONFIG"))
+	c.Namespace = cmp.Or(f.Namespace, agentConfig.Kubernetes.Namespace, config.DefaultNamespace)
+	c.Kubeconfig = cmp.Or(f.Kubeconfig, os.Getenv("KUBECONFIG"))
 	if c.Kubeconfig != "" {
 		return c, nil
 	}
-	var places []string
-	if agents && own.Kubernetes.Kubeconfig != "" {
-		places = append(places, own.Kubernetes.Kubeconfig)
+	var candidates []string
+	if readOnly && agentConfig.Kubernetes.Kubeconfig != "" {
+		candidates = append(candidates, agentConfig.Kubernetes.Kubeconfig)
 	}
-	places = append(places, "/etc/kubernetes/admin.conf")
+	candidates = append(candidates, "/etc/kubernetes/admin.conf")
 	if home, err := os.UserHomeDir(); err == nil {
-		places = append(places, filepath.Join(home, ".kube", "config"))
+		candidates = append(candidates, filepath.Join(home, ".kube", "config"))
 	}
-	for _, place := range places {
-		if file, err := os.Open(place); err == nil {
-			file.Close() //nolint:errcheck // only whether it can be read
-			c.Kubeconfig = place
+	for _, path := range candidates {
+		if file, err := os.Open(path); err == nil {
+			file.Close() //nolint:errcheck // The file was opened only to check that it is readable.
+			c.Kubeconfig = path
 			return c, nil
 		}
 	}
-	return c, cli.Exit(cli.ExitUsage, fmt.Errorf("there is no kubeconfig that can be read: name one with --kubeconfig or $KUBECONFIG (looked for %s)", strings.Join(places, ", ")))
+	return c, cli.Exit(cli.ExitUsage, fmt.Errorf("no readable kubeconfig found (tried %s); set --kubeconfig or $KUBECONFIG", strings.Join(candidates, ", ")))
+}
+
+// modifyFleet calls modify with the operator's credentials and prints the result.
+func modifyFleet(cmd *cobra.Command, o *cli.Options, cluster *ClusterFlags, modify func(context.Context, fleet.Config) (Result, error)) error {
+	c, err := cluster.toConfig(o, false)
+	if err != nil {
+		return err
+	}
+	result, err := modify(cmd.Context(), c)
+	if err != nil {
+		return err
+	}
+	return cli.Failed(o.Print(cmd.OutOrStdout(), result, result.printText))
+}
+
+func (r Result) printText(out io.Writer) error {
+	w := &terminal.Writer{Out: out}
+	for _, line := range append([]string{r.Message}, r.Notes...) {
+		w.Printf("%s\n", sanitize.Text(line, maxMessageBytes))
+	}
+	return w.Err
 }
 
 func wrapClusterError(c fleet.Config, err error) error {
-	return cli.Failed(fmt.Errorf("the cluster of %s: %w", c.Kubeconfig, err))
+	return cli.Failed(fmt.Errorf("access cluster with kubeconfig %s: %w", c.Kubeconfig, err))
 }
 
-// operator returns who runs the command, for the records: the user's name in the cluster, or else on this machine, and the
-// host.
-func operator(ctx context.Context, c fleet.Config) string {
-	name := cmp.Or(fleet.Who(ctx, c), control.Operator(), "somebody")
+// identifyOperator returns the user and host to record for a modification. It prefers the Kubernetes user name to the
+// local one.
+func identifyOperator(ctx context.Context, c fleet.Config) string {
+	name := cmp.Or(fleet.Who(ctx, c), control.Operator(), "unknown user")
 	if host, err := os.Hostname(); err == nil && host != "" {
 		name += " on " + host
 	}
 	return name
 }
 
-// requireReason refuses a command without a reason. Others need it to understand the change later.
+// requireReason returns a usage error if reason is blank. Other operators need the reason to understand a modification.
 func requireReason(command, reason string) error {
 	if sanitize.OneLine(reason) == "" {
-		return cli.Exit(cli.ExitUsage, fmt.Errorf("%s: --reason is missing: say why, for whoever finds it", command))
+		return cli.Exit(cli.ExitUsage, fmt.Errorf("%s: --reason is required", command))
 	}
 	return nil
 }
 
-// GroupsOf returns the groups of a fleet's nodes, sorted.
-func GroupsOf(f fleet.Fleet) []string {
+// ListGroups returns the sorted names of the groups in a fleet.
+func ListGroups(f fleet.Fleet) []string {
 	groups := map[string]bool{}
 	for _, m := range f.Members {
 		groups[m.Group] = true

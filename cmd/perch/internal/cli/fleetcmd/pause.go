@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -14,148 +13,131 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// Result is what the commands print that change a fleet.
-type Result struct {
-	Message string     `json:"message"`
-	Mark    *rule.Mark `json:"mark,omitempty"`   // who did it, and why
-	Before  *rule.Mark `json:"before,omitempty"` // the mark that was there
-	Still   []string   `json:"still,omitempty"`  // what still blocks the fleet
-}
-
-func (s Result) text(out io.Writer) error {
-	w := &terminal.Writer{Out: out}
-	for _, line := range append([]string{s.Message}, s.Still...) {
-		w.Printf("%s\n", sanitize.Text(line, maxLine))
-	}
-	return w.Err
-}
-
-func changeFleet(cmd *cobra.Command, o *cli.Options, at *Cluster, do func(context.Context, fleet.Config) (Result, error)) error {
-	c, err := at.connect(o, false)
-	if err != nil {
-		return err
-	}
-	done, err := do(cmd.Context(), c)
-	if err != nil {
-		return err
-	}
-	return cli.Failed(o.Print(cmd.OutOrStdout(), done, done.text))
-}
-
-// maxLine bounds text written by others, in bytes.
-const maxLine = 4 << 10
-
-func newFleetPause(o *cli.Options, at *Cluster) *cobra.Command {
+func newPauseCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 	var group, reason string
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "pause --reason TEXT",
-		Short: "Let no node of the fleet, or of a group, begin anything new until resume",
-		Long: `pause keeps nodes from beginning anything new: all of them, or those of one group. The groups after a paused one wait for it, too. What is
-under way comes to its end, forward or back, and what repairs a node goes on. A node that changes without a rollout slot (--alone, a rollback by
-hand, coordination: none) is not bound by it.
+		Short: "Pause the rollout for the fleet or for one group",
+		Long: `Prevent all nodes, or the nodes of one group, from starting new changes until
+"perch fleet resume". Groups that follow a paused group also wait. Changes in
+progress complete or roll back, and repairs continue.
 
-It is written into the cluster (annotation perch/paused of the Lease fleet) with who, when and why, and stays until resume.`,
-		Example: `  perch fleet pause --reason "the API servers of this site are being repaired"
+A pause does not affect changes that need no rollout slot: --alone,
+"perch rollback", and nodes with "coordination: none".
 
-  # Let the first groups go on
-  perch fleet pause --group big --reason "not on a Friday"`,
+The user, time and reason are recorded in the perch/paused annotation of the
+"fleet" Lease.`,
+		Example: `  perch fleet pause --reason "API server maintenance at this site"
+
+  # Pause one group, and let the groups before it continue
+  perch fleet pause --group big --reason "no rollouts on Friday"`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := requireReason("fleet pause", reason); err != nil {
 				return err
 			}
-			return changeFleet(cmd, o, at, func(ctx context.Context, c fleet.Config) (Result, error) { return Pause(ctx, c, group, reason) })
+			return modifyFleet(cmd, o, cluster, func(ctx context.Context, c fleet.Config) (Result, error) {
+				return Pause(ctx, c, group, reason)
+			})
 		},
 	})
 	cmd.Flags().StringVar(&group, "group", "", "pause only this `group`")
-	cmd.Flags().StringVar(&reason, "reason", "", "`why`, for whoever finds it; required")
+	cmd.Flags().StringVar(&reason, "reason", "", "`reason` for the pause, shown to other operators (required)")
 	return cmd
 }
 
+// Pause pauses the rollout for a group, or for the whole fleet if group is empty.
 func Pause(ctx context.Context, c fleet.Config, group, reason string) (Result, error) {
-	if group != "" { // a misspelt group must not seem to be paused
-		seen, err := fleet.Look(ctx, c)
+	// Reject unknown groups, so that a typo does not look like a successful pause.
+	if group != "" {
+		f, err := fleet.Look(ctx, c)
 		if err != nil {
 			return Result{}, wrapClusterError(c, err)
 		}
-		if groups := GroupsOf(seen); !slices.Contains(groups, group) {
-			return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("no node is in a group %q: the groups are %s; nothing was paused", group, cmp.Or(strings.Join(groups, ", "), "not known yet")))
+		if groups := ListGroups(f); !slices.Contains(groups, group) {
+			knownGroups := cmp.Or(strings.Join(groups, ", "), "none")
+			return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("group %q has no nodes (known groups: %s); nothing was paused", group, knownGroups))
 		}
 	}
-	mark := rule.Mark{By: operator(ctx, c), Time: time.Now().UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)}
-	before, err := fleet.Pause(ctx, c, group, mark)
+	mark := rule.Mark{By: identifyOperator(ctx, c), Time: time.Now().UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)}
+	previous, err := fleet.Pause(ctx, c, group, mark)
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
-	done := Result{Message: "all groups are paused: no node begins anything new until perch fleet resume", Mark: &mark, Before: before}
+	result := Result{Message: "all groups are paused: no node will start a change until perch fleet resume", Mark: &mark, Previous: previous}
 	if group != "" {
-		done.Message = "group " + group + " is paused: none of its nodes begins anything new until perch fleet resume --group " + group
+		result.Message = "group " + group + " is paused: none of its nodes will start a change until perch fleet resume --group " + group
 	}
-	if before != nil {
-		done.Still = []string{"It was paused already, " + before.String()}
+	if previous != nil {
+		result.Notes = []string{"It was already paused " + previous.String()}
 	}
-	return done, nil
+	return result, nil
 }
 
-func newFleetResume(o *cli.Options, at *Cluster) *cobra.Command {
+func newResumeCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 	var group string
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "resume",
-		Short: "Let the fleet, or a group, go on after pause",
-		Long: `resume takes back what pause has done: of all groups, or with --group of that one. A group that was paused by itself stays so. The nodes go
-on within half a minute. What the fleet file pauses (pause: true) only a push lets go on.
+		Short: "Resume a paused rollout",
+		Long: `Remove the fleet-wide pause or, with --group, the pause of one group. A group that
+was paused with --group stays paused until it is resumed with --group. Nodes
+continue within 30 seconds.
 
-Exit codes: 0 resumed; 4 it was not paused.`,
+A pause in the fleet file ("pause: true") can be removed only by a push.
+
+Exit codes:
+  0  resumed
+  4  not paused`,
 		Example: `  perch fleet resume
   perch fleet resume --group big`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return changeFleet(cmd, o, at, func(ctx context.Context, c fleet.Config) (Result, error) { return Resume(ctx, c, group) })
+			return modifyFleet(cmd, o, cluster, func(ctx context.Context, c fleet.Config) (Result, error) {
+				return Resume(ctx, c, group)
+			})
 		},
 	})
 	cmd.Flags().StringVar(&group, "group", "", "resume only this `group`")
 	return cmd
 }
 
-func paused(c rule.Control) []string {
-	var lines []string
-	if c.Paused != nil {
-		lines = append(lines, "all groups are paused "+c.Paused.String())
-	}
-	for _, group := range slices.Sorted(maps.Keys(c.Groups)) {
-		lines = append(lines, "group "+group+" is paused "+c.Groups[group].String())
-	}
-	return lines
-}
-
+// Resume removes the pause of a group, or the fleet-wide pause if group is empty.
 func Resume(ctx context.Context, c fleet.Config, group string) (Result, error) {
-	was, still, err := fleet.Resume(ctx, c, group)
-	left := paused(still)
+	previous, remaining, err := fleet.Resume(ctx, c, group)
+	remainingPauses := describeRemainingPauses(remaining)
 	if errors.Is(err, fleet.ErrNotPaused) {
-		what := "the fleet as a whole"
+		subject := "the fleet as a whole"
 		if group != "" {
-			what = "group " + group
+			subject = "group " + group
 		}
-		if len(left) > 0 {
-			err = fmt.Errorf("%w; %s", err, sanitize.Text(strings.Join(left, "; "), maxLine))
+		if len(remainingPauses) > 0 {
+			err = fmt.Errorf("%w; %s", err, sanitize.Text(strings.Join(remainingPauses, "; "), maxMessageBytes))
 		}
-		return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("%s %w", what, err))
+		return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("%s %w", subject, err))
 	}
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
-	done := Result{Message: "the fleet goes on; it was paused " + was.String(), Before: &was}
+	result := Result{Message: "resumed the fleet, which was paused " + previous.String(), Previous: &previous, Notes: remainingPauses}
 	if group != "" {
-		done.Message = "group " + group + " goes on; it was paused " + was.String()
+		result.Message = "resumed group " + group + ", which was paused " + previous.String()
 	}
-	for _, line := range left {
-		done.Still = append(done.Still, line+" still")
+	return result, nil
+}
+
+// describeRemainingPauses returns one line for each pause that is still in effect.
+func describeRemainingPauses(c rule.Control) []string {
+	var lines []string
+	if c.Paused != nil {
+		lines = append(lines, "all groups are still paused "+c.Paused.String())
 	}
-	return done, nil
+	for _, group := range slices.Sorted(maps.Keys(c.Groups)) {
+		lines = append(lines, "group "+group+" is still paused "+c.Groups[group].String())
+	}
+	return lines
 }

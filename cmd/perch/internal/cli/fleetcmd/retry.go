@@ -19,58 +19,67 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// Retry has the flags of retry --fleet.
-type Retry struct {
-	Fleet          bool
-	commit, reason string
-	at             Cluster
+// RetryOptions holds the flags of `perch retry --fleet`.
+type RetryOptions struct {
+	// Fleet is true if the retry applies to all nodes instead of the local one.
+	Fleet bool
+
+	commit  string
+	reason  string
+	cluster ClusterFlags
 }
 
-func (r *Retry) Flags(cmd *cobra.Command) {
+// AddFlags adds the fleet flags to the retry command.
+func (r *RetryOptions) AddFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVar(&r.Fleet, "fleet", false, "let a commit be tried again on all nodes of the cluster")
-	flags.StringVar(&r.commit, "commit", "", "with --fleet: that `commit`; it may be abbreviated")
-	flags.StringVar(&r.reason, "reason", "", "with --fleet: `why`, for whoever finds it; required")
-	r.at.flags(flags)
+	flags.BoolVar(&r.Fleet, "fleet", false, "retry a commit on all nodes of the cluster")
+	flags.StringVar(&r.commit, "commit", "", "with --fleet, the `commit` to retry; may be abbreviated")
+	flags.StringVar(&r.reason, "reason", "", "with --fleet, the `reason` for the retry, shown to other operators (required)")
+	r.cluster.addFlags(flags)
 }
 
-// Validate refuses flags that do not go together.
-func (r *Retry) Validate(cmd *cobra.Command, args []string) error {
-	with := func(name string) bool { return cmd.Flags().Changed(name) }
+// Validate returns a usage error if the flags and arguments are incompatible.
+func (r *RetryOptions) Validate(cmd *cobra.Command, args []string) error {
+	flags := cmd.Flags()
 	if r.Fleet {
-		if len(args) > 0 || with("wait") {
-			return cli.Exit(cli.ExitUsage, errors.New("retry --fleet takes a --commit, and neither a digest nor --wait"))
+		if len(args) > 0 || flags.Changed("wait") {
+			return cli.Exit(cli.ExitUsage, errors.New("retry: --fleet cannot be combined with a digest or --wait; use --commit to select a commit"))
 		}
 		return requireReason("retry --fleet", r.reason)
 	}
 	for _, name := range []string{"commit", "reason", "kubeconfig", "namespace"} {
-		if with(name) {
-			return cli.Exit(cli.ExitUsage, fmt.Errorf("retry: --%s is for --fleet", name))
+		if flags.Changed(name) {
+			return cli.Exit(cli.ExitUsage, fmt.Errorf("retry: --%s requires --fleet", name))
 		}
 	}
 	return nil
 }
 
-func (r *Retry) Run(cmd *cobra.Command, o *cli.Options) error {
-	return changeFleet(cmd, o, &r.at, func(ctx context.Context, c fleet.Config) (Result, error) {
+// Run unblocks the commit and prints the result.
+func (r *RetryOptions) Run(cmd *cobra.Command, o *cli.Options) error {
+	return modifyFleet(cmd, o, &r.cluster, func(ctx context.Context, c fleet.Config) (Result, error) {
 		return RetryCommit(ctx, c, r.commit, r.reason)
 	})
 }
 
-// RetryCommit allows a blocked commit again, on all nodes.
+// RetryCommit unblocks a commit on all nodes. An empty prefix selects the most recently blocked commit.
 func RetryCommit(ctx context.Context, c fleet.Config, prefix, reason string) (Result, error) {
-	seen, err := fleet.Look(ctx, c)
+	f, err := fleet.Look(ctx, c)
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
-	commit, err := retriable(seen, prefix)
+	commit, err := findCommitToRetry(f, prefix)
 	if err != nil {
 		return Result{}, cli.Exit(cli.ExitRefused, err)
 	}
-	retry := rule.Retry{Commit: commit, Mark: rule.Mark{By: operator(ctx, c), Time: seen.Time.UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)}, Seen: map[string]time.Time{}}
+	retry := rule.Retry{
+		Commit: commit,
+		Mark:   rule.Mark{By: identifyOperator(ctx, c), Time: f.Time.UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)},
+		Seen:   map[string]time.Time{},
+	}
 	var nodes []string
-	for _, blocked := range fleetview.Of(seen).Blocked {
-		if at := retry.Seen[blocked.Node]; blocked.Time.After(at) {
+	for _, blocked := range fleetview.NewReport(f).Blocked {
+		if blocked.Time.After(retry.Seen[blocked.Node]) {
 			retry.Seen[blocked.Node] = blocked.Time
 		}
 		if blocked.Commit == commit {
@@ -80,37 +89,42 @@ func RetryCommit(ctx context.Context, c fleet.Config, prefix, reason string) (Re
 	if err := fleet.Retry(ctx, c, retry); err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
-	done := Result{Message: "commit " + sanitize.Hash(commit) + " may be tried, whatever was blocked until now", Mark: &retry.Mark}
+	result := Result{Message: "commit " + sanitize.Hash(commit) + " may be rolled out regardless of earlier blocks", Mark: &retry.Mark}
 	if len(nodes) > 0 {
-		done.Message = "commit " + sanitize.Hash(commit) + " may be tried again, also on " + strings.Join(nodes, ", ") + ", where it was rolled back: nodes hear of it with their first poll that is five minutes from now or later, or at once with perch retry there"
+		result.Message = "commit " + sanitize.Hash(commit) + " is unblocked, including on " + strings.Join(nodes, ", ") +
+			", where it was rolled back; nodes pick this up by their first poll after five minutes, or immediately if you run perch retry on them"
 	}
-	return done, nil
+	return result, nil
 }
 
-// retriable finds a commit by its prefix. Without one it returns the commit that was blocked last.
-func retriable(f fleet.Fleet, prefix string) (string, error) {
+// findCommitToRetry returns the commit that starts with prefix, or the most recently blocked commit if prefix is empty.
+func findCommitToRetry(f fleet.Fleet, prefix string) (string, error) {
+	blocked := fleetview.NewReport(f).Blocked
+	if prefix == "" {
+		if len(blocked) == 0 {
+			return "", errors.New("nothing to retry: no node has blocked a commit; use --commit to select one anyway")
+		}
+		return blocked[0].Commit, nil
+	}
 	known := map[string]bool{}
 	for _, m := range f.Members {
-		known[m.Wanted], known[m.Commit] = true, true
+		known[m.Wanted] = true
+		known[m.Commit] = true
 	}
-	blocked := fleetview.Of(f).Blocked
 	for _, b := range blocked {
 		known[b.Commit] = true
 	}
 	delete(known, "")
-	switch {
-	case prefix != "":
-	case len(blocked) == 0:
-		return "", errors.New("no node has blocked a commit: there is nothing to try again; --commit names one all the same")
-	default:
-		return blocked[0].Commit, nil
-	}
-	found := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(commit string) bool { return !strings.HasPrefix(commit, strings.ToLower(prefix)) })
-	switch len(found) {
+	commits := slices.Sorted(maps.Keys(known))
+	matches := slices.DeleteFunc(slices.Clone(commits), func(commit string) bool {
+		return !strings.HasPrefix(commit, strings.ToLower(prefix))
+	})
+	switch len(matches) {
 	case 0:
-		return "", fmt.Errorf("no node wants, runs or has blocked a commit %s; they know of %s", prefix, sanitize.Text(cmp.Or(strings.Join(slices.Sorted(maps.Keys(known)), ", "), "none"), maxLine))
+		knownCommits := sanitize.Text(cmp.Or(strings.Join(commits, ", "), "none"), maxMessageBytes)
+		return "", fmt.Errorf("commit %s is not desired, running or blocked on any node; known commits: %s", prefix, knownCommits)
 	case 1:
-		return found[0], nil
+		return matches[0], nil
 	}
-	return "", fmt.Errorf("commit %s could be %s: write more of it", prefix, sanitize.Text(strings.Join(found, " or "), maxLine))
+	return "", fmt.Errorf("commit prefix %s is ambiguous: it matches %s", prefix, sanitize.Text(strings.Join(matches, ", "), maxMessageBytes))
 }

@@ -12,42 +12,48 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet"
 )
 
-func newFleetServe(o *cli.Options, at *Cluster) *cobra.Command {
-	var listen string
+func newServeCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
+	var address string
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Show the fleet as a web page on this machine",
-		Long: `Shows at a loopback address what "perch fleet status" prints, as it moves: the groups in the order of the rollout, each node with what it runs, waits for
-and has gone through, who holds a rollout slot, what is paused and by whom, which commits were rolled back, and when there was no API server.
+		Short: "Serve a read-only fleet dashboard on localhost",
+		Long: `Serve a live view of "perch fleet status" on a loopback address. The page shows the
+groups in rollout order, the commit, wait reason and history of each node, rollout
+slots, pauses, rolled-back commits, and API server outages.
 
-The page changes nothing, and needs nothing from elsewhere. There is no authentication: any user of this machine may read it, and nobody on another one.
-The cluster is polled every two seconds at most, however many browsers show the page; less often if an answer takes long, and every 30 seconds if none does.
-While the API server is down the page shows the last state, says how old that is, and goes on polling.
+The page is read-only and loads no external resources. There is no authentication:
+every user on this machine can read it, but it is not reachable from other machines.
 
-  GET /api/v1/fleet    what "perch fleet status -o json" prints, as it was when the cluster answered last; 503 if it never has
-  GET /api/v1/answers  when the cluster was asked last, when it answered, and the gaps of 24 hours`,
-		Example: `  # On a machine with a kubeconfig that may list Nodes and Leases
+The cluster is polled at most every 2 seconds regardless of the number of browsers,
+less often if it responds slowly, and every 30 seconds if no browser is connected.
+While the API server is down, the page shows the last known state and its age.
+
+  GET /api/v1/fleet    The last known output of "perch fleet status -o json",
+                       or 503 if the cluster has never responded.
+  GET /api/v1/answers  The times of the last poll and the last response, and
+                       the outages of the past 24 hours.`,
+		Example: `  # Serve the page with a kubeconfig that can list Nodes and Leases
   perch fleet serve --kubeconfig ~/.kube/config
 
-  # From another one; without -t the server would outlive the connection
+  # Serve it from a remote node; -t stops the server when the connection closes
   ssh -t -L 9475:127.0.0.1:9475 cp-1 sudo perch fleet serve`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := at.Config(o)
+			c, err := cluster.ToReadConfig(o)
 			if err != nil {
 				return err
 			}
-			page, err := fleetpage.Listen(listen, func(ctx context.Context) (any, error) {
-				seen, err := fleet.Look(ctx, c)
-				return fleetview.Of(seen), err
+			server, err := fleetpage.Listen(address, func(ctx context.Context) (any, error) {
+				f, err := fleet.Look(ctx, c)
+				return fleetview.NewReport(f), err
 			})
 			if err != nil {
 				return cli.Exit(cli.ExitUsage, err)
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "The fleet is shown at http://%s/\n", page.Addr()) //nolint:errcheck // a terminal that is gone needs to be told nothing
-			return cli.Failed(page.Serve(cmd.Context()))
+			fmt.Fprintf(cmd.ErrOrStderr(), "Serving the fleet page at http://%s/\n", server.Addr()) //nolint:errcheck // A failed write to stderr cannot be reported.
+			return cli.Failed(server.Serve(cmd.Context()))
 		},
 	}
-	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:9475", "loopback `address` and port; port 0 is any that is free")
+	cmd.Flags().StringVar(&address, "listen", "127.0.0.1:9475", "loopback `address` and port to listen on; port 0 selects a free port")
 	return cmd
 }

@@ -17,56 +17,73 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-func newFleetStatus(o *cli.Options, at *Cluster) *cobra.Command {
+const (
+	// refreshInterval is the time between two updates with --watch.
+	refreshInterval = 3 * time.Second
+	// maxCellBytes limits the length of a table cell.
+	maxCellBytes = 64
+)
+
+// Status is the output of `perch fleet status`.
+type Status struct{ fleetview.Report }
+
+func newStatusCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 	var watch bool
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "status",
-		Short: "Show how far a commit has come in the fleet, who holds a rollout slot, and why each other node waits",
-		Long: `status shows the nodes of the cluster that change one after the other, by group, in the order of the rollout: the newest commit that
-each has fetched (TARGET), the one that it runs (RUNNING), the result of its last change and since when, which rollout slot it holds
-(SLOT) and for how long, and what it waits for. Below is why, in the words of the node's own log, and what needs an operator.
+		Short: "Show the progress of the rollout",
+		Long: `Show the nodes of the fleet by group, in rollout order:
 
-It reads Nodes and Leases, and changes nothing.`,
+  TARGET   the latest commit that the node has fetched
+  RUNNING  the commit that the node is running
+  OUTCOME  the outcome of its last change
+  SINCE    the age of that outcome
+  SLOT     the rollout slot that it holds, and for how long
+  WAITING  what it is waiting for
+
+The output also lists problems that need an operator, and the reason why each node
+is waiting, as it appears in that node's log.
+
+This command only reads Nodes and Leases.`,
 		Example: `  perch fleet status
   perch fleet status --watch
 
-  # Wait in a script until all nodes run it
+  # Wait until the rollout is complete
   until perch fleet status -o json | jq -e .done; do sleep 10; done`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := at.Config(o)
+			c, err := cluster.ToReadConfig(o)
 			if err != nil {
 				return err
 			}
 			if watch {
 				return cli.Failed(watchFleet(o, cmd, c))
 			}
-			seen, err := fleet.Look(cmd.Context(), c)
+			f, err := fleet.Look(cmd.Context(), c)
 			if err != nil {
 				return wrapClusterError(c, err)
 			}
-			shown := Status{fleetview.Of(seen)}
-			return cli.Failed(o.Print(cmd.OutOrStdout(), shown, terminal.Fitted(func(width int, out io.Writer) error {
-				return shown.screen(out, terminal.NewPaint(out), width)
+			status := Status{fleetview.NewReport(f)}
+			return cli.Failed(o.Print(cmd.OutOrStdout(), status, terminal.WithWidth(func(width int, out io.Writer) error {
+				return status.printText(out, terminal.NewPaint(out), width)
 			})))
 		},
 	})
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "show it again every few seconds, until Ctrl-C")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "refresh the status every few seconds, until interrupted")
 	return cmd
 }
 
-const refreshInterval = 3 * time.Second
-
-// watchFleet shows the fleet again and again. It goes on when the API server goes down, as it may during a rollout.
+// watchFleet prints the status periodically. After the first successful request it tolerates errors, because the API
+// server can go down during a rollout.
 func watchFleet(o *cli.Options, cmd *cobra.Command, c fleet.Config) error {
-	ctx, out := cmd.Context(), cmd.OutOrStdout()
+	ctx := cmd.Context()
+	out := cmd.OutOrStdout()
 	lastError := ""
 	for first := true; ; first = false {
-		next, err := screenNow(o, ctx, c, out)
+		frame, err := renderFrame(ctx, o, c, out)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -74,13 +91,13 @@ func watchFleet(o *cli.Options, cmd *cobra.Command, c fleet.Config) error {
 			return wrapClusterError(c, err)
 		case err != nil && err.Error() != lastError:
 			lastError = err.Error()
-			fmt.Fprintf(cmd.ErrOrStderr(), "perch: the cluster of %s: %v; it is asked again\n", c.Kubeconfig, err) //nolint:errcheck // a terminal that is gone needs to be told nothing
+			fmt.Fprintf(cmd.ErrOrStderr(), "perch: %v; retrying\n", wrapClusterError(c, err)) //nolint:errcheck // A failed write to stderr cannot be reported.
 		case err == nil:
 			lastError = ""
 			if o.Output == "text" && terminal.IsTerminal(out) {
-				next = "\x1b[H\x1b[2J" + next
+				frame = terminal.ClearScreen + frame
 			}
-			if _, err := io.WriteString(out, next); err != nil {
+			if _, err := io.WriteString(out, frame); err != nil {
 				return err
 			}
 		}
@@ -88,132 +105,146 @@ func watchFleet(o *cli.Options, cmd *cobra.Command, c fleet.Config) error {
 	}
 }
 
-func screenNow(o *cli.Options, ctx context.Context, c fleet.Config, out io.Writer) (string, error) {
-	seen, err := fleet.Look(ctx, c)
+// renderFrame reads the fleet and returns one update for --watch. Text is truncated to the terminal size of out.
+func renderFrame(ctx context.Context, o *cli.Options, c fleet.Config, out io.Writer) (string, error) {
+	f, err := fleet.Look(ctx, c)
 	if err != nil {
 		return "", err
 	}
-	report := Status{fleetview.Of(seen)}
-	var text strings.Builder
-	width, height := terminal.SizeOf(out)
-	err = o.Print(&text, report, func(w io.Writer) error { return report.screen(w, terminal.NewPaint(out), width) })
+	status := Status{fleetview.NewReport(f)}
+	var frame strings.Builder
+	width, height := terminal.GetSize(out)
+	err = o.Print(&frame, status, func(w io.Writer) error { return status.printText(w, terminal.NewPaint(out), width) })
 	if o.Output != "text" {
-		return text.String(), err
+		return frame.String(), err
 	}
-	return terminal.TopOf(text.String(), width, height, "perch fleet status"), err
+	return terminal.TruncateToScreen(frame.String(), width, height, "perch fleet status"), err
 }
 
-// Status is what fleet status prints.
-type Status struct{ fleetview.Report }
-
-// screen shows a fleet on one screen: progress, pauses, blocked commits, problems, the nodes, and why each waits.
-func (s Status) screen(out io.Writer, p terminal.Paint, width int) error {
-	rows := terminal.NewSheet(out, width, "perch fleet status -o json")
-	same := func(text string) string { return text }
-	row := func(name, text string, colour func(string) string) {
-		rows.Painted(name, sanitize.Message(text, maxLine), colour)
+// printText prints the rollout progress, pauses, blocked commits, problems, nodes and wait reasons.
+func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) error {
+	w := terminal.NewFieldWriter(out, width, "perch fleet status -o json")
+	printField := func(label, value string, color terminal.ColorFunc) {
+		w.PrintColoredField(label, sanitize.Message(value, maxMessageBytes), color)
 	}
-	colour := p.Yellow
+	summaryColor := colors.Yellow
 	if s.Done && len(s.Problems) == 0 {
-		colour = p.Green
+		summaryColor = colors.Green
 	}
-	row("Fleet", s.Summary, colour)
+	printField("Fleet", s.Summary, summaryColor)
 	if s.Paused != nil {
-		row("Paused", "all groups, "+s.Paused.String(), p.Yellow)
+		printField("Paused", "all groups, "+s.Paused.String(), colors.Yellow)
 	}
 	for _, g := range s.Groups {
 		if g.Paused != nil {
-			row("Paused", "group "+g.Name+", "+g.Paused.String(), p.Yellow)
+			printField("Paused", "group "+g.Name+", "+g.Paused.String(), colors.Yellow)
 		}
-		if g.Pause {
-			row("Paused", "group "+g.Name+", in the fleet file (pause: true)", p.Yellow)
+		if g.PausedInFleetFile {
+			printField("Paused", "group "+g.Name+", in the fleet file (pause: true)", colors.Yellow)
 		}
 	}
 	for _, c := range s.Blocked {
-		text, colour := fmt.Sprintf("commit %s by node %s %s ago: %s", sanitize.Hash(c.Commit), c.Node, s.age(c.Time), c.Reason), p.Red
+		text := fmt.Sprintf("commit %s by node %s %s ago: %s", sanitize.Hash(c.Commit), c.Node, s.formatAge(c.Time), c.Reason)
+		color := colors.Red
 		if !c.Until.IsZero() {
-			text += " (tried again there by itself)"
+			text += " (the node will retry automatically)"
 		}
 		if c.Retried {
-			text, colour = text+" (may be tried again, "+s.Retry.String()+")", same
+			text += " (unblocked " + s.Retry.String() + ")"
+			color = terminal.NoColor
 		}
-		row("Blocked", text, colour)
+		printField("Blocked", text, color)
 	}
 	for _, problem := range s.Problems {
-		row("Look at", problem, p.Red)
+		printField("Problem", problem, colors.Red)
 	}
 	if s.Nodes == 0 {
-		return rows.Err
+		return w.Err
 	}
-	s.table(rows, p)
-	name := "Nodes"
-	for _, why := range s.waitReasons() {
-		row(name, why, same)
-		name = ""
+	s.printNodeTable(w, colors)
+	label := "Nodes"
+	for _, reason := range s.listWaitReasons() {
+		printField(label, reason, terminal.NoColor)
+		label = ""
 	}
-	return rows.Err
+	return w.Err
 }
 
-func (s Status) table(w *terminal.Sheet, p terminal.Paint) {
-	const ready, wanted, running, outcome, since = 2, 3, 4, 5, 6
-	rows := [][]string{{"GROUP", "NODE", "READY", "TARGET", "RUNNING", "OUTCOME", "SINCE", "SLOT", "WAITS"}}
+func (s Status) printNodeTable(w *terminal.FieldWriter, colors terminal.Colorizer) {
+	const (
+		readyColumn   = 2
+		targetColumn  = 3
+		runningColumn = 4
+		outcomeColumn = 5
+		sinceColumn   = 6
+	)
+	rows := [][]string{{"GROUP", "NODE", "READY", "TARGET", "RUNNING", "OUTCOME", "SINCE", "SLOT", "WAITING"}}
 	for _, g := range s.Groups {
 		for _, n := range g.Nodes {
-			slot, waits := "-", n.Waits
-			if n.Holds != nil {
-				slot = n.Holds.Slot + " " + s.age(n.Holds.Since)
+			slot := "-"
+			if n.Slot != nil {
+				slot = n.Slot.Name + " " + s.formatAge(n.Slot.Since)
 			}
-			if waits == rule.ForSlot {
-				waits = "slot" // as the column is headed
-			}
-			rows = append(rows, []string{cell(g.Name), cell(n.Name), yes(n.Ready), cell(shortest(n.Target)), cell(shortest(n.Running)), cell(string(n.Outcome)), s.age(n.Since), slot, cell(waits)})
+			rows = append(rows, []string{
+				formatCell(g.Name),
+				formatCell(n.Name),
+				formatYesNo(n.Ready),
+				formatCell(abbreviateCommit(n.Target)),
+				formatCell(abbreviateCommit(n.Running)),
+				formatCell(cli.DisplayName(n.Outcome)),
+				s.formatAge(n.Since),
+				slot,
+				formatCell(cli.DisplayName(n.WaitingFor)),
+			})
 		}
 	}
 	w.Printf("\n")
-	w.Table(rows, w.Width, []int{wanted, since, running}, func(row []string) { row[ready], row[outcome] = p.Ready(row[ready]), colourOutcome(p, row[outcome]) })
+	w.PrintTable(rows, w.Width, []int{targetColumn, sinceColumn, runningColumn}, func(row []string) {
+		row[readyColumn] = colors.ColorizeReadiness(row[readyColumn])
+		row[outcomeColumn] = colorizeOutcome(colors, row[outcomeColumn])
+	})
 }
 
-func colourOutcome(p terminal.Paint, cell string) string {
+func colorizeOutcome(colors terminal.Colorizer, cell string) string {
 	switch lifecycle.Outcome(strings.TrimSpace(cell)) {
 	case lifecycle.Confirmed:
-		return p.Green(cell)
+		return colors.Green(cell)
 	case lifecycle.Degraded, lifecycle.RolledBack:
-		return p.Red(cell)
+		return colors.Red(cell)
 	default:
-		return p.Yellow(cell)
+		return colors.Yellow(cell)
 	}
 }
 
-// waitReasons says why nodes wait, once for each reason.
-func (s Status) waitReasons() []string {
-	var all []terminal.Reason
+// listWaitReasons returns the reasons why nodes are waiting, without duplicates.
+func (s Status) listWaitReasons() []string {
+	var reasons []terminal.Reason
 	for _, g := range s.Groups {
 		for _, n := range g.Nodes {
-			all = append(all, terminal.Reason{Who: n.Name, Why: n.Why})
+			reasons = append(reasons, terminal.Reason{Subject: n.Name, Message: n.Reason})
 		}
 	}
-	return terminal.Once(all)
+	return terminal.SummarizeReasons(reasons)
 }
 
-// age is the time since a moment, as kubectl writes it.
-func (s Status) age(since time.Time) string {
-	if since.IsZero() {
+// formatAge returns the time elapsed since t in the format that kubectl uses, or "-" if t is zero.
+func (s Status) formatAge(t time.Time) string {
+	if t.IsZero() {
 		return "-"
 	}
-	return duration.HumanDuration(max(0, s.Time.Sub(since)))
+	return duration.HumanDuration(max(0, s.Time.Sub(t)))
 }
 
-// cell makes text of others fit into a table.
-func cell(text string) string {
-	const mostCell = 64
-	return cmp.Or(sanitize.Text(text, mostCell), "-")
+// formatCell sanitizes and truncates untrusted text for use in a table. It returns "-" if the text is empty.
+func formatCell(text string) string {
+	return cmp.Or(sanitize.Text(text, maxCellBytes), "-")
 }
 
-// shortest abbreviates a commit as the logs do; empty if there is none.
-func shortest(commit string) string { return commit[:min(len(commit), 12)] }
+// abbreviateCommit shortens a commit hash to the length that is used in logs.
+func abbreviateCommit(commit string) string { return commit[:min(len(commit), 12)] }
 
-func yes(is bool) string {
-	if is {
+func formatYesNo(value bool) string {
+	if value {
 		return "yes"
 	}
 	return "no"

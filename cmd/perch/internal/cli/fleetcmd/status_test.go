@@ -18,43 +18,43 @@ import (
 // about.
 func aFleet(change func(*fleet.Fleet)) fleet.Fleet {
 	node := func(name, group string, index int) fleet.Member {
-		return fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: golden.OldRevision.Commit, RunningSince: golden.Ago(30 * time.Hour), Wanted: golden.NewRevision.Commit,
-			Waits: rule.ForSlot, Outcome: "Confirmed"}, Place: fleet.Place{Index: index, MaxUnavailable: "1"}, Since: golden.Ago(30 * time.Hour)}
+		return fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: golden.OldRevision.Commit, RunningSince: golden.TimeAgo(30 * time.Hour), Wanted: golden.NewRevision.Commit,
+			Waits: rule.ForSlot, Outcome: "Confirmed"}, Place: fleet.Place{Index: index, MaxUnavailable: "1"}, Since: golden.TimeAgo(30 * time.Hour)}
 	}
-	f := fleet.Fleet{Time: golden.Moment, Members: []fleet.Member{node("w-1", "workers", 1), node("w-2", "workers", 1), node("cp-1", "control-plane", 0), node("cp-2", "control-plane", 0), node("cp-3", "control-plane", 0)},
-		Slots: []rule.Slot{{Name: "control-plane-0", Group: "control-plane", Holder: "cp-2", Commit: golden.NewRevision.Commit, Since: golden.Ago(3 * time.Minute), Version: "7"}}}
+	f := fleet.Fleet{Time: golden.Now, Members: []fleet.Member{node("w-1", "workers", 1), node("w-2", "workers", 1), node("cp-1", "control-plane", 0), node("cp-2", "control-plane", 0), node("cp-3", "control-plane", 0)},
+		Slots: []rule.Slot{{Name: "control-plane-0", Group: "control-plane", Holder: "cp-2", Commit: golden.NewRevision.Commit, Since: golden.TimeAgo(3 * time.Minute), Version: "7"}}}
 	first := &f.Members[2]
-	first.Commit, first.RunningSince, first.Since, first.Waits = golden.NewRevision.Commit, golden.Ago(5*time.Minute), golden.Ago(5*time.Minute), ""
-	f.Members[3].Waits, f.Members[3].Outcome, f.Members[3].Since = "", "Changing", golden.Ago(2*time.Minute)
+	first.Commit, first.RunningSince, first.Since, first.Waits = golden.NewRevision.Commit, golden.TimeAgo(5*time.Minute), golden.TimeAgo(5*time.Minute), ""
+	f.Members[3].Waits, f.Members[3].Outcome, f.Members[3].Since = "", "Changing", golden.TimeAgo(2*time.Minute)
 	change(&f)
 	return f
 }
 
 var fleets = map[string]fleet.Fleet{
-	"none":        {Time: golden.Moment},
+	"none":        {Time: golden.Now},
 	"in-progress": aFleet(func(*fleet.Fleet) {}),
 	"done": aFleet(func(f *fleet.Fleet) {
 		f.Slots[0].Holder = ""
 		for i := range f.Members {
 			m := &f.Members[i]
-			m.Commit, m.Waits, m.Outcome, m.Since = golden.NewRevision.Commit, "", "Confirmed", golden.Ago(time.Hour)
+			m.Commit, m.Waits, m.Outcome, m.Since = golden.NewRevision.Commit, "", "Confirmed", golden.TimeAgo(time.Hour)
 		}
 	}),
 	"refused": aFleet(func(f *fleet.Fleet) {
 		f.Slots[0].Holder = ""
 		for i := range f.Members {
 			m := &f.Members[i]
-			m.Commit, m.Waits, m.Outcome, m.Since = golden.NewRevision.Commit, rule.ForFix, "Refused", golden.Ago(time.Minute)
+			m.Commit, m.Waits, m.Outcome, m.Since = golden.NewRevision.Commit, rule.ForFix, "Refused", golden.TimeAgo(time.Minute)
 			m.Message = "commit c0c0c0c0c0c0: overlays/" + m.Group + "/kustomization.yaml: no such file"
 		}
 	}),
 	"trouble": aFleet(func(f *fleet.Fleet) {
-		f.Control.Paused = &rule.Mark{By: "admin on ops-1", Time: golden.Ago(time.Minute), Reason: "etcd of cp-2 is being looked at"}
-		f.Control.Groups = map[string]rule.Mark{"workers": {By: "admin on ops-1", Time: golden.Ago(26 * time.Hour), Reason: "not on a Friday"}}
-		f.Control.Retry = &rule.Retry{Commit: golden.OldRevision.Commit, Mark: rule.Mark{By: "admin on ops-1", Time: golden.Ago(time.Hour), Reason: "the registry was down"}}
-		f.Slots = append(f.Slots, rule.Slot{Name: "workers-0", Group: "workers", Holder: "w-9", Since: golden.Ago(20 * time.Hour), Version: "3"})
+		f.Control.Paused = &rule.Mark{By: "admin on ops-1", Time: golden.TimeAgo(time.Minute), Reason: "etcd of cp-2 is being looked at"}
+		f.Control.Groups = map[string]rule.Mark{"workers": {By: "admin on ops-1", Time: golden.TimeAgo(26 * time.Hour), Reason: "not on a Friday"}}
+		f.Control.Retry = &rule.Retry{Commit: golden.OldRevision.Commit, Mark: rule.Mark{By: "admin on ops-1", Time: golden.TimeAgo(time.Hour), Reason: "the registry was down"}}
+		f.Slots = append(f.Slots, rule.Slot{Name: "workers-0", Group: "workers", Holder: "w-9", Since: golden.TimeAgo(20 * time.Hour), Version: "3"})
 		f.Gone, f.Silent = map[string]bool{"w-9": true}, []string{"cp-4"}
-		for i, block := range map[int]rule.Block{0: {Commit: golden.OldRevision.Commit, Reason: "image x cannot be had", Time: golden.Ago(2 * time.Hour)}, 3: {Commit: golden.NewRevision.Commit, Reason: golden.EtcdUnhealthy, Time: golden.Ago(2 * time.Minute)}} {
+		for i, block := range map[int]rule.Block{0: {Commit: golden.OldRevision.Commit, Reason: "image x cannot be had", Time: golden.TimeAgo(2 * time.Hour)}, 3: {Commit: golden.NewRevision.Commit, Reason: golden.EtcdUnhealthy, Time: golden.TimeAgo(2 * time.Minute)}} {
 			f.Members[i].Blocked = &block
 		}
 		degradedNode := &f.Members[3]
@@ -67,22 +67,22 @@ func TestTheFleetInEveryState(t *testing.T) {
 	all := map[string]Status{}
 	for name, f := range fleets {
 		t.Run(name, func(t *testing.T) {
-			s := Status{fleetview.Of(f)}
+			s := Status{fleetview.NewReport(f)}
 			all[name] = s
-			golden.Answer(t, "fleet-"+name, s, func(out io.Writer) error { return s.screen(out, false, 0) })
+			golden.Answer(t, "fleet-"+name, s, func(out io.Writer) error { return s.printText(out, false, 0) })
 		})
 	}
-	golden.Screens(t, "fleet", all, func(s Status, width int, out io.Writer) error { return s.screen(out, false, width) })
+	golden.AssertScreens(t, "fleet", all, func(s Status, width int, out io.Writer) error { return s.printText(out, false, width) })
 }
 
 // Text that strangers write into a Node must not control the terminal. Colours are perch's own.
 func TestTextOfNodesCannotControlATerminal(t *testing.T) {
-	s := Status{fleetview.Of(fleets["trouble"])}
+	s := Status{fleetview.NewReport(fleets["trouble"])}
 	var plainly, coloured bytes.Buffer
-	if err := s.screen(&plainly, false, 0); err != nil {
+	if err := s.printText(&plainly, false, 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.screen(&coloured, true, 100); err != nil {
+	if err := s.printText(&coloured, true, 100); err != nil {
 		t.Fatal(err)
 	}
 	if strings.Contains(plainly.String(), "\x1b") || strings.Contains(coloured.String(), "\x1b[2J") || !strings.Contains(coloured.String(), "\x1b[31mDegraded") {
@@ -93,18 +93,18 @@ func TestTextOfNodesCannotControlATerminal(t *testing.T) {
 func TestRetryFindsTheCommit(t *testing.T) {
 	f := fleets["trouble"]
 	for prefix, want := range map[string]string{"": golden.NewRevision.Commit, "a0": golden.OldRevision.Commit, golden.NewRevision.Commit: golden.NewRevision.Commit, "B0B0": golden.NewRevision.Commit} {
-		if got, err := retriable(f, prefix); got != want || err != nil {
+		if got, err := findCommitToRetry(f, prefix); got != want || err != nil {
 			t.Errorf("%q: %q, %v", prefix, got, err)
 		}
 	}
-	if _, err := retriable(f, "c0"); err == nil || !strings.Contains(err.Error(), golden.OldRevision.Commit+", "+golden.NewRevision.Commit) {
+	if _, err := findCommitToRetry(f, "c0"); err == nil || !strings.Contains(err.Error(), golden.OldRevision.Commit+", "+golden.NewRevision.Commit) {
 		t.Errorf("%v", err)
 	}
-	if _, err := retriable(aFleet(func(*fleet.Fleet) {}), ""); err == nil || !strings.Contains(err.Error(), "no node has blocked a commit") {
+	if _, err := findCommitToRetry(aFleet(func(*fleet.Fleet) {}), ""); err == nil || !strings.Contains(err.Error(), "no node has blocked a commit") {
 		t.Errorf("%v", err)
 	}
 	twins := aFleet(func(f *fleet.Fleet) { f.Members[0].Wanted = golden.NewRevision.Commit[:39] + "f" })
-	if _, err := retriable(twins, "b0b0"); err == nil || !strings.Contains(err.Error(), "write more of it") {
+	if _, err := findCommitToRetry(twins, "b0b0"); err == nil || !strings.Contains(err.Error(), "is ambiguous") {
 		t.Errorf("%v", err)
 	}
 }
@@ -123,26 +123,26 @@ func TestWhetherAHolderWillReleaseItsSlot(t *testing.T) {
 		"in the middle of a change": {f, "cp-2", true, "Ready, Changing"},
 		"about to begin":            {set(func(m *fleet.Member) { m.Outcome = "Confirmed" }), "cp-2", true, "Ready, Confirmed"},
 		"degraded":                  {set(func(m *fleet.Member) { m.Outcome = lifecycle.Degraded }), "cp-2", false, "degraded"},
-		"not ready":                 {set(func(m *fleet.Member) { m.Ready = false }), "cp-2", false, "unavailable all the same"},
-		"no Node any more":          {fleets["trouble"], "w-9", false, "no Node"},
-		"in no group":               {f, "cp-9", true, "in no group"},
+		"not ready":                 {set(func(m *fleet.Member) { m.Ready = false }), "cp-2", false, "still counts as unavailable"},
+		"no Node any more":          {fleets["trouble"], "w-9", false, "deleted from the cluster"},
+		"in no group":               {f, "cp-9", true, "not in any group"},
 	} {
-		if alive, state := holderState(c.fleet, c.holder); alive != c.alive || !strings.Contains(state, c.says) {
+		if alive, state := inspectHolder(c.fleet, c.holder); alive != c.alive || !strings.Contains(state, c.says) {
 			t.Errorf("%s: %v, %q", name, alive, state)
 		}
 	}
 	for what, slots := range map[string]int{"cp-2": 1, "control-plane-0": 1, "cp-1": 0, "control-plane-1": 0, "": 0} {
-		if held := heldBy(f, what); len(held) != slots {
+		if held := findHeldSlots(f, what); len(held) != slots {
 			t.Errorf("%q: %v", what, held)
 		}
 	}
-	if held := heldBy(fleets["done"], "control-plane-0"); len(held) != 0 {
+	if held := findHeldSlots(fleets["done"], "control-plane-0"); len(held) != 0 {
 		t.Errorf("nobody holds %v", held)
 	}
-	if says := nobodyHolds(f, "cp-1"); !strings.Contains(says, "node cp-2 holds slot control-plane-0") {
+	if says := explainNothingToUnlock(f, "cp-1"); !strings.Contains(says, "node cp-2 holds slot control-plane-0") {
 		t.Error(says)
 	}
-	if says := nobodyHolds(fleets["done"], "control-plane-0"); !strings.Contains(says, "nobody holds slot control-plane-0") {
+	if says := explainNothingToUnlock(fleets["done"], "control-plane-0"); !strings.Contains(says, "slot control-plane-0 is not held") {
 		t.Error(says)
 	}
 }
@@ -150,11 +150,11 @@ func TestWhetherAHolderWillReleaseItsSlot(t *testing.T) {
 // A long reason loses its middle, since its end says what to do.
 func TestALongReasonKeepsItsAdvice(t *testing.T) {
 	f := aFleet(func(f *fleet.Fleet) {
-		f.Members[3].Blocked = &rule.Block{Commit: golden.NewRevision.Commit, Reason: strings.Repeat("the flag is not known ", 40), Time: golden.Ago(0)}
+		f.Members[3].Blocked = &rule.Block{Commit: golden.NewRevision.Commit, Reason: strings.Repeat("the flag is not known ", 40), Time: golden.TimeAgo(0)}
 		f.Members[4].Waits = rule.ForFix
 	})
 	var out bytes.Buffer
-	if err := (Status{fleetview.Of(f)}).screen(&out, false, 80); err != nil {
+	if err := (Status{fleetview.NewReport(f)}).printText(&out, false, 80); err != nil {
 		t.Fatal(err)
 	}
 	_, why, _ := strings.Cut(out.String(), "cp-3 and 2 more: commit")

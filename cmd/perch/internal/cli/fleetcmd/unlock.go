@@ -18,66 +18,82 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-func newFleetUnlock(o *cli.Options, at *Cluster) *cobra.Command {
+func newUnlockCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 	var reason string
 	var force bool
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "unlock NODE|SLOT --reason TEXT",
-		Short: "Take the rollout slot away from a node that will not release it",
-		Long: `unlock frees the slots that a node holds, or one slot (GROUP-0, …), so that others of its group may change although that node has not said
-that it is healthy. No time does that by itself: the node may be in the middle of a change, and perch cannot know whether its machine is dead or only cut off.
-So look at the node first. What it means: that node may still be changing, beside the next one.
+		Short: "Free a rollout slot that a node does not release",
+		Long: `Free the slots held by a node, or a single slot such as GROUP-0, so that other nodes
+in the group can change even though the holder has not reported that it is healthy.
 
-A node that is Ready and not degraded is alive, and releases its slot by itself when it is done; that one is unlocked only with --force.
-If it does not, see whether perch runs there: started again it releases what it does not need.
-While a node is not Ready it counts as unavailable with or without a slot. If its group has no place for another one that is (maxUnavailable), bring
-the node back; or take it out of the group once its slot is free (kubectl label node NAME perch/group-), which lasts until its agent starts again; or, if
-the machine is gone for good, delete its Node (kubectl delete node NAME), which frees its slot, too.
+Slots never expire, because perch cannot distinguish a dead machine from one that
+is partitioned in the middle of a change. Check the node before you unlock it: it
+may still be changing when the next node starts.
 
-Other nodes refuse the commit with which a node is degraded. If the commit is not to blame, hold that node (perch hold there), and then let the others
-have it (perch retry --fleet).
+A node that is Ready and not degraded releases its slot when it is done, so
+unlocking it requires --force. If such a node keeps its slot, check that perch is
+running on it. A restarted agent releases any slots that it does not need.
 
-Who did it, when and why is written into the slot (annotation perch/unlocked), and an Event about the Node tells it.
+A node that is not Ready counts as unavailable whether or not it holds a slot. If
+its group has reached maxUnavailable, do one of the following:
 
-Exit codes: 0 unlocked; 4 nobody holds it, or the node is alive.`,
-		Example: `  perch fleet unlock cp-2 --reason "cp-2 is degraded, since its disk is too slow; the new one comes tomorrow"`,
+  - Bring the node back.
+  - Once its slot is free, remove the node from the group until its agent
+    restarts: kubectl label node NAME perch/group-
+  - If the machine is gone permanently, delete the Node, which also frees its
+    slot: kubectl delete node NAME
+
+Other nodes refuse a commit that left a node degraded. If the commit is not at
+fault, run "perch hold" on that node and then "perch retry --fleet".
+
+The user, time and reason are recorded in the slot's perch/unlocked annotation and
+in an Event for the Node.
+
+Exit codes:
+  0  unlocked
+  4  the slot is not held, or its holder is alive`,
+		Example: `  perch fleet unlock cp-2 --reason "cp-2 is degraded by a slow disk; replacement due tomorrow"`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := requireReason("fleet unlock", reason); err != nil {
 				return err
 			}
-			return changeFleet(cmd, o, at, func(ctx context.Context, c fleet.Config) (Result, error) {
+			return modifyFleet(cmd, o, cluster, func(ctx context.Context, c fleet.Config) (Result, error) {
 				return Unlock(ctx, c, args[0], reason, force)
 			})
 		},
 	})
-	cmd.Flags().StringVar(&reason, "reason", "", "`why`, for whoever finds it; required")
-	cmd.Flags().BoolVar(&force, "force", false, "also of a node that is alive, and may be changing at this moment")
+	cmd.Flags().StringVar(&reason, "reason", "", "`reason` for unlocking, shown to other operators (required)")
+	cmd.Flags().BoolVar(&force, "force", false, "unlock even if the node is alive and may be in the middle of a change")
 	return cmd
 }
 
-func Unlock(ctx context.Context, c fleet.Config, what, reason string, force bool) (Result, error) {
-	seen, err := fleet.Look(ctx, c)
+// Unlock frees the slots that the named node holds, or the slot with that name. Unless force is true, it refuses to
+// unlock a node that may be alive.
+func Unlock(ctx context.Context, c fleet.Config, name, reason string, force bool) (Result, error) {
+	f, err := fleet.Look(ctx, c)
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
-	held := heldBy(seen, what)
-	if len(held) == 0 {
-		return Result{}, cli.Exit(cli.ExitRefused, errors.New(sanitize.Text(nobodyHolds(seen, what), maxLine)))
+	slots := findHeldSlots(f, name)
+	if len(slots) == 0 {
+		return Result{}, cli.Exit(cli.ExitRefused, errors.New(sanitize.Text(explainNothingToUnlock(f, name), maxMessageBytes)))
 	}
-	holder := held[0].Holder
-	alive, state := holderState(seen, holder)
-	state = sanitize.Text(state, maxLine)
+	holder := slots[0].Holder
+	alive, state := inspectHolder(f, holder)
+	state = sanitize.Text(state, maxMessageBytes)
 	if alive && !force {
-		return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("node %s may be alive (%s), and changing at this moment: it releases its slot by itself when it is healthy, as long as perch runs there; "+
-			"nothing was unlocked. If you know better: --force", holder, state))
+		return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("node %s may be alive (%s) and in the middle of a change; if perch is running on it, "+
+			"it will release its slot once it is healthy. Nothing was unlocked; use --force to unlock anyway", holder, state))
 	}
-	mark := rule.Mark{By: operator(ctx, c), Time: time.Now().UTC(), Reason: sanitize.OneLine(reason)}
-	done := Result{Mark: &mark}
-	for _, slot := range held {
-		noted, err := fleet.Unlock(ctx, c, slot, mark)
+	mark := rule.Mark{By: identifyOperator(ctx, c), Time: time.Now().UTC(), Reason: sanitize.OneLine(reason)}
+	result := Result{Mark: &mark}
+	for _, slot := range slots {
+		eventCreated, err := fleet.Unlock(ctx, c, slot, mark)
 		if err != nil {
-			err = fmt.Errorf("%s%w", done.Message, err) // what was freed before stays free
+			// Slots that were already freed stay free, so the error must mention them.
+			err = fmt.Errorf("%s%w", result.Message, err)
 		}
 		if errors.As(err, new(*fleet.ChangedError)) {
 			return Result{}, cli.Exit(cli.ExitRefused, err)
@@ -85,35 +101,40 @@ func Unlock(ctx context.Context, c fleet.Config, what, reason string, force bool
 		if err != nil {
 			return Result{}, wrapClusterError(c, err)
 		}
-		next := ": another node may take it now"
-		if waits := stillWaits(seen, slot); waits != "" {
-			next, done.Still = "", append(done.Still, waits)
+		availability := " and available to other nodes"
+		for _, note := range []string{explainGroupStillWaiting(f, slot), explainCommitStillRefused(f, slot)} {
+			if note != "" {
+				availability = ""
+				result.Notes = append(result.Notes, note)
+			}
 		}
-		if refuses := stillRefused(seen, slot); refuses != "" {
-			next, done.Still = "", append(done.Still, refuses)
-		}
-		done.Message += fmt.Sprintf("slot %s of group %s is free%s. Node %s (%s) may still be changing. ", slot.Name, slot.Group, next, holder, state)
-		if !noted {
-			done.Still = append(done.Still, "No Event about the Node could be made; the slot's annotation "+fleet.AnnotationUnlock+" has who and why.")
+		result.Message += fmt.Sprintf("slot %s of group %s is free%s. Node %s (%s) may still be changing. ", slot.Name, slot.Group, availability, holder, state)
+		if !eventCreated {
+			result.Notes = append(result.Notes, "Failed to create an Event for the Node; the slot's "+fleet.AnnotationUnlock+" annotation records the user and reason.")
 		}
 	}
-	return done, nil
+	return result, nil
 }
 
-// stillRefused says that other nodes refuse the commit on which a node became degraded, and what to do if only that node
-// is at fault.
-func stillRefused(f fleet.Fleet, slot rule.Slot) string {
+// explainCommitStillRefused returns advice if other nodes still refuse the commit that failed on the slot's holder.
+// Otherwise it returns an empty string.
+func explainCommitStillRefused(f fleet.Fleet, slot rule.Slot) string {
 	i := slices.IndexFunc(f.Members, func(m fleet.Member) bool { return m.Name == slot.Holder })
-	if i < 0 || f.Members[i].Blocked == nil || f.Control.Lifted(slot.Holder, *f.Members[i].Blocked) {
+	if i < 0 {
 		return ""
 	}
-	commit := sanitize.Hash(f.Members[i].Blocked.Commit)
-	return fmt.Sprintf("Other nodes refuse commit %[1]s, since it did not run on node %[2]s. If the commit is not to blame: `perch hold` on %[2]s, then `perch retry --fleet --commit %[1]s`.", commit, slot.Holder)
+	block := f.Members[i].Blocked
+	if block == nil || f.Control.Lifted(slot.Holder, *block) {
+		return ""
+	}
+	return fmt.Sprintf("Other nodes refuse commit %[1]s because it failed on node %[2]s. "+
+		"If the commit is not at fault, run `perch hold` on %[2]s, then `perch retry --fleet --commit %[1]s`.", sanitize.Hash(block.Commit), slot.Holder)
 }
 
-// stillWaits says that a group still waits, since the node whose slot was taken is not available, and what to do.
-func stillWaits(f fleet.Fleet, slot rule.Slot) string {
-	groups := fleetview.Of(f).Groups
+// explainGroupStillWaiting returns advice if the slot's group cannot continue because the holder is unavailable.
+// Otherwise it returns an empty string.
+func explainGroupStillWaiting(f fleet.Fleet, slot rule.Slot) string {
+	groups := fleetview.NewReport(f).Groups
 	i := slices.IndexFunc(groups, func(g fleetview.Group) bool { return g.Name == slot.Group })
 	if i < 0 {
 		return ""
@@ -124,42 +145,46 @@ func stillWaits(f fleet.Fleet, slot rule.Slot) string {
 			unavailable[n.Name] = true
 		}
 	}
-	if !unavailable[slot.Holder] || len(unavailable) < groups[i].Most {
+	limit := groups[i].MaxUnavailableNodes
+	if !unavailable[slot.Holder] || len(unavailable) < limit {
 		return ""
 	}
-	return fmt.Sprintf("Group %[1]s still waits: node %[2]s is not Ready, and no more than %[3]d of the group may be unavailable. What helps: bring the node back; or `kubectl label node %[2]s perch/group-`, "+
-		"which takes it out of the group until its agent starts again; or, if the machine is gone for good, `kubectl delete node %[2]s`.", slot.Group, slot.Holder, groups[i].Most)
+	return fmt.Sprintf("Group %[1]s is still waiting: node %[2]s is not Ready, and at most %[3]d of its nodes may be unavailable. "+
+		"To continue, bring the node back, run `kubectl label node %[2]s perch/group-` to remove it from the group until its agent restarts, "+
+		"or run `kubectl delete node %[2]s` if the machine is gone permanently.", slot.Group, slot.Holder, limit)
 }
 
-// heldBy returns the slots of a node, or the held slot of that name. If a node is named like a slot, the node is meant.
-func heldBy(f fleet.Fleet, what string) []rule.Slot {
-	var byNode, byName []rule.Slot
+// findHeldSlots returns the slots that the named node holds, or the held slot with that name. If a node and a slot have
+// the same name, the node takes precedence.
+func findHeldSlots(f fleet.Fleet, name string) []rule.Slot {
+	var byHolder, byName []rule.Slot
 	for _, slot := range f.Slots {
 		switch {
 		case slot.Holder == "":
-		case slot.Holder == what:
-			byNode = append(byNode, slot)
-		case slot.Name == what:
+		case slot.Holder == name:
+			byHolder = append(byHolder, slot)
+		case slot.Name == name:
 			byName = append(byName, slot)
 		}
 	}
-	if len(byNode) > 0 || isNode(f, what) {
-		return byNode
+	if len(byHolder) > 0 || hasNode(f, name) {
+		return byHolder
 	}
 	return byName
 }
 
-func isNode(f fleet.Fleet, name string) bool {
+func hasNode(f fleet.Fleet, name string) bool {
 	return slices.Contains(f.Silent, name) || slices.ContainsFunc(f.Members, func(m fleet.Member) bool { return m.Name == name })
 }
 
-func nobodyHolds(f fleet.Fleet, what string) string {
-	text := "node " + what + " holds no rollout slot, and there is no slot of that name: there is nothing to unlock"
-	if slices.ContainsFunc(f.Slots, func(s rule.Slot) bool { return s.Name == what }) {
-		if !isNode(f, what) {
-			return "nobody holds slot " + what + ": there is nothing to unlock"
+// explainNothingToUnlock returns the error message for a name that matches no held slot.
+func explainNothingToUnlock(f fleet.Fleet, name string) string {
+	text := "nothing to unlock: node " + name + " holds no rollout slot, and no slot has that name"
+	if slices.ContainsFunc(f.Slots, func(s rule.Slot) bool { return s.Name == name }) {
+		if !hasNode(f, name) {
+			return "nothing to unlock: slot " + name + " is not held"
 		}
-		text = "node " + what + " holds no rollout slot: there is nothing to unlock. To free the slot of that name, name the node that holds it"
+		text = "nothing to unlock: node " + name + " holds no rollout slot. To free the slot with that name, specify its holder"
 	}
 	for _, slot := range f.Slots {
 		if slot.Holder != "" {
@@ -169,21 +194,21 @@ func nobodyHolds(f fleet.Fleet, what string) string {
 	return text
 }
 
-// holderState reports whether a node will release its slot by itself, and describes its state.
-func holderState(f fleet.Fleet, holder string) (alive bool, state string) {
+// inspectHolder reports whether a node can be expected to release its slot, and describes the state of the node.
+func inspectHolder(f fleet.Fleet, holder string) (alive bool, state string) {
 	i := slices.IndexFunc(f.Members, func(m fleet.Member) bool { return m.Name == holder })
 	switch {
 	case f.Gone[holder]:
-		return false, "no Node of the cluster any more: its slot is taken over without this, too"
+		return false, "deleted from the cluster, so its slot would be taken over anyway"
 	case i < 0:
-		return true, "a Node of the cluster that is in no group, so it is not known how it is"
+		return true, "not in any group, so its state is unknown"
 	}
 	m := f.Members[i]
 	switch {
 	case m.Outcome == lifecycle.Degraded:
 		return false, "degraded: " + m.Message
 	case !m.Ready:
-		return false, "not Ready, and so unavailable all the same"
+		return false, "not Ready, so it still counts as unavailable"
 	}
-	return true, "Ready, " + cmp.Or(string(m.Outcome), "no outcome known")
+	return true, "Ready, " + cmp.Or(cli.DisplayName(m.Outcome), "outcome unknown")
 }

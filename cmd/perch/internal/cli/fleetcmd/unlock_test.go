@@ -20,9 +20,9 @@ func TestAGroupMayStillWaitAfterUnlock(t *testing.T) {
 		off  []int // of the members: 2 to 4 are control-plane nodes, and 3 holds a rollout slot
 		says string
 	}{
-		"its holder is off, and there is no other place":     {"1", []int{3}, "Group control-plane still waits: node cp-2 is not Ready, and no more than 1 of the group may be unavailable"},
+		"its holder is off, and there is no other place":     {"1", []int{3}, "Group control-plane is still waiting: node cp-2 is not Ready, and at most 1 of its nodes may be unavailable"},
 		"there is another place":                             {"2", []int{3}, ""},
-		"there was, and another node is off, too":            {"2", []int{3, 4}, "no more than 2 of the group may be unavailable"},
+		"there was, and another node is off, too":            {"2", []int{3, 4}, "at most 2 of its nodes may be unavailable"},
 		"its holder is there":                                {"1", nil, ""},
 		"its holder is there, and it is another that is off": {"1", []int{4}, ""},
 	} {
@@ -35,7 +35,7 @@ func TestAGroupMayStillWaitAfterUnlock(t *testing.T) {
 					f.Members[i].Ready = false
 				}
 			})
-			says := stillWaits(f, f.Slots[0])
+			says := explainGroupStillWaiting(f, f.Slots[0])
 			if !strings.Contains(says, c.says) || (says == "") != (c.says == "") {
 				t.Errorf("%q", says)
 			}
@@ -53,11 +53,11 @@ func TestUnlockingADegradedNodeUnblocksNoCommit(t *testing.T) {
 		f.Members[1].Blocked = &rule.Block{Commit: strings.Repeat("b1", 20), Time: time.Now()}
 	})
 	slot := rule.Slot{Holder: f.Members[1].Name}
-	if says := stillRefused(f, slot); !strings.Contains(says, "refuse commit b1b1b1b1b1b1") || !strings.Contains(says, "`perch hold` on "+slot.Holder+", then `perch retry --fleet --commit b1b1b1b1b1b1`") {
+	if says := explainCommitStillRefused(f, slot); !strings.Contains(says, "refuse commit b1b1b1b1b1b1") || !strings.Contains(says, "`perch hold` on "+slot.Holder+", then `perch retry --fleet --commit b1b1b1b1b1b1`") {
 		t.Errorf("%q", says)
 	}
 	f.Control.Retry = &rule.Retry{Commit: strings.Repeat("b1", 20), Mark: rule.Mark{Time: time.Now().Add(time.Minute)}}
-	if says := stillRefused(f, slot); says != "" {
+	if says := explainCommitStillRefused(f, slot); says != "" {
 		t.Errorf("an operator has said so already, and it says %q", says)
 	}
 }
@@ -71,18 +71,18 @@ func TestANodeMayBeNamedLikeASlot(t *testing.T) {
 		}
 		return f
 	}
-	if held := heldBy(fleetOf("cp-0", "cp-1"), "cp-0"); len(held) != 0 {
+	if held := findHeldSlots(fleetOf("cp-0", "cp-1"), "cp-0"); len(held) != 0 {
 		t.Errorf("node cp-0 holds %v", held)
 	}
-	if says := nobodyHolds(fleetOf("cp-0", "cp-1"), "cp-0"); says != "node cp-0 holds no rollout slot: there is nothing to unlock. To free the slot of that name, name the node that holds it; node cp-1 holds slot cp-0" {
+	if says := explainNothingToUnlock(fleetOf("cp-0", "cp-1"), "cp-0"); says != "nothing to unlock: node cp-0 holds no rollout slot. To free the slot with that name, specify its holder; node cp-1 holds slot cp-0" {
 		t.Error(says)
 	}
-	if held := heldBy(fleetOf("cp-1", "cp-2"), "cp-0"); len(held) != 1 || held[0].Holder != "cp-1" {
+	if held := findHeldSlots(fleetOf("cp-1", "cp-2"), "cp-0"); len(held) != 1 || held[0].Holder != "cp-1" {
 		t.Errorf("where no node has its name, slot cp-0 is %v", held)
 	}
 	silent := fleetOf("cp-1")
 	silent.Silent = []string{"cp-0"}
-	if held := heldBy(silent, "cp-0"); len(held) != 0 {
+	if held := findHeldSlots(silent, "cp-0"); len(held) != 0 {
 		t.Errorf("node cp-0, whose agent says nothing, holds %v", held)
 	}
 }

@@ -1,4 +1,4 @@
-// Package golden compares the output of commands with files of testdata. For tests only.
+// Package golden compares command output with golden files in testdata. It is used only by tests.
 package golden
 
 import (
@@ -20,9 +20,9 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "update the golden files")
 
-// File compares output with a file of testdata.
+// AssertFile compares got with the golden file of the given name.
 func File(t *testing.T, file string, got []byte) {
 	t.Helper()
 	path := filepath.Join("testdata", file)
@@ -37,24 +37,25 @@ func File(t *testing.T, file string, got []byte) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("%s is another one now (-update writes it anew, if that is meant):\n%s", path, got)
+		t.Errorf("output differs from %s (run with -update to accept it):\n%s", path, got)
 	}
 }
 
-// Screens compares the output on terminals of 80 and 160 columns. All states are in one file, for a person to review. Only text that has to
-// be copied whole may be wider.
-func Screens[T any](t *testing.T, name string, states map[string]T, show func(state T, width int, out io.Writer) error) {
+// AssertScreens compares the output for terminals of 80 and 160 columns with golden files. Each file contains all
+// states, so that it is easy to review. Only lines that users copy verbatim may exceed the width.
+func AssertScreens[T any](t *testing.T, name string, states map[string]T, printText func(state T, width int, out io.Writer) error) {
 	t.Helper()
 	for _, width := range []int{80, 160} {
 		var all bytes.Buffer
 		for _, state := range slices.Sorted(maps.Keys(states)) {
 			var screen bytes.Buffer
-			if err := show(states[state], width, &screen); err != nil {
+			if err := printText(states[state], width, &screen); err != nil {
 				t.Fatal(err)
 			}
 			for line := range strings.Lines(screen.String()) {
-				if wide := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); wide > width && !terminal.Copied.MatchString(strings.TrimSpace(line)) {
-					t.Errorf("%s: a line of %d characters on %d columns: %s", state, wide, width, line)
+				length := utf8.RuneCountInString(strings.TrimSuffix(line, "\n"))
+				if length > width && !terminal.IsVerbatim(strings.TrimSpace(line)) {
+					t.Errorf("%s: line of %d characters exceeds %d columns: %s", state, length, width, line)
 				}
 			}
 			fmt.Fprintf(&all, "%s %s\n\n%s\n", strings.Repeat("=", width-len(state)-1), state, &screen)
@@ -63,13 +64,14 @@ func Screens[T any](t *testing.T, name string, states map[string]T, show func(st
 	}
 }
 
-// Answer compares the text and the JSON of a result. The YAML has to equal the JSON.
-func Answer(t *testing.T, name string, data any, text func(io.Writer) error) {
+// AssertOutput compares the text and JSON output for data with golden files, and checks that the YAML output is
+// equivalent to the JSON.
+func Answer(t *testing.T, name string, data any, printText func(io.Writer) error) {
 	t.Helper()
 	printed := map[string]*bytes.Buffer{"text": {}, "json": {}, "yaml": {}}
 	for format, out := range printed {
 		o := &cli.Options{Output: format}
-		if err := o.Print(out, data, text); err != nil {
+		if err := o.Print(out, data, printText); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -84,6 +86,6 @@ func Answer(t *testing.T, name string, data any, text func(io.Writer) error) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(fromYAML, fromJSON) {
-		t.Errorf("%s: the YAML says something else than the JSON:\n%s", name, fromYAML)
+		t.Errorf("%s: YAML output differs from JSON output:\n%s", name, fromYAML)
 	}
 }

@@ -6,144 +6,168 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-func (v view) meaning() string {
+// keepOrRepairAdvice is the advice for manual edits that the agent leaves in place.
+const keepOrRepairAdvice = "to keep the edits, run `perch init --into CLONE` (copy mounted files manually), then commit and push; to undo them, run `perch sync --repair-drift`"
+
+// describePhase explains the phase of the node.
+func (v statusView) describePhase() string {
 	switch v.State {
 	case lifecycle.PhaseWaiting:
-		return "nothing from Git runs on this node yet"
+		return "no revision from Git has been applied yet"
 	case lifecycle.PhaseChanging:
-		return "a change is in progress, for " + v.since(v.InProgress.Started)
+		return "a change has been in progress for " + v.formatAge(v.InProgress.Started)
 	case lifecycle.PhaseRollingBack:
-		return "the node goes back to its last good revision, for " + v.since(v.InProgress.Back.Time)
+		return "rollback to the last good revision started " + v.formatAge(v.InProgress.Back.Time) + " ago"
 	case lifecycle.PhaseDegraded:
 		if v.Confirmed == nil && v.InProgress.Back == nil {
-			return "the node is unhealthy with its first revision, and there is no other one to return to"
+			return "the node is unhealthy on its first revision, and has no revision to roll back to"
 		}
-		return "the node is unhealthy, also with its last good revision"
+		return "the node is unhealthy even on its last good revision"
 	}
-	text := "the node runs its last good revision, and not what Git names"
-	if v.Unusable() != "" {
-		text = "the node runs its last good revision, since it cannot use the commit that Git names"
-	} else if v.Wanted == nil {
-		text = "the node runs its last good revision"
-	} else if v.Runs() {
-		text = "the node runs what Git names"
+	var text string
+	switch {
+	case v.Unusable() != "":
+		text = "the node is running its last good revision because it cannot use the latest commit"
+	case v.Wanted == nil:
+		text = "the node is running its last good revision"
+	case v.Runs():
+		text = "the node is up to date with Git"
+	default:
+		text = "the node is running its last good revision, not the desired one"
 	}
 	if !v.Agent {
-		text = "as it was left, " + text
+		text = "as last recorded, " + text
 	}
 	return text
 }
 
-// health says whether the running Pods are healthy, and how perch knows.
-func (v view) health() string {
+// describeHealth returns the health of the running Pods and the source of that information.
+func (v statusView) describeHealth() string {
 	switch v.Health {
 	case "":
 		return ""
 	case status.NotChecked:
-		return "not checked, since health.mode is none"
+		return "not checked (health.mode is none)"
 	case status.Unknown:
-		return "not known"
+		return "unknown"
 	}
-	text, evidence, unready := strings.ToLower(string(v.Health)), v.Evidence, 0
+	text := strings.ToLower(string(v.Health))
+	evidence := v.Evidence
+	notReady := 0
 	if v.Now != nil {
 		evidence = v.Now.Evidence
 		for _, pod := range v.Now.Pods {
-			if readiness(pod) == "no" {
-				unready++
+			if formatReadiness(pod) == "no" {
+				notReady++
 			}
 		}
 	}
-	if unready > 0 {
-		text += fmt.Sprintf(", %d of %d Pods not ready", unready, len(v.Now.Pods))
+	if notReady > 0 {
+		text += fmt.Sprintf(", %d of %d Pods not ready", notReady, len(v.Now.Pods))
 	}
 	if evidence != "" {
-		text += ", by the " + evidence
+		text += " (source: " + evidence + ")"
 	}
 	return text
 }
 
-func (v view) healthColour() func(string) string {
+func (v statusView) healthColor() terminal.ColorFunc {
 	switch v.Health {
 	case status.Healthy:
-		return v.paint.Green
+		return v.colors.Green
 	case status.Unhealthy:
-		return v.paint.Red
+		return v.colors.Red
 	default:
-		return v.paint.Yellow
+		return v.colors.Yellow
 	}
 }
 
-// keepOrUndo is the advice for manual changes that are left in place.
-const keepOrUndo = "to keep that: `perch init --into CLONE` (copy mounted files by hand), commit and push; to undo it: `perch sync --put-back`"
-
-// advice says what an operator should do next; empty if waiting is enough.
-func (v view) advice() string {
-	degraded := v.State == lifecycle.PhaseDegraded
+// suggestNextStep returns advice for the operator, or an empty string if no action is needed.
+func (v statusView) suggestNextStep() string {
+	isDegraded := v.State == lifecycle.PhaseDegraded
 	switch {
-	case degraded && v.Held != nil:
-		return "perch leaves the node to you while it is held: mend it, then `" + v.release() + "`"
+	case isDegraded && v.Held != nil:
+		return "perch does not touch a held node: repair it, then run `" + v.releaseCommand() + "`"
 	case v.isRollbackPending():
 		return "the node has not reached revision " + sanitize.Hash(v.Held.Revision) + ": `perch rollback` retries and prints the reason; `perch release` cancels the rollback"
-	case v.Held != nil && v.Held.Revision != "" && v.Wanted != nil && v.Wanted.Digest != v.Held.Revision:
-		return "`" + v.release() + "`, after which the node goes to what Git names: push a fix or a revert first"
+	case v.isHeldAtOtherRevision():
+		return "push a fix or a revert first, because `" + v.releaseCommand() + "` syncs the node to the latest commit"
 	case v.Held != nil:
-		return v.release()
-	case v.Now != nil && !v.Now.Kubelet.Healthy: // the state of the Pods is not known: that comes before all advice about them
-		return "see why the kubelet does not answer: `journalctl -u kubelet -e`"
+		return v.releaseCommand()
+	// Without the kubelet or the runtime the state of the Pods is unknown, so these cases precede any advice on Pods.
+	case v.Now != nil && !v.Now.Kubelet.Healthy:
+		return "check why the kubelet is not responding: `journalctl -u kubelet -e`"
 	case v.Now != nil && !v.Now.Runtime.Healthy:
-		return "see why the container runtime does not answer: `journalctl -u containerd -e`, or its own name"
-	case degraded:
-		return "push a fix, and `perch sync`; or `perch hold`, mend the node by hand, and `perch release`"
+		return "check why the container runtime is not responding, for example with `journalctl -u containerd -e`"
+	case isDegraded:
+		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
 	}
 	for _, r := range v.Rejected {
-		if v.isTarget(r) {
-			return "push a fix or a revert; if the revision was not at fault: `perch retry " + sanitize.Hash(r.Digest) + "`"
+		if v.isDesired(r) {
+			return "push a fix or a revert; if the revision was not at fault, run `perch retry " + sanitize.Hash(r.Digest) + "`"
 		}
 	}
 	if r := v.BacksOff(v.now); r != nil {
-		return "it is tried again by itself; sooner: `perch retry " + sanitize.Hash(r.Digest) + "`"
+		return "the revision will be retried automatically; to retry now, run `perch retry " + sanitize.Hash(r.Digest) + "`"
 	}
-	if v.Waits != nil && v.Waits.For == "podHold" {
+	if v.isWaitingFor(rollout.ForPodHold) {
+		// Suggest releasing only the Pod that blocks the revision. Other operators may rely on the remaining holds.
 		for _, pod := range slices.Sorted(maps.Keys(v.HeldPods)) {
-			if release := "perch release --pod " + pod; strings.Contains(v.Waits.Reason, "`"+release+"`") { // others may hold other Pods
-				return release
+			if command := "perch release --pod " + pod; strings.Contains(v.Waits.Reason, "`"+command+"`") {
+				return command
 			}
 		}
 	}
 	switch {
 	case v.Unusable() != "":
-		return "do as the last error says, or push a fix; nothing changes on this node until then"
-	case v.Waits != nil && v.Waits.For == rollout.ForSlot:
-		return "`perch fleet status` shows who holds a rollout slot and why; it goes on by itself. If the cluster cannot be asked until this change is done: `perch sync --alone`"
-	case v.Waits != nil && v.Waits.For == rollout.ForPeers:
-		return "the change starts by itself when the other API servers are ready; to start it now: `perch sync --alone`"
-	case v.Waits != nil && v.Waits.For == rollout.ForEtcd:
-		return "repair etcd, as the reason says; it goes on by itself"
+		return "follow the advice in the last error, or push a fix; the node stays unchanged until then"
+	case v.isWaitingFor(rollout.ForSlot):
+		return "the change starts when a rollout slot is free; `perch fleet status` shows the current holders. If the API server is unreachable without this change, run `perch sync --alone`"
+	case v.isWaitingFor(rollout.ForPeers):
+		return "the change starts when the other API servers are ready; to start it now, run `perch sync --alone`"
+	case v.isWaitingFor(rollout.ForEtcd):
+		return "fix the etcd problem shown above; the change then continues automatically"
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0:
-		return keepOrUndo + "; `perch plan` shows the difference"
+		return keepOrRepairAdvice + "; `perch plan` shows the diff"
 	case !v.Agent:
-		return "`systemctl enable --now perch`, or `perch once`"
+		return "run `systemctl enable --now perch` or `perch once`"
 	case v.Health == status.Unhealthy && !v.Changes():
-		return "`crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e` say more"
+		return "for details, run `crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e`"
 	}
 	return ""
 }
 
+func (v statusView) isWaitingFor(reason string) bool {
+	return v.Waits != nil && v.Waits.For == reason
+}
+
+// isHeldAtRevision reports whether the node is held as the result of an operator's rollback.
+func (v statusView) isHeldAtRevision() bool {
+	return v.Held != nil && v.Held.Revision != ""
+}
+
+// isHeldAtOtherRevision reports whether an operator has rolled the node back to a revision other than the desired one.
+func (v statusView) isHeldAtOtherRevision() bool {
+	return v.isHeldAtRevision() && v.Wanted != nil && v.Wanted.Digest != v.Held.Revision
+}
+
 // isRollbackPending reports whether an operator has requested a rollback that is neither done nor in progress.
-func (v view) isRollbackPending() bool {
-	if v.Held == nil || v.Held.Revision == "" || v.Held.File != "" || v.InProgress != nil {
+func (v statusView) isRollbackPending() bool {
+	if !v.isHeldAtRevision() || v.Held.File != "" || v.InProgress != nil {
 		return false
 	}
 	return v.Confirmed != nil && v.Confirmed.Digest != v.Held.Revision
 }
 
-func (v view) release() string {
+// releaseCommand returns the command that removes the hold on the node.
+func (v statusView) releaseCommand() string {
 	if v.Held.File != "" {
 		return "rm " + v.Held.File
 	}

@@ -11,11 +11,11 @@ import (
 func TestTheAdviceIsToReleaseThePodThatIsWaitedFor(t *testing.T) {
 	s := statuses["held-pod"]
 	s.HeldPods = map[string]state.Hold{"kube-system/etcd": {}, "kube-system/etc": {Reason: "do not touch"}}
-	if got := (view{Node: s}).advice(); got != "perch release --pod kube-system/etcd" {
+	if got := (statusView{Node: s}).suggestNextStep(); got != "perch release --pod kube-system/etcd" {
 		t.Errorf("%q", got)
 	}
 	s.HeldPods = map[string]state.Hold{"kube-system/etc": {Reason: "do not touch"}}
-	if got := (view{Node: s}).advice(); strings.Contains(got, "release") {
+	if got := (statusView{Node: s}).suggestNextStep(); strings.Contains(got, "release") {
 		t.Errorf("%q", got)
 	}
 }
@@ -24,7 +24,7 @@ func TestTheAdviceIsToReleaseThePodThatIsWaitedFor(t *testing.T) {
 func TestANodeWithoutAGoodRevisionIsNotSaidToHaveOne(t *testing.T) {
 	s := statuses["degraded-held"]
 	s.Confirmed = nil
-	if got := (view{Node: s}).meaning(); strings.Contains(got, "last good revision") {
+	if got := (statusView{Node: s}).describePhase(); strings.Contains(got, "last good revision") {
 		t.Errorf("%q", got)
 	}
 }

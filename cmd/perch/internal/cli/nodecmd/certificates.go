@@ -7,56 +7,65 @@ import (
 	"github.com/perch-gitops/perch/sync/certificates"
 )
 
-// certificates shows the certificate that has to be renewed first, and unreadable ones.
-func (v view) certificates() {
-	due, problems := 0, []string{}
+// defaultRenewalAdvice explains how to renew a certificate that needs no special handling.
+const defaultRenewalAdvice = "Renew it with the tool that issued it, for example kubeadm certs renew all. Then restart the affected Pods by changing one of their annotations in the repository"
+
+// printCertificates prints the certificate that is due for renewal first, and any certificates that could not be read.
+func (v statusView) printCertificates() {
+	due := 0
+	var problems []string
 	for _, c := range v.Certificates {
 		switch {
 		case c.Problem != "":
-			problems = append(problems, c.File+" of "+c.UsedBy+" is not read: "+c.Problem)
+			problems = append(problems, "failed to read "+describeCertificate(c)+": "+c.Problem)
 		case v.now.After(c.RenewBy):
 			due++
 		}
 	}
 	if len(v.Certificates) > len(problems) {
-		v.nextToRenew(v.Certificates[0], due)
+		v.printNextRenewal(v.Certificates[0], due)
 	}
-	v.Painted("Certificate", strings.Join(problems, "\n"), v.paint.Yellow)
+	v.PrintColoredField("Certificate", strings.Join(problems, "\n"), v.colors.Yellow)
 }
 
-// nextToRenew shows when a certificate ends, and how to renew it once that is due.
-func (v view) nextToRenew(c certificates.Certificate, due int) {
-	what := c.File + " of " + c.UsedBy
+// printNextRenewal prints when c expires. If any certificates are due, it also explains how to renew c.
+func (v statusView) printNextRenewal(c certificates.Certificate, due int) {
+	name := describeCertificate(c)
 	if due == 0 {
-		v.Row("Certificate", "the next one ends "+v.at(c.Ends)+": "+what)
+		v.PrintField("Certificate", "next expiry is "+v.formatTime(c.Ends)+": "+name)
 		return
 	}
-	text, colour, remedy := what+" ends "+v.at(c.Ends), v.paint.Yellow, renewal(c)
+	text := name + " expires " + v.formatTime(c.Ends)
+	color := v.colors.Yellow
+	advice := suggestRenewal(c)
 	if v.now.After(c.Ends) {
-		text, colour = what+" ended "+v.at(c.Ends), v.paint.Red
-		if remedy == byTool {
-			remedy += "; or, if the API server is down: perch hold, move their manifests away for 20 s, perch release"
+		text = name + " expired " + v.formatTime(c.Ends)
+		color = v.colors.Red
+		if advice == defaultRenewalAdvice {
+			advice += ". If the API server is down, run perch hold, move their manifests away for 20 s, and run perch release"
 		}
 	}
 	if due > 1 {
-		text += fmt.Sprintf("; %d in all are due", due)
+		text += fmt.Sprintf("; %d certificates are due for renewal", due)
 	}
-	v.Painted("Certificate", text+". "+remedy, colour)
+	v.PrintColoredField("Certificate", text+". "+advice, color)
 }
 
-// byTool is the advice for most certificates.
-const byTool = "Renew with the tool that made it, such as kubeadm certs renew all. Then restart the Pods: change an annotation of theirs in the repository"
+func describeCertificate(c certificates.Certificate) string {
+	return c.File + " (used by " + c.UsedBy + ")"
+}
 
-func renewal(c certificates.Certificate) string {
+// suggestRenewal returns advice on how to renew c.
+func suggestRenewal(c certificates.Certificate) string {
 	switch {
 	case c.UsedBy == "kubelet":
-		return "The kubelet renews it by itself, and has not: journalctl -u kubelet"
+		return "The kubelet should have rotated it automatically; check journalctl -u kubelet"
 	case c.UsedBy == "perch" && strings.HasPrefix(c.File, "/run/credentials/"):
-		return "Make perch a new kubeconfig where LoadCredential= of its unit finds it, as examples/cluster/README.md of its documentation says. Then: systemctl restart perch"
+		return "Replace the kubeconfig that LoadCredential= in the perch unit refers to (see examples/cluster/README.md in the perch documentation), then run systemctl restart perch"
 	case c.UsedBy == "perch":
-		return "Make perch a new kubeconfig in its place, as examples/cluster/README.md of its documentation says"
+		return "Replace the kubeconfig (see examples/cluster/README.md in the perch documentation)"
 	case c.Authority:
-		return "kubeadm does not renew authorities: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
+		return "kubeadm does not renew CA certificates; see https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 	}
-	return byTool
+	return defaultRenewalAdvice
 }

@@ -17,141 +17,163 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-type pastChange state.PastChange
+// minWideHistoryColumns is the terminal width that is needed to show every column of the history.
+const minWideHistoryColumns = 120
 
-func NewHistory(o *cli.Options) *cobra.Command {
+// historyEntry formats one change for the history table.
+type historyEntry state.PastChange
+
+// NewHistoryCommand returns the history command.
+func NewHistoryCommand(o *cli.Options) *cobra.Command {
 	return cli.WithOutput(o, &cobra.Command{
 		Use:   "history",
-		Short: "Show which revisions this node has run, what became of each, and which can be brought back",
-		Long: `history lists the changes of this node, the newest first: commit, author and subject, what became of it, how long it took, and for
-how long the API server was down meanwhile. A star marks the revision that the node is confirmed to run; rollback can bring back those that are kept.
+		Short: "Show the revision history of this node",
+		Long: `List the changes on this node, newest first, with their commit, author, subject,
+kind, outcome, duration and API server downtime. An asterisk marks the confirmed
+revision. "perch rollback" can restore any revision that is still retained.
 
-It works with the agent running, stopped or dead, and with no API server.`,
+This command works without a running agent or an API server.`,
 		Example: `  perch history
 
-  # How long was the API server down, at most, in any change?
+  # Print the longest API server downtime of any change
   perch history -o json | jq '[.revisions[].away.longestSeconds] | max'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := o.LoadForOperation(cmd)
+			c, err := o.LoadPartialConfig(cmd)
 			if err != nil {
 				return err
 			}
-			var h state.Past
-			if err := api.Dial(c.Socket).Get(cmd.Context(), "history", &h); err != nil {
-				if h, err = state.ReadPast(c.State.Dir, c.Node.Name); err != nil {
+			var history state.Past
+			if err := api.Dial(c.Socket).Get(cmd.Context(), "history", &history); err != nil {
+				if history, err = state.ReadPast(c.State.Dir, c.Node.Name); err != nil {
 					return cli.Failed(err)
 				}
 			}
-			return cli.Failed(o.Print(cmd.OutOrStdout(), h, historyText(h)))
+			return cli.Failed(o.Print(cmd.OutOrStdout(), history, newHistoryPrinter(history)))
 		},
 	})
 }
 
-func historyText(h state.Past) func(io.Writer) error {
-	return terminal.Fitted(func(width int, out io.Writer) error { return historyWithin(h, width, out) })
+// newHistoryPrinter returns a function that prints the history at the terminal width of its output.
+func newHistoryPrinter(history state.Past) func(io.Writer) error {
+	return terminal.WithWidth(func(width int, out io.Writer) error { return printHistory(history, width, out) })
 }
 
-// historyWithin prints it for a terminal of this width; 0: for any other output.
-func historyWithin(h state.Past, width int, out io.Writer) error {
+// printHistory prints the history as a table for a terminal of the given width. A width of zero means no limit.
+func printHistory(history state.Past, width int, out io.Writer) error {
 	w := &terminal.Writer{Out: out}
-	if len(h.Revisions)+len(h.Kept) == 0 {
-		w.Printf("No change of node %s is on record.\n", h.Node)
+	if len(history.Revisions)+len(history.Kept) == 0 {
+		w.Printf("No changes recorded for node %s.\n", history.Node)
 		return w.Err
 	}
-	rows := [][]string{{" ", "DIGEST", "COMMIT", "WHEN (UTC)", "KIND", "OUTCOME", "TOOK", "API DOWN", "AUTHOR", "SUBJECT"}}
-	var all []pastChange
-	for _, past := range slices.Concat(h.Revisions, h.Kept) {
-		c := pastChange(past)
-		all = append(all, c)
-		rows = append(rows, []string{c.mark(), c.Short(), c.ShortCommit(), when(c.Started), cmp.Or(string(c.Kind), "-"), cmp.Or(string(c.Outcome), "-"), c.took(), c.away(), c.author(), c.Subject})
+	rows := [][]string{{" ", "DIGEST", "COMMIT", "STARTED (UTC)", "KIND", "OUTCOME", "DURATION", "API DOWN", "AUTHOR", "SUBJECT"}}
+	var entries []historyEntry
+	for _, change := range slices.Concat(history.Revisions, history.Kept) {
+		e := historyEntry(change)
+		entries = append(entries, e)
+		rows = append(rows, e.formatRow())
 	}
-	if width > 0 && width < wideHistory { // the subject matters more than the author; JSON has both
+	if width > 0 && width < minWideHistoryColumns {
+		// Drop the commit, duration, downtime and author to leave room for the subject.
 		for i, row := range rows {
 			rows[i] = slices.Concat(row[:2], row[3:6], row[9:])
 		}
 	}
-	for i, row := range terminal.Aligned(rows) {
-		w.Printf("%s\n", cut(strings.TrimRight(strings.Join(row, "  "), " "), width))
+	for i, row := range terminal.AlignColumns(rows) {
+		w.Printf("%s\n", truncateEnd(strings.TrimRight(strings.Join(row, "  "), " "), width))
 		if i == 0 {
 			continue
 		}
-		for _, why := range []string{sanitize.OneLine(all[i-1].Trigger.Text()), all[i-1].why()} {
-			if why != "" {
-				w.Printf("%s\n", cutMiddle("     "+why, width))
+		e := entries[i-1]
+		for _, detail := range []string{sanitize.OneLine(e.Trigger.Text()), e.formatReason()} {
+			if detail != "" {
+				w.Printf("%s\n", truncateMiddle("     "+detail, width))
 			}
 		}
 	}
-	w.Printf("\n* runs now, as far as perch has seen to it; x is no longer kept here\nto go to another one: perch rollback DIGEST\n")
+	w.Printf("\n* confirmed revision; x no longer retained on this node\nTo restore a revision, run: perch rollback DIGEST\n")
 	return w.Err
 }
 
-// wideHistory is the width from which on all columns fit.
-const wideHistory = 120
-
-// why is why a change was rolled back, in one line.
-func (c pastChange) why() string {
-	if c.Blamed {
-		return "blocked: " + sanitize.OneLine(c.Reason)
+func (e historyEntry) formatRow() []string {
+	return []string{
+		e.formatMarker(),
+		e.Short(),
+		e.ShortCommit(),
+		e.formatStartTime(),
+		cmp.Or(string(e.Kind), "-"),
+		cmp.Or(cli.DisplayName(e.Outcome), "-"),
+		e.formatDuration(),
+		e.formatDowntime(),
+		e.formatAuthor(),
+		e.Subject,
 	}
-	return sanitize.OneLine(c.Reason)
 }
 
-// author is a name without its address, which JSON has.
-func (c pastChange) author() string {
-	name, _, _ := strings.Cut(c.Author, " <")
+// formatReason returns the reason for a rollback on a single line.
+func (e historyEntry) formatReason() string {
+	if e.Blamed {
+		return "blocked: " + sanitize.OneLine(e.Reason)
+	}
+	return sanitize.OneLine(e.Reason)
+}
+
+// formatAuthor returns the author's name without the email address.
+func (e historyEntry) formatAuthor() string {
+	name, _, _ := strings.Cut(e.Author, " <")
 	return cmp.Or(name, "-")
 }
 
-// cutMiddle shortens an error to the width of a terminal; 0 means no limit.
-func cutMiddle(line string, width int) string {
+// formatMarker returns "*" for the confirmed revision and "x" for a revision that is no longer on disk.
+func (e historyEntry) formatMarker() string {
+	switch {
+	case e.Running:
+		return "*"
+	case e.Kept:
+		return " "
+	default:
+		return "x"
+	}
+}
+
+func (e historyEntry) formatStartTime() string {
+	if e.Started.IsZero() {
+		return "-"
+	}
+	return e.Started.UTC().Format("2006-01-02 15:04")
+}
+
+func (e historyEntry) formatDuration() string {
+	if e.Ended.IsZero() {
+		return "-"
+	}
+	return e.Ended.Sub(e.Started).String()
+}
+
+func (e historyEntry) formatDowntime() string {
+	if e.Away == nil {
+		return "-"
+	}
+	text := e.Away.Total.Duration().Round(100 * time.Millisecond).String()
+	if e.Away.Partly {
+		text = "≥" + text
+	}
+	return text
+}
+
+// truncateMiddle shortens line to width characters by removing its middle. A width of zero means no limit.
+func truncateMiddle(line string, width int) string {
 	if width == 0 || utf8.RuneCountInString(line) <= width {
 		return line
 	}
 	return sanitize.Middle(line, width)
 }
 
-// cut shortens a line to the width of a terminal; 0 means no limit.
-func cut(line string, width int) string {
-	characters := []rune(line)
-	if width == 0 || len(characters) <= width {
+// truncateEnd shortens line to width characters by removing its end. A width of zero means no limit.
+func truncateEnd(line string, width int) string {
+	runes := []rune(line)
+	if width == 0 || len(runes) <= width {
 		return line
 	}
-	return string(characters[:width-1]) + "…"
-}
-
-func (c pastChange) mark() string {
-	switch {
-	case c.Running:
-		return "*"
-	case c.Kept:
-		return " "
-	default:
-		return "x" // no longer on the disk
-	}
-}
-
-func (c pastChange) took() string {
-	if c.Ended.IsZero() {
-		return "-"
-	}
-	return c.Ended.Sub(c.Started).String()
-}
-
-func (c pastChange) away() string {
-	if c.Away == nil {
-		return "-"
-	}
-	text := c.Away.Total.Duration().Round(100 * time.Millisecond).String()
-	if c.Away.Partly {
-		text = "≥" + text
-	}
-	return text
-}
-
-func when(t time.Time) string {
-	if t.IsZero() {
-		return "-"
-	}
-	return t.UTC().Format("2006-01-02 15:04")
+	return string(runes[:width-1]) + "…"
 }

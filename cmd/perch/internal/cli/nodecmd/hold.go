@@ -11,72 +11,94 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-func NewHold(o *cli.Options) *cobra.Command {
-	var order api.Request
+// NewHoldCommand returns the hold command.
+func NewHoldCommand(o *cli.Options) *cobra.Command {
+	var request api.Request
 	cmd := cli.WithOutput(o, &cobra.Command{
-		Use:     "hold",
-		Aliases: []string{"suspend"}, // the name in Flux and others
-		Short:   "Begin no change on this node, or none that touches a Pod, until release",
-		Long: `hold keeps perch from beginning anything on this node: no new revision, no change by hand that is put right, and a node that is
-degraded is left to you. A change that is under way comes to its end, forward or back, since half a change helps nobody; a rollback
-that the node has not come to is called off. With --pod only those revisions wait, as a whole, that touch this Pod. Git is
-still polled; status shows what waits.
+		Use: "hold",
+		// Flux and other tools call this operation "suspend".
+		Aliases: []string{"suspend"},
+		Short:   "Suspend changes on this node or to one Pod",
+		Long: `Prevent perch from starting any change on this node until "perch release". While
+the node is held, perch applies no new revisions, repairs no drift, and does not
+try to recover a degraded node. A change that is already in progress completes
+or rolls back, so that the node is not left half updated. A pending
+"perch rollback" is canceled. The agent keeps polling Git, and "perch status"
+shows which revision is waiting.
 
-Before you edit a manifest by hand, read its first line: where perch has updated the running Pod in place, delete metadata.uid first.
-With it the kubelet ignores all changes but those of images.
+With --pod, only revisions that change that Pod are held back, in their entirety.
 
-It works with the agent running, stopped or dead, and outlives a reboot. If nothing else works, a file does the same, whatever is
-in it: touch /etc/perch/hold (it lies beside the configuration). Only root may do either.`,
+Before you edit a manifest manually, check its first line. If perch has updated
+the running Pod in place, delete metadata.uid first; otherwise the kubelet
+ignores all changes except to images.
+
+This command works without a running agent, and the hold persists across reboots.
+As a last resort, create a file named "hold" next to the agent configuration; its
+content does not matter. Both methods require root.`,
 		Example: `  perch hold --reason "disk of cp-1 is being replaced"
 
-  # Only etcd
-  perch hold --pod kube-system/etcd --reason "backup runs"
+  # Hold only etcd
+  perch hold --pod kube-system/etcd --reason "backup in progress"
 
-  # If nothing else works
+  # Hold the node without running perch
   touch /etc/perch/hold`,
-		Args: notEmpty(cobra.NoArgs),
+		Args: rejectEmptyArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return steerAndPrint(o, cmd, operation{name: "hold", order: order, lockFree: true,
-				local: func(n control.Node) (control.Done, error) { return n.Hold(order.Pod, order.Reason) }})
+			return runAndPrintOperation(o, cmd, operation{
+				route:      "hold",
+				request:    request,
+				lockFree:   true,
+				runLocally: func(n control.Node) (control.Done, error) { return n.Hold(request.Pod, request.Reason) },
+			})
 		},
 	})
-	cmd.Flags().StringVar(&order.Pod, "pod", "", "hold only this `pod`: namespace/name, or a name in kube-system")
-	cmd.Flags().StringVar(&order.Reason, "reason", "", "`why`, for whoever looks at the node's status")
+	cmd.Flags().StringVar(&request.Pod, "pod", "", "hold only this `pod`, given as namespace/name or as a name in kube-system")
+	cmd.Flags().StringVar(&request.Reason, "reason", "", "`reason` for the hold, shown in the node's status")
 	return cmd
 }
 
-func NewRelease(o *cli.Options) *cobra.Command {
-	var order api.Request
+// NewReleaseCommand returns the release command.
+func NewReleaseCommand(o *cli.Options) *cobra.Command {
+	var request api.Request
 	var wait bool
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:     "release",
 		Aliases: []string{"resume"},
-		Short:   "Let this node, or a Pod, go on after hold or rollback",
-		Long: `release ends a hold: the node follows Git again from the next sync on, which the running agent begins at once. After a
-rollback that means that it goes to the newest commit: revert or fix that first.
+		Short:   "Resume changes after a hold or rollback",
+		Long: `Remove a hold, so that the node follows Git again. A running agent syncs
+immediately. After a rollback, the node returns to the latest commit, so revert
+or fix that commit first.
 
-A hold file is not removed: whoever has put it there may rely on it.
+This command does not remove a hold file, because its creator may rely on it.
 
-Exit codes: 0 released; 4 not held, or still held by a file; with --wait as of sync --wait.`,
+Exit codes:
+  0  released
+  4  not held, or still held by a hold file
+
+With --wait, the exit codes of "perch sync --wait" also apply.`,
 		Example: `  perch release
 
-  # Only a Pod that is held by itself
+  # Release a Pod that was held with --pod
   perch release --pod kube-system/etcd`,
-		Args: notEmpty(cobra.NoArgs),
+		Args: rejectEmptyArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return steerAndPrint(o, cmd, operation{name: "release", order: order, wait: wait,
-				local: func(n control.Node) (control.Done, error) { return n.Release(order.Pod) }})
+			return runAndPrintOperation(o, cmd, operation{
+				route:      "release",
+				request:    request,
+				wait:       wait,
+				runLocally: func(n control.Node) (control.Done, error) { return n.Release(request.Pod) },
+			})
 		},
 	})
-	cmd.Flags().StringVar(&order.Pod, "pod", "", "release only this `pod`")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the outcome of the sync after it")
+	cmd.Flags().StringVar(&request.Pod, "pod", "", "release only this `pod`")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the outcome of the next sync")
 	return cmd
 }
 
-// beforeAnEdit says what to do before somebody edits manifests that name the UID of a running Pod; nothing if there are none. A folder that cannot be read
-// others report.
-func beforeAnEdit(folder string) string {
-	scan, err := manifestdir.New(folder).Scan()
+// formatUIDWarning returns a warning about manifests that contain the UID of a running Pod, or an empty string if there
+// are none. It ignores errors from reading the manifest directory, because those are reported elsewhere.
+func formatUIDWarning(manifestDir string) string {
+	scan, err := manifestdir.New(manifestDir).Scan()
 	if err != nil {
 		return ""
 	}
@@ -89,5 +111,5 @@ func beforeAnEdit(folder string) string {
 	if len(files) == 0 {
 		return ""
 	}
-	return "; before you edit " + strings.Join(files, " or ") + " by hand, delete metadata.uid there: with it the kubelet ignores all changes but those of images"
+	return "; before you edit " + strings.Join(files, " or ") + " manually, delete its metadata.uid, or the kubelet will ignore all changes except to images"
 }

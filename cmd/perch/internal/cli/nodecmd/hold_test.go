@@ -25,10 +25,10 @@ func TestAHoldNamesTheManifestsThatWereUpdatedInPlace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if said := beforeAnEdit(folder); !strings.Contains(said, "before you edit etcd.yaml by hand, delete metadata.uid there") {
+	if said := formatUIDWarning(folder); !strings.Contains(said, "before you edit etcd.yaml manually, delete its metadata.uid") {
 		t.Errorf("said is %q", said)
 	}
-	if said := beforeAnEdit(filepath.Join(folder, "none")); said != "" {
+	if said := formatUIDWarning(filepath.Join(folder, "none")); said != "" {
 		t.Errorf("said is %q", said)
 	}
 }

@@ -3,43 +3,43 @@ package nodecmd
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
-	"github.com/perch-gitops/perch/internal/sanitize"
-	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// SyncResult is what once and sync --wait print.
-type SyncResult api.Result
+// statusFlushTimeout limits how long once tries to report its status to the cluster. The change may have restarted the
+// API server that receives the report.
+const statusFlushTimeout = 2 * time.Minute
 
-// reportWait bounds the time for telling other nodes that this one is done. The change may have replaced the API server that is needed
-// for that.
-const reportWait = 2 * time.Minute
-
-func NewOnce(o *cli.Options) *cobra.Command {
-	var alone, putBack bool
+// NewOnceCommand returns the once command.
+func NewOnceCommand(o *cli.Options) *cobra.Command {
+	var alone, repairDrift bool
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "once",
-		Short: "Sync this node once, wait until it is healthy, and exit",
-		Long: `once does what run does at each poll: it finishes what was interrupted, polls Git, and makes this node
-run what it finds. The exit code says what came of it: 0 confirmed or unchanged, 1 failed, 3 rolled back, 4 refused
-or held, 5 degraded.
+		Short: "Sync this node once and exit",
+		Long: `Run a single sync, as "perch run" does at each poll: resume any interrupted change,
+poll Git, apply the desired revision, and wait until the node is healthy.
 
-Where nodes need a rollout slot it waits, after a change or with a slot that it could not use, until the cluster knows that this one is done: two
-minutes at most.
-With --alone it waits for no slot; see perch sync --help for what that means, and --put-back.`,
-		Example: `  # Sync now and see each step
+If the fleet uses rollout slots and the node has made a change or holds an unused
+slot, the command then waits up to two minutes to report its status to the cluster.
+
+See "perch sync --help" for details on --alone and --repair-drift.
+
+Exit codes:
+  0  confirmed or unchanged
+  1  failed
+  3  rolled back
+  4  refused or held
+  5  degraded`,
+		Example: `  # Sync now and log each step
   perch once
 
-  # In a script
+  # Print only the outcome
   perch once -o json | jq -r .outcome`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,7 +54,7 @@ With --alone it waits for no slot; see perch sync --help for what that means, an
 			if alone {
 				n.Agent.Requests.SkipSlot()
 			}
-			if putBack {
+			if repairDrift {
 				n.Agent.Requests.ForceDriftRepair()
 			}
 			var result SyncResult
@@ -63,44 +63,19 @@ With --alone it waits for no slot; see perch sync --help for what that means, an
 					result = SyncResult(assembly.ResultOf(now))
 				}
 			}
-			outcome, _ := n.Agent.Sync(cmd.Context()) // the error is in the log
-			tells, cancel := context.WithTimeout(cmd.Context(), reportWait)
+			outcome, _ := n.Agent.Sync(cmd.Context()) // The agent has already logged the error.
+			flushCtx, cancel := context.WithTimeout(cmd.Context(), statusFlushTimeout)
 			defer cancel()
-			if !n.Agent.FlushStatus(tells, outcome) {
-				n.Agent.Log.Warn("the cluster could not be told that this node is done: other nodes wait for its rollout slot until the next `perch once` or `perch run` has told it")
+			if !n.Agent.FlushStatus(flushCtx, outcome) {
+				n.Agent.Log.Warn("failed to report this node's status to the cluster; other nodes will wait for its rollout slot until the next `perch once` or `perch run` reports it")
 			}
-			err = errors.Join(o.Print(cmd.OutOrStdout(), result, result.text), n.Close())
+			err = errors.Join(o.Print(cmd.OutOrStdout(), result, result.printText), n.Close())
 			if code := cli.ExitCode(outcome); err == nil && code != cli.ExitOK {
-				return &cli.ExitError{Code: code} // the error is in the log
+				return &cli.ExitError{Code: code} // The agent has already logged the error.
 			}
 			return cli.Failed(err)
 		},
 	})
-	cmd.Flags().BoolVar(&alone, "alone", false, aloneUsage)
-	cmd.Flags().BoolVar(&putBack, "put-back", false, putBackUsage)
+	addSyncFlags(cmd, &alone, &repairDrift)
 	return cmd
-}
-
-func (s SyncResult) text(out io.Writer) error {
-	text := "the last good revision of this node is " + sanitize.Hash(s.Digest)
-	switch s.Outcome {
-	case lifecycle.Confirmed, lifecycle.Unchanged:
-		text = "this node runs revision " + sanitize.Hash(s.Digest)
-		switch s.Health {
-		case status.Healthy:
-			text += " and is healthy"
-		case status.NotChecked:
-			text += "; its health is not checked (health.mode: none)"
-		}
-	case lifecycle.RolledBack:
-		text = "this node runs its last good revision again, " + sanitize.Hash(s.Digest)
-	}
-	if s.Digest == "" {
-		text = "nothing from Git is confirmed on this node yet"
-	}
-	if s.Fallback != "" {
-		text += "\nbut a mirror is followed, which may be behind: " + s.Fallback
-	}
-	_, err := fmt.Fprintf(out, "%s: %s\n", s.Outcome, text)
-	return err
 }

@@ -22,19 +22,27 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-func NewPlan(o *cli.Options) *cobra.Command {
+// NewPlanCommand returns the plan command.
+func NewPlanCommand(o *cli.Options) *cobra.Command {
 	return cli.WithOutput(o, &cobra.Command{
 		Use:   "plan",
-		Short: "Show what the next sync would change on this node, which Pods would restart, and why",
-		Long: `plan fetches, renders and checks the newest commit, and compares it with the manifests in place. It changes nothing
-and works beside a running agent. It says what would keep the agent from beginning, like a hold, a maintenance window or a
-guard; what other nodes and etcd say it has from an agent that runs.
+		Short: "Preview the changes that the next sync would make",
+		Long: `Fetch, render and validate the latest commit, and compare it with the manifests on
+this node. The output shows which Pods would restart and why. This command changes
+nothing and is safe to run alongside the agent.
 
-It exits with 0 if there is nothing to change, and with 6 if the next sync would begin a change. Where that would begin nothing,
-plan exits as sync --wait does: with 4 if it would be refused or has to wait, with 5 if the node is degraded.`,
+It also reports anything that would prevent the change from starting, such as a
+hold, a maintenance window or a guard. Blockers that depend on other nodes or on
+etcd are reported only if an agent is running.
+
+Exit codes:
+  0  no changes
+  4  the change would be refused or would have to wait
+  5  the node is degraded
+  6  changes found`,
 		Example: `  perch plan
 
-  # Only the names of the Pods that would restart
+  # List only the Pods that would restart
   perch plan -o json | jq -r '.changes[] | select(.restarts) | .pod'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,79 +54,97 @@ plan exits as sync --wait does: with 4 if it would be refused or has to wait, wi
 			if err != nil {
 				return cli.Exit(cli.ExitCode(agent.OutcomeOf(err)), err)
 			}
-			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), p, terminal.Fitted(p.within))), p.exitStatus())
+			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), p, terminal.WithWidth(p.printText))), p.toExitError())
 		},
 	})
 }
 
 // makePreview compares the newest commit with the node, using a read-only agent.
-func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Options, says io.Writer) (p Preview, err error) {
-	m := terminal.NewMeter(says, "fetched %d of %d objects of the repository", 0)
-	defer m.Clear()
-	n, err := assembly.Assemble(c, assembly.Options{Version: cli.Version, Log: o.Logger(io.Discard), ReadOnly: true, OnFetchProgress: m.Set})
+func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Options, progressOut io.Writer) (p Preview, err error) {
+	meter := terminal.NewMeter(progressOut, "fetched %d of %d Git objects", 0)
+	defer meter.Clear()
+	n, err := assembly.Assemble(c, assembly.Options{Version: cli.Version, Log: o.Logger(io.Discard), ReadOnly: true, OnFetchProgress: meter.Set})
 	if err != nil {
 		return p, err
 	}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	polled := n.Agent.Poller.Poll(ctx)
-	next, err := polled.Revision, polled.Err
+	if polled.Err != nil {
+		return p, polled.Err
+	}
+	planned, err := n.Agent.Rollout.Preview(ctx, polled.Revision, rollout.Options{LeaveDrift: c.Drift == config.DriftReport})
 	if err != nil {
 		return p, err
 	}
-	planned, err := n.Agent.Rollout.Preview(ctx, next, rollout.Options{LeaveDrift: c.Drift == config.DriftReport})
-	if err != nil {
-		return p, err
-	}
-	p = newPreview(c.Node.Name, next, planned)
-	var now status.Node
-	if err := api.Dial(c.Socket).Get(ctx, "status", &now); err == nil {
-		p.addAgentState(now)
+	p = newPreview(c.Node.Name, polled.Revision, planned)
+	var agentStatus status.Node
+	if err := api.Dial(c.Socket).Get(ctx, "status", &agentStatus); err == nil {
+		p.addAgentState(agentStatus)
 	}
 	return p, nil
 }
 
-func newPreview(node string, next state.Revision, planned rollout.Preview) Preview {
-	p := Preview{Node: node, Commit: next.Commit, Subject: next.Subject, Digest: next.Digest, Outcome: planned.Outcome, Changes: []explain.Change{}}
+// newPreview converts the planned changes for a revision to the output of plan.
+func newPreview(node string, revision state.Revision, planned rollout.Preview) Preview {
+	p := Preview{
+		Node:    node,
+		Commit:  revision.Commit,
+		Subject: revision.Subject,
+		Digest:  revision.Digest,
+		Outcome: planned.Outcome,
+		Changes: []explain.Change{},
+	}
 	if planned.Why != nil {
 		p.Error = planned.Why.Error()
 	}
-	for _, no := range planned.Against {
+	for _, failure := range planned.Against {
 		switch {
-		case no.For == rollout.ForBlocked:
-			p.Rejected = no.Reason
-		case no.Refuses != nil:
-			p.Refused = no.Reason
-		case p.Waits == "": // the agent reports only the first reason, too
-			p.Waits = no.Reason
+		case failure.For == rollout.ForBlocked:
+			p.BlockReason = failure.Reason
+		case failure.Refuses != nil:
+			p.RefusalReason = failure.Reason
+		case p.WaitReason == "":
+			// Report only the first wait reason, as the agent does.
+			p.WaitReason = failure.Reason
 		}
 	}
 	for _, drift := range planned.VolumeDrift {
 		p.VolumeDrift = append(p.VolumeDrift, newVolumeDrift(drift))
 	}
 	p.Warnings = planned.Warnings
-	p.Upgrade = guard.BeforeUpgrade(planned.InPlace)
+	p.UpgradeAdvice = guard.BeforeUpgrade(planned.InPlace)
 	for _, change := range planned.Changes {
-		e := explain.Of(change)
-		if change.New == nil && next.Manifests.Of(change.File) != nil {
-			e.Why = explain.StandIn
+		description := explain.Of(change)
+		if change.New == nil && revision.Manifests.Of(change.File) != nil {
+			description.Why = explain.StandInReason
 		}
-		p.Changes = append(p.Changes, e)
+		p.Changes = append(p.Changes, description)
 	}
 	p.Downtimes = explain.Downtimes(planned.Changes)
 	return p
 }
 
-// addAgentState adds what a running agent has learnt about this revision from its fleet, from etcd or from a registry. The command asks
-// none of them itself.
-func (p *Preview) addAgentState(now status.Node) {
-	last := now.LastSync
-	if p.Outcome != "" || now.InProgress != nil || last == nil || last.Commit != p.Commit || now.Wanted == nil || now.Wanted.Digest != p.Digest {
+// addAgentState adds the blockers that a running agent has found for this revision in the fleet, in etcd or in an image
+// registry. The plan command does not contact any of these itself.
+func (p *Preview) addAgentState(agentStatus status.Node) {
+	if p.Outcome != "" || agentStatus.InProgress != nil {
 		return
 	}
+	last := agentStatus.LastSync
+	isSameCommit := last != nil && last.Commit == p.Commit
+	isSameRevision := agentStatus.Wanted != nil && agentStatus.Wanted.Digest == p.Digest
+	if !isSameCommit || !isSameRevision {
+		return
+	}
+	isRefusedRemotely := last.Refused != nil && (last.Refused.Reason == state.ReasonElsewhere || last.Refused.Reason == state.ReasonImage)
 	switch {
-	case now.Waits != nil && rollout.DependsOnOtherNodes(*now.Waits):
-		p.Outcome, p.Error, p.Waits = lifecycle.Held, last.Error, now.Waits.Reason
-	case last.Refused != nil && (last.Refused.Reason == state.ReasonElsewhere || last.Refused.Reason == state.ReasonImage):
-		p.Outcome, p.Error, p.Refused = lifecycle.Refused, last.Error, last.Error
+	case agentStatus.Waits != nil && rollout.DependsOnOtherNodes(*agentStatus.Waits):
+		p.Outcome = lifecycle.Held
+		p.Error = last.Error
+		p.WaitReason = agentStatus.Waits.Reason
+	case isRefusedRemotely:
+		p.Outcome = lifecycle.Refused
+		p.Error = last.Error
+		p.RefusalReason = last.Error
 	}
 }

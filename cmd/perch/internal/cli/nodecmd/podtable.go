@@ -8,38 +8,54 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-func (v view) pods() {
+// printPods prints a table of the static Pods, followed by notes about them.
+func (v statusView) printPods() {
 	if v.Now == nil {
 		return
 	}
 	if len(v.Now.Pods) == 0 {
-		v.Printf("\nNo static Pods are in place.\n")
+		v.Printf("\nNo static Pods found.\n")
 		return
 	}
-	const wave, ready, digest = 0, 2, 5
+	const (
+		waveColumn   = 0
+		readyColumn  = 2
+		digestColumn = 5
+	)
 	rows := [][]string{{"WAVE", "POD", "READY", "RESTARTS", "AGE", "DIGEST"}}
 	for _, pod := range v.Now.Pods {
-		rows = append(rows, []string{strconv.Itoa(pod.Wave), pod.Pod, readiness(pod), strconv.Itoa(int(pod.Restarts)), v.since(pod.Since), state.Origin{Digest: pod.Wanted}.Short()})
+		rows = append(rows, []string{
+			strconv.Itoa(pod.Wave),
+			pod.Pod,
+			formatReadiness(pod),
+			strconv.Itoa(int(pod.Restarts)),
+			v.formatAge(pod.Since),
+			state.Origin{Digest: pod.Wanted}.Short(),
+		})
 	}
 	v.Printf("\n")
-	v.Table(rows, v.Width, []int{digest, wave}, func(row []string) { row[ready] = v.paint.Ready(row[ready]) })
-	name := "Pods"
-	for _, why := range v.podNotes() {
-		v.Row(name, why)
-		name = ""
+	v.PrintTable(rows, v.Width, []int{digestColumn, waveColumn}, func(row []string) {
+		row[readyColumn] = v.colors.ColorizeReadiness(row[readyColumn])
+	})
+	label := "Pods"
+	for _, note := range v.listPodNotes() {
+		v.PrintField(label, note)
+		label = ""
 	}
 }
 
-// podNotes says why Pods are not ready, and what else is notable, once for each reason.
-func (v view) podNotes() []string {
-	var all []terminal.Reason
+// listPodNotes returns the reasons why Pods are not ready, and any other notes about them, without duplicates.
+func (v statusView) listPodNotes() []string {
+	var reasons []terminal.Reason
 	for _, pod := range v.Now.Pods {
-		all = append(all, terminal.Reason{Who: pod.Pod, Why: pod.Why}, terminal.Reason{Who: pod.Pod, Why: noteOf(pod)})
+		reasons = append(reasons,
+			terminal.Reason{Subject: pod.Pod, Message: pod.Why},
+			terminal.Reason{Subject: pod.Pod, Message: formatPodNote(pod)})
 	}
-	return terminal.Once(all)
+	return terminal.SummarizeReasons(reasons)
 }
 
-func readiness(pod health.PodReport) string {
+func formatReadiness(pod health.PodReport) string {
 	switch {
 	case pod.Ready:
 		return "yes"
@@ -50,14 +66,15 @@ func readiness(pod health.PodReport) string {
 	}
 }
 
-// noteOf returns what is notable about a Pod besides its readiness.
-func noteOf(pod health.PodReport) string {
-	running := state.Origin{Digest: pod.Running}.Short()
+// formatPodNote returns a note about a Pod that is unrelated to its readiness, or an empty string.
+func formatPodNote(pod health.PodReport) string {
+	runningDigest := state.Origin{Digest: pod.Running}.Short()
+	isOutdated := runningDigest != "" && pod.Running != pod.Wanted
 	switch {
 	case !pod.Owned:
 		return "not written by perch"
-	case running != "" && pod.Running != pod.Wanted && pod.Why == "":
-		return "what runs is " + running
+	case isOutdated && pod.Why == "":
+		return "the running Pod has digest " + runningDigest
 	}
 	return pod.Note
 }

@@ -15,19 +15,25 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Preview is what plan prints.
+// Preview is the output of `perch plan`.
 type Preview struct {
-	Node     string            `json:"node"`
-	Commit   string            `json:"commit"`
-	Subject  string            `json:"subject"`
-	Digest   string            `json:"digest"`
-	Rejected string            `json:"rejected,omitempty"` // why the agent would refuse it
-	Refused  string            `json:"refused,omitempty"`  // why a guard, or another node, refuses it
-	Changes  []explain.Change  `json:"changes"`
-	Waits    string            `json:"waits,omitempty"`         // what the agent would wait for
-	Outcome  lifecycle.Outcome `json:"outcome,omitempty"`       // of a sync that begins none of the changes; empty: it begins them
-	Error    string            `json:"error,omitempty"`         // why, as sync --wait says it
-	Upgrade  string            `json:"beforeUpgrade,omitempty"` // what to do before an upgrade that is not perch's, such as kubeadm's
+	Node    string `json:"node"`
+	Commit  string `json:"commit"`
+	Subject string `json:"subject"`
+	Digest  string `json:"digest"`
+	// BlockReason is the reason why the revision is blocked on this node.
+	BlockReason string `json:"rejected,omitempty"`
+	// RefusalReason is the reason why a guard or another node refuses the revision.
+	RefusalReason string           `json:"refused,omitempty"`
+	Changes       []explain.Change `json:"changes"`
+	// WaitReason is the reason why the agent would wait.
+	WaitReason string `json:"waits,omitempty"`
+	// Outcome is the outcome of the next sync if that sync would not start a change. Otherwise it is empty.
+	Outcome lifecycle.Outcome `json:"outcome,omitempty"`
+	// Error is the error that `perch sync --wait` would report along with Outcome.
+	Error string `json:"error,omitempty"`
+	// UpgradeAdvice describes the steps to take before an upgrade with another tool, such as kubeadm.
+	UpgradeAdvice string `json:"beforeUpgrade,omitempty"`
 
 	VolumeDrift []VolumeDrift `json:"volumeDrift,omitempty"`
 
@@ -35,8 +41,9 @@ type Preview struct {
 	Warnings  []state.Warning    `json:"warnings,omitempty"`
 }
 
-// exitStatus returns the exit code of a sync that begins nothing, or else whether there are changes.
-func (p Preview) exitStatus() error {
+// toExitError returns the error that sets the exit code of plan. If the next sync would stop without starting a change,
+// the code is that of the sync. Otherwise it is ExitChanges if there are changes.
+func (p Preview) toExitError() error {
 	if code := cli.ExitCode(p.Outcome); p.Outcome != "" && code != cli.ExitOK {
 		return &cli.ExitError{Code: code}
 	}
@@ -46,69 +53,73 @@ func (p Preview) exitStatus() error {
 	return nil
 }
 
-// objections says why the changes are not begun, in the order of the checks.
-func (p Preview) objections() []string {
-	var whys []string
-	for _, why := range []string{p.Error, p.Rejected, p.Waits, p.Refused} {
-		if why != "" && !slices.Contains(whys, why) {
-			whys = append(whys, why)
+// listBlockers returns the reasons why the change would not start, in the order of the preflight checks.
+func (p Preview) listBlockers() []string {
+	var reasons []string
+	for _, reason := range []string{p.Error, p.BlockReason, p.WaitReason, p.RefusalReason} {
+		if reason != "" && !slices.Contains(reasons, reason) {
+			reasons = append(reasons, reason)
 		}
 	}
-	return whys
+	return reasons
 }
 
-// within prints the preview for a terminal of this width; 0: for any other output. The most important part comes last, since a diff
-// may be long.
-func (p Preview) within(width int, out io.Writer) error {
+// printText prints the preview for a terminal of the given width. A width of zero means no limit. The summary comes
+// last, so that a long diff does not push it off the screen.
+func (p Preview) printText(width int, out io.Writer) error {
 	w := &terminal.Writer{Out: out}
-	say := func(format string, args ...any) {
+	colors := terminal.NewPaint(out)
+	printWrapped := func(format string, args ...any) {
 		for line := range strings.Lines(fmt.Sprintf(format, args...)) {
 			w.Printf("%s\n", strings.Join(terminal.Wrap(strings.TrimRight(line, "\n"), width), "\n"))
 		}
 	}
-	say("Commit %s  %s", sanitize.Hash(p.Commit), p.Subject)
-	say("Revision %s for node %s", sanitize.Hash(p.Digest), p.Node)
+	printWrapped("Commit %s  %s", sanitize.Hash(p.Commit), p.Subject)
+	printWrapped("Revision %s for node %s", sanitize.Hash(p.Digest), p.Node)
 	for _, drift := range p.VolumeDrift {
-		say("\n%s", drift.summary)
-		w.Printf("%s", terminal.NewPaint(out).Diff(drift.Diff))
+		printWrapped("\n%s", drift.summary)
+		w.Printf("%s", colors.Diff(drift.Diff))
 	}
-	restarts, starts, stops, files := 0, 0, 0, map[string]bool{}
+	var restarts, starts, stops int
+	files := map[string]bool{}
 	for _, change := range p.Changes {
 		switch {
 		case change.Restart:
 			restarts++
 		case change.Action == manifestdir.Remove:
 			stops++
-		case !files[change.File]: // else it comes back after it has made way
+		case !files[change.File]:
+			// A Pod that is restored after a temporary removal has already been counted as a restart.
 			starts++
 		}
 		files[change.File] = true
-		say("\n%s: Pod %s %s; %s", change.File, change.Pod, change.Effect(), change.Why)
-		w.Printf("%s", terminal.NewPaint(out).Diff(change.Diff))
+		printWrapped("\n%s: Pod %s %s; %s", change.File, change.Pod, change.Effect(), change.Why)
+		w.Printf("%s", colors.Diff(change.Diff))
 	}
-	if len(p.Changes) > 0 {
-		say("\n%d to change. Pods to restart: %d, to start: %d, to stop: %d.", len(files), restarts, starts, stops)
-	} else if len(p.VolumeDrift) > 0 {
-		say("\nNo manifest changes, and no Pod restarts.")
-	} else {
-		say("No changes.")
+	switch {
+	case len(p.Changes) > 0:
+		printWrapped("\n%d to change. Pods to restart: %d, to start: %d, to stop: %d.", len(files), restarts, starts, stops)
+	case len(p.VolumeDrift) > 0:
+		printWrapped("\nNo manifest changes, and no Pod restarts.")
+	default:
+		printWrapped("No changes.")
 	}
-	for _, d := range p.Downtimes {
-		say("Meanwhile %s.", d)
+	for _, downtime := range p.Downtimes {
+		printWrapped("Downtime: %s.", downtime)
 	}
-	begins := "The agent would not begin this revision"
-	for _, why := range p.objections() {
-		say("\n%s: %s", begins, why)
-		begins = "Nor would it then"
+	prefix := "The agent would not apply this revision"
+	for _, reason := range p.listBlockers() {
+		printWrapped("\n%s: %s", prefix, reason)
+		prefix = "In addition"
 	}
 	if p.Outcome == lifecycle.Unchanged && len(p.Changes) > 0 {
-		say("\nSomebody has changed this by hand, and the agent leaves it so; %s.", keepOrUndo)
+		printWrapped("\nThe agent leaves these manual edits in place; %s.", keepOrRepairAdvice)
 	}
-	if p.Upgrade != "" {
-		say("\nBefore an upgrade: %s.", p.Upgrade)
+	if p.UpgradeAdvice != "" {
+		printWrapped("\nBefore an upgrade: %s.", p.UpgradeAdvice)
 	}
 	for _, warning := range p.Warnings {
-		say("\nWarning: %s.", warning.Message)
+		printWrapped("\nWarning: %s.", warning.Message)
 	}
 	return w.Err
 }

@@ -13,59 +13,72 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-func NewRetry(o *cli.Options) *cobra.Command {
+// NewRetryCommand returns the retry command.
+func NewRetryCommand(o *cli.Options) *cobra.Command {
 	var wait bool
-	var all fleetcmd.Retry
+	var fleetOptions fleetcmd.RetryOptions
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "retry [DIGEST]",
-		Short: "Let revisions be tried again that were rolled back on this node",
-		Long: `retry forgets what stands against a revision on this node: that it is blocked or backs off, or that its images could not be
-had. Without a digest it does so for all. The one that Git names is tried again with the next sync, which the running agent begins
-at once. A change that is under way is not disturbed.
+		Short: "Retry rolled-back revisions",
+		Long: `Clear the block, backoff or image pull failure of a revision on this node, or of
+all revisions if no digest is given. A running agent syncs immediately and
+retries the desired revision. A change in progress is not interrupted.
 
-With --fleet it is about a commit and all nodes of the cluster: a commit that was rolled back on one node goes no further, and this lets it. It is the
-one that was blocked last, or --commit. Written into the cluster (annotation perch/retry of the Lease fleet) with who, when and why. It needs
-a kubeconfig and no agent; see perch fleet --help.
+A commit that is rolled back on one node is not rolled out to any other node.
+Use --fleet to unblock it across the cluster. This applies to the most recently
+blocked commit, unless --commit selects another. The user, time and reason are
+recorded in the perch/retry annotation of the "fleet" Lease. --fleet requires a
+kubeconfig but no agent; see "perch fleet --help".
 
-Exit codes: 0 done; 4 no such revision was rolled back; with --wait as of sync --wait.`,
-		Example: `  # The reason is gone: try again, and wait for the outcome
+Exit codes:
+  0  success
+  4  no matching revision was rolled back
+
+With --wait, the exit codes of "perch sync --wait" also apply.`,
+		Example: `  # Retry after fixing the cause, and wait for the outcome
   perch retry --wait
 
-  # Only this one
+  # Retry a specific revision
   perch retry 3f2a9c1d0b7e
 
-  # On all nodes of the cluster, from any machine
+  # Retry on all nodes, from any machine with a kubeconfig
   perch retry --fleet --reason "the registry was down"`,
-		Args: notEmpty(cobra.MaximumNArgs(1)),
+		Args: rejectEmptyArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := all.Validate(cmd, args); err != nil {
+			if err := fleetOptions.Validate(cmd, args); err != nil {
 				return err
 			}
-			if all.Fleet {
-				return all.Run(cmd, o)
+			if fleetOptions.Fleet {
+				return fleetOptions.Run(cmd, o)
 			}
-			order := api.Request{}
+			request := api.Request{}
 			if len(args) > 0 {
-				order.Digest = args[0]
+				request.Digest = args[0]
 			}
-			return steerAndPrint(o, cmd, operation{name: "retry", order: order, wait: wait,
-				local: func(n control.Node) (control.Done, error) { return retryHere(n, order.Digest) }})
+			return runAndPrintOperation(o, cmd, operation{
+				route:      "retry",
+				request:    request,
+				wait:       wait,
+				runLocally: func(n control.Node) (control.Done, error) { return retryLocally(n, request.Digest) },
+			})
 		},
 	})
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the outcome of the sync after it")
-	all.Flags(cmd)
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the outcome of the next sync")
+	fleetOptions.AddFlags(cmd)
 	return cmd
 }
 
-// retryHere changes the state itself, under the agent's lock.
-func retryHere(n control.Node, prefix string) (done control.Done, err error) {
-	digest, done, err := n.Retriable(prefix)
+// retryLocally unblocks revisions by updating the stored state directly, while holding the agent's lock.
+func retryLocally(n control.Node, digestPrefix string) (done control.Done, err error) {
+	digest, done, err := n.Retriable(digestPrefix)
 	if err != nil {
 		return done, err
 	}
 	store, err := state.Open(n.Dir)
-	if errors.Is(err, state.ErrLocked) { // without a socket: an agent that starts, or `perch once`. The next sync sees to it
-		return n.Retry(prefix)
+	if errors.Is(err, state.ErrLocked) {
+		// A process without a socket holds the lock: either an agent that is starting or `perch once`. Record the
+		// request for the next sync.
+		return n.Retry(digestPrefix)
 	}
 	if err != nil {
 		return done, err

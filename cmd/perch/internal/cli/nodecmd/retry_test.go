@@ -22,7 +22,7 @@ func TestARetryBesideAnotherPerchIsNoted(t *testing.T) {
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
-	if done, err := retryHere(n, ""); err != nil || len(done.Retried) != 1 {
+	if done, err := retryLocally(n, ""); err != nil || len(done.Retried) != 1 {
 		t.Errorf("%+v, %v", done, err)
 	}
 	if got := store.Retries(); !slices.Equal(got, []string{golden.NewRevision.Digest}) {

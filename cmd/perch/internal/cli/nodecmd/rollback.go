@@ -18,82 +18,105 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-func NewRollback(o *cli.Options) *cobra.Command {
-	var order api.Request
+// NewRollbackCommand returns the rollback command.
+func NewRollbackCommand(o *cli.Options) *cobra.Command {
+	var request api.Request
 	var overrides []string
 	var wait bool
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "rollback [DIGEST]",
-		Short: "Bring this node back to a revision that it keeps, and hold it there",
-		Long: `rollback brings the node to a revision that is kept on it, by the same transaction as any other change: the one that it ran
-before, or the one whose digest or commit begins like this (history shows them). Then it holds the node, so that the next poll does
-not undo that; release lets it follow Git again. Given again without a name, it goes where the first one went. It needs neither Git nor an API server, and no running agent.
+		Short: "Roll back to a retained revision and hold the node there",
+		Long: `Roll this node back to the previous revision, or to the retained revision whose
+digest or commit starts with the given prefix (see "perch history"). The rollback
+uses the same transaction as any other change. The node is then held, so that the
+next poll does not undo the rollback; "perch release" makes it follow Git again.
+Repeating the command without an argument selects the same revision. It works
+without Git, an API server or a running agent.
 
-A change that is in progress is called off first, and its revision is not blocked for that. If the node does not get healthy with
-the revision, it returns to the one that it came from, as after a bad push, and stays held; if something else came in
-between, like a full disk, it is tried again, less and less often. Other nodes still go on to the commit that this one leaves: stop them with
-fleet pause or hold, or push a revert. Guards speak up as for a push:
-a refusal prints the command with --override that forces the rollback. The node stays held after a refusal; release cancels the rollback.
+A change in progress is aborted first, without blocking its revision. If the node
+does not become healthy on the requested revision, it returns to the revision that
+it started from and stays held. If the rollback fails for an unrelated reason,
+such as a full disk, it is retried with backoff.
 
-Exit codes: 0 the node runs that revision and is healthy; 1 failed; 4 refused; 3 it did not get healthy, and was rolled back; 5 degraded.`,
-		Example: `  # What did the last push do to us?
+Other nodes continue to roll out the commit that this node leaves. To stop them,
+run "perch fleet pause" or "perch hold", or push a revert.
+
+Guards apply as they do to a push. If a guard refuses the rollback, the error
+shows the --override flag that forces it. The node stays held after a refusal;
+"perch release" cancels the rollback.
+
+Exit codes:
+  0  the node is running the requested revision and is healthy
+  1  failed
+  3  the requested revision was unhealthy and was rolled back
+  4  refused
+  5  degraded`,
+		Example: `  # Undo the last change
   perch rollback --reason "API server slow since the push"
 
-  # To a certain revision
+  # Roll back to a specific revision
   perch history
   perch rollback 3f2a9c1d0b7e
 
-  # An etcd downgrade that you take upon yourself
+  # Force an etcd downgrade, at your own risk
   perch rollback --override "EtcdVersion: kube-system/etcd 3.7.3 -> 3.6.16"`,
-		Args: notEmpty(cobra.MaximumNArgs(1)),
+		Args: rejectEmptyArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := o.LoadForOperation(cmd)
+			c, err := o.LoadPartialConfig(cmd)
 			if err != nil {
 				return err
 			}
 			if len(args) > 0 {
-				order.To = args[0]
+				request.To = args[0]
 			}
-			if order.Overrides, err = parseOverrides(overrides); err != nil {
+			if request.Overrides, err = parseOverrides(overrides); err != nil {
 				return cli.Exit(cli.ExitUsage, err)
 			}
-			a, err := operate(cmd, c, operation{name: "rollback", order: order, wait: wait,
-				local: func(n control.Node) (control.Done, error) { return n.Rollback(order.To, order.Reason, order.Overrides) }})
+			result, err := runOperation(cmd, c, operation{
+				route:   "rollback",
+				request: request,
+				wait:    wait,
+				runLocally: func(n control.Node) (control.Done, error) {
+					return n.Rollback(request.To, request.Reason, request.Overrides)
+				},
+			})
 			if err != nil {
 				return err
 			}
-			if !a.Agent {
-				if a.Result, err = rollbackHere(o, cmd); err != nil {
-					return cli.Failed(fmt.Errorf("%w; all the same %s: the agent sees to that with its next sync; to call it off: perch release", err, a.Message))
+			if !result.Agent {
+				if result.Result, err = rollBackLocally(o, cmd); err != nil {
+					return cli.Failed(fmt.Errorf("%w; the request was saved (%s) and the agent will apply it on its next sync; to cancel it, run `perch release`", err, result.Message))
 				}
 			}
-			return printRollback(o, cmd, a)
+			return printRollback(o, cmd, result)
 		},
 	})
-	cmd.Flags().StringVar(&order.Reason, "reason", "", "`why`, for whoever looks at the node's status")
-	cmd.Flags().StringArrayVar(&overrides, "override", nil, "let pass what a guard refuses: `GUARD: OF`, as the refusal prints both; may be given again")
-	cmd.Flags().BoolVar(&wait, "wait", true, "wait for the outcome")
+	cmd.Flags().StringVar(&request.Reason, "reason", "", "`reason` for the rollback, shown in the node's status")
+	cmd.Flags().StringArrayVar(&overrides, "override", nil, "override a guard, given as `GUARD: OF` exactly as shown in the refusal (can be repeated)")
+	cmd.Flags().BoolVar(&wait, "wait", true, "wait for the outcome of the rollback")
 	return cmd
 }
 
-func parseOverrides(texts []string) ([]nodeselect.Override, error) {
+// parseOverrides parses the values of --override.
+func parseOverrides(values []string) ([]nodeselect.Override, error) {
 	var overrides []nodeselect.Override
-	for _, text := range texts {
-		guard, of, ok := strings.Cut(text, ":")
-		override := nodeselect.Override{Guard: nodeselect.Guard(strings.TrimSpace(guard)), Of: strings.TrimSpace(of)}
+	for _, value := range values {
+		guard, subject, ok := strings.Cut(value, ":")
+		override := nodeselect.Override{Guard: nodeselect.Guard(strings.TrimSpace(guard)), Of: strings.TrimSpace(subject)}
 		if !ok || override.Of == "" {
-			return nil, fmt.Errorf(`--override %q: must be like "EtcdVersion: kube-system/etcd 3.7.3 -> 3.6.16"`, text)
+			return nil, fmt.Errorf(`invalid --override %q: must have the form "EtcdVersion: kube-system/etcd 3.7.3 -> 3.6.16"`, value)
 		}
 		if err := override.Validate(); err != nil {
-			return nil, fmt.Errorf("--override %q: %w", text, err)
+			return nil, fmt.Errorf("invalid --override %q: %w", value, err)
 		}
 		overrides = append(overrides, override)
 	}
 	return overrides, nil
 }
 
-func rollbackHere(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
-	c, err := o.Load() // a change needs a valid configuration
+// rollBackLocally performs the saved rollback request in this process. It is used when no agent is running.
+func rollBackLocally(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
+	c, err := o.Load() // A change requires a fully valid configuration.
 	if err != nil {
 		return nil, err
 	}
@@ -110,20 +133,26 @@ func rollbackHere(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 	return new(assembly.ResultOf(now)), cli.Failed(n.Close())
 }
 
-// printRollback exits with 0 if the node runs the requested revision, whatever else the sync found.
-func printRollback(o *cli.Options, cmd *cobra.Command, a Answer) error {
-	r := a.Result
-	if r != nil && a.Target != nil && r.Outcome == lifecycle.Refused && r.Digest != a.Target.Digest {
-		a.Message = fmt.Sprintf("the rollback to revision %s of commit %s is refused; the node stays held, and retries it until `perch release`",
-			a.Target.Short(), a.Target.ShortCommit())
+// printRollback prints the result of a rollback. It returns nil if the node is running the requested revision,
+// regardless of any other problem that the sync reported.
+func printRollback(o *cli.Options, cmd *cobra.Command, result OperationResult) error {
+	syncResult := result.Result
+	hasTarget := syncResult != nil && result.Target != nil
+	isTargetConfirmed := hasTarget && syncResult.Digest == result.Target.Digest
+	if hasTarget && !isTargetConfirmed && syncResult.Outcome == lifecycle.Refused {
+		result.Message = fmt.Sprintf("the rollback to revision %s (commit %s) was refused; the node stays held and retries it until `perch release`",
+			result.Target.Short(), result.Target.ShortCommit())
 	}
-	err := o.Print(cmd.OutOrStdout(), a, a.text)
-	if err != nil || r == nil {
+	err := o.Print(cmd.OutOrStdout(), result, result.printText)
+	if err != nil || syncResult == nil {
 		return cli.Failed(err)
 	}
-	onItsWay := r.Outcome == lifecycle.Degraded || r.Outcome == lifecycle.Interrupted // what is confirmed may be what it only returns to
-	if a.Target != nil && r.Digest == a.Target.Digest && !onItsWay {
+	// During an unfinished change, the confirmed revision may be one that the node has not returned to yet.
+	isUnfinished := syncResult.Outcome == lifecycle.Degraded || syncResult.Outcome == lifecycle.Interrupted
+	if isTargetConfirmed && !isUnfinished {
 		return nil
 	}
-	return cmp.Or(codeOf(SyncResult(*a.Result)), cli.Failed(errors.New("the node does not run the revision that was asked for; perch status shows why")))
+	return cmp.Or(
+		SyncResult(*syncResult).toExitError(),
+		cli.Failed(errors.New("the node is not running the requested revision; run `perch status` for details")))
 }

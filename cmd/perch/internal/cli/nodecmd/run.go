@@ -7,26 +7,36 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 )
 
-func NewRun(o *cli.Options) *cobra.Command {
+// NewRunCommand returns the run command.
+func NewRunCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "run",
-		Short: "Keep this node at what Git says, until it is told to stop",
-		Long: `run syncs at its start, or up to source.jitter later where the node runs something already, then on source.schedule,
-and whenever perch sync, a webhook or a SIGUSR1 asks for it. It stops cleanly on SIGTERM: a change that is under way is
-finished by the next start. While nothing changes it logs nothing.
+		Short: "Run the agent and keep this node in sync with Git",
+		Long: `Run the agent in the foreground. It syncs at startup, then on source.schedule, and
+whenever it is triggered by "perch sync", a webhook or SIGUSR1. If the node is
+already running a revision, the first sync is delayed by up to source.jitter. The
+agent logs nothing while the node is idle.
 
-SIGHUP makes it read its configuration again. If that is broken, it logs the error and keeps the one before. It reads the kubelet's
-settings again when that was restarted.`,
-		Example: `  # Under systemd, or by hand
+On SIGTERM, the agent shuts down gracefully. A change in progress resumes at the
+next start.
+
+On SIGHUP, the agent reloads its configuration. If the new configuration is
+invalid, it logs the error and keeps the previous one. It rereads the kubelet's
+settings whenever the kubelet restarts.
+
+Logs are written as text on a terminal and as JSON otherwise, for example under
+systemd. Use --log-format to override this.`,
+		Example: `  # Start the agent, manually or from systemd
   perch run --config /etc/perch/perch.yaml
 
   # Sync now instead of at the next poll
   perch sync
 
-  # After a change of the configuration
+  # Reload the agent configuration
   systemctl reload perch`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.Daemon = true
 			service := &assembly.Service{ConfigPath: o.Config, LoadConfig: o.Load, Options: newAssemblyOptions(o, cmd)}
 			return toExitError(service.Run(cmd.Context()))
 		},

@@ -3,32 +3,43 @@ package nodecmd
 import (
 	"slices"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// standIns shows the static Pods that stand in for normal ones.
-func (v view) standIns() {
+// printStandIns prints the static Pods that stand in for regular Pods.
+func (v statusView) printStandIns() {
 	if v.LastSync == nil {
 		return
 	}
-	name := "Stand-ins"
+	label := "Stand-ins"
 	for _, s := range v.LastSync.StandIns {
-		text, paint := s.Pod+" is ready to stand in for "+s.For, func(text string) string { return text }
-		switch {
-		case s.Problem != "":
-			text, paint = s.Pod+" for "+s.For+": "+s.Problem, v.paint.Red
-		case s.Runs && v.isUnhealthy(s):
-			text, paint = s.Pod+" runs instead of "+s.For+", and is unhealthy: push a mended one; a kubelet that has started without its API server ends no Pod, "+
-				"so restart it once that is in place (systemctl restart kubelet)", v.paint.Red
-		case s.Runs:
-			text, paint = s.Pod+" runs instead of "+s.For+", until that is back", v.paint.Yellow
-		}
-		v.Painted(name, text, paint)
-		name = ""
+		text, color := v.describeStandIn(s)
+		v.PrintColoredField(label, text, color)
+		label = ""
 	}
 }
 
-func (v view) isUnhealthy(s state.StandIn) bool {
-	return v.Now != nil && slices.ContainsFunc(v.Now.Pods, func(pod health.PodReport) bool { return pod.Pod == s.Pod && readiness(pod) == "no" })
+func (v statusView) describeStandIn(s state.StandIn) (string, terminal.ColorFunc) {
+	switch {
+	case s.Problem != "":
+		return s.Pod + " for " + s.For + ": " + s.Problem, v.colors.Red
+	case s.Runs && v.isStandInUnhealthy(s):
+		return s.Pod + " is standing in for " + s.For + " and is unhealthy. Push a fix, and run `systemctl restart kubelet` once it is applied: " +
+			"a kubelet that started without its API server does not terminate Pods", v.colors.Red
+	case s.Runs:
+		return s.Pod + " is standing in for " + s.For + " until the regular Pod is back", v.colors.Yellow
+	default:
+		return s.Pod + " is ready to stand in for " + s.For, terminal.NoColor
+	}
+}
+
+func (v statusView) isStandInUnhealthy(s state.StandIn) bool {
+	if v.Now == nil {
+		return false
+	}
+	return slices.ContainsFunc(v.Now.Pods, func(pod health.PodReport) bool {
+		return pod.Pod == s.Pod && formatReadiness(pod) == "no"
+	})
 }

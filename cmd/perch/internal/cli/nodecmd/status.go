@@ -1,4 +1,4 @@
-// Package nodecmd has the commands about this node.
+// Package nodecmd implements the commands that operate on the local node.
 package nodecmd
 
 import (
@@ -20,92 +20,104 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-func NewStatus(o *cli.Options) *cobra.Command {
+// watchRetryDelay is how long `perch status --watch` waits before it reconnects to the agent.
+const watchRetryDelay = 2 * time.Second
+
+// NewStatusCommand returns the status command.
+func NewStatusCommand(o *cli.Options) *cobra.Command {
 	var watch bool
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "status",
-		Short: "Show what this node runs, its target, what is in progress and what it waits for",
-		Long: `status asks the running agent, or reads what it has recorded on disk, so it answers with the agent running, stopped or dead, and
-with no API server. What runs at this moment is asked of the kubelet and the container runtime, for 3 s at most.
+		Short: "Show the status of this node",
+		Long: `Show the running and desired revisions, the health of the node, the change in
+progress, and anything that blocks it.
 
-DIGEST is that of the manifest in place; a Pod is ready if exactly that runs, and is healthy.`,
+The status comes from the running agent, or from disk if no agent responds, and
+does not require an API server. The live state of the Pods comes from the kubelet
+and the container runtime, with a timeout of 3 seconds.
+
+The DIGEST column shows the digest of the manifest on disk. A Pod is ready if it
+runs exactly that manifest and is healthy.`,
 		Example: `  perch status
 
-  # Look on while a change goes its way
+  # Watch a change as it progresses
   perch status --watch
 
-  # The commit that this node runs
+  # Print the commit that this node is running
   perch status -o json | jq -r .confirmed.commit`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := o.LoadForOperation(cmd)
+			c, err := o.LoadPartialConfig(cmd)
 			if err != nil {
 				return err
 			}
 			if watch {
 				return cli.Failed(watchStatus(o, cmd, c))
 			}
-			now, err := askStatus(cmd.Context(), c)
+			current, err := getStatus(cmd.Context(), c)
 			if err != nil {
 				return cli.Failed(err)
 			}
-			return cli.Failed(o.Print(cmd.OutOrStdout(), now, screenOf(now)))
+			return cli.Failed(o.Print(cmd.OutOrStdout(), current, newStatusPrinter(current)))
 		},
 	})
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "show it again whenever something changes, until Ctrl-C")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "print the status again whenever it changes, until interrupted")
 	return cmd
 }
 
-// askStatus asks the agent, or reads the state itself if none answers.
-func askStatus(ctx context.Context, c config.AgentConfiguration) (status.Node, error) {
-	var now status.Node
-	if err := api.Dial(c.Socket).Get(ctx, "status", &now); err == nil {
-		return now, nil
+// getStatus requests the status from the agent, and falls back to the state on disk if no agent responds.
+func getStatus(ctx context.Context, c config.AgentConfiguration) (status.Node, error) {
+	var current status.Node
+	if err := api.Dial(c.Socket).Get(ctx, "status", &current); err == nil {
+		return current, nil
 	}
 	if ctx.Err() != nil {
-		return now, ctx.Err()
+		return current, ctx.Err()
 	}
-	var report status.Reporter // nil: health is not checked
+	// The reporter stays nil if health checks are disabled.
+	var reporter status.Reporter
 	if c.Health.Mode != config.HealthNone {
 		node, err := health.New(assembly.HealthConfig(c))
 		if err != nil {
-			return now, err
+			return current, err
 		}
-		defer node.Close() //nolint:errcheck // it was only asked
-		report = node.Report
+		defer node.Close() //nolint:errcheck // The connection is used only for reading.
+		reporter = node.Report
 	}
-	return assembly.ReadStatus(ctx, c, report)
+	return assembly.ReadStatus(ctx, c, reporter)
 }
 
-// watchStatus prints the status whenever it changes. It goes on when an agent stops or starts.
+// watchStatus prints the status whenever it changes. It keeps running when the agent stops or restarts.
 func watchStatus(o *cli.Options, cmd *cobra.Command, c config.AgentConfiguration) error {
-	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	show := func(now status.Node) error {
+	ctx := cmd.Context()
+	out := cmd.OutOrStdout()
+	printUpdate := func(current status.Node) error {
 		if o.Output == "text" && terminal.IsTerminal(out) {
-			if _, err := io.WriteString(out, "\x1b[H\x1b[2J"); err != nil {
+			if _, err := io.WriteString(out, terminal.ClearScreen); err != nil {
 				return err
 			}
 		}
-		return o.Print(out, now, screenOf(now))
+		return o.Print(out, current, newStatusPrinter(current))
 	}
 	for ctx.Err() == nil {
 		err := api.Dial(c.Socket).Watch(ctx, func(data json.RawMessage) error {
-			var now status.Node
-			if err := json.Unmarshal(data, &now); err != nil {
+			var current status.Node
+			if err := json.Unmarshal(data, &current); err != nil {
 				return err
 			}
-			return show(now)
+			return printUpdate(current)
 		})
-		if !errors.Is(err, api.ErrSilent) { // else it has stopped, or will answer again
-			now, err := askStatus(ctx, c)
+		// An unresponsive agent either stops or recovers, so the next attempt handles it.
+		if !errors.Is(err, api.ErrSilent) {
+			current, err := getStatus(ctx, c)
 			if err == nil {
-				err = show(now)
+				err = printUpdate(current)
 			}
 			if err != nil && ctx.Err() == nil {
 				return err
 			}
 		}
-		wait.For(ctx, 2*time.Second)
+		wait.For(ctx, watchRetryDelay)
 	}
 	return nil
 }

@@ -11,49 +11,65 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
-// SyncAccepted is what sync prints when it does not wait.
+// SyncAccepted is the output of `perch sync` without --wait.
 type SyncAccepted struct {
 	Accepted bool `json:"accepted"`
 }
 
-func NewSync(o *cli.Options) *cobra.Command {
+// SyncResult is the output of `perch once` and `perch sync --wait`.
+type SyncResult api.Result
+
+// NewSyncCommand returns the sync command.
+func NewSyncCommand(o *cli.Options) *cobra.Command {
 	var socket string
-	var wait, alone, putBack bool
+	var wait, alone, repairDrift bool
 	cmd := cli.WithOutput(o, &cobra.Command{
 		Use:   "sync",
-		Short: "Make the running agent poll Git now",
-		Long: `sync asks the agent that runs on this node, over its socket, to poll Git now instead of at the next poll. With
---wait it waits until that has come to its end: the sync that began after the request, whose outcome is the exit code as with
-once. Only root may ask.
+		Short: "Trigger an immediate sync in the running agent",
+		Long: `Request that the agent on this node poll Git now instead of at the next scheduled
+time. With --wait, block until the first sync that started after the request has
+finished, and exit according to its outcome. This command requires root.
 
-With --alone this node does not wait for a rollout slot or for the API servers of other nodes, and ignores what its fleet has
-paused or another node has blocked. Another node may then change at the same moment: see perch fleet status first. Use it when
-the cluster's API does not come back without this change. etcd's quorum is still checked.
+With --alone, the node does not wait for a rollout slot or for the API servers of
+other nodes, and ignores fleet pauses and commits blocked by other nodes. Another
+node may change at the same time, so check "perch fleet status" first. Use this
+flag when the Kubernetes API cannot recover without the change. etcd quorum is
+still checked.
 
-With --put-back it undoes what somebody has changed by hand in staticPodPath. That includes what is left in place otherwise:
-another version of a control-plane component, as kubeadm upgrade writes it, and all of it with drift: report. To get back to
-the revision that the node ran it waits for neither a rollout slot nor a maintenance window; a new commit does. Guards speak up
-as for a push: an etcd does not go back to an older minor release, so push its new version first.
+With --repair-drift, the agent reverts manual edits in staticPodPath, including
+those that it normally leaves in place: a different version of a control plane
+component, as written by "kubeadm upgrade", and all edits under "drift: report".
+Restoring the confirmed revision needs neither a rollout slot nor a maintenance
+window, but a new commit does. Guards apply as they do to a push. In particular,
+etcd is not downgraded to an earlier minor release, so push its new version first.
+--put-back is an alias for --repair-drift.
 
-Exit codes: 0 accepted, or with --wait confirmed or unchanged; 1 no agent answers, or with --wait failed; with --wait also 3
-rolled back, 4 refused or held, 5 degraded.`,
+Exit codes:
+  0  accepted; with --wait, confirmed or unchanged
+  1  no agent responded; with --wait, the sync failed
+  3  rolled back (with --wait)
+  4  refused or held (with --wait)
+  5  degraded (with --wait)`,
 		Example: `  # Poll Git now
   perch sync
 
-  # In a pipeline, after a push
+  # Wait for the outcome in a pipeline, after a push
   perch sync --wait -o json | jq -r .outcome
 
-  # The API that the rollout slots are kept in is down, and this change brings it back
+  # Apply a fix while the API server that stores the rollout slots is down
   perch sync --alone --wait
 
-  # Undo an upgrade that was made on this node and not in Git
-  perch sync --put-back --wait`,
+  # Revert an upgrade that was made on the node instead of in Git
+  perch sync --repair-drift --wait`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if socket == "" {
-				c, err := o.LoadForOperation(cmd)
+				c, err := o.LoadPartialConfig(cmd)
 				if err != nil {
 					return err
 				}
@@ -62,53 +78,83 @@ rolled back, 4 refused or held, 5 degraded.`,
 			client := api.Dial(socket)
 			if wait {
 				if terminal.IsTerminal(cmd.ErrOrStderr()) {
-					fmt.Fprintln(cmd.ErrOrStderr(), "waiting until the agent has polled Git; Ctrl-C ends the waiting, not the sync")
+					fmt.Fprintln(cmd.ErrOrStderr(), "waiting until the agent has polled Git; Ctrl-C stops waiting but does not cancel the sync")
 				}
 				defer showProgress(cmd.Context(), client, cmd.ErrOrStderr())()
 			}
-			var how []string
+			var syncOptions []string
 			if alone {
-				how = append(how, api.Alone)
+				syncOptions = append(syncOptions, api.Alone)
 			}
-			if putBack {
-				how = append(how, api.PutBack)
+			if repairDrift {
+				syncOptions = append(syncOptions, api.PutBack)
 			}
-			result, err := client.Sync(cmd.Context(), wait, how...)
+			response, err := client.Sync(cmd.Context(), wait, syncOptions...)
 			if err != nil {
 				return cli.Failed(err)
 			}
-			if result == nil {
-				return cli.Failed(o.Print(cmd.OutOrStdout(), SyncAccepted{true}, SyncAccepted{true}.text))
+			if response == nil {
+				accepted := SyncAccepted{Accepted: true}
+				return cli.Failed(o.Print(cmd.OutOrStdout(), accepted, accepted.printText))
 			}
-			r := SyncResult(*result)
-			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), r, r.text)), codeOf(r))
+			result := SyncResult(*response)
+			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), result, result.printText)), result.toExitError())
 		},
 	})
-	cmd.Flags().StringVar(&socket, "socket", "", "the agent's `socket`, instead of the configuration's")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the outcome")
-	cmd.Flags().BoolVar(&alone, "alone", false, aloneUsage)
-	cmd.Flags().BoolVar(&putBack, "put-back", false, putBackUsage)
+	cmd.Flags().StringVar(&socket, "socket", "", "`path` to the agent's socket (default: from the agent configuration)")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the outcome of the sync")
+	addSyncFlags(cmd, &alone, &repairDrift)
 	return cmd
 }
 
-// aloneUsage warns; the help of sync explains it.
-const aloneUsage = "do not wait for a rollout slot or other API servers; another node may change at the same moment"
+// addSyncFlags adds the flags that sync and once have in common.
+func addSyncFlags(cmd *cobra.Command, alone, repairDrift *bool) {
+	flags := cmd.Flags()
+	flags.BoolVar(alone, "alone", false, "do not wait for a rollout slot or other API servers; another node may change at the same time")
+	flags.BoolVar(repairDrift, "repair-drift", false, "revert manual edits on this node, including changes to control plane versions")
+	// --put-back is the released name of --repair-drift, so it must keep working.
+	flags.BoolVar(repairDrift, "put-back", false, "alias for --repair-drift")
+	flags.Lookup("put-back").Hidden = true
+}
 
-const putBackUsage = "undo what somebody has changed by hand on this node, another version of the control plane included"
+func (SyncAccepted) printText(out io.Writer) error {
+	_, err := fmt.Fprintln(out, "accepted: the agent is polling Git; run perch status to see the outcome")
+	return err
+}
 
-// codeOf returns the exit code of a result, with its error: only the agent's log has that otherwise.
-func codeOf(result SyncResult) error {
-	code := cli.ExitCode(result.Outcome)
+func (r SyncResult) printText(out io.Writer) error {
+	text := "the last good revision of this node is " + sanitize.Hash(r.Digest)
+	switch r.Outcome {
+	case lifecycle.Confirmed, lifecycle.Unchanged:
+		text = "this node runs revision " + sanitize.Hash(r.Digest)
+		switch r.Health {
+		case status.Healthy:
+			text += " and is healthy"
+		case status.NotChecked:
+			text += "; its health is not checked (health.mode: none)"
+		}
+	case lifecycle.RolledBack:
+		text = "this node is back on its last good revision, " + sanitize.Hash(r.Digest)
+	}
+	if r.Digest == "" {
+		text = "no revision from Git has been confirmed on this node yet"
+	}
+	if r.Fallback != "" {
+		text += "\nwarning: using a mirror, which may be out of date: " + r.Fallback
+	}
+	_, err := fmt.Fprintf(out, "%s: %s\n", cli.DisplayName(r.Outcome), text)
+	return err
+}
+
+// toExitError returns the error that sets the exit code for the outcome, or nil if the sync succeeded. It includes the
+// sync's error message, which would otherwise appear only in the agent's log.
+func (r SyncResult) toExitError() error {
+	code := cli.ExitCode(r.Outcome)
 	if code == cli.ExitOK {
 		return nil
 	}
-	if result.Error == "" {
+	if r.Error == "" {
 		return &cli.ExitError{Code: code}
 	}
-	return &cli.ExitError{Code: code, Err: errors.New(result.Error)}
-}
-
-func (SyncAccepted) text(out io.Writer) error {
-	_, err := fmt.Fprintln(out, "accepted: the agent polls Git now; perch status shows what comes of it")
-	return err
+	return &cli.ExitError{Code: code, Err: errors.New(r.Error)}
 }

@@ -5,26 +5,28 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// VolumeDrift explains drift in the files that Pods mount, and what the next sync does about it.
+// VolumeDrift describes drift in the files that Pods mount, and how the next sync handles it.
 type VolumeDrift struct {
 	Path        string   `json:"path"`
 	Pods        []string `json:"pods"`
 	Differences []string `json:"differences"`
-	KeptBecause string   `json:"keptBecause,omitempty"` // empty if the next sync restores the files
-	Diff        string   `json:"diff,omitempty"`        // from the files on the node to the desired ones; never of a Secret
+	// KeepReason is the reason why the drift is not repaired. It is empty if the next sync restores the files.
+	KeepReason string `json:"keptBecause,omitempty"`
+	// Diff compares the files on the node with the desired files. It never includes the content of a Secret.
+	Diff string `json:"diff,omitempty"`
 
 	summary string
 }
 
 func newVolumeDrift(drift rollout.VolumeDrift) VolumeDrift {
-	e := VolumeDrift{Path: drift.Path, Pods: drift.Pods, Differences: drift.Differences, KeptBecause: drift.KeptBecause}
+	d := VolumeDrift{Path: drift.Path, Pods: drift.Pods, Differences: drift.Differences, KeepReason: drift.KeptBecause}
 	if drift.KeptBecause == "" {
-		e.summary = drift.String() + ". The next sync tries to restore the files."
+		d.summary = drift.String() + ". The next sync will try to restore the files."
 	} else {
-		e.summary = drift.String() + ". The edit stays, because " + drift.KeptBecause + "."
+		d.summary = drift.String() + ". The edit is kept because " + drift.KeptBecause + "."
 	}
 	for _, edit := range drift.Edits {
-		e.Diff += explain.DiffFile(edit.Path, edit.Actual, edit.Desired)
+		d.Diff += explain.DiffFile(edit.Path, edit.Actual, edit.Desired)
 	}
-	return e
+	return d
 }

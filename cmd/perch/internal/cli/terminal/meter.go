@@ -6,48 +6,56 @@ import (
 	"time"
 )
 
-// Meter shows the progress of long work on one line of a terminal, and removes that line at the end.
-type Meter struct {
-	out   io.Writer // nil: nobody watches
-	form  string    // "checked %d of %d nodes"
-	done  int
-	total int
-	next  time.Time // when the line is written again
-	shown bool
-}
-
-// Work that takes less than meterFirst needs no line; meterEvery is how often it is written.
 const (
-	meterFirst = time.Second
-	meterEvery = 200 * time.Millisecond
+	// meterDelay is how long an operation must run before its progress is shown.
+	meterDelay = time.Second
+	// meterInterval is the minimum time between two updates of the progress line.
+	meterInterval = 200 * time.Millisecond
 )
 
-func NewMeter(out io.Writer, form string, total int) *Meter {
+// Meter shows the progress of a long operation on a single terminal line.
+type Meter struct {
+	// out is nil if the output is not a terminal.
+	out io.Writer
+	// format takes the completed and total counts, as in "checked %d of %d nodes".
+	format     string
+	done       int
+	total      int
+	nextUpdate time.Time
+	visible    bool
+}
+
+// NewMeter returns a Meter that writes to out. The Meter prints nothing if out is not a terminal.
+func NewMeter(out io.Writer, format string, total int) *Meter {
 	if !IsTerminal(out) {
 		out = nil
 	}
-	return &Meter{out: out, form: form, total: total, next: time.Now().Add(meterFirst)}
+	return &Meter{out: out, format: format, total: total, nextUpdate: time.Now().Add(meterDelay)}
 }
 
+// Step increments the completed count.
 func (m *Meter) Step() { m.Set(m.done+1, m.total) }
 
-// Set is Step for a caller with a counter of its own.
+// Set sets the completed and total counts.
 func (m *Meter) Set(done, total int) {
-	m.done, m.total = done, total
-	if m.out == nil || time.Now().Before(m.next) {
+	m.done = done
+	m.total = total
+	if m.out == nil || time.Now().Before(m.nextUpdate) {
 		return
 	}
-	m.next, m.shown = time.Now().Add(meterEvery), true
-	fmt.Fprintf(m.out, "\r"+m.form, m.done, m.total) //nolint:errcheck // a terminal that is gone reads no progress
+	m.nextUpdate = time.Now().Add(meterInterval)
+	m.visible = true
+	fmt.Fprintf(m.out, "\r"+m.format, m.done, m.total) //nolint:errcheck // Progress output is best effort.
 }
 
+// Clear erases the progress line.
 func (m *Meter) Clear() {
-	if m.shown {
-		fmt.Fprint(m.out, "\r\x1b[K") //nolint:errcheck // as above
+	if m.visible {
+		fmt.Fprint(m.out, "\r\x1b[K") //nolint:errcheck // Progress output is best effort.
 	}
 }
 
-// Plural is a number with its noun: "1 node", "2 nodes", "no nodes".
+// FormatCount formats a count with its noun, as in "no nodes", "1 node" or "2 nodes".
 func Plural(n int, noun string) string {
 	switch n {
 	case 0:

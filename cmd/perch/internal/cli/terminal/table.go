@@ -5,36 +5,38 @@ import (
 	"unicode/utf8"
 )
 
-// Table prints rows. If the terminal is too narrow, it leaves out columns, the least important first: JSON has them all.
-func (w *Writer) Table(rows [][]string, width int, least []int, paint func(row []string)) {
-	rows = Aligned(rows)
-	wide := 2 * (len(rows[0]) - 1)
+// PrintTable prints rows as a table whose first row is the header. If the table is wider than width, it drops
+// optionalColumns in order until the table fits. It calls colorize on each row except the header.
+func (w *Writer) PrintTable(rows [][]string, width int, optionalColumns []int, colorize func(row []string)) {
+	rows = AlignColumns(rows)
+	tableWidth := 2 * (len(rows[0]) - 1)
 	for _, cell := range rows[0] {
-		wide += utf8.RuneCountInString(cell)
+		tableWidth += utf8.RuneCountInString(cell)
 	}
-	gone := map[int]bool{}
-	for _, column := range least {
-		if width > 0 && wide > width {
-			gone[column] = true
-			wide -= utf8.RuneCountInString(rows[0][column]) + 2
+	dropped := map[int]bool{}
+	for _, column := range optionalColumns {
+		if width > 0 && tableWidth > width {
+			dropped[column] = true
+			tableWidth -= utf8.RuneCountInString(rows[0][column]) + 2
 		}
 	}
 	for i, row := range rows {
 		if i > 0 {
-			paint(row)
+			colorize(row)
 		}
-		var kept []string
+		var cells []string
 		for column, cell := range row {
-			if !gone[column] {
-				kept = append(kept, cell)
+			if !dropped[column] {
+				cells = append(cells, cell)
 			}
 		}
-		w.Printf("%s\n", strings.TrimRight(strings.Join(kept, "  "), " "))
+		w.Printf("%s\n", strings.TrimRight(strings.Join(cells, "  "), " "))
 	}
 }
 
-// Aligned pads cells to the width of their column. It is called before cells are coloured, since colours have no width.
-func Aligned(rows [][]string) [][]string {
+// AlignColumns pads each cell to the width of its column. Call it before adding colors, because it would count escape
+// sequences toward the width.
+func AlignColumns(rows [][]string) [][]string {
 	for column := range rows[0] {
 		width := 0
 		for _, row := range rows {

@@ -1,3 +1,4 @@
+// Package terminal formats fields, tables, colors and progress to fit the user's terminal.
 package terminal
 
 import (
@@ -8,19 +9,45 @@ import (
 	"golang.org/x/term"
 )
 
-// Writer prints until the first error.
+// ClearScreen is the escape sequence that moves the cursor to the top left and clears the terminal.
+const ClearScreen = "\x1b[H\x1b[2J"
+
+// minWidth is the width of the narrowest terminal for which output is wrapped.
+const minWidth = 40
+
+// Writer records the first write error and skips all later writes.
 type Writer struct {
 	Out io.Writer
 	Err error
 }
 
+// Printf writes formatted text unless an earlier write has failed.
 func (w *Writer) Printf(format string, args ...any) {
 	if w.Err == nil {
 		_, w.Err = fmt.Fprintf(w.Out, format, args...)
 	}
 }
 
+// IsTerminal reports whether out is a terminal.
 func IsTerminal(out io.Writer) bool {
 	file, ok := out.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
+}
+
+// GetSize returns the size of the terminal. It returns zeros if out is not a terminal or is too narrow for wrapping.
+func GetSize(out io.Writer) (width, height int) {
+	if file, ok := out.(*os.File); ok {
+		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width >= minWidth {
+			return width, height
+		}
+	}
+	return 0, 0
+}
+
+// WithWidth returns a function that calls printText with the terminal width of its output.
+func WithWidth(printText func(width int, out io.Writer) error) func(io.Writer) error {
+	return func(out io.Writer) error {
+		width, _ := GetSize(out)
+		return printText(width, out)
+	}
 }

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// isLocalHost reports whether a request's Host is a name of this machine. Otherwise a foreign page could resolve its own name to 127.0.0.1
-// and read the response. The port is not checked: it is another at the near end of an `ssh -L`.
+// isLocalHost reports whether the Host header of a request is localhost or a loopback address. The check prevents DNS
+// rebinding, in which another site resolves its own name to 127.0.0.1 in order to read the response. The port is
+// ignored, because it can differ at the local end of an `ssh -L` tunnel.
 func isLocalHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -15,6 +16,6 @@ func isLocalHost(host string) bool {
 	if strings.EqualFold(host, "localhost") {
 		return true
 	}
-	at, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(host, "["), "]"))
-	return err == nil && at.IsLoopback()
+	addr, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(host, "["), "]"))
+	return err == nil && addr.IsLoopback()
 }

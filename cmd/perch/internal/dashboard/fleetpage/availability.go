@@ -7,70 +7,84 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// How much is kept about outages of the cluster.
 const (
-	keepGaps  = 24 * time.Hour
-	maxGaps   = 500 // some tens of KiB; without the oldest, Watching begins later
-	maxReason = 300
+	// gapRetention is how long outages are kept.
+	gapRetention = 24 * time.Hour
+	// maxGaps limits the recorded outages to a few tens of KiB.
+	maxGaps = 500
+	// maxReasonBytes limits the length of a recorded error message.
+	maxReasonBytes = 300
+	// maxPollInterval is the longest expected time between two polls. A longer interval means that the machine was
+	// suspended or its clock was changed, and is recorded as a gap.
+	maxPollInterval = 3 * time.Minute
 )
 
-// unobserved is the time between two polls after which there is a gap: the machine slept, or its clock was set.
-const unobserved = 3 * time.Minute
-
-// availability says when the cluster answered.
+// availability records when the cluster was reachable.
 type availability struct {
-	Time     time.Time  `json:"time"`               // this machine's clock, which a browser compares with its own
-	Watching time.Time  `json:"watching"`           // since when there are records
-	Asked    *time.Time `json:"asked,omitempty"`    // last poll
-	Answered *time.Time `json:"answered,omitempty"` // last answer: how old the report is
-	Error    string     `json:"error,omitempty"`    // of the last poll
-	Gaps     []outage   `json:"gaps"`               // of the last day, the oldest first
+	// Time is the current time on this machine. Browsers use it to correct for clock skew.
+	Time time.Time `json:"time"`
+	// StartTime is the start of the period that the records cover.
+	StartTime time.Time `json:"watching"`
+	// LastPollTime is when the most recent poll started.
+	LastPollTime *time.Time `json:"asked,omitempty"`
+	// LastResponseTime is when the cluster last responded, and therefore indicates the age of the report.
+	LastResponseTime *time.Time `json:"answered,omitempty"`
+	// Error is the error of the most recent poll, if it failed.
+	Error string `json:"error,omitempty"`
+	// Gaps lists the outages within gapRetention, oldest first.
+	Gaps []outage `json:"gaps"`
 }
 
-// outage is a time without answers: from the first failed poll to the next good one.
+// outage is the period from a failed poll to the next successful one.
 type outage struct {
-	From   time.Time  `json:"from"`
-	To     *time.Time `json:"to,omitempty"`     // nil: it goes on
-	Reason string     `json:"reason"`           // the last error
-	Unseen bool       `json:"unseen,omitempty"` // there was no poll
+	From time.Time `json:"from"`
+	// To is nil while the outage is ongoing.
+	To *time.Time `json:"to,omitempty"`
+	// Reason is the most recent error.
+	Reason string `json:"reason"`
+	// Unobserved is true if the cluster was not polled during the period.
+	Unobserved bool `json:"unseen,omitempty"`
 }
 
-func (a *availability) record(began, ended time.Time, err error) {
-	open := len(a.Gaps) > 0 && a.Gaps[len(a.Gaps)-1].To == nil
-	if a.Asked != nil && !open && began.Sub(*a.Asked) > unobserved {
-		a.Gaps = append(a.Gaps, outage{From: *a.Asked, To: &began, Unseen: true, Reason: "there was no poll: was this machine asleep?"})
+// recordPoll records the result of a poll that ran from start to end.
+func (a *availability) recordPoll(start, end time.Time, err error) {
+	inOutage := len(a.Gaps) > 0 && a.Gaps[len(a.Gaps)-1].To == nil
+	missedPolls := a.LastPollTime != nil && start.Sub(*a.LastPollTime) > maxPollInterval
+	if missedPolls && !inOutage {
+		a.Gaps = append(a.Gaps, outage{From: *a.LastPollTime, To: &start, Unobserved: true, Reason: "not polled; this machine may have been suspended"})
 	}
-	a.Asked = &began
+	a.LastPollTime = &start
 	if err != nil {
-		a.Error = sanitize.Message(err.Error(), maxReason)
-		if !open {
-			a.Gaps = append(a.Gaps, outage{From: began})
+		a.Error = sanitize.Message(err.Error(), maxReasonBytes)
+		if !inOutage {
+			a.Gaps = append(a.Gaps, outage{From: start})
 		}
 		a.Gaps[len(a.Gaps)-1].Reason = a.Error
 	} else {
-		a.Answered, a.Error = &ended, ""
-		if open {
-			a.Gaps[len(a.Gaps)-1].To = &ended
+		a.LastResponseTime = &end
+		a.Error = ""
+		if inOutage {
+			a.Gaps[len(a.Gaps)-1].To = &end
 		}
 	}
-	a.prune(ended)
+	a.prune(end)
 }
 
-// prune drops what is older than a day. Above the limit it drops the oldest outages, and moves the beginning of the
-// records.
+// prune drops outages that are older than gapRetention or exceed maxGaps, and advances StartTime accordingly.
 func (a *availability) prune(now time.Time) {
-	if first := now.Add(-keepGaps); a.Watching.Before(first) {
-		a.Watching = first
+	if cutoff := now.Add(-gapRetention); a.StartTime.Before(cutoff) {
+		a.StartTime = cutoff
 	}
 	for len(a.Gaps) > maxGaps {
-		a.Watching = *a.Gaps[0].To
+		a.StartTime = *a.Gaps[0].To
 		a.Gaps = a.Gaps[1:]
 	}
-	a.Gaps = slices.DeleteFunc(a.Gaps, func(g outage) bool { return g.To != nil && g.To.Before(a.Watching) })
+	a.Gaps = slices.DeleteFunc(a.Gaps, func(g outage) bool { return g.To != nil && g.To.Before(a.StartTime) })
 }
 
-// snapshot returns a copy that later polls do not change.
+// snapshot returns a copy that is not affected by later polls.
 func (a availability) snapshot() availability {
-	a.Time, a.Gaps = time.Now(), slices.Clone(a.Gaps)
+	a.Time = time.Now()
+	a.Gaps = slices.Clone(a.Gaps)
 	return a
 }

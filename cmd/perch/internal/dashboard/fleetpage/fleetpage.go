@@ -1,14 +1,14 @@
-// Package fleetpage shows a fleet to a person's browser on this machine, and changes nothing.
+// Package fleetpage serves a read-only web page that shows the status of a fleet.
 //
-//	GET /                the page; all of it comes from this program
-//	GET /api/v1/fleet    the last known state of the fleet, as `perch fleet status -o json` prints it
-//	GET /api/v1/answers  when the cluster was asked last, when it answered, and when it did not
+//	GET /                the page, with all assets embedded in the binary
+//	GET /api/v1/fleet    the last known output of `perch fleet status -o json`
+//	GET /api/v1/answers  the times of the last poll and the last response, and recent outages
 //
-// There is no authentication, so it listens on loopback alone, where any user of the machine may read it. Foreign pages in the same
-// browser may not: requests are answered under the machine's own names only. No script runs in the page but its own, whatever a commit's
-// author or a node's name contains.
+// The server has no authentication, so it listens only on a loopback address, where every local user can read it.
+// Other sites that are open in the same browser cannot, because the server rejects requests for non-local host names.
+// The page runs only its own scripts, even if a commit author or a node name contains markup.
 //
-// Many browsers cost the cluster as much as one.
+// The load on the cluster does not depend on the number of browsers.
 package fleetpage
 
 import (
@@ -22,30 +22,39 @@ import (
 	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
-// Limits for other users of this machine.
+// These limits protect the server from other local users.
 const (
-	connections = 64 // at once; further ones wait in the kernel. A browser opens six
-	answerWait  = 30 * time.Second
-	idleWait    = time.Minute
+	// maxConnections limits concurrent connections; further ones are queued by the kernel. A browser opens six.
+	maxConnections = 64
+	writeTimeout   = 30 * time.Second
+	idleTimeout    = time.Minute
 )
 
-// Listen opens a loopback address and a port. A port alone is 127.0.0.1's, and port 0 is any that is free. The caller calls Serve.
+// defaultPort is the port that is suggested if the listen address is invalid.
+const defaultPort = 9475
+
+// Listen listens on a loopback address and returns a server on which the caller must call Serve. An address without a
+// host means 127.0.0.1, and port 0 selects a free port.
 //
-// Read reads the fleet. Its result is served as JSON at /api/v1/fleet. Calls are never concurrent.
-func Listen(listen string, read func(context.Context) (any, error)) (*httpserver.Listener, error) {
-	address, err := httpserver.Loopback(listen, 9475, "and from another machine take `ssh -t -L PORT:127.0.0.1:PORT HOST sudo perch fleet serve --listen PORT`, or put a proxy with authentication before it")
+// The server calls readFleet to poll the cluster, and serves the result as JSON at /api/v1/fleet. It never calls
+// readFleet concurrently.
+func Listen(address string, readFleet func(context.Context) (any, error)) (*httpserver.Listener, error) {
+	const remoteAccessHint = "and for remote access use `ssh -t -L PORT:127.0.0.1:PORT HOST sudo perch fleet serve --listen PORT` or an authenticating reverse proxy"
+	loopback, err := httpserver.Loopback(address, defaultPort, remoteAccessHint)
 	if err != nil {
-		return nil, fmt.Errorf("--listen is %q, %w", listen, err)
+		return nil, fmt.Errorf("--listen is %q, %w", address, err)
 	}
-	socket, err := net.Listen("tcp", address.String())
+	listener, err := net.Listen("tcp", loopback.String())
 	if err != nil {
 		return nil, err
 	}
-	return newPage(socket, newPoller(read, defaults)), nil
+	return newServer(listener, newPoller(readFleet, defaultPollConfig)), nil
 }
 
-func newPage(socket net.Listener, reports *poller) *httpserver.Listener {
-	l := httpserver.New("the page", netutil.LimitListener(socket, connections), newHandler(reports))
-	l.Server.WriteTimeout, l.Server.IdleTimeout, l.Background = answerWait, idleWait, reports.run
-	return l
+func newServer(listener net.Listener, p *poller) *httpserver.Listener {
+	server := httpserver.New("the fleet page", netutil.LimitListener(listener, maxConnections), newHandler(p))
+	server.Server.WriteTimeout = writeTimeout
+	server.Server.IdleTimeout = idleTimeout
+	server.Background = p.run
+	return server
 }

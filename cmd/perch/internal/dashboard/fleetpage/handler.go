@@ -12,66 +12,69 @@ import (
 )
 
 //go:embed page
-var embedded embed.FS
+var assets embed.FS
 
-// policy allows nothing from other hosts, no inline scripts, and no page around this one.
-const policy = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+// contentSecurityPolicy forbids resources from other origins, inline scripts, and embedding the page in a frame.
+const contentSecurityPolicy = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-func newHandler(l *poller) http.Handler {
-	files, err := fs.Sub(embedded, "page")
+func newHandler(p *poller) http.Handler {
+	files, err := fs.Sub(assets, "page")
 	if err != nil {
-		panic(err) // the name is written above
+		// fs.Sub fails only for an invalid path, and the path is a constant.
+		panic(err)
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", http.FileServerFS(files))
-	mux.HandleFunc("/api/v1/fleet", l.serveFleet)
-	mux.HandleFunc("/api/v1/answers", l.serveAnswers)
-	return onlyLocalReads(mux)
+	mux.HandleFunc("/api/v1/fleet", p.serveFleet)
+	mux.HandleFunc("/api/v1/answers", p.serveAvailability)
+	return restrictToLocalReads(mux)
 }
 
-// onlyLocalReads refuses requests that do not just read, or that use a foreign host name.
-func onlyLocalReads(next http.Handler) http.Handler {
+// restrictToLocalReads sets security headers, and rejects requests that are not read-only or use a non-local host name.
+func restrictToLocalReads(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()
-		header.Set("Content-Security-Policy", policy)
+		header.Set("Content-Security-Policy", contentSecurityPolicy)
 		header.Set("Referrer-Policy", "no-referrer")
 		header.Set("Cross-Origin-Resource-Policy", "same-origin")
 		header.Set("Cross-Origin-Opener-Policy", "same-origin")
 		header.Set("Cache-Control", "no-store")
 		header.Set("X-Content-Type-Options", "nosniff")
 		if !isLocalHost(r.Host) {
-			httpserver.Refuse(w, http.StatusMisdirectedRequest, "this is answered on this machine alone, as localhost or 127.0.0.1")
+			httpserver.Refuse(w, http.StatusMisdirectedRequest, "the Host header must be localhost or a loopback address such as 127.0.0.1")
 			return
 		}
 		httpserver.ReadOnly(next).ServeHTTP(w, r)
 	})
 }
 
-// serveFleet sends the last known state. Before the first one it responds with the error.
-func (l *poller) serveFleet(w http.ResponseWriter, r *http.Request) {
-	l.requestPoll()
-	wait.Until(r.Context(), l.intervals.firstWait, l.first)
-	report, answers := l.last()
+// serveFleet responds with the last known report, or with an error if no poll has succeeded yet.
+func (p *poller) serveFleet(w http.ResponseWriter, r *http.Request) {
+	p.requestPoll()
+	wait.Until(r.Context(), p.config.firstPollTimeout, p.firstPollDone)
+	report, availability := p.snapshot()
 	if report == nil {
-		answer(w, http.StatusServiceUnavailable, encode(map[string]string{"error": cmp.Or(answers.Error, "the cluster has not answered yet")}))
+		message := cmp.Or(availability.Error, "the cluster has not responded yet")
+		writeJSON(w, http.StatusServiceUnavailable, encodeJSON(map[string]string{"error": message}))
 		return
 	}
-	answer(w, http.StatusOK, report)
+	writeJSON(w, http.StatusOK, report)
 }
 
-func (l *poller) serveAnswers(w http.ResponseWriter, _ *http.Request) {
-	l.requestPoll()
-	_, answers := l.last()
-	answer(w, http.StatusOK, encode(answers))
+// serveAvailability responds with the times at which the cluster was reachable.
+func (p *poller) serveAvailability(w http.ResponseWriter, _ *http.Request) {
+	p.requestPoll()
+	_, availability := p.snapshot()
+	writeJSON(w, http.StatusOK, encodeJSON(availability))
 }
 
-func encode(value any) []byte {
-	data, _ := json.Marshal(value) // only times and strings, which never fail
+func encodeJSON(value any) []byte {
+	data, _ := json.Marshal(value) // Callers pass only times and strings, which always encode.
 	return data
 }
 
-func answer(w http.ResponseWriter, status int, data []byte) {
+func writeJSON(w http.ResponseWriter, status int, data []byte) {
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(status)
-	w.Write(data) //nolint:errcheck // the client has hung up
+	w.Write(data) //nolint:errcheck // A write error means that the client has disconnected.
 }

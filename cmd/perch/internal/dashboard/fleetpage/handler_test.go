@@ -17,7 +17,7 @@ import (
 )
 
 // quick is for tests in real time.
-var quick = intervals{whileWatched: 10 * time.Millisecond, restFactor: 1, idle: 20 * time.Millisecond, timeout: time.Second, firstWait: time.Second}
+var quick = pollConfig{activeInterval: 10 * time.Millisecond, backoffFactor: 1, idleInterval: 20 * time.Millisecond, pollTimeout: time.Second, firstPollTimeout: time.Second}
 
 // site is a page that is served, and a cluster that answers or does not.
 type site struct {
@@ -35,14 +35,14 @@ func (s *site) look(context.Context) (any, error) {
 }
 
 // started serves the page until the test ends, and checks that it ends without an error.
-func started(t *testing.T, p intervals) *site {
+func started(t *testing.T, p pollConfig) *site {
 	t.Helper()
 	s := &site{}
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := newPage(socket, newPoller(s.look, p))
+	page := newServer(socket, newPoller(s.look, p))
 	s.url = "http://" + page.Addr().String() + "/"
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
@@ -193,7 +193,7 @@ func TestTheLastReportStaysWhileTheClusterIsDown(t *testing.T) {
 	s.fails.Store(&why)
 	said := s.until(t, "/api/v1/answers", func(_ int, said string) bool { return decoded[availability](t, said).Error != "" })
 	found := decoded[availability](t, said)
-	if len(found.Gaps) != 1 || found.Gaps[0].To != nil || found.Answered == nil || found.Gaps[0].From.Before(*found.Answered) || !strings.HasPrefix(found.Error, "dial: [31mrefused xxx") || len(found.Error) > maxReason {
+	if len(found.Gaps) != 1 || found.Gaps[0].To != nil || found.LastResponseTime == nil || found.Gaps[0].From.Before(*found.LastResponseTime) || !strings.HasPrefix(found.Error, "dial: [31mrefused xxx") || len(found.Error) > maxReasonBytes {
 		t.Errorf("the gap is %+v", found)
 	}
 	if response, said := s.asks(t, "GET", "/api/v1/fleet", "", nil); response.StatusCode != http.StatusOK || decoded[map[string]any](t, said)["picture"] == nil {
@@ -212,12 +212,12 @@ func TestAClusterThatNeverAnswered(t *testing.T) {
 	s.fails.Store(&why)
 	looks := newPoller(s.look, quick)
 	looks.poll(t.Context())
-	close(looks.first)
+	close(looks.firstPollDone)
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := newPage(socket, looks)
+	page := newServer(socket, looks)
 	go page.Server.Serve(socket) //nolint:errcheck // ended below
 	t.Cleanup(func() { page.Server.Close() })
 	s.url = "http://" + page.Addr().String() + "/"
@@ -254,7 +254,7 @@ func TestItListensOnLoopbackOnly(t *testing.T) {
 // A client that opens many silent connections does not block the page for long.
 func TestConnectionsThatSayNothing(t *testing.T) {
 	s := started(t, quick)
-	for range connections - 4 {
+	for range maxConnections - 4 {
 		silent, err := net.Dial("tcp", strings.Trim(strings.TrimPrefix(s.url, "http://"), "/"))
 		if err != nil {
 			t.Fatal(err)

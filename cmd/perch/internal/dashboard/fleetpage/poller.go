@@ -10,73 +10,102 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-type intervals struct {
-	whileWatched time.Duration // the least time between two polls while a browser asks
-	restFactor   int           // after a slow poll, wait this many times as long: a large fleet costs its API server more
-	idle         time.Duration // between two polls while no browser asks, to find outages
-	timeout      time.Duration // of one poll
-	firstWait    time.Duration // how long a request waits for the first result
+// pollConfig holds the intervals and timeouts of a poller.
+type pollConfig struct {
+	// activeInterval is the minimum time between polls while a browser is connected.
+	activeInterval time.Duration
+	// backoffFactor is multiplied by the duration of a poll to get the delay before the next one. This limits the load
+	// that a large fleet puts on its API server.
+	backoffFactor int
+	// idleInterval is the time between polls while no browser is connected. These polls detect outages.
+	idleInterval time.Duration
+	// pollTimeout limits the duration of a single poll.
+	pollTimeout time.Duration
+	// firstPollTimeout limits how long a request waits for the first poll to finish.
+	firstPollTimeout time.Duration
 }
 
-var defaults = intervals{whileWatched: 2 * time.Second, restFactor: 9, idle: 30 * time.Second, timeout: 20 * time.Second, firstWait: 10 * time.Second}
+var defaultPollConfig = pollConfig{
+	activeInterval:   2 * time.Second,
+	backoffFactor:    9,
+	idleInterval:     30 * time.Second,
+	pollTimeout:      20 * time.Second,
+	firstPollTimeout: 10 * time.Second,
+}
 
-// poller reads the cluster for all browsers, in one goroutine.
+// poller polls the cluster from a single goroutine on behalf of all browsers.
 type poller struct {
-	read      func(context.Context) (any, error)
-	intervals intervals
-	wake      chan struct{} // a browser asks
-	first     chan struct{} // closed after the first poll
+	readFleet func(context.Context) (any, error)
+	config    pollConfig
+	// pollRequests is signaled when a browser sends a request.
+	pollRequests chan struct{}
+	// firstPollDone is closed when the first poll has finished.
+	firstPollDone chan struct{}
 
-	mutex        sync.Mutex
-	report       []byte // the last known state; nil before the first
+	// mu guards the fields below.
+	mu sync.Mutex
+	// report is the last known report as JSON. It is nil until a poll succeeds.
+	report       []byte
 	availability availability
 }
 
-func newPoller(look func(context.Context) (any, error), p intervals) *poller {
-	return &poller{read: look, intervals: p, wake: make(chan struct{}, 1), first: make(chan struct{}), availability: availability{Watching: time.Now(), Gaps: []outage{}}}
+func newPoller(readFleet func(context.Context) (any, error), config pollConfig) *poller {
+	return &poller{
+		readFleet:     readFleet,
+		config:        config,
+		pollRequests:  make(chan struct{}, 1),
+		firstPollDone: make(chan struct{}),
+		availability:  availability{StartTime: time.Now(), Gaps: []outage{}},
+	}
 }
 
-func (l *poller) run(ctx context.Context) {
+// run polls the cluster until ctx is canceled.
+func (p *poller) run(ctx context.Context) {
 	for first := true; ; first = false {
-		began := time.Now()
-		l.poll(ctx)
+		start := time.Now()
+		p.poll(ctx)
 		if first {
-			close(l.first)
+			close(p.firstPollDone)
 		}
-		rest := min(max(l.intervals.whileWatched, time.Duration(l.intervals.restFactor)*time.Since(began)), l.intervals.idle)
-		if !wait.For(ctx, rest) || !wait.Until(ctx, l.intervals.idle-rest, l.wake) {
+		backoff := time.Duration(p.config.backoffFactor) * time.Since(start)
+		delay := min(max(p.config.activeInterval, backoff), p.config.idleInterval)
+		if !wait.For(ctx, delay) || !wait.Until(ctx, p.config.idleInterval-delay, p.pollRequests) {
 			return
 		}
 	}
 }
 
 // poll reads the cluster once. A result that cannot be encoded counts as a failure.
-func (l *poller) poll(ctx context.Context) {
-	began := time.Now()
-	bounded, cancel := context.WithTimeout(ctx, l.intervals.timeout)
+func (p *poller) poll(ctx context.Context) {
+	start := time.Now()
+	pollCtx, cancel := context.WithTimeout(ctx, p.config.pollTimeout)
 	defer cancel()
-	report, err := l.read(bounded)
+	report, err := p.readFleet(pollCtx)
 	if ctx.Err() != nil {
-		return // the cluster was not at fault
+		// The server is shutting down, which is not an outage of the cluster.
+		return
 	}
 	var data []byte
 	if err == nil {
 		if data, err = json.Marshal(report); err != nil {
-			err = fmt.Errorf("encode the fleet: %w", err)
+			err = fmt.Errorf("encode fleet report: %w", err)
 		}
 	}
-	l.mutex.Lock()
-	defer l.mutex.Unlock()
-	l.availability.record(began.Round(0), time.Now().Round(0), err) // wall clock: the monotonic one stops while a machine sleeps
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	// Round(0) strips the monotonic clock reading, because that clock stops while the machine is suspended.
+	p.availability.recordPoll(start.Round(0), time.Now().Round(0), err)
 	if err == nil {
-		l.report = data
+		p.report = data
 	}
 }
 
-func (l *poller) requestPoll() { wait.End(l.wake) }
+// requestPoll makes the next poll start as soon as the minimum delay has passed.
+func (p *poller) requestPoll() { wait.End(p.pollRequests) }
 
-func (l *poller) last() ([]byte, availability) {
-	l.mutex.Lock()
-	defer l.mutex.Unlock()
-	return l.report, l.availability.snapshot()
+// snapshot returns the last known report and a copy of the availability records.
+func (p *poller) snapshot() ([]byte, availability) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.report, p.availability.snapshot()
 }

@@ -21,7 +21,7 @@ func looked(t *testing.T, takes time.Duration, meanwhile func(*poller)) int {
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
-		}, defaults)
+		}, defaultPollConfig)
 		ctx, cancel := context.WithCancel(t.Context())
 		go l.run(ctx)
 		meanwhile(l)
@@ -65,8 +65,8 @@ func TestASlowClusterIsPolledLessOften(t *testing.T) {
 
 func TestAPollHasATimeout(t *testing.T) {
 	looked(t, time.Hour, func(l *poller) {
-		time.Sleep(defaults.timeout + time.Second)
-		report, answers := l.last()
+		time.Sleep(defaultPollConfig.pollTimeout + time.Second)
+		report, answers := l.snapshot()
 		if report != nil || answers.Error == "" || len(answers.Gaps) != 1 {
 			t.Errorf("%s, %+v", report, answers)
 		}
@@ -78,16 +78,16 @@ func at(minutes int) time.Time {
 }
 
 func TestGapsAreRememberedForADay(t *testing.T) {
-	a := availability{Watching: at(0)}
+	a := availability{StartTime: at(0)}
 	for minute := range 48 * 60 {
 		var err error
 		if minute%60 < 2 {
 			err = fmt.Errorf("away %d", minute)
 		}
-		a.record(at(minute), at(minute), err)
+		a.recordPoll(at(minute), at(minute), err)
 	}
-	if want := at(48*60 - 1 - 24*60); len(a.Gaps) != 24 || !a.Watching.Equal(want) {
-		t.Errorf("%d gaps since %s, want 24 since %s", len(a.Gaps), a.Watching, want)
+	if want := at(48*60 - 1 - 24*60); len(a.Gaps) != 24 || !a.StartTime.Equal(want) {
+		t.Errorf("%d gaps since %s, want 24 since %s", len(a.Gaps), a.StartTime, want)
 	}
 	last := a.Gaps[23]
 	if !last.From.Equal(at(47*60)) || last.To == nil || !last.To.Equal(at(47*60+2)) || last.Reason != fmt.Sprintf("away %d", 47*60+1) {
@@ -97,26 +97,26 @@ func TestGapsAreRememberedForADay(t *testing.T) {
 
 // A cluster that fails again and again must not use ever more memory. What was dropped must not look like a time without errors.
 func TestGapsAreBounded(t *testing.T) {
-	a := availability{Watching: at(0)}
+	a := availability{StartTime: at(0)}
 	for i := range 10 * maxGaps {
 		began := at(0).Add(time.Duration(i) * time.Second)
-		a.record(began, began, map[bool]error{true: errors.New("away")}[i%2 == 0])
+		a.recordPoll(began, began, map[bool]error{true: errors.New("away")}[i%2 == 0])
 	}
-	if len(a.Gaps) != maxGaps || a.Watching.After(a.Gaps[0].From) || a.Gaps[0].From.Sub(a.Watching) > 2*time.Second {
-		t.Errorf("%d gaps, the first at %s, known since %s", len(a.Gaps), a.Gaps[0].From, a.Watching)
+	if len(a.Gaps) != maxGaps || a.StartTime.After(a.Gaps[0].From) || a.Gaps[0].From.Sub(a.StartTime) > 2*time.Second {
+		t.Errorf("%d gaps, the first at %s, known since %s", len(a.Gaps), a.Gaps[0].From, a.StartTime)
 	}
 }
 
 func TestTimeAsleepIsAGap(t *testing.T) {
-	a := availability{Watching: at(0)}
-	a.record(at(0), at(0), nil)
-	a.record(at(1), at(1), nil)
-	a.record(at(61), at(61), nil)
-	if len(a.Gaps) != 1 || !a.Gaps[0].Unseen || !a.Gaps[0].From.Equal(at(1)) || !a.Gaps[0].To.Equal(at(61)) {
+	a := availability{StartTime: at(0)}
+	a.recordPoll(at(0), at(0), nil)
+	a.recordPoll(at(1), at(1), nil)
+	a.recordPoll(at(61), at(61), nil)
+	if len(a.Gaps) != 1 || !a.Gaps[0].Unobserved || !a.Gaps[0].From.Equal(at(1)) || !a.Gaps[0].To.Equal(at(61)) {
 		t.Errorf("gaps are %+v", a.Gaps)
 	}
-	a.record(at(200), at(200), errors.New("away"))
-	if len(a.Gaps) != 3 || a.Gaps[2].Unseen || a.Gaps[2].To != nil {
+	a.recordPoll(at(200), at(200), errors.New("away"))
+	if len(a.Gaps) != 3 || a.Gaps[2].Unobserved || a.Gaps[2].To != nil {
 		t.Errorf("gaps are %+v", a.Gaps)
 	}
 }

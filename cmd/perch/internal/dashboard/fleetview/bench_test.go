@@ -14,6 +14,6 @@ func BenchmarkAThousandNodesThatWait(b *testing.B) {
 		f.Members = append(f.Members, member(fmt.Sprint("n-", i), "cp", nil))
 	}
 	for b.Loop() {
-		Of(f)
+		NewReport(f)
 	}
 }

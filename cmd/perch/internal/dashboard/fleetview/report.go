@@ -1,87 +1,132 @@
-// Package fleetview reports where a fleet stands, and why each node waits, in the words of the node's own log. Pure.
-//
-// A Report is what `perch fleet status` prints and what the web page shows. It is derived from what the agents write into the cluster,
-// by the functions with which they decide. So it cannot contradict them.
 package fleetview
 
 import (
-	"time"
+	"cmp"
+	"slices"
 
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// Report is a fleet at one time.
-type Report struct {
-	Time     time.Time       `json:"time"`
-	Summary  string          `json:"summary"`             // what goes on, in a line
-	Commit   string          `json:"commit,omitempty"`    // the newest target of a node; if two cannot be ordered, that of more nodes
-	Nodes    int             `json:"nodes"`               // of all groups
-	Running  int             `json:"running"`             // that run Commit
-	Done     bool            `json:"done"`                // all of them do, no slot is held, and no node refuses what Git names now
-	Paused   *rule.Mark      `json:"paused,omitempty"`    // all groups, by an operator
-	Retry    *rule.Retry     `json:"retry,omitempty"`     // the last commit that an operator allowed again
-	Groups   []Group         `json:"groups"`              // in the order of the rollout
-	Blocked  []BlockedCommit `json:"condemned,omitempty"` // the newest first
-	Problems []string        `json:"problems,omitempty"`  // what an operator should look at
+// NewReport computes a Report from the state of a fleet.
+func NewReport(f fleet.Fleet) Report {
+	v := newView(f)
+	r := Report{
+		Time:   f.Time,
+		Commit: v.commit,
+		Nodes:  len(f.Members),
+		Paused: f.Control.Paused,
+		Retry:  f.Control.Retry,
+		Groups: []Group{},
+	}
+	for _, spec := range v.groups {
+		g := v.buildGroup(spec)
+		r.Running += g.Running
+		r.Groups = append(r.Groups, g)
+	}
+	r.Blocked = v.listBlockedCommits()
+	allUpdated := r.Nodes > 0 && r.Running == r.Nodes
+	r.Done = allUpdated && len(v.listHeldSlots()) == 0 && !slices.ContainsFunc(v.Members, isRefusing)
+	r.Problems = v.listProblems(r)
+	r.Summary = v.summarize(r)
+	return r
 }
 
-// Group is a group of the rollout.
-type Group struct {
-	Name           string     `json:"name"`
-	Index          int        `json:"index"`
-	MaxUnavailable string     `json:"maxUnavailable"`     // as the fleet file has it
-	Most           int        `json:"most"`               // the same, as a number of nodes
-	Soak           string     `json:"soak,omitempty"`     // a duration
-	SoakedAt       *time.Time `json:"soakedAt,omitempty"` // when its soak ends; only during one
-	Paused         *rule.Mark `json:"paused,omitempty"`   // by an operator
-	Pause          bool       `json:"pause,omitempty"`    // in the fleet file
-	Running        int        `json:"running"`            // of its nodes run Report.Commit
-	Done           bool       `json:"done"`               // all ready nodes run Report.Commit and have soaked; none holds a slot or refuses what Git names now
-	Nodes          []Node     `json:"nodes"`              // by name
+func (v *view) buildGroup(spec groupSpec) Group {
+	g := Group{
+		Name:                spec.Name,
+		Index:               spec.index,
+		MaxUnavailable:      spec.Unavailable(),
+		MaxUnavailableNodes: spec.Most(len(spec.members)),
+		PausedInFleetFile:   spec.Pause,
+	}
+	if soak := spec.Soak.Duration; soak > 0 {
+		g.Soak = soak.String()
+	}
+	if mark, ok := v.Control.Groups[spec.Name]; ok {
+		g.Paused = &mark
+	}
+	hasPendingNodes := false
+	for _, member := range spec.members {
+		if v.isUpdated(member) {
+			g.Running++
+		} else if member.Ready {
+			hasPendingNodes = true
+		}
+		g.Nodes = append(g.Nodes, v.buildNode(member))
+	}
+	if remaining := rule.Soaks(spec.Group, v.ruleInput.Groups[spec.Name].Members, v.Time); remaining > 0 && !hasPendingNodes {
+		g.SoakEndTime = new(v.Time.Add(remaining))
+	}
+	isRolledOut := !hasPendingNodes && g.Running > 0
+	holdsSlot := slices.ContainsFunc(v.listHeldSlots(), func(s rule.Slot) bool { return s.Group == spec.Name })
+	isBusy := g.SoakEndTime != nil || holdsSlot
+	g.Done = isRolledOut && !isBusy && !slices.ContainsFunc(spec.members, isRefusing)
+	return g
 }
 
-// The states of a node. Displays may colour them.
-const (
-	StateDone      = "done"      // it runs Report.Commit
-	StateHoldsSlot = "turn"      // it holds a slot: it changes, or is unhealthy after a change
-	StateWaits     = "waits"     // Why says for what
-	StateBehind    = "behind"    // it has not fetched Report.Commit yet
-	StateBlocked   = "condemned" // it has blocked Report.Commit
-	StateRefused   = "refused"   // it cannot run what Git names now, whatever it runs; Message says why
-	StateDegraded  = "degraded"
-)
-
-// Node is one node of a group.
-type Node struct {
-	Name         string            `json:"name"`
-	State        string            `json:"state"`
-	Ready        bool              `json:"ready"`
-	Target       string            `json:"wanted,omitempty"`  // its target: the newest commit that it has fetched
-	Running      string            `json:"running,omitempty"` // the commit that it is confirmed to run
-	RunningSince time.Time         `json:"runningSince,omitzero"`
-	Outcome      lifecycle.Outcome `json:"outcome,omitempty"`
-	Since        time.Time         `json:"since,omitzero"`    // when Outcome last changed
-	Message      string            `json:"message,omitempty"` // why, if it is not Confirmed
-	Holds        *HeldSlot         `json:"turn,omitempty"`
-	Waits        string            `json:"waits,omitempty"` // for what: turn, etcd, window, hold, …, or fix
-	Why          string            `json:"why,omitempty"`   // it does not run Report.Commit
-	Blocked      *rule.Block       `json:"condemned,omitempty"`
-	APIServer    string            `json:"apiServer,omitempty"` // host:port that its agent uses
-	History      []fleet.Change    `json:"history,omitempty"`   // the newest last
+func (v *view) buildNode(m fleet.Member) Node {
+	slot := rule.Held(m.Name, v.Slots)
+	// The last status that a node publishes before it acquires a slot still reports that it is waiting for one.
+	hasAcquiredSlot := slot != nil && slot.Commit == m.Wanted && m.Waits == rule.ForSlot
+	if hasAcquiredSlot {
+		m.Waits = ""
+	}
+	n := Node{
+		Name:         m.Name,
+		Ready:        m.Ready,
+		Target:       m.Wanted,
+		Running:      m.Commit,
+		RunningSince: m.RunningSince,
+		Outcome:      m.Outcome,
+		Since:        m.Since,
+		Message:      m.Message,
+		WaitingFor:   m.Waits,
+		Blocked:      m.Blocked,
+		APIServer:    m.APIServer,
+		History:      m.History,
+	}
+	if slot != nil {
+		n.Slot = &HeldSlot{Name: slot.Name, Commit: slot.Commit, Since: slot.Since}
+	}
+	if !v.isUpdated(m) && !hasAcquiredSlot {
+		n.Reason = v.explainWait(m)
+	}
+	n.State = v.computeState(n, isRefusing(m))
+	return n
 }
 
-// HeldSlot is a rollout slot that a node holds.
-type HeldSlot struct {
-	Slot   string    `json:"slot"`
-	Commit string    `json:"commit,omitempty"` // for which it was acquired
-	Since  time.Time `json:"since,omitzero"`
+func (v *view) computeState(n Node, refusing bool) string {
+	switch {
+	case n.Outcome == lifecycle.Degraded:
+		return StateDegraded
+	case n.Slot != nil:
+		return StateHoldsSlot
+	case refusing:
+		return StateRefused
+	case n.Running != "" && n.Running == v.commit:
+		return StateDone
+	case n.Blocked != nil && n.Blocked.Commit == v.commit:
+		return StateBlocked
+	case n.Target != v.commit:
+		return StateBehind
+	}
+	return StateWaiting
 }
 
-// BlockedCommit is a commit that a node has blocked.
-type BlockedCommit struct {
-	Node string `json:"node"`
-	rule.Block
-	Retried bool `json:"retried,omitempty"` // an operator has allowed it again since
+// listBlockedCommits returns the commits that nodes have blocked, newest first. A commit that has been superseded on
+// the blocking node is included only while another node still targets it.
+func (v *view) listBlockedCommits() []BlockedCommit {
+	var commits []BlockedCommit
+	for _, n := range v.ruleInput.Blocked {
+		for _, b := range n.AllBlocked() {
+			isOtherTarget := func(m fleet.Member) bool { return m.Wanted == b.Commit && m.Name != n.Name }
+			if !b.Replaced || slices.ContainsFunc(v.Members, isOtherTarget) {
+				commits = append(commits, BlockedCommit{Node: n.Name, Block: b, Retried: v.Control.Lifted(n.Name, b)})
+			}
+		}
+	}
+	slices.SortFunc(commits, func(a, b BlockedCommit) int { return cmp.Or(b.Time.Compare(a.Time), rule.ByName(a.Node, b.Node)) })
+	return commits
 }

@@ -11,41 +11,42 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-func (v *view) summary(r Report) string {
-	refusing := ""
-	if n := len(v.refusing()); n > 0 {
-		refusing = counted(n, "node") + " cannot run what Git names now"
+// maxListedNodes limits how many nodes a single message names.
+const maxListedNodes = 3
+
+// summarize describes the rollout in one line.
+func (v *view) summarize(r Report) string {
+	refusals := ""
+	if n := len(v.listRefusingMembers()); n > 0 {
+		refusals = formatCount(n, "node") + " cannot apply the latest commit"
 	}
 	switch {
 	case r.Nodes == 0:
-		return "no agent has written to a Node of this cluster that it asks for rollout slots"
-	case r.Commit == "" && refusing != "":
-		return "no commit is known that could be run: " + refusing
+		return "no agent in this cluster has registered for rollout slots"
+	case r.Commit == "" && refusals != "":
+		return "no usable commit: " + refusals
 	case r.Commit == "":
-		return fmt.Sprintf("no commit is known: none of %s has fetched one", counted(r.Nodes, "node"))
+		return fmt.Sprintf("no commit fetched yet on %s", formatCount(r.Nodes, "node"))
 	}
-	parts := []string{fmt.Sprintf("commit %s: %d of %s run it", sanitize.Hash(r.Commit), r.Running, counted(r.Nodes, "node"))}
-	if r.Running == r.Nodes {
-		parts[0] = fmt.Sprintf("commit %s: all of %s run it", sanitize.Hash(r.Commit), counted(r.Nodes, "node"))
+	parts := []string{fmt.Sprintf("commit %s: %d of %s updated", sanitize.Hash(r.Commit), r.Running, formatCount(r.Nodes, "node"))}
+	if refusals != "" {
+		parts = append(parts, refusals)
 	}
-	if refusing != "" {
-		parts = append(parts, refusing)
-	}
-	parts = append(parts, v.slotHolders()...)
+	parts = append(parts, v.describeSlotHolders()...)
 	if r.Paused != nil {
 		parts = append(parts, "paused")
 	}
-	var paused []string
+	var pausedGroups []string
 	for _, g := range r.Groups {
-		if g.Paused != nil || g.Pause {
-			paused = append(paused, g.Name)
+		if g.Paused != nil || g.PausedInFleetFile {
+			pausedGroups = append(pausedGroups, g.Name)
 		}
-		if g.SoakedAt != nil && r.Running < r.Nodes {
-			parts = append(parts, fmt.Sprintf("group %s soaks for another %s", g.Name, duration.HumanDuration(g.SoakedAt.Sub(r.Time))))
+		if g.SoakEndTime != nil && r.Running < r.Nodes {
+			parts = append(parts, fmt.Sprintf("group %s is soaking for another %s", g.Name, duration.HumanDuration(g.SoakEndTime.Sub(r.Time))))
 		}
 	}
-	if len(paused) > 0 {
-		parts = append(parts, plural(len(paused), "group")+" "+strings.Join(paused, ", ")+" paused")
+	if len(pausedGroups) > 0 {
+		parts = append(parts, pluralize(len(pausedGroups), "group")+" "+strings.Join(pausedGroups, ", ")+" paused")
 	}
 	for _, c := range r.Blocked {
 		if c.Commit != r.Commit || c.Retried {
@@ -53,7 +54,7 @@ func (v *view) summary(r Report) string {
 		}
 		text := "blocked by node " + c.Node
 		if !c.Until.IsZero() {
-			text = "rolled back on node " + c.Node + ", which tries it again"
+			text = "rolled back on node " + c.Node + ", which will retry it"
 		}
 		parts = append(parts, text)
 		break
@@ -61,66 +62,68 @@ func (v *view) summary(r Report) string {
 	return strings.Join(parts, "; ")
 }
 
-func (v *view) slotHolders() []string {
-	const few = 3
+func (v *view) describeSlotHolders() []string {
 	var parts []string
-	held := v.holders()
-	for _, slot := range held[:min(len(held), few)] {
+	slots := v.listHeldSlots()
+	for _, slot := range slots[:min(len(slots), maxListedNodes)] {
 		text := "node " + slot.Holder + " holds a rollout slot"
 		if !slot.Since.IsZero() {
-			text += " since " + duration.HumanDuration(v.Time.Sub(slot.Since))
+			text += " (for " + duration.HumanDuration(v.Time.Sub(slot.Since)) + ")"
 		}
 		parts = append(parts, text)
 	}
-	if more := len(held) - few; more > 0 {
-		parts = append(parts, fmt.Sprintf("%d more have one", more))
+	if omitted := len(slots) - maxListedNodes; omitted > 0 {
+		parts = append(parts, formatCount(omitted, "more slot")+" held")
 	}
 	return parts
 }
 
-// problems returns what needs an operator, or would go unnoticed.
-func (v *view) problems(r Report) []string {
-	var found []string
+// listProblems returns the conditions that need an operator's attention or that could otherwise go unnoticed.
+func (v *view) listProblems(r Report) []string {
+	var problems []string
 	for _, slot := range v.Slots {
 		if v.Gone[slot.Holder] {
-			found = append(found, fmt.Sprintf("node %s holds slot %s and is no Node of the cluster any more: the next node of its group takes the slot over", slot.Holder, slot.Name))
+			problems = append(problems, fmt.Sprintf("node %s holds slot %s but was deleted from the cluster; the next node in its group will take over the slot", slot.Holder, slot.Name))
 		}
 	}
-	found = append(found, v.refusals()...)
+	problems = append(problems, v.describeRefusals()...)
 	for _, g := range r.Groups {
 		for _, n := range g.Nodes {
-			found = append(found, v.nodeProblems(n)...)
+			problems = append(problems, v.listNodeProblems(n)...)
 		}
 	}
 	for _, name := range v.Silent {
-		found = append(found, "node "+name+" is a control-plane node, and no agent has written to it that it asks for rollout slots")
+		problems = append(problems, "node "+name+" is a control plane node, but no agent on it has registered for rollout slots")
 	}
-	return found
+	return problems
 }
 
-func (v *view) nodeProblems(n Node) []string {
-	var found []string
+func (v *view) listNodeProblems(n Node) []string {
+	var problems []string
 	switch {
-	case n.Outcome == lifecycle.Degraded && n.Holds != nil:
-		found = append(found, fmt.Sprintf("node %s is degraded, and keeps its rollout slot until it is healthy: %s", n.Name, n.Message))
+	case n.Outcome == lifecycle.Degraded && n.Slot != nil:
+		problems = append(problems, fmt.Sprintf("node %s is degraded and keeps its rollout slot until it is healthy: %s", n.Name, n.Message))
 	case n.Outcome == lifecycle.Degraded:
-		found = append(found, fmt.Sprintf("node %s is degraded: %s", n.Name, n.Message))
-	case !n.Ready && n.Holds != nil:
-		found = append(found, fmt.Sprintf("node %s holds slot %s and is not ready", n.Name, n.Holds.Slot))
+		problems = append(problems, fmt.Sprintf("node %s is degraded: %s", n.Name, n.Message))
+	case !n.Ready && n.Slot != nil:
+		problems = append(problems, fmt.Sprintf("node %s holds slot %s and is not ready", n.Name, n.Slot.Name))
 	case !n.Ready:
-		found = append(found, "node "+n.Name+" is not ready, and counts as one that changes")
-	case n.Holds != nil && (rule.Slot{Since: n.Holds.Since}).Overdue(v.Time):
-		found = append(found, fmt.Sprintf("node %s holds a rollout slot since %s and reports no problem: see whether perch runs there; a restart of perch releases a slot that it does not need", n.Name, duration.HumanDuration(v.Time.Sub(n.Holds.Since))))
+		problems = append(problems, "node "+n.Name+" is not ready and counts as unavailable")
+	case n.Slot != nil && (rule.Slot{Since: n.Slot.Since}).Overdue(v.Time):
+		age := duration.HumanDuration(v.Time.Sub(n.Slot.Since))
+		problems = append(problems, fmt.Sprintf("node %s has held a rollout slot for %s without reporting a problem; "+
+			"check that perch is running on it (restarting perch releases an unneeded slot)", n.Name, age))
 	}
 	if n.Target == "" && n.State != StateRefused {
-		found = append(found, "node "+n.Name+" has not fetched any commit yet")
+		problems = append(problems, "node "+n.Name+" has not fetched any commit yet")
 	}
-	return found
+	return problems
 }
 
-func counted(n int, noun string) string { return fmt.Sprintf("%d %s", n, plural(n, noun)) }
+// formatCount formats a count with its noun, as in "1 node" or "2 nodes".
+func formatCount(n int, noun string) string { return fmt.Sprintf("%d %s", n, pluralize(n, noun)) }
 
-func plural(n int, noun string) string {
+func pluralize(n int, noun string) string {
 	if n == 1 {
 		return noun
 	}

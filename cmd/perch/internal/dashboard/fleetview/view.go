@@ -14,44 +14,60 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// view is a fleet, prepared for its report.
+// view holds a fleet and the derived data that is needed to build its Report.
 type view struct {
 	fleet.Fleet
+	// commit is the target commit of the fleet.
 	commit string
-	groups []group     // in the order of the rollout
-	read   *rule.Fleet // the input of rule.Decide
+	// groups lists the groups in rollout order.
+	groups []groupSpec
+	// ruleInput is the fleet in the form that rule.Decide takes.
+	ruleInput *rule.Fleet
 }
 
-// group is a group of the fleet file, as its nodes describe it.
-type group struct {
+// groupSpec is a group from the fleet file, as published by its nodes.
+type groupSpec struct {
 	nodeselect.Group
-	index   int
-	members []fleet.Member // by name
+	index int
+	// members is sorted by name.
+	members []fleet.Member
 }
 
 func newView(f fleet.Fleet) *view {
-	v := &view{Fleet: f, commit: newest(f.Members)}
+	v := &view{Fleet: f, commit: findTargetCommit(f.Members)}
 	var blocked []rule.Node
-	nodes, groups := make([]rule.Node, len(f.Members)), map[string][]fleet.Member{}
+	nodes := make([]rule.Node, len(f.Members))
+	membersByGroup := map[string][]fleet.Member{}
 	for i, m := range f.Members {
-		groups[m.Group] = append(groups[m.Group], m)
-		if nodes[i] = m.Node; m.Blocked != nil || len(m.RolledBack) > 0 {
+		membersByGroup[m.Group] = append(membersByGroup[m.Group], m)
+		nodes[i] = m.Node
+		if m.Blocked != nil || len(m.RolledBack) > 0 {
 			blocked = append(blocked, m.Node)
 		}
 	}
-	v.read = rule.Whole(rule.Fleet{Now: f.Time, Control: f.Control, Blocked: append(blocked, f.Broken...), Groups: rule.Groups(nodes, f.Slots), Slots: f.Slots, Gone: f.Gone})
-	for _, members := range groups {
+	v.ruleInput = rule.Whole(rule.Fleet{
+		Now:     f.Time,
+		Control: f.Control,
+		Blocked: append(blocked, f.Broken...),
+		Groups:  rule.Groups(nodes, f.Slots),
+		Slots:   f.Slots,
+		Gone:    f.Gone,
+	})
+	for _, members := range membersByGroup {
 		slices.SortFunc(members, func(a, b fleet.Member) int { return rule.ByName(a.Name, b.Name) })
-		newest := slices.IndexFunc(members, func(m fleet.Member) bool { return m.Wanted == v.commit })
-		source := members[max(0, newest)] // the newest commit has the rules that apply
-		v.groups = append(v.groups, group{rulesOf(source), source.Place.Index, members})
+		// The settings of the target commit apply, so prefer a node that has fetched it.
+		i := slices.IndexFunc(members, func(m fleet.Member) bool { return m.Wanted == v.commit })
+		source := members[max(0, i)]
+		v.groups = append(v.groups, groupSpec{Group: parseGroup(source), index: source.Place.Index, members: members})
 	}
-	slices.SortFunc(v.groups, func(a, b group) int { return cmp.Or(cmp.Compare(a.index, b.index), strings.Compare(a.Name, b.Name)) })
+	slices.SortFunc(v.groups, func(a, b groupSpec) int {
+		return cmp.Or(cmp.Compare(a.index, b.index), strings.Compare(a.Name, b.Name))
+	})
 	return v
 }
 
-// rulesOf returns a node's group as its Node describes it.
-func rulesOf(m fleet.Member) nodeselect.Group {
+// parseGroup returns the group settings that a member has published on its Node.
+func parseGroup(m fleet.Member) nodeselect.Group {
 	g := nodeselect.Group{Name: m.Group, Pause: m.Place.Pause}
 	if m.Place.MaxUnavailable != "" {
 		g.MaxUnavailable = new(intstr.Parse(m.Place.MaxUnavailable))
@@ -62,45 +78,61 @@ func rulesOf(m fleet.Member) nodeselect.Group {
 	return g
 }
 
-// newest returns the target commit of the fleet. Commits have no order here. But one that a node ran before it got its target is older
-// than that target.
-func newest(members []fleet.Member) string {
-	targets, older := map[string]int{}, map[string]int{}
+// findTargetCommit returns the newest commit that any member targets. The Git history is not available here, so a
+// commit is considered superseded if a node ran it before moving on to another target. Ties go to the commit that
+// more nodes target, and then to the lower hash.
+func findTargetCommit(members []fleet.Member) string {
+	targetCounts := map[string]int{}
+	superseded := map[string]int{}
 	for _, m := range members {
 		if m.Wanted == "" {
 			continue
 		}
-		targets[m.Wanted]++
-		for _, ran := range append(slices.Clone(m.History), fleet.Change{Commit: m.Commit}) {
-			if ran.Commit != m.Wanted {
-				older[ran.Commit] = 1
+		targetCounts[m.Wanted]++
+		for _, change := range append(slices.Clone(m.History), fleet.Change{Commit: m.Commit}) {
+			if change.Commit != m.Wanted {
+				superseded[change.Commit] = 1
 			}
 		}
 	}
 	best := ""
-	for commit, n := range targets {
-		if best == "" || cmp.Or(cmp.Compare(older[best], older[commit]), cmp.Compare(n, targets[best]), strings.Compare(best, commit)) > 0 {
+	for commit, count := range targetCounts {
+		order := cmp.Or(
+			cmp.Compare(superseded[best], superseded[commit]),
+			cmp.Compare(count, targetCounts[best]),
+			strings.Compare(best, commit),
+		)
+		if best == "" || order > 0 {
 			best = commit
 		}
 	}
 	return best
 }
 
-func (v *view) runs(m fleet.Member) bool { return m.Commit != "" && m.Commit == v.commit }
+// isUpdated reports whether a member runs the target commit of the fleet.
+func (v *view) isUpdated(m fleet.Member) bool { return m.Commit != "" && m.Commit == v.commit }
 
-// slotRequest returns the request that the node itself makes.
-func (v *view) slotRequest(m fleet.Member) rule.Want {
-	w := rule.Want{Node: m.Name, Commit: m.Wanted, Place: nodeselect.Place{Group: rulesOf(m), Index: m.Place.Index}, Again: m.Blocked != nil && m.Blocked.Commit == m.Wanted}
+// buildSlotRequest returns the slot request that the member's agent would make.
+func (v *view) buildSlotRequest(m fleet.Member) rule.Want {
+	request := rule.Want{
+		Node:   m.Name,
+		Commit: m.Wanted,
+		Place:  nodeselect.Place{Group: parseGroup(m), Index: m.Place.Index},
+		Again:  hasBlockedTarget(m),
+	}
 	for _, g := range v.groups {
 		if g.index < m.Place.Index && g.Name != m.Group {
-			w.Place.Before = append(w.Place.Before, g.Group)
+			request.Place.Before = append(request.Place.Before, g.Group)
 		}
 	}
-	return w
+	return request
 }
 
-// holders returns the held slots, without those of deleted Nodes: nothing is in progress there, and nobody releases them.
-func (v *view) holders() []rule.Slot {
-	held := slices.Clone(v.Slots)
-	return slices.DeleteFunc(held, func(s rule.Slot) bool { return s.Holder == "" || v.Gone[s.Holder] })
+// hasBlockedTarget reports whether a member has blocked its own target commit.
+func hasBlockedTarget(m fleet.Member) bool { return m.Blocked != nil && m.Blocked.Commit == m.Wanted }
+
+// listHeldSlots returns the slots that are held. It omits the slots of deleted Nodes, which have no change in progress
+// and are never released.
+func (v *view) listHeldSlots() []rule.Slot {
+	return slices.DeleteFunc(slices.Clone(v.Slots), func(s rule.Slot) bool { return s.Holder == "" || v.Gone[s.Holder] })
 }

@@ -1,59 +1,73 @@
-// One node: where it stands, what it waits for, and what became of its last changes.
+// This module renders the side panel with the state, wait reason and history of one node.
 
-import { el, setIfChanged, commit, when, since, span, isTime } from './dom.js';
-import { cellKind, kindOf } from './model.js';
+import { el, renderIfChanged, renderCommit, renderTime, formatAgeSuffix, formatDuration, isTime } from './dom.js';
+import { classifyNode, getDisplayName, getKind } from './model.js';
 
-export function showNode(panel, found, name, close) {
-  if (!found) {
-    setIfChanged(panel, `none ${name}`, () => [heading(name, close), el('p', { class: 'faint' }, 'The cluster has no node of this name that asks for rollout slots.')]);
+// showNode renders the panel. match is the result of findNode, and is undefined if the node does not exist.
+export function showNode(panel, match, name, onClose) {
+  if (!match) {
+    renderIfChanged(panel, `none ${name}`, () => [renderHeading(name, onClose), el('p', { class: 'faint' }, 'No node with this name has registered for rollout slots.')]);
     return;
   }
-  const { group, node } = found;
-  const ages = [node.since, node.runningSince, node.turn?.since].map((t) => (isTime(t) ? since(t) : ''));
-  setIfChanged(panel, JSON.stringify([node, group.name, ages]), () => details(group, node, close));
+  const { group, node } = match;
+  const ages = [node.since, node.runningSince, node.turn?.since].map(formatAgeSuffix);
+  renderIfChanged(panel, JSON.stringify([node, group.name, ages]), () => renderDetails(group, node, onClose));
 }
 
-function heading(name, close) {
+function renderHeading(name, onClose) {
   return el('div', { class: 'node-head' }, el('h2', { id: 'node-title', tabindex: '-1' }, name),
-    el('button', { type: 'button', class: 'close', 'aria-label': 'Close', title: 'Close (Esc)', onclick: close }, '✕'));
+    el('button', { type: 'button', class: 'close', 'aria-label': 'Close', title: 'Close (Esc)', onclick: onClose }, '✕'));
 }
 
-function details(group, node, close) {
-  const kind = kindOf(cellKind(node));
-  const parts = [heading(node.name, close),
-    el('p', { class: 'node-state' }, el('span', { class: 'swatch', 'data-kind': kind.kind, 'aria-hidden': 'true' }, kind.mark), `${kind.label} `, el('span', { class: 'faint' }, kind.hint))];
-  if (node.why) parts.push(el('p', { class: 'said' }, node.why));
-  if (node.message && !(node.why || '').includes(node.message)) parts.push(el('p', { class: 'said' }, node.message));
-  parts.push(facts(group, node), el('h3', {}, 'History'), history(node.history));
+function renderDetails(group, node, onClose) {
+  const kind = getKind(classifyNode(node));
+  const swatch = el('span', { class: 'swatch', 'data-kind': kind.kind, 'aria-hidden': 'true' }, kind.mark);
+  const parts = [renderHeading(node.name, onClose), el('p', { class: 'node-state' }, swatch, `${kind.label} `, el('span', { class: 'faint' }, kind.hint))];
+  if (node.why) parts.push(el('p', { class: 'message' }, node.why));
+  if (node.message && !(node.why || '').includes(node.message)) parts.push(el('p', { class: 'message' }, node.message));
+  parts.push(renderFields(group, node), el('h3', {}, 'History'), renderHistory(node.history));
   return parts;
 }
 
-const said = (node) => `${node.why || ''} ${node.message || ''}`;
-
-function facts(group, node) {
+function renderFields(group, node) {
   const rows = [
     ['Group', group.name],
-    ['Running', [commit(node.running), isTime(node.runningSince) ? ` for ${since(node.runningSince)}` : '']],
-    ['Target', commit(node.wanted)],
-    ['Outcome', node.outcome ? [node.outcome, isTime(node.since) ? ` for ${since(node.since)}` : ''] : undefined],
-    ['Waits', node.waits === 'turn' ? 'slot' : node.waits],
-    ['Rollout slot', node.turn ? [node.turn.slot, isTime(node.turn.since) ? ` for ${since(node.turn.since)}` : '', node.turn.commit ? [', for ', commit(node.turn.commit)] : ''].flat() : undefined],
+    ['Running', [renderCommit(node.running), formatAgeSuffix(node.runningSince)]],
+    ['Target', renderCommit(node.wanted)],
+    ['Outcome', node.outcome && [getDisplayName(node.outcome), formatAgeSuffix(node.since)]],
+    ['Waiting for', getDisplayName(node.waits)],
+    ['Rollout slot', node.turn && renderSlot(node.turn)],
     ['Ready', node.ready ? 'yes' : 'no'],
-    ['Blocked', node.condemned ? [commit(node.condemned.commit), ' at ', when(node.condemned.time), node.condemned.reason && !said(node).includes(node.condemned.reason) ? `: ${node.condemned.reason}` : ''] : undefined],
+    ['Blocked', node.condemned && renderBlock(node)],
     ['API server', node.apiServer],
   ];
   return el('dl', {}, rows.filter(([, value]) => value).map(([label, value]) => [el('dt', {}, label), el('dd', {}, value)]));
 }
 
-function history(changes) {
-  if (!changes || changes.length === 0) return el('p', { class: 'faint' }, 'No change is known yet.');
+function renderSlot(slot) {
+  const parts = [slot.slot, formatAgeSuffix(slot.since)];
+  if (slot.commit) parts.push(', commit ', renderCommit(slot.commit));
+  return parts;
+}
+
+// renderBlock renders the commit that a node has blocked. It omits the reason if the panel already shows it.
+function renderBlock(node) {
+  const block = node.condemned;
+  const parts = [renderCommit(block.commit), ' at ', renderTime(block.time)];
+  const visibleMessages = `${node.why || ''} ${node.message || ''}`;
+  if (block.reason && !visibleMessages.includes(block.reason)) parts.push(`: ${block.reason}`);
+  return parts;
+}
+
+function renderHistory(changes) {
+  if (!changes || changes.length === 0) return el('p', { class: 'faint' }, 'No changes recorded yet.');
   return el('ol', { class: 'history' }, changes.toReversed().map((change) => {
-    const facts = [];
-    if (isTime(change.started) && isTime(change.ended)) facts.push(['took ', span((Date.parse(change.ended) - Date.parse(change.started)) / 1000)]);
-    if (change.away > 0) facts.push(['API server away ', el('b', {}, span(change.away))]);
+    const timings = [];
+    if (isTime(change.started) && isTime(change.ended)) timings.push(['took ', formatDuration((Date.parse(change.ended) - Date.parse(change.started)) / 1000)]);
+    if (change.away > 0) timings.push(['API server down ', el('b', {}, formatDuration(change.away))]);
     return el('li', { 'data-outcome': change.outcome },
-      el('p', {}, el('b', {}, change.outcome || 'unknown'), ' ', commit(change.commit)),
-      el('p', { class: 'faint' }, when(change.started), ' – ', when(change.ended), facts.map((fact) => [' · ', ...fact])),
-      change.reason ? el('p', { class: 'said' }, change.reason) : '');
+      el('p', {}, el('b', {}, getDisplayName(change.outcome) || 'unknown'), ' ', renderCommit(change.commit)),
+      el('p', { class: 'faint' }, renderTime(change.started), ' – ', renderTime(change.ended), timings.map((timing) => [' · ', ...timing])),
+      change.reason ? el('p', { class: 'message' }, change.reason) : '');
   }));
 }

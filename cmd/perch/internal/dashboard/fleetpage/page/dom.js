@@ -1,17 +1,21 @@
-// What every part of the page is made with. Text goes in as text: nothing that is read from the cluster is ever parsed as markup.
+// This module provides DOM and formatting helpers. Data from the cluster is always inserted as text, never parsed as markup.
 
+const isAbsent = (value) => value === undefined || value === null || value === false;
+
+// el creates an HTML element. Attributes whose names start with "on" are added as event listeners.
 export function el(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
   for (const [key, value] of Object.entries(attributes)) {
-    if (value === undefined || value === null || value === false) continue;
+    if (isAbsent(value)) continue;
     if (key === 'class') element.className = value;
     else if (key.startsWith('on')) element.addEventListener(key.slice(2), value);
     else element.setAttribute(key, value === true ? '' : value);
   }
-  element.append(...children.flat(3).filter((child) => child !== undefined && child !== null && child !== false && child !== ''));
+  element.append(...children.flat(3).filter((child) => !isAbsent(child) && child !== ''));
   return element;
 }
 
+// svg creates an SVG element.
 export function svg(tag, attributes = {}, ...children) {
   const element = document.createElementNS('http://www.w3.org/2000/svg', tag);
   for (const [key, value] of Object.entries(attributes)) element.setAttribute(key, value);
@@ -19,41 +23,46 @@ export function svg(tag, attributes = {}, ...children) {
   return element;
 }
 
-// setIfChanged replaces what an element shows if it would show something else, so that a selection and a screen reader are left alone.
-const shown = new WeakMap();
-export function setIfChanged(element, key, make) {
-  if (shown.get(element) === key) return;
-  shown.set(element, key);
-  element.replaceChildren(...[make()].flat());
+const renderedKeys = new WeakMap();
+
+// renderIfChanged replaces the children of an element only if key has changed since the last call. Skipping redundant
+// updates preserves text selections and does not disturb screen readers.
+export function renderIfChanged(element, key, render) {
+  if (renderedKeys.get(element) === key) return;
+  renderedKeys.set(element, key);
+  element.replaceChildren(...[render()].flat());
 }
 
-export const short = (commit) => (commit ? commit.slice(0, 12) : '');
+export const abbreviateCommit = (hash) => (hash ? hash.slice(0, 12) : '');
 
-export const commit = (hash) => (hash ? el('code', { title: hash }, short(hash)) : el('span', { class: 'faint' }, 'none'));
+export const renderCommit = (hash) => (hash ? el('code', { title: hash }, abbreviateCommit(hash)) : el('span', { class: 'faint' }, 'none'));
 
-// The clock is that of the machine that reads the cluster.
-let ahead = 0;
-export const setNow = (time) => { ahead = Date.parse(time) - Date.now(); };
-export const now = () => Date.now() + ahead;
+// The page uses the server's clock. clockOffsetMs is how far that clock is ahead of the browser's.
+let clockOffsetMs = 0;
+export const setServerTime = (time) => { clockOffsetMs = Date.parse(time) - Date.now(); };
+export const now = () => Date.now() + clockOffsetMs;
 
+// isTime reports whether text is a valid timestamp other than Go's zero time.
 export const isTime = (text) => Boolean(text) && !text.startsWith('0001-') && !Number.isNaN(Date.parse(text));
 
 const pad = (n) => String(n).padStart(2, '0');
 
-export function clock(time) {
-  const at = new Date(time), today = new Date(now());
-  const text = `${pad(at.getHours())}:${pad(at.getMinutes())}:${pad(at.getSeconds())}`;
-  if (at.toDateString() === today.toDateString()) return text;
-  return `${at.getFullYear()}-${pad(at.getMonth() + 1)}-${pad(at.getDate())} ${text}`;
+// formatTime formats a time in the local time zone. It omits the date if that is today.
+export function formatTime(time) {
+  const date = new Date(time);
+  const today = new Date(now());
+  const text = `${pad(date.getHours())}:${pad(date.getMinutes())}:${pad(date.getSeconds())}`;
+  if (date.toDateString() === today.toDateString()) return text;
+  return `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())} ${text}`;
 }
 
-export function when(text) {
+export function renderTime(text) {
   if (!isTime(text)) return el('span', { class: 'faint' }, 'unknown');
-  return el('time', { datetime: text, title: new Date(text).toString() }, clock(text));
+  return el('time', { datetime: text, title: new Date(text).toString() }, formatTime(text));
 }
 
-// seconds as people say them.
-export function span(seconds) {
+// formatDuration formats a number of seconds in the most readable unit.
+export function formatDuration(seconds) {
   if (seconds < 0) seconds = 0;
   if (seconds < 10) return `${Number(seconds.toFixed(1))} s`;
   if (seconds < 90) return `${Math.round(seconds)} s`;
@@ -64,10 +73,13 @@ export function span(seconds) {
   return `${Math.floor(hours / 24)} days`;
 }
 
-export const since = (text) => span((now() - Date.parse(text)) / 1000);
+export const formatAge = (text) => formatDuration((now() - Date.parse(text)) / 1000);
 
-// duration reads what Go prints, such as 1h5m0s, in seconds.
-export function duration(text) {
+// formatAgeSuffix returns a suffix such as " for 5 min", or an empty string if text is not a valid time.
+export const formatAgeSuffix = (text) => (isTime(text) ? ` for ${formatAge(text)}` : '');
+
+// parseDuration converts a Go duration such as "1h5m0s" to seconds.
+export function parseDuration(text) {
   const units = { h: 3600, m: 60, s: 1, ms: 0.001 };
   let seconds = 0;
   for (const [, amount, unit] of (text || '').matchAll(/([\d.]+)(h|ms|m|s)/g)) seconds += Number(amount) * units[unit];

@@ -1,165 +1,179 @@
-// The groups of the rollout, in its order, each node a cell. Cells stay where they are from one picture to the next: only those whose node
-// changed are touched, so a thousand of them cost nothing while nothing happens.
+// This module renders each rollout group as a lane with one cell per node. Cells are reused across updates and modified
+// only when their node changes, so an idle fleet of a thousand nodes is cheap to display.
 
-import { el, setIfChanged, clock, duration, since, span, isTime, now } from './dom.js';
-import { cellKind, counted, kindOf, kinds, sentence, stage } from './model.js';
+import { el, renderIfChanged, formatAge, formatAgeSuffix, formatDuration, parseDuration, now } from './dom.js';
+import { classifyNode, countNodesByKind, describeNode, describePause, getKind, getStage, kinds } from './model.js';
 
-const named = 24; // nodes; larger groups show marks alone
+// Groups with more than maxNamedNodes nodes show marks without names.
+const maxNamedNodes = 24;
+const maxListedSlotHolders = 3;
+const flashDurationMs = 1600;
+
 const lanes = new Map();
 
-export function showLanes(list, report, selected, choose) {
-  const seen = new Set();
+export function showLanes(list, report, selectedName, onSelect) {
+  const groupNames = new Set();
   report.groups.forEach((group, index) => {
-    seen.add(group.name);
+    groupNames.add(group.name);
     let lane = lanes.get(group.name);
     if (!lane) {
-      lane = makeLane(group.name, choose);
+      lane = createLane(group.name, onSelect);
       lanes.set(group.name, lane);
     }
     if (list.children[index] !== lane.item) list.insertBefore(lane.item, list.children[index] || null);
-    update(lane, group, report, index, selected);
+    updateLane(lane, group, report, index, selectedName);
   });
   for (const [name, lane] of lanes) {
-    if (seen.has(name)) continue;
+    if (groupNames.has(name)) continue;
     lane.item.remove();
     lanes.delete(name);
   }
 }
 
-function makeLane(name, choose) {
+function createLane(name, onSelect) {
   const badge = el('span', { class: 'badge', 'aria-hidden': 'true' });
   const about = el('div', { class: 'about' });
-  const cells = el('div', { class: 'cells', role: 'group', 'aria-label': `Nodes of group ${name}` });
+  const cells = el('div', { class: 'cells', role: 'group', 'aria-label': `Nodes in group ${name}` });
   cells.addEventListener('click', (event) => {
     const cell = event.target.closest('.cell');
-    if (cell) choose(cell.dataset.node, cell);
+    if (cell) onSelect(cell.dataset.node, cell);
   });
-  cells.addEventListener('keydown', (event) => move(event, cells));
-  cells.addEventListener('focusin', (event) => tabStop(cells, event.target));
-  return { item: el('li', { class: 'lane' }, badge, about, cells), badge, about, cells, byName: new Map() };
+  cells.addEventListener('keydown', (event) => moveFocus(event, cells));
+  cells.addEventListener('focusin', (event) => setTabStop(cells, event.target));
+  return { item: el('li', { class: 'lane' }, badge, about, cells), badge, about, cells, entriesByName: new Map() };
 }
 
-function update(lane, group, report, index, selected) {
-  const at = stage(group, report);
-  lane.item.dataset.stage = at;
-  lane.badge.textContent = at === 'done' ? '✓' : at === 'paused' ? '‖' : String(index + 1);
-  const left = group.soakedAt ? span((Date.parse(group.soakedAt) - now()) / 1000) : '';
-  const turns = group.nodes.filter((n) => n.turn);
-  const key = JSON.stringify([group.running, group.nodes.length, group.maxUnavailable, group.most, group.soak, group.paused, group.pause, at, left,
-    turns.map((n) => [n.name, n.turn.since, since(n.turn.since)])]);
-  setIfChanged(lane.about, key, () => about(group, report, at, left, turns));
-  lane.cells.classList.toggle('named', group.nodes.length <= named);
-  const seen = new Set();
+function updateLane(lane, group, report, index, selectedName) {
+  const stage = getStage(group, report);
+  lane.item.dataset.stage = stage;
+  lane.badge.textContent = { done: '✓', paused: '‖' }[stage] ?? String(index + 1);
+  const soakRemaining = group.soakedAt ? formatDuration((Date.parse(group.soakedAt) - now()) / 1000) : '';
+  const slotHolders = group.nodes.filter((n) => n.turn);
+  const key = JSON.stringify([group.running, group.nodes.length, group.maxUnavailable, group.most, group.soak, group.paused, group.pause, stage, soakRemaining,
+    slotHolders.map((n) => [n.name, n.turn.since, formatAge(n.turn.since)])]);
+  renderIfChanged(lane.about, key, () => renderGroupSummary(group, stage, soakRemaining, slotHolders));
+  lane.cells.classList.toggle('named', group.nodes.length <= maxNamedNodes);
+  const nodeNames = new Set();
   group.nodes.forEach((node, i) => {
-    seen.add(node.name);
-    const cell = cellOf(lane, node);
+    nodeNames.add(node.name);
+    const cell = updateCell(lane, node);
     if (lane.cells.children[i] !== cell) lane.cells.insertBefore(cell, lane.cells.children[i] || null);
-    cell.classList.toggle('selected', node.name === selected);
+    cell.classList.toggle('selected', node.name === selectedName);
   });
-  for (const [name, kept] of lane.byName) {
-    if (seen.has(name)) continue;
-    kept.cell.remove();
-    lane.byName.delete(name);
+  for (const [name, entry] of lane.entriesByName) {
+    if (nodeNames.has(name)) continue;
+    entry.cell.remove();
+    lane.entriesByName.delete(name);
   }
   if (!lane.cells.querySelector('[tabindex="0"]') && lane.cells.firstChild) lane.cells.firstChild.tabIndex = 0;
 }
 
-function cellOf(lane, node) {
-  const kind = cellKind(node), text = sentence(node), key = `${kind} ${Boolean(node.turn)} ${node.ready} ${text}`;
-  let kept = lane.byName.get(node.name);
-  if (!kept) {
+// updateCell creates or updates the cell for a node, and returns it.
+function updateCell(lane, node) {
+  const kind = classifyNode(node);
+  const description = describeNode(node);
+  const key = `${kind} ${Boolean(node.turn)} ${node.ready} ${description}`;
+  let entry = lane.entriesByName.get(node.name);
+  if (!entry) {
     const mark = el('span', { class: 'mark', 'aria-hidden': 'true' });
     const cell = el('button', { type: 'button', class: 'cell', tabindex: '-1', 'data-node': node.name }, mark, el('span', { class: 'name' }, node.name));
-    kept = { cell, mark, key: '' };
-    lane.byName.set(node.name, kept);
+    entry = { cell, mark, key: '' };
+    lane.entriesByName.set(node.name, entry);
   }
-  if (kept.key === key) return kept.cell;
-  const changed = kept.key !== '' && kept.cell.dataset.kind !== kind;
-  kept.key = key;
-  kept.cell.dataset.kind = kind;
-  kept.cell.classList.toggle('holds', Boolean(node.turn));
-  kept.cell.classList.toggle('unready', !node.ready);
-  kept.cell.setAttribute('aria-label', text);
-  kept.cell.title = text;
-  kept.mark.textContent = kindOf(kind).mark;
-  if (changed) flash(kept.cell);
-  return kept.cell;
+  if (entry.key === key) return entry.cell;
+  const kindChanged = entry.key !== '' && entry.cell.dataset.kind !== kind;
+  entry.key = key;
+  entry.cell.dataset.kind = kind;
+  entry.cell.classList.toggle('holds', Boolean(node.turn));
+  entry.cell.classList.toggle('unready', !node.ready);
+  entry.cell.setAttribute('aria-label', description);
+  entry.cell.title = description;
+  entry.mark.textContent = getKind(kind).mark;
+  if (kindChanged) flashCell(entry.cell);
+  return entry.cell;
 }
 
-function flash(cell) {
+function flashCell(cell) {
   cell.classList.add('flash');
-  setTimeout(() => cell.classList.remove('flash'), 1600);
+  setTimeout(() => cell.classList.remove('flash'), flashDurationMs);
 }
 
-const stages = { done: 'done', soaks: 'soaks', rolls: 'under way', stopped: 'stopped', ahead: 'to come', paused: 'paused' };
-
-function about(group, report, at, left, turns) {
-  const rules = [`${group.maxUnavailable} at once`];
-  if (String(group.most) !== group.maxUnavailable) rules[0] += ` (${group.most})`;
-  if (group.soak) rules.push(`soaks ${span(duration(group.soak))}`);
+function renderGroupSummary(group, stage, soakRemaining, slotHolders) {
+  const settings = [`max unavailable ${group.maxUnavailable}`];
+  if (String(group.most) !== group.maxUnavailable) settings[0] += ` (${group.most})`;
+  if (group.soak) settings.push(`soak ${formatDuration(parseDuration(group.soak))}`);
   const lines = [
-    el('h3', {}, group.name, el('span', { class: 'stage' }, at === 'soaks' ? `soaks, ${left} left` : stages[at])),
+    el('h3', {}, group.name, el('span', { class: 'stage' }, stage === 'soaking' ? `soaking, ${soakRemaining} left` : stage)),
     el('p', { class: 'count' }, el('b', {}, String(group.running)), ` of ${group.nodes.length} up to date`),
-    el('p', { class: 'faint' }, rules.join(' · ')),
+    el('p', { class: 'faint' }, settings.join(' · ')),
   ];
-  if (group.paused) lines.push(el('p', { class: 'why' }, paused(group.paused)));
+  if (group.paused) lines.push(el('p', { class: 'why' }, describePause(group.paused)));
   else if (group.pause) lines.push(el('p', { class: 'why' }, 'paused by the fleet file'));
-  if (turns.length > 0) lines.push(el('p', { class: 'turns' }, 'rollout slot: ', turnText(turns)));
+  if (slotHolders.length > 0) lines.push(el('p', { class: 'slots' }, 'rollout slot: ', describeSlotHolders(slotHolders)));
   return lines;
 }
 
-export function paused(mark) {
-  const at = isTime(mark.time) ? ` at ${clock(mark.time)}` : '';
-  return `paused by ${mark.by || 'somebody'}${at}${mark.reason ? `: ${mark.reason}` : ''}`;
-}
-
-function turnText(turns) {
-  const few = 3;
-  const parts = turns.slice(0, few).map((n) => `${n.name}${isTime(n.turn.since) ? ` for ${since(n.turn.since)}` : ''}`);
-  if (turns.length > few) parts.push(`${turns.length - few} more`);
+function describeSlotHolders(holders) {
+  const parts = holders.slice(0, maxListedSlotHolders).map((n) => `${n.name}${formatAgeSuffix(n.turn.since)}`);
+  if (holders.length > maxListedSlotHolders) parts.push(`${holders.length - maxListedSlotHolders} more`);
   return parts.join(', ');
 }
 
-// tabStop makes one cell of a lane the one that Tab stops at.
-function tabStop(cells, cell) {
+// setTabStop makes cell the only cell in its lane that the Tab key focuses.
+function setTabStop(cells, cell) {
   if (!cell.classList.contains('cell')) return;
-  for (const old of cells.querySelectorAll('[tabindex="0"]')) old.tabIndex = -1;
+  for (const previous of cells.querySelectorAll('[tabindex="0"]')) previous.tabIndex = -1;
   cell.tabIndex = 0;
 }
 
-function move(event, cells) {
-  const all = [...cells.children], at = all.indexOf(document.activeElement);
-  if (at < 0 || event.altKey || event.ctrlKey || event.metaKey) return;
-  const to = { ArrowRight: at + 1, ArrowLeft: at - 1, Home: 0, End: all.length - 1, ArrowDown: below(all, at, 1), ArrowUp: below(all, at, -1) }[event.key];
-  if (to === undefined) return;
+// moveFocus handles the arrow, Home and End keys within a lane.
+function moveFocus(event, container) {
+  const cells = [...container.children];
+  const index = cells.indexOf(document.activeElement);
+  const hasModifier = event.altKey || event.ctrlKey || event.metaKey;
+  if (index < 0 || hasModifier) return;
+  const target = {
+    ArrowRight: index + 1,
+    ArrowLeft: index - 1,
+    Home: 0,
+    End: cells.length - 1,
+    ArrowDown: findVerticalNeighbor(cells, index, 1),
+    ArrowUp: findVerticalNeighbor(cells, index, -1),
+  }[event.key];
+  if (target === undefined) return;
   event.preventDefault();
-  all[Math.min(Math.max(to, 0), all.length - 1)].focus();
+  cells[Math.min(Math.max(target, 0), cells.length - 1)].focus();
 }
 
-// below is the cell under or over another one, as they are wrapped at the moment.
-function below(all, at, step) {
-  const here = all[at].getBoundingClientRect(), middle = here.left + here.width / 2;
-  for (let i = at + step, row; i >= 0 && i < all.length; i += step) {
-    const box = all[i].getBoundingClientRect();
-    if (box.top === here.top) continue;
-    row ??= box.top;
-    if (box.top !== row) break;
-    if (box.left <= middle && middle <= box.right) return i;
+// findVerticalNeighbor returns the index of the cell below (step 1) or above (step -1) a cell in the current layout. It
+// returns index if there is no such cell.
+function findVerticalNeighbor(cells, index, step) {
+  const origin = cells[index].getBoundingClientRect();
+  const center = origin.left + origin.width / 2;
+  for (let i = index + step, rowTop; i >= 0 && i < cells.length; i += step) {
+    const box = cells[i].getBoundingClientRect();
+    if (box.top === origin.top) continue;
+    rowTop ??= box.top;
+    if (box.top !== rowTop) break;
+    if (box.left <= center && center <= box.right) return i;
   }
-  return at;
+  return index;
 }
 
-const bars = ['done', 'turn', 'waits', 'behind', 'gone', 'refused', 'condemned', 'degraded']; // from what is over to what is to be looked at
+// progressOrder lists the segments of the progress bar, from completed to most urgent.
+const progressOrder = ['done', 'turn', 'waits', 'behind', 'gone', 'refused', 'condemned', 'degraded'];
 
+// showSummary renders the headline, the progress bar and the legend.
 export function showSummary(elements, report) {
-  const counts = counted(report.groups);
-  setIfChanged(elements.headline, report.summary, () => el('p', { class: 'headline' }, report.summary));
+  const counts = countNodesByKind(report.groups);
+  renderIfChanged(elements.headline, report.summary, () => el('p', { class: 'headline' }, report.summary));
   const key = JSON.stringify([...counts]);
-  setIfChanged(elements.progress, key, () => bars.filter((name) => counts.get(name) > 0).map((name) => {
-    const bar = el('span', { 'data-kind': name });
-    bar.style.flexGrow = counts.get(name);
-    return bar;
+  renderIfChanged(elements.progress, key, () => progressOrder.filter((name) => counts.get(name) > 0).map((name) => {
+    const segment = el('span', { 'data-kind': name });
+    segment.style.flexGrow = counts.get(name);
+    return segment;
   }));
-  setIfChanged(elements.legend, key, () => kinds.filter((k) => counts.get(k.kind) > 0 || ['turn', 'waits', 'done'].includes(k.kind)).map((k) => el('li', { title: k.hint },
+  const isInLegend = (k) => counts.get(k.kind) > 0 || ['turn', 'waits', 'done'].includes(k.kind);
+  renderIfChanged(elements.legend, key, () => kinds.filter(isInLegend).map((k) => el('li', { title: k.hint },
     el('span', { class: 'swatch', 'data-kind': k.kind, 'aria-hidden': 'true' }, k.mark), el('b', {}, String(counts.get(k.kind))), ` ${k.label}`)));
 }

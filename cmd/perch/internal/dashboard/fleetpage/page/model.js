@@ -1,39 +1,56 @@
-// What a report of `perch fleet status -o json` looks like on the page.
+// This module maps the output of `perch fleet status -o json` to the states and labels that the page shows.
 
-// The kinds of cell, the ones to look at first. A mark says it to who does not tell the colours apart.
+import { abbreviateCommit, formatTime, isTime } from './dom.js';
+
+// kinds lists the kinds of node cell, most urgent first. The marks make them distinguishable without color.
 export const kinds = [
-  { kind: 'degraded', mark: '!', label: 'degraded', hint: 'the node is unhealthy, and its last good revision does not change that' },
-  { kind: 'condemned', mark: '✕', label: 'rolled back', hint: 'the commit did not run on it' },
-  { kind: 'refused', mark: '?', label: 'refused', hint: 'it cannot run what Git names now, and goes on with what it ran before' },
-  { kind: 'gone', mark: '⊘', label: 'not ready', hint: 'its Node is not Ready: it counts as one that changes' },
-  { kind: 'turn', mark: '▸', label: 'changing', hint: 'it holds a rollout slot' },
-  { kind: 'waits', mark: '‥', label: 'waiting', hint: 'it wants the commit, and waits for something' },
-  { kind: 'behind', mark: '', label: 'not looked yet', hint: 'its agent has not looked at the commit yet' },
-  { kind: 'done', mark: '✓', label: 'up to date', hint: 'it runs the commit' },
+  { kind: 'degraded', mark: '!', label: 'degraded', hint: 'unhealthy even on its last good revision' },
+  { kind: 'condemned', mark: '✕', label: 'rolled back', hint: 'the commit failed on this node' },
+  { kind: 'refused', mark: '?', label: 'refused', hint: 'cannot apply the latest commit, and keeps running its previous revision' },
+  { kind: 'gone', mark: '⊘', label: 'not ready', hint: 'the Node is not Ready and counts as unavailable' },
+  { kind: 'turn', mark: '▸', label: 'changing', hint: 'holds a rollout slot' },
+  { kind: 'waits', mark: '‥', label: 'waiting', hint: 'has fetched the commit and is waiting to apply it' },
+  { kind: 'behind', mark: '', label: 'not fetched', hint: 'has not fetched the commit yet' },
+  { kind: 'done', mark: '✓', label: 'up to date', hint: 'runs the commit' },
 ];
-const byKind = new Map(kinds.map((k) => [k.kind, k]));
-export const kindOf = (name) => byKind.get(name) || byKind.get('waits');
+const kindsByName = new Map(kinds.map((k) => [k.kind, k]));
+export const getKind = (name) => kindsByName.get(name) || kindsByName.get('waits');
 
-export function cellKind(node) {
-  if (!node.ready && node.state !== 'degraded' && node.state !== 'turn') return 'gone';
-  return byKind.has(node.state) ? node.state : 'waits';
+// displayNames maps released identifiers to the names that the page shows instead. It mirrors cli.DisplayName.
+const displayNames = new Map([['TurningBack', 'RollingBack'], ['Healed', 'Repaired'], ['turn', 'slot']]);
+export const getDisplayName = (identifier) => displayNames.get(identifier) ?? identifier;
+
+// classifyNode returns the name of the kind of cell that represents a node.
+export function classifyNode(node) {
+  const outranksReadiness = node.state === 'degraded' || node.state === 'turn';
+  if (!node.ready && !outranksReadiness) return 'gone';
+  return kindsByName.has(node.state) ? node.state : 'waits';
 }
 
-// sentence is a cell in words: its tooltip, and what a screen reader says.
-export function sentence(node) {
-  const parts = [node.name, kindOf(cellKind(node)).label];
+// describeNode returns the text for a cell's tooltip and accessible label.
+export function describeNode(node) {
+  const parts = [node.name, getKind(classifyNode(node)).label];
   if (!node.ready && node.state === 'turn') parts.push('not ready');
-  parts.push(node.running ? `runs ${node.running.slice(0, 12)}` : 'runs nothing of perch yet');
+  parts.push(node.running ? `running ${abbreviateCommit(node.running)}` : 'no confirmed revision yet');
   return parts.join(', ');
 }
 
-export function counted(groups) {
+// describePause returns who paused a rollout, when and why.
+export function describePause(mark) {
+  const time = isTime(mark.time) ? ` at ${formatTime(mark.time)}` : '';
+  return `paused by ${mark.by || 'an unknown user'}${time}${mark.reason ? `: ${mark.reason}` : ''}`;
+}
+
+export function countNodesByKind(groups) {
   const counts = new Map(kinds.map((k) => [k.kind, 0]));
-  for (const group of groups) for (const node of group.nodes) counts.set(cellKind(node), counts.get(cellKind(node)) + 1);
+  for (const node of groups.flatMap((group) => group.nodes)) {
+    const kind = classifyNode(node);
+    counts.set(kind, counts.get(kind) + 1);
+  }
   return counts;
 }
 
-export function find(report, name) {
+export function findNode(report, name) {
   for (const group of report.groups) {
     const node = group.nodes.find((n) => n.name === name);
     if (node) return { group, node };
@@ -41,12 +58,12 @@ export function find(report, name) {
   return undefined;
 }
 
-// stage is where the rollout is in a group.
-export function stage(group, report) {
+// getStage returns the stage that the rollout has reached in a group.
+export function getStage(group, report) {
   if (report.paused || group.paused || group.pause) return 'paused';
-  if (group.soakedAt) return 'soaks';
+  if (group.soakedAt) return 'soaking';
   if (group.done) return 'done';
   if (group.nodes.some((n) => ['degraded', 'condemned', 'refused'].includes(n.state))) return 'stopped';
-  if (group.running > 0 || group.nodes.some((n) => n.turn)) return 'rolls';
-  return 'ahead';
+  if (group.running > 0 || group.nodes.some((n) => n.turn)) return 'progressing';
+  return 'pending';
 }

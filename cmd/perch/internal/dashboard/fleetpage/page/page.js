@@ -1,150 +1,173 @@
-// The page asks its own server every few seconds, and shows the last picture that there was when that is all that there is.
+// This module polls the page's server and renders the result. If a poll fails, the last known state stays visible.
 
-import { el, setIfChanged, setNow, clock, short, isTime } from './dom.js';
-import { find } from './model.js';
-import { paused, showLanes, showSummary } from './lanes.js';
+import { el, renderIfChanged, setServerTime, formatTime, abbreviateCommit, isTime } from './dom.js';
+import { describePause, findNode } from './model.js';
+import { showLanes, showSummary } from './lanes.js';
 import { showNode } from './details.js';
-import { showGaps } from './gaps.js';
+import { showOutages } from './outages.js';
 
-const pause = 2000; // between two questions, in milliseconds
-const few = 3; // of what is to be looked at, before the rest is folded
+const pollIntervalMs = 2000;
+const requestTimeoutMs = 15000;
+// Problems beyond maxVisibleProblems are collapsed.
+const maxVisibleProblems = 3;
+const maxBlockedNotices = 8;
+
 const $ = (id) => document.getElementById(id);
-const summary = { headline: $('headline'), progress: $('progress'), legend: $('legend') };
+const summaryElements = { headline: $('headline'), progress: $('progress'), legend: $('legend') };
 
-let report, answers, lost; // lost: since when this page's own server does not answer
-let selected = '', opener, unfolded = false;
+let report;
+let availability;
+// disconnectedSince is set while the page's own server is unreachable.
+let disconnectedSince;
+let selectedName = '';
+// selectedCell receives the focus again when the node panel closes.
+let selectedCell;
+let problemsExpanded = false;
 
-async function ask(path) {
-  const response = await fetch(path, { headers: { Accept: 'application/json' }, signal: AbortSignal.timeout(15000) });
+async function fetchJSON(path) {
+  const response = await fetch(path, { headers: { Accept: 'application/json' }, signal: AbortSignal.timeout(requestTimeoutMs) });
   return { ok: response.ok, body: await response.json() };
 }
 
-async function look() {
+async function poll() {
   try {
-    const [fleet, said] = [await ask('api/v1/fleet'), await ask('api/v1/answers')];
-    answers = said.body;
-    setNow(answers.time);
-    if (fleet.ok) report = complete(fleet.body);
-    lost = undefined;
+    const fleetResponse = await fetchJSON('api/v1/fleet');
+    const availabilityResponse = await fetchJSON('api/v1/answers');
+    availability = availabilityResponse.body;
+    setServerTime(availability.time);
+    if (fleetResponse.ok) report = normalizeReport(fleetResponse.body);
+    disconnectedSince = undefined;
   } catch {
-    lost ??= Date.now();
+    disconnectedSince ??= Date.now();
   }
-  show();
+  render();
 }
 
-function complete(fleet) {
+// normalizeReport replaces missing lists with empty ones.
+function normalizeReport(fleet) {
   fleet.groups ??= [];
   for (const group of fleet.groups) group.nodes ??= [];
   return fleet;
 }
 
-function show() {
+function render() {
   showFreshness();
   showNotices();
   if (!report) return;
   for (const id of ['summary', 'rollout', 'gaps']) $(id).hidden = false;
-  showSummary(summary, report);
-  showLanes($('lanes'), report, selected, choose);
-  showGaps($('charts'), answers, report);
-  if (selected) showNode($('node'), find(report, selected), selected, close);
+  showSummary(summaryElements, report);
+  showLanes($('lanes'), report, selectedName, selectNode);
+  showOutages($('charts'), availability, report);
+  if (selectedName) showNode($('node'), findNode(report, selectedName), selectedName, closeNodePanel);
   document.title = `${report.running}/${report.nodes} · perch fleet`;
 }
 
-const silentSince = () => answers?.gaps.findLast((g) => !g.to)?.from;
+const getOutageStart = () => availability?.gaps.findLast((g) => !g.to)?.from;
 
 function showFreshness() {
   const element = $('freshness');
-  if (lost) {
+  if (disconnectedSince) {
     element.dataset.state = 'stale';
-    element.textContent = 'this page’s server does not answer';
-  } else if (answers.error) {
+    element.textContent = 'disconnected';
+  } else if (availability.error) {
     element.dataset.state = 'stale';
-    element.textContent = report ? `stale: picture of ${clock(answers.answered)}` : 'no picture yet';
-  } else if (answers.answered) {
+    element.textContent = report ? `stale, last updated ${formatTime(availability.answered)}` : 'no data yet';
+  } else if (availability.answered) {
     element.dataset.state = 'live';
-    element.textContent = `live, ${clock(answers.answered)}`;
+    element.textContent = `live, ${formatTime(availability.answered)}`;
   }
 }
 
-function notice(className, title, ...rest) {
-  return el('p', { class: `notice ${className}` }, el('b', {}, title), ' ', rest);
+function renderNotice([className, title, ...text]) {
+  return el('p', { class: `notice ${className}` }, el('b', {}, title), ' ', text);
 }
 
 function showNotices() {
-  const found = [];
-  if (lost) {
-    found.push(['bad', 'This page’s server does not answer.', `It is asked again and again${report ? '; what is shown is its last picture' : ''}. Does perch fleet serve still run?`]);
-  } else if (answers.error) {
-    const from = silentSince();
-    found.push(['bad stale', 'The API server cannot be asked', isTime(from) ? `since ${clock(from)}. ` : '. ',
-      report ? `What is shown is the picture of ${clock(answers.answered)}; this page goes on asking. ` : 'There is no picture yet; this page goes on asking. ', answers.error]);
+  const notices = [];
+  if (disconnectedSince) {
+    notices.push(['bad', 'Lost connection to the server.', `Retrying${report ? '; showing the last known state' : ''}. Check that perch fleet serve is still running.`]);
+  } else if (availability.error) {
+    const start = getOutageStart();
+    notices.push(['bad stale', 'The API server has been unreachable', isTime(start) ? `since ${formatTime(start)}. ` : '. ',
+      report ? `Retrying; showing the state as of ${formatTime(availability.answered)}. ` : 'Retrying; no data is available yet. ', availability.error]);
   }
-  if (report) found.push(...standing());
-  const more = (report?.problems || []).slice(few);
-  setIfChanged($('notices'), JSON.stringify([found, more]), () => [...found.map(([className, title, ...rest]) => notice(className, title, ...rest)), more.length > 0 ? folded(more) : ''].filter(Boolean));
+  if (report) notices.push(...listFleetNotices());
+  const collapsed = (report?.problems || []).slice(maxVisibleProblems);
+  renderIfChanged($('notices'), JSON.stringify([notices, collapsed]), () => {
+    const elements = notices.map(renderNotice);
+    if (collapsed.length > 0) elements.push(renderCollapsedProblems(collapsed));
+    return elements;
+  });
 }
 
-// folded keeps a long list from pushing the rollout off the screen.
-function folded(problems) {
-  const list = el('details', { class: 'notice look', open: unfolded, ontoggle: () => { unfolded = list.open; } },
-    el('summary', {}, el('b', {}, `${problems.length} more to look at`)), el('ul', {}, problems.map((problem) => el('li', {}, problem))));
+// renderCollapsedProblems renders an expandable list, so that many problems do not push the rollout off the screen.
+function renderCollapsedProblems(problems) {
+  const list = el('details', { class: 'notice problem', open: problemsExpanded, ontoggle: () => { problemsExpanded = list.open; } },
+    el('summary', {}, el('b', {}, `${problems.length} more ${problems.length === 1 ? 'problem' : 'problems'}`)),
+    el('ul', {}, problems.map((problem) => el('li', {}, problem))));
   return list;
 }
 
-// standing is what operators have said, and what somebody should look at.
-function standing() {
-  const most = 8, found = [];
-  if (report.paused) found.push(['paused', 'All groups are', paused(report.paused)]);
-  for (const group of report.groups) if (group.paused) found.push(['paused', `Group ${group.name} is`, paused(group.paused)]);
-  for (const block of (report.condemned || []).slice(0, most)) {
-    const at = isTime(block.time) ? ` at ${clock(block.time)}` : '';
-    found.push([block.retried ? 'paused' : 'bad', `Commit ${short(block.commit)} is blocked`, `by node ${block.node}${at}${block.reason ? `: ${block.reason}` : ''}${retried(block)}`]);
+// listFleetNotices returns the notices for pauses, blocked commits and problems.
+function listFleetNotices() {
+  const notices = [];
+  if (report.paused) notices.push(['paused', 'All groups are', describePause(report.paused)]);
+  for (const group of report.groups) {
+    if (group.paused) notices.push(['paused', `Group ${group.name} is`, describePause(group.paused)]);
   }
-  for (const problem of (report.problems || []).slice(0, few)) found.push(['look', 'Look:', problem]);
-  return found;
+  for (const block of (report.condemned || []).slice(0, maxBlockedNotices)) {
+    const time = isTime(block.time) ? ` at ${formatTime(block.time)}` : '';
+    const reason = block.reason ? `: ${block.reason}` : '';
+    notices.push([block.retried ? 'paused' : 'bad', `Commit ${abbreviateCommit(block.commit)} is blocked`, `by node ${block.node}${time}${reason}${describeRetry(block)}`]);
+  }
+  for (const problem of (report.problems || []).slice(0, maxVisibleProblems)) notices.push(['problem', 'Problem:', problem]);
+  return notices;
 }
 
-function retried(block) {
+function describeRetry(block) {
   if (!block.retried) return '';
-  return report.retry ? `. ${report.retry.by || 'somebody'} lets it be tried again${report.retry.reason ? `: ${report.retry.reason}` : ''}` : '. It may be tried again';
+  if (!report.retry) return '. It has been unblocked';
+  return `. Unblocked by ${report.retry.by || 'an unknown user'}${report.retry.reason ? `: ${report.retry.reason}` : ''}`;
 }
 
-function choose(name, from) {
-  selected = name;
-  opener = from;
+function selectNode(name, cell) {
+  selectedName = name;
+  selectedCell = cell;
   $('node').hidden = false;
   document.body.classList.add('with-node');
   history.replaceState(null, '', `#${encodeURIComponent(name)}`);
-  show();
+  render();
   $('node-title')?.focus();
 }
 
-function close() {
-  selected = '';
+function closeNodePanel() {
+  selectedName = '';
   $('node').hidden = true;
   document.body.classList.remove('with-node');
   history.replaceState(null, '', location.pathname);
-  show();
-  opener?.focus();
+  render();
+  selectedCell?.focus();
 }
 
 document.addEventListener('keydown', (event) => {
-  if (event.key === 'Escape' && selected) close();
+  if (event.key === 'Escape' && selectedName) closeNodePanel();
 });
 
 async function main() {
   if (location.hash.length > 1) {
     try {
-      selected = decodeURIComponent(location.hash.slice(1));
+      selectedName = decodeURIComponent(location.hash.slice(1));
       $('node').hidden = false;
       document.body.classList.add('with-node');
-    } catch { /* no name of a node */ }
+    } catch {
+      // A fragment that cannot be decoded does not name a node, so it is ignored.
+    }
   }
   for (;;) {
-    if (!document.hidden) await look();
-    await new Promise((done) => { setTimeout(done, pause); });
+    if (!document.hidden) await poll();
+    await new Promise((resolve) => { setTimeout(resolve, pollIntervalMs); });
   }
 }
 
-document.addEventListener('visibilitychange', () => { if (!document.hidden && answers) look(); });
+document.addEventListener('visibilitychange', () => { if (!document.hidden && availability) poll(); });
 main();

@@ -15,13 +15,13 @@ func TestAnEmptyArgumentIsNoMissingOne(t *testing.T) {
 		args []string
 		bad  bool
 	}{
-		"release":  {NewRelease, []string{"--pod", ""}, true},
-		"hold":     {NewHold, []string{"--pod="}, true},
-		"rollback": {NewRollback, []string{""}, true},
-		"retry":    {NewRetry, []string{""}, true},
-		"no Pod":   {NewRelease, nil, false},
-		"a Pod":    {NewRelease, []string{"--pod", "etcd"}, false},
-		"a digest": {NewRollback, []string{"3f2a"}, false},
+		"release":  {NewReleaseCommand, []string{"--pod", ""}, true},
+		"hold":     {NewHoldCommand, []string{"--pod="}, true},
+		"rollback": {NewRollbackCommand, []string{""}, true},
+		"retry":    {NewRetryCommand, []string{""}, true},
+		"no Pod":   {NewReleaseCommand, nil, false},
+		"a Pod":    {NewReleaseCommand, []string{"--pod", "etcd"}, false},
+		"a digest": {NewRollbackCommand, []string{"3f2a"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := c.new(&cli.Options{})

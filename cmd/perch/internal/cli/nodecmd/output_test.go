@@ -24,12 +24,12 @@ import (
 
 func TestWhatHistoryPrints(t *testing.T) {
 	record := func(o state.Origin, hours int, outcome lifecycle.Outcome, change func(*state.Record)) state.Record {
-		r := state.Record{Origin: o, Kind: state.KindUpdate, From: golden.OldRevision.Digest, Started: golden.Ago(time.Duration(hours) * time.Hour), Ended: golden.Ago(time.Duration(hours)*time.Hour - 95*time.Second), Outcome: outcome}
+		r := state.Record{Origin: o, Kind: state.KindUpdate, From: golden.OldRevision.Digest, Started: golden.TimeAgo(time.Duration(hours) * time.Hour), Ended: golden.TimeAgo(time.Duration(hours)*time.Hour - 95*time.Second), Outcome: outcome}
 		change(&r)
 		return r
 	}
 	as := func(change func(*state.Record)) func(*state.Record) { return change }
-	long := golden.Revision("c", "Give the API server an audit policy that names each of the groups of resources which the auditors have asked for since last year")
+	long := golden.NewOrigin("c", "Give the API server an audit policy that names each of the groups of resources which the auditors have asked for since last year")
 	h := state.Past{Node: "cp-1", Revisions: []state.PastChange{
 		{Record: record(golden.OldRevision, 1, "Confirmed", as(func(r *state.Record) {
 			r.From, r.Away = golden.NewRevision.Digest, &state.Away{Total: 21.4, Longest: 19.2}
@@ -42,33 +42,33 @@ func TestWhatHistoryPrints(t *testing.T) {
 		{Record: record(long, 50, "Replaced", as(func(r *state.Record) { r.Reason = "kube-system/etcd: not healthy within 5m0s" })), Running: false, Kept: false},
 		{Record: record(golden.OldRevision, 80, lifecycle.Healed, as(func(r *state.Record) { r.Kind = state.KindDriftRepair })), Running: false, Kept: true},
 		{Record: record(state.Origin{Digest: long.Digest, Subject: "found on this node"}, 90, lifecycle.Adopted, as(func(r *state.Record) { r.Ended = r.Started })), Running: false, Kept: false},
-	}, Kept: []state.PastChange{{Record: state.Record{Origin: golden.Revision("e", "never run")}, Running: false, Kept: true}}}
-	golden.Answer(t, "history", h, historyText(h))
+	}, Kept: []state.PastChange{{Record: state.Record{Origin: golden.NewOrigin("e", "never run")}, Running: false, Kept: true}}}
+	golden.Answer(t, "history", h, newHistoryPrinter(h))
 	for _, width := range []int{80, 160} {
 		var screen bytes.Buffer
-		if err := historyWithin(h, width, &screen); err != nil {
+		if err := printHistory(h, width, &screen); err != nil {
 			t.Fatal(err)
 		}
 		golden.File(t, fmt.Sprintf("history-%d.txt.golden", width), screen.Bytes())
 	}
 	none := state.Past{Node: "cp-1", Revisions: []state.PastChange{}, Kept: []state.PastChange{}}
-	golden.Answer(t, "history-none", none, historyText(none))
+	golden.Answer(t, "history-none", none, newHistoryPrinter(none))
 }
 
 func TestWhatIsAnsweredToAnOperator(t *testing.T) {
-	held := state.Holds{Node: &state.Hold{Reason: "disk swap", Since: golden.Ago(0)}}
+	held := state.Holds{Node: &state.Hold{Reason: "disk swap", Since: golden.TimeAgo(0)}}
 	target := golden.OldRevision
-	for name, a := range map[string]Answer{
+	for name, a := range map[string]OperationResult{
 		"hold":          {api.Response{Done: control.Done{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, true},
 		"hold-no-agent": {api.Response{Done: control.Done{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, false},
-		"rollback": {api.Response{Done: control.Done{Message: "the node goes to revision aaaaaaaaaaaa", Holds: state.Holds{Node: &state.Hold{Revision: target.Digest, Since: golden.Ago(0)}},
+		"rollback": {api.Response{Done: control.Done{Message: "the node goes to revision aaaaaaaaaaaa", Holds: state.Holds{Node: &state.Hold{Revision: target.Digest, Since: golden.TimeAgo(0)}},
 			Target: &target}, Result: &api.Result{Outcome: "Confirmed", Commit: target.Commit, Digest: target.Digest}}, true},
 		"rollback-not-well": {api.Response{Done: control.Done{Message: "the node goes to revision aaaaaaaaaaaa", Target: &target},
 			Result: &api.Result{Outcome: "RolledBack", Commit: golden.NewRevision.Commit, Digest: golden.NewRevision.Digest, Error: golden.EtcdUnhealthy}}, true},
 		"retry": {api.Response{Done: control.Done{Message: "revision bbbbbbbbbbbb may be tried again", Retried: []string{golden.NewRevision.Digest}},
 			Result: &api.Result{Outcome: "Confirmed", Commit: golden.NewRevision.Commit, Digest: golden.NewRevision.Digest}}, true},
 	} {
-		t.Run(name, func(t *testing.T) { golden.Answer(t, "answer-"+name, a, a.text) })
+		t.Run(name, func(t *testing.T) { golden.Answer(t, "answer-"+name, a, a.printText) })
 	}
 }
 
@@ -79,9 +79,9 @@ func TestWhatASyncPrints(t *testing.T) {
 		"first":       {Outcome: "Failed", Error: "fetch https://git.example.com/fleet.git main: connection refused"},
 		"held":        {Outcome: "Held", Commit: golden.OldRevision.Commit, Digest: golden.OldRevision.Digest, Error: "revision bbbbbbbbbbbb waits: this node is held"},
 	} {
-		golden.Answer(t, "sync-"+name, r, r.text)
+		golden.Answer(t, "sync-"+name, r, r.printText)
 	}
-	golden.Answer(t, "sync-accepted", SyncAccepted{true}, SyncAccepted{true}.text)
+	golden.Answer(t, "sync-accepted", SyncAccepted{true}, SyncAccepted{true}.printText)
 }
 
 // planned is a plan of two changes. A test changes the part that it is about.
@@ -105,8 +105,8 @@ func notBegun(outcome lifecycle.Outcome, why string, reason func(*Preview) *stri
 }
 
 var (
-	waiting  = func(p *Preview) *string { return &p.Waits }
-	refusing = func(p *Preview) *string { return &p.Refused }
+	waiting  = func(p *Preview) *string { return &p.WaitReason }
+	refusing = func(p *Preview) *string { return &p.RefusalReason }
 	held     = "revision bbbbbbbbbbbb waits: this node is held since 2026-03-01T00:00:00Z: disk of cp-1 is being replaced; `perch release` lets it go on"
 )
 
@@ -116,25 +116,25 @@ var plans = map[string]Preview{
 			ShortenedBy: "--shutdown-watch-termination-grace-period=2s", ShortenedTo: 2}}
 	}),
 	"nothing": planned(func(p *Preview) {
-		p.Outcome, p.Changes, p.Upgrade = lifecycle.Unchanged, []explain.Change{}, "kube-system/etcd 3.6.8 is too old to go to 3.7"
+		p.Outcome, p.Changes, p.UpgradeAdvice = lifecycle.Unchanged, []explain.Change{}, "kube-system/etcd 3.6.8 is too old to go to 3.7"
 	}),
 	"starts": planned(func(p *Preview) {
 		p.Changes = []explain.Change{
 			{Pod: "kube-system/kube-controller-manager", File: "kube-controller-manager.yaml", Action: manifestdir.Replace, Wave: 20, Restart: true, Diff: "--- a/kube-controller-manager.yaml\n",
 				Why: "changed: spec.containers[kube-controller-manager].command, spec.containers[kube-controller-manager].resources.requests.cpu, spec.volumes"},
-			{Pod: "kube-system/proxy", File: "proxy.yaml", Action: manifestdir.Remove, Why: "makes way for a Pod that takes over its port or its folder, and comes back", Diff: "--- a/proxy.yaml\n"},
+			{Pod: "kube-system/proxy", File: "proxy.yaml", Action: manifestdir.Remove, Why: "temporarily removed so that another Pod can take over its port or directory", Diff: "--- a/proxy.yaml\n"},
 			{Pod: "kube-system/balancer", File: "balancer.yaml", Action: manifestdir.Add, Wave: 30, Why: "new on this node", Diff: "--- a/balancer.yaml\n"},
-			{Pod: "kube-system/proxy", File: "proxy.yaml", Action: manifestdir.Add, Wave: 30, Why: "comes back after it has made way", Diff: "--- a/proxy.yaml\n"},
+			{Pod: "kube-system/proxy", File: "proxy.yaml", Action: manifestdir.Add, Wave: 30, Why: "restored after its temporary removal", Diff: "--- a/proxy.yaml\n"},
 		}
 	}),
 	"held":   notBegun(lifecycle.Held, held, waiting),
 	"window": notBegun(lifecycle.Held, "revision bbbbbbbbbbbb of commit b0b0b0b0b0b0 waits for a maintenance window, which opens at 2026-03-07 02:00 CET", waiting),
 	"blocked": notBegun(lifecycle.Refused, "revision bbbbbbbbbbbb is blocked on this node since 2026-03-01 02:40:00Z, and is tried again only when its content changes, or after `perch retry`. What was wrong: "+golden.EtcdUnhealthy,
-		func(p *Preview) *string { return &p.Rejected }),
+		func(p *Preview) *string { return &p.BlockReason }),
 	"refused": notBegun(lifecycle.Refused, guard.Refusal([]guard.Objection{{Guard: nodeselect.EtcdVersion, Of: "kube-system/etcd 3.7.3 -> 3.6.16",
 		Reason: "an older etcd does not start on data that a newer one has written; first enable the downgrade on the cluster (etcdctl downgrade enable 3.6), then override this"}}).Error(), refusing),
 	"held-and-refused": planned(func(p *Preview) {
-		p.Outcome, p.Error, p.Waits, p.Refused = lifecycle.Held, held, held, "this change is refused, nothing was changed: …"
+		p.Outcome, p.Error, p.WaitReason, p.RefusalReason = lifecycle.Held, held, held, "this change is refused, nothing was changed: …"
 	}),
 	"degraded": notBegun(lifecycle.Degraded, "revision bbbbbbbbbbbb was tried and the node is still unhealthy; push a fix. What is wrong: "+golden.EtcdUnhealthy, nil),
 	"by-hand":  planned(func(p *Preview) { p.Outcome = lifecycle.Unchanged }),
@@ -142,9 +142,9 @@ var plans = map[string]Preview{
 
 func TestWhatPlanPrints(t *testing.T) {
 	for name, p := range plans {
-		t.Run(name, func(t *testing.T) { golden.Answer(t, "plan-"+name, p, terminal.Fitted(p.within)) })
+		t.Run(name, func(t *testing.T) { golden.Answer(t, "plan-"+name, p, terminal.WithWidth(p.printText)) })
 	}
-	golden.Screens(t, "plan", plans, Preview.within)
+	golden.AssertScreens(t, "plan", plans, Preview.printText)
 }
 
 // If a sync would begin nothing, the exit code is that of the sync. Otherwise it says whether there are changes.
@@ -153,7 +153,7 @@ func TestThePlansExitCode(t *testing.T) {
 		"refused": cli.ExitRefused, "held-and-refused": cli.ExitRefused, "degraded": cli.ExitDegraded, "by-hand": cli.ExitChanges} {
 		got := cli.ExitOK
 		var coded *cli.ExitError
-		if errors.As(plans[name].exitStatus(), &coded) {
+		if errors.As(plans[name].toExitError(), &coded) {
 			got = coded.Code
 		}
 		if got != want {

@@ -15,12 +15,12 @@ import (
 
 // polled is a sync that could poll Git.
 func polled(outcome lifecycle.Outcome, wanted state.Origin, err string) *state.LastSync {
-	return &state.LastSync{Time: golden.Ago(12 * time.Second), Outcome: outcome, Commit: wanted.Commit, Error: err, Wanted: &wanted, Verified: golden.Ago(12 * time.Second)}
+	return &state.LastSync{Time: golden.TimeAgo(12 * time.Second), Outcome: outcome, Commit: wanted.Commit, Error: err, Wanted: &wanted, Verified: golden.TimeAgo(12 * time.Second)}
 }
 
 func podOf(name string, wave int, digest string) health.PodReport {
 	return health.PodReport{File: name + ".yaml", Pod: "kube-system/" + name, Wave: wave, Owned: true, Wanted: strings.Repeat(digest, 64), Running: strings.Repeat(digest, 64),
-		UID: "0b6d8c1e", Ready: true, Known: true, Since: golden.Ago(30 * time.Hour), Evidence: "kubelet Pods API"}
+		UID: "0b6d8c1e", Ready: true, Known: true, Since: golden.TimeAgo(30 * time.Hour), Evidence: "kubelet Pods API"}
 }
 
 // healthyPods is a healthy control plane.
@@ -47,7 +47,7 @@ func standing(change func(*status.Node)) status.Node {
 }
 
 func transaction(change func(*state.Transaction)) *state.Transaction {
-	f := &state.Transaction{From: golden.OldRevision, To: golden.NewRevision, Started: golden.Ago(3 * time.Minute), Attempt: 7}
+	f := &state.Transaction{From: golden.OldRevision, To: golden.NewRevision, Started: golden.TimeAgo(3 * time.Minute), Attempt: 7}
 	change(f)
 	return f
 }
@@ -84,57 +84,57 @@ var statuses = map[string]status.Node{
 		s.State, s.InProgress, s.LastSync = "Changing", transaction(func(f *state.Transaction) {
 			f.Before = state.Unhealthy{"kube-scheduler.yaml": "kube-system/kube-scheduler: container kube-scheduler waits: CrashLoopBackOff"}
 		}), polled("Confirmed", golden.NewRevision, "")
-		s.Progress = &state.Progress{Step: "replaced the manifest of kube-system/kube-apiserver; waiting until the node is healthy with it, which may take 5m", Since: golden.Ago(40 * time.Second)}
+		s.Progress = &state.Progress{Step: "replaced the manifest of kube-system/kube-apiserver; waiting until the node is healthy with it, which may take 5m", Since: golden.TimeAgo(40 * time.Second)}
 		s.Now.APIServer.Healthy, s.Now.APIServer.Why = false, "connection refused"
 		pod := &s.Now.Pods[1]
-		pod.Wanted, pod.Ready, pod.Why, pod.Since = strings.Repeat("5", 64), false, "the kubelet still runs the Pod before it", golden.Ago(30*time.Hour)
+		pod.Wanted, pod.Ready, pod.Why, pod.Since = strings.Repeat("5", 64), false, "the kubelet still runs the Pod before it", golden.TimeAgo(30*time.Hour)
 	}),
 	"turning-back": standing(func(s *status.Node) {
 		s.State, s.InProgress, s.LastSync = "TurningBack", transaction(func(f *state.Transaction) {
-			f.Back = &state.Rollback{Reason: golden.EtcdUnhealthy, Blame: true, Time: golden.Ago(50 * time.Second)}
+			f.Back = &state.Rollback{Reason: golden.EtcdUnhealthy, Blame: true, Time: golden.TimeAgo(50 * time.Second)}
 		}), polled("Confirmed", golden.NewRevision, "")
-		s.Progress = &state.Progress{Step: "replaced the manifest of kube-system/etcd; waiting until the node is healthy with it, which may take 5m", Since: golden.Ago(20 * time.Second)}
+		s.Progress = &state.Progress{Step: "replaced the manifest of kube-system/etcd; waiting until the node is healthy with it, which may take 5m", Since: golden.TimeAgo(20 * time.Second)}
 	}),
 	"degraded": standing(func(s *status.Node) {
 		why := "kube-system/etcd does not get healthy: container etcd waits: CrashLoopBackOff"
 		s.State, s.InProgress, s.LastSync = "Degraded", transaction(func(f *state.Transaction) {
-			f.Back = &state.Rollback{Reason: "kube-system/etcd: not healthy within 5m0s", Blame: true, Time: golden.Ago(20 * time.Minute), Degraded: why}
+			f.Back = &state.Rollback{Reason: "kube-system/etcd: not healthy within 5m0s", Blame: true, Time: golden.TimeAgo(20 * time.Minute), Degraded: why}
 		}), polled("Degraded", golden.NewRevision, "degraded: "+why)
 		pod := &s.Now.Pods[0]
-		pod.Ready, pod.Why, pod.Restarts, pod.Since = false, "container etcd waits: CrashLoopBackOff", 12, golden.Ago(19*time.Minute)
+		pod.Ready, pod.Why, pod.Restarts, pod.Since = false, "container etcd waits: CrashLoopBackOff", 12, golden.TimeAgo(19*time.Minute)
 		s.Now.APIServer.Healthy, s.Now.APIServer.Why = false, "[+]ping ok [-]etcd failed: reason withheld"
 	}),
 	"degraded-held": standing(func(s *status.Node) {
 		s.State, s.InProgress = "Degraded", transaction(func(f *state.Transaction) { f.Stuck = "kube-system/etcd: no space left on device" })
-		s.Held = &state.Hold{Reason: "disk of cp-1 is being replaced", Since: golden.Ago(10 * time.Minute)}
+		s.Held = &state.Hold{Reason: "disk of cp-1 is being replaced", Since: golden.TimeAgo(10 * time.Minute)}
 		s.LastSync = polled("Degraded", golden.NewRevision, "degraded: kube-system/etcd: no space left on device; the node is held")
 	}),
 	"rejected": standing(func(s *status.Node) {
 		s.LastSync = polled("Refused", golden.NewRevision, "revision bbbbbbbbbbbb is blocked on this node since 2026-03-01 02:40:00Z, and is tried again only when its content changes, or after `perch retry`. What was wrong: "+golden.EtcdUnhealthy)
 		for i, letter := range []string{"c", "d", "e", "f"} {
-			s.Rejected = append(s.Rejected, status.Rejection{Digest: strings.Repeat(letter, 64), Commit: strings.Repeat(letter, 40), Subject: "a try", Reason: "kube-system/etcd: not healthy within 5m0s", Time: golden.Ago(time.Duration(9-i) * 24 * time.Hour)})
+			s.Rejected = append(s.Rejected, status.Rejection{Digest: strings.Repeat(letter, 64), Commit: strings.Repeat(letter, 40), Subject: "a try", Reason: "kube-system/etcd: not healthy within 5m0s", Time: golden.TimeAgo(time.Duration(9-i) * 24 * time.Hour)})
 		}
-		s.Rejected = append(s.Rejected, status.Rejection{Digest: golden.NewRevision.Digest, Commit: golden.NewRevision.Commit, Subject: golden.NewRevision.Subject, Reason: golden.EtcdUnhealthy, Time: golden.Ago(20 * time.Minute)})
+		s.Rejected = append(s.Rejected, status.Rejection{Digest: golden.NewRevision.Digest, Commit: golden.NewRevision.Commit, Subject: golden.NewRevision.Subject, Reason: golden.EtcdUnhealthy, Time: golden.TimeAgo(20 * time.Minute)})
 	}),
 	"put-off": standing(func(s *status.Node) {
 		s.LastSync = polled("Refused", golden.NewRevision, "revision bbbbbbbbbbbb backs off until 2026-03-01 03:08:00Z, since it was rolled back on this node and is not known to be to blame; `perch retry` tries it at once. What was wrong: write kube-apiserver.yaml: no space left on device")
-		s.Deferred = []status.Rejection{{Digest: golden.NewRevision.Digest, Commit: golden.NewRevision.Commit, Subject: golden.NewRevision.Subject, Reason: "write kube-apiserver.yaml: no space left on device", Time: golden.Ago(2 * time.Minute), Until: golden.Ago(-8 * time.Minute)}}
+		s.Deferred = []status.Rejection{{Digest: golden.NewRevision.Digest, Commit: golden.NewRevision.Commit, Subject: golden.NewRevision.Subject, Reason: "write kube-apiserver.yaml: no space left on device", Time: golden.TimeAgo(2 * time.Minute), Until: golden.TimeAgo(-8 * time.Minute)}}
 	}),
 	"held": standing(func(s *status.Node) {
-		s.Held = &state.Hold{Reason: "disk of cp-1 is being replaced", Since: golden.Ago(3 * time.Hour)}
+		s.Held = &state.Hold{Reason: "disk of cp-1 is being replaced", Since: golden.TimeAgo(3 * time.Hour)}
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb waits: this node is held since 2026-03-01T00:00:00Z: disk of cp-1 is being replaced; `perch release` lets it go on")
 		s.LastSync.Waits = &state.Waits{For: "hold", Reason: s.LastSync.Error}
 	}),
 	"held-by-file": standing(func(s *status.Node) {
-		s.Held = &state.Hold{Reason: "nobody touches this one", Since: golden.Ago(3 * time.Hour), File: "/etc/perch/hold"}
+		s.Held = &state.Hold{Reason: "nobody touches this one", Since: golden.TimeAgo(3 * time.Hour), File: "/etc/perch/hold"}
 	}),
 	"rolled-back-by-hand": standing(func(s *status.Node) {
-		s.Held = &state.Hold{Reason: "API server slow since the push", Since: golden.Ago(8 * time.Minute), Revision: golden.OldRevision.Digest}
+		s.Held = &state.Hold{Reason: "API server slow since the push", Since: golden.TimeAgo(8 * time.Minute), Revision: golden.OldRevision.Digest}
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb waits: this node is held since 2026-03-01T02:52:00Z: API server slow since the push; `perch release` lets it go on")
 		s.LastSync.Waits = &state.Waits{For: "hold", Reason: s.LastSync.Error}
 	}),
 	"held-pod": standing(func(s *status.Node) {
-		s.HeldPods = map[string]state.Hold{"kube-system/etcd": {Reason: "backup runs", Since: golden.Ago(20 * time.Minute)}}
+		s.HeldPods = map[string]state.Hold{"kube-system/etcd": {Reason: "backup runs", Since: golden.TimeAgo(20 * time.Minute)}}
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb waits as a whole, since it changes Pod kube-system/etcd, which is held since 2026-03-01T02:40:00Z: backup runs; `perch release --pod kube-system/etcd` lets it go on")
 		s.LastSync.Waits = &state.Waits{For: "podHold", Reason: s.LastSync.Error}
 	}),
@@ -144,7 +144,7 @@ var statuses = map[string]status.Node{
 	}),
 	"turn": standing(func(s *status.Node) {
 		s.LastSync = polled("Held", golden.NewRevision, "commit b0b0b0b0b0b0 waits for a rollout slot: node cp-2 holds a rollout slot since 2026-03-01T02:57:00Z, and of group \"control-plane\" no more than 1 may be at once")
-		s.LastSync.Waits = &state.Waits{For: "turn", Reason: s.LastSync.Error, Again: golden.Ago(-5 * time.Second)}
+		s.LastSync.Waits = &state.Waits{For: "turn", Reason: s.LastSync.Error, Again: golden.TimeAgo(-5 * time.Second)}
 	}),
 	"etcd": standing(func(s *status.Node) {
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb waits, since it changes Pod kube-system/etcd: member cp-3 (https://192.0.2.3:2379) does not answer")
@@ -179,7 +179,7 @@ var statuses = map[string]status.Node{
 	}),
 	"agent-dead": standing(func(s *status.Node) {
 		s.Agent, s.Now, s.Unseen = false, nil, "read /etc/kubernetes/manifests: no such file or directory"
-		s.LastSync.Time = golden.Ago(26 * time.Hour)
+		s.LastSync.Time = golden.TimeAgo(26 * time.Hour)
 	}),
 	"nothing-answers": standing(func(s *status.Node) {
 		s.Now.Kubelet.Healthy, s.Now.Kubelet.Why = false, "connection refused"
@@ -210,8 +210,8 @@ var statuses = map[string]status.Node{
 func TestTheScreenInEveryState(t *testing.T) {
 	for name, now := range statuses {
 		t.Run(name, func(t *testing.T) {
-			golden.Answer(t, "status-"+name, now, func(out io.Writer) error { return screen(out, now, golden.Moment, 0) })
+			golden.Answer(t, "status-"+name, now, func(out io.Writer) error { return printStatus(out, now, golden.Now, 0) })
 		})
 	}
-	golden.Screens(t, "status", statuses, func(now status.Node, width int, out io.Writer) error { return screen(out, now, golden.Moment, width) })
+	golden.AssertScreens(t, "status", statuses, func(now status.Node, width int, out io.Writer) error { return printStatus(out, now, golden.Now, width) })
 }

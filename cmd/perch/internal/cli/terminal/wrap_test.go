@@ -7,7 +7,7 @@ import (
 )
 
 func TestTextIsCutToTheTerminal(t *testing.T) {
-	text := "summary\n" + Paint(true).Red(strings.Repeat("x", 40)) + "\n" + strings.Repeat("y", 81) + "\nlast\n"
+	text := "summary\n" + Colorizer(true).Red(strings.Repeat("x", 40)) + "\n" + strings.Repeat("y", 81) + "\nlast\n"
 	for name, c := range map[string]struct {
 		width, height int
 		lines         int // of the text
@@ -25,7 +25,7 @@ func TestTextIsCutToTheTerminal(t *testing.T) {
 			if c.lines < 4 {
 				want = strings.Join(strings.SplitAfter(text, "\n")[:c.lines], "") + fmt.Sprintf("… %d more lines: perch fleet status\n", 4-c.lines)
 			}
-			if got := TopOf(text, c.width, c.height, "perch fleet status"); got != want {
+			if got := TruncateToScreen(text, c.width, c.height, "perch fleet status"); got != want {
 				t.Errorf("%q, want %q", got, want)
 			}
 		})

@@ -21,12 +21,12 @@ func TestTheNextGroupWaitsForASlotOfTheOneBefore(t *testing.T) {
 		why  string
 	}{
 		"of a node that is off":   {nil, false, "commit b1b1b1b1b1b1 is waiting for earlier group \"canary\": node c-2 has held a rollout slot since 2026-03-01T11:57:00Z"},
-		"unless its Node is gone": {map[string]bool{"c-2": true}, true, "it is next, and asks for a rollout slot within seconds"},
+		"unless its Node is gone": {map[string]bool{"c-2": true}, true, "next in line; it will request a rollout slot within seconds"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f.Gone = c.gone
-			r := Of(f)
-			if why := find(t, r, "w-1").Why; why != c.why || r.Groups[0].Done != c.done {
+			r := NewReport(f)
+			if why := find(t, r, "w-1").Reason; why != c.why || r.Groups[0].Done != c.done {
 				t.Errorf("done %v: %q", r.Groups[0].Done, why)
 			}
 		})
@@ -36,7 +36,7 @@ func TestTheNextGroupWaitsForASlotOfTheOneBefore(t *testing.T) {
 func TestOfSeveralGroupsTheFirstIsNamedThatIsBehind(t *testing.T) {
 	f := groups(nil)
 	f.Members = append(f.Members, member("z-1", "last", func(m *fleet.Member) { m.Place.Index = 2 }))
-	if why := find(t, Of(f), "z-1").Why; !strings.Contains(why, `is waiting for earlier group "canary"`) {
+	if why := find(t, NewReport(f), "z-1").Reason; !strings.Contains(why, `is waiting for earlier group "canary"`) {
 		t.Errorf("%q", why)
 	}
 }
@@ -50,13 +50,13 @@ func TestAGroupThatTheCommitDoesNotChangeOpensNothing(t *testing.T) {
 	}{
 		"while the canary soaks":   {func(m *fleet.Member) { runs(m); m.RunningSince = ago(10 * time.Minute) }, `is waiting for group "canary" to soak`},
 		"when the canary has died": {func(m *fleet.Member) { m.Ready = false }, `earlier group "canary": none of its nodes is ready and running the commit`},
-		"once the canary is done":  {runs, "it is next"},
+		"once the canary is done":  {runs, "next in line"},
 	} {
 		f := groups(c.canary)
 		runs(&f.Members[0])
 		runs(&f.Members[1])
 		f.Members = append(f.Members, member("z-1", "last", last))
-		if why := find(t, Of(f), "z-1").Why; !strings.Contains(why, c.why) {
+		if why := find(t, NewReport(f), "z-1").Reason; !strings.Contains(why, c.why) {
 			t.Errorf("%s: %q", name, why)
 		}
 	}

@@ -1,0 +1,331 @@
+package nodecmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/nodeselect/window"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// maxOtherRejections limits how many rolled-back revisions are shown in addition to the desired one.
+const maxOtherRejections = 2
+
+// statusView formats the status of a node as text.
+type statusView struct {
+	status.Node
+	*terminal.FieldWriter
+	now    time.Time
+	colors terminal.Colorizer
+}
+
+// newStatusPrinter returns a function that prints the status at the terminal width of its output.
+func newStatusPrinter(node status.Node) func(io.Writer) error {
+	return terminal.WithWidth(func(width int, out io.Writer) error { return printStatus(out, node, time.Now(), width) })
+}
+
+// printStatus prints the node's phase, health, revisions, blockers, suggested next step and Pods for a terminal of the
+// given width. A width of zero means no limit. Redundant details are omitted; JSON output includes everything.
+func printStatus(out io.Writer, node status.Node, now time.Time, width int) error {
+	v := statusView{
+		Node:        node,
+		FieldWriter: terminal.NewFieldWriter(out, width, "perch status -o json"),
+		now:         now,
+		colors:      terminal.NewPaint(out),
+	}
+	v.PrintField("Node", v.Name)
+	v.printPhase()
+	v.PrintColoredField("Health", v.describeHealth(), v.healthColor())
+	v.printRevisions()
+	v.printHolds()
+	v.printWaitReason()
+	v.printChange()
+	v.printRejections()
+	v.printLastSync()
+	v.printUnhealthyComponents()
+	v.printStaticPodURL()
+	v.printStandIns()
+	v.printCertificates()
+	v.PrintColoredField("Upgrades", v.Upgrade, v.colors.Yellow)
+	v.PrintColoredField("Next", v.suggestNextStep(), v.colors.Yellow)
+	v.printPods()
+	return v.Err
+}
+
+func (v statusView) printPhase() {
+	text := cli.DisplayName(v.State) + ": " + v.describePhase()
+	if v.State == lifecycle.PhaseConfirmed && v.isUsingMirror() {
+		text += ", according to a mirror"
+	}
+	v.PrintColoredField("State", text, v.phaseColor())
+}
+
+// isUsingMirror reports whether the last sync fetched from a mirror instead of the primary repository.
+func (v statusView) isUsingMirror() bool {
+	return v.LastSync != nil && v.LastSync.Fallback != ""
+}
+
+func (v statusView) phaseColor() terminal.ColorFunc {
+	isUpToDate := v.Unusable() == "" && (v.Wanted == nil || v.Runs())
+	isLive := v.Agent && !v.isUsingMirror()
+	switch {
+	case v.State == lifecycle.PhaseDegraded, v.State == lifecycle.PhaseRollingBack:
+		return v.colors.Red
+	case v.State == lifecycle.PhaseConfirmed && isUpToDate && isLive:
+		return v.colors.Green
+	default:
+		return v.colors.Yellow
+	}
+}
+
+// printRevisions prints the confirmed revision, the desired revision, and the revision of the change in progress.
+func (v statusView) printRevisions() {
+	confirmedLabel := "Running"
+	if v.InProgress != nil {
+		confirmedLabel = "Last good"
+	}
+	if v.Confirmed == nil {
+		v.PrintField(confirmedLabel, "no revision from Git yet")
+	} else {
+		v.PrintField(confirmedLabel, formatRevision(*v.Confirmed))
+	}
+	switch {
+	case v.Unusable() != "":
+		commit := strings.TrimSpace("commit " + sanitize.Hash(v.Newest.Commit) + "  " + v.Newest.Subject)
+		v.PrintColoredField("Target", commit+" (unusable on this node)", v.colors.Red)
+	case v.Wanted == nil:
+		v.PrintField("Target", "not known yet")
+	case v.Runs() && v.Wanted.Commit == v.Confirmed.Commit:
+		v.PrintField("Target", "same revision")
+	case v.Runs():
+		v.PrintField("Target", "same revision, from commit "+v.Wanted.ShortCommit()+"  "+v.Wanted.Subject)
+	default:
+		v.PrintField("Target", formatRevision(*v.Wanted))
+	}
+	change := v.InProgress
+	if change == nil {
+		return
+	}
+	if v.Wanted == nil || v.Wanted.Digest != change.To.Digest {
+		label := "Applying"
+		if change.Back != nil {
+			label = "Attempted"
+		}
+		v.PrintField(label, formatRevision(change.To))
+	}
+}
+
+func formatRevision(o state.Origin) string {
+	if o.Commit == "" {
+		return o.Short() + "  " + cmp.Or(o.Subject, "found on the node")
+	}
+	return o.Short() + "  commit " + o.ShortCommit() + "  " + o.Subject
+}
+
+func (v statusView) printHolds() {
+	if v.Held != nil {
+		v.PrintColoredField("Held", v.formatHold(*v.Held), v.colors.Yellow)
+	}
+	for _, pod := range slices.Sorted(maps.Keys(v.HeldPods)) {
+		v.PrintColoredField("Held Pod", pod+" "+v.formatHold(v.HeldPods[pod]), v.colors.Yellow)
+	}
+}
+
+func (v statusView) printWaitReason() {
+	if v.Waits == nil {
+		return
+	}
+	reason := v.Waits.Reason
+	isNodeHold := v.isWaitingFor(rollout.ForHold) && v.Held != nil
+	if isNodeHold && v.Wanted != nil {
+		// The Held field already shows the reason for the hold.
+		reason = "revision " + v.Wanted.Short() + " is waiting for the hold to be released"
+	}
+	if remaining := v.Waits.Until.Sub(v.now); !v.Waits.Until.IsZero() && remaining > 0 {
+		reason += ", in " + window.Span(remaining)
+	}
+	v.PrintColoredField("Waiting", reason, v.colors.Yellow)
+}
+
+func (v statusView) formatHold(h state.Hold) string {
+	var parts []string
+	if h.Revision != "" {
+		parts = append(parts, "at revision "+sanitize.Hash(h.Revision))
+	}
+	if h.File != "" {
+		parts = append(parts, "by "+h.File)
+	}
+	if !h.Since.IsZero() {
+		parts = append(parts, "since "+v.formatTime(h.Since))
+	}
+	text := strings.Join(parts, ", ")
+	if h.Reason != "" {
+		text += ": " + h.Reason
+	}
+	return text
+}
+
+// printChange prints the current step and the problems of the change in progress.
+func (v statusView) printChange() {
+	if v.Progress != nil {
+		v.PrintField("Progress", v.Progress.Step+" (for "+v.formatAge(v.Progress.Since)+")")
+	}
+	change := v.InProgress
+	if change == nil {
+		return
+	}
+	if change.Back != nil {
+		v.PrintField("Rolled back", v.formatTime(change.Back.Time)+": "+change.Back.Reason)
+	}
+	for _, file := range slices.Sorted(maps.Keys(change.Before)) {
+		v.PrintField("Baseline", file+" was already unhealthy: "+change.Before[file])
+	}
+	if problem := change.Problem(); problem != "" {
+		v.PrintColoredField("Unhealthy", problem, v.colors.Red)
+	}
+}
+
+// printRejections prints the revisions that are blocked or backing off. It always includes the desired revision, but
+// only the most recent of the others.
+func (v statusView) printRejections() {
+	others := 0
+	printList := func(rejections []status.Rejection, label string, formatTime func(status.Rejection) string) {
+		for _, r := range slices.Backward(rejections) {
+			if !v.isDesired(r) {
+				others++
+				if others > maxOtherRejections {
+					continue
+				}
+			}
+			v.PrintField(label, sanitize.Hash(r.Digest)+"  commit "+sanitize.Hash(r.Commit)+"  "+r.Subject+"  "+formatTime(r)+": "+r.Reason)
+		}
+	}
+	printList(v.Rejected, "Blocked", func(r status.Rejection) string { return v.formatTime(r.Time) })
+	printList(v.Deferred, "Backing off", func(r status.Rejection) string { return "until " + v.formatTime(r.Until) })
+	if omitted := others - maxOtherRejections; omitted > 0 {
+		v.PrintField("", fmt.Sprintf("and %d more rolled back; see perch status -o json", omitted))
+	}
+}
+
+// isDesired reports whether r refers to the desired revision.
+func (v statusView) isDesired(r status.Rejection) bool {
+	return v.Wanted != nil && v.Wanted.Digest == r.Digest
+}
+
+func (v statusView) printLastSync() {
+	if !v.Agent {
+		v.PrintColoredField("Agent", "not responding, showing the state on disk; check `systemctl status perch` and `journalctl -u perch -e`", v.colors.Red)
+	}
+	last := v.LastSync
+	if last == nil {
+		v.PrintField("Last sync", "never")
+		return
+	}
+	text := v.formatTime(last.Time) + "  " + cli.DisplayName(last.Outcome) + "  commit " + sanitize.Hash(last.Commit)
+	if last.Signer != "" {
+		text += "  signed by " + last.Signer
+	}
+	v.PrintField("Last sync", text)
+	v.PrintColoredField("Alarm", last.Alarm, v.colors.Red)
+	if last.Fallback != "" {
+		v.PrintColoredField("Mirror", "in use instead of source.url: "+last.Fallback, v.colors.Red)
+	}
+	if !v.isShownElsewhere(last.Error) {
+		v.PrintColoredField("Last error", last.Error, v.colors.Red)
+	}
+	for _, drift := range last.Drift {
+		v.PrintColoredField("Drift", drift, v.colors.Yellow)
+	}
+	for _, warning := range last.Warnings {
+		v.PrintColoredField("Warning", warning.Message, v.colors.Yellow)
+	}
+}
+
+// isShownElsewhere reports whether another field already shows the cause of the error.
+func (v statusView) isShownElsewhere(errorMessage string) bool {
+	var reasons []string
+	// Use the wait reason of the last sync, because v.Waits is nil once the wait has ended.
+	if v.LastSync.Waits != nil {
+		reasons = append(reasons, v.LastSync.Waits.Reason)
+	}
+	if v.InProgress != nil {
+		reasons = append(reasons, v.InProgress.Problem())
+	}
+	if v.Wanted != nil {
+		if r := v.Rejection(v.Wanted.Digest); r != nil {
+			reasons = append(reasons, r.Reason)
+		}
+	}
+	return slices.ContainsFunc(reasons, func(reason string) bool {
+		return reason != "" && strings.Contains(errorMessage, reason)
+	})
+}
+
+// printUnhealthyComponents prints the kubelet, the container runtime and the API server if they are unhealthy.
+func (v statusView) printUnhealthyComponents() {
+	if v.Unseen != "" {
+		v.PrintColoredField("Pods", "unknown: "+v.Unseen, v.colors.Red)
+	}
+	if v.Now == nil {
+		return
+	}
+	for _, component := range []struct {
+		label  string
+		health *health.Witness
+	}{
+		{"Kubelet", &v.Now.Kubelet},
+		{"Runtime", &v.Now.Runtime},
+		{"API server", v.Now.APIServer},
+	} {
+		if component.health != nil && !component.health.Healthy {
+			v.PrintColoredField(component.label, "unhealthy: "+component.health.Why, v.colors.Red)
+		}
+	}
+}
+
+// printStaticPodURL prints the Pods that the kubelet loads from its staticPodURL. perch does not manage these Pods.
+func (v statusView) printStaticPodURL() {
+	if v.Now == nil || v.Now.StaticPodURL == nil {
+		return
+	}
+	source := v.Now.StaticPodURL
+	text := "none"
+	if len(source.Pods) > 0 {
+		text = strings.Join(source.Pods, ", ")
+	}
+	v.PrintField("URL Pods", text+" (from the kubelet's staticPodURL "+source.Address+")")
+	if !source.Healthy {
+		v.PrintColoredField("", source.Why, v.colors.Red)
+	}
+}
+
+// formatTime formats t as a timestamp followed by the time relative to now.
+func (v statusView) formatTime(t time.Time) string {
+	timestamp := t.UTC().Format(time.RFC3339)
+	if t.After(v.now) {
+		return timestamp + " (in " + window.Span(t.Sub(v.now)) + ")"
+	}
+	return timestamp + " (" + v.formatAge(t) + " ago)"
+}
+
+// formatAge returns the time elapsed since t, or "-" if t is zero.
+func (v statusView) formatAge(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return duration.HumanDuration(v.now.Sub(t))
+}

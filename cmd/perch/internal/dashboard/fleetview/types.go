@@ -1,0 +1,127 @@
+// Package fleetview computes the progress of a rollout and the reason why each node is waiting. It performs no I/O.
+//
+// Both `perch fleet status` and the fleet page display a Report. A Report is derived from the state that the agents
+// publish to the cluster, using the same rules that the agents use, so it cannot contradict their decisions or logs.
+package fleetview
+
+import (
+	"time"
+
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+// Report is a snapshot of a fleet.
+type Report struct {
+	Time time.Time `json:"time"`
+	// Summary describes the rollout in one line.
+	Summary string `json:"summary"`
+	// Commit is the newest target commit of any node. If two commits cannot be ordered, the one that more nodes target
+	// is used.
+	Commit string `json:"commit,omitempty"`
+	// Nodes is the number of nodes in all groups.
+	Nodes int `json:"nodes"`
+	// Running is the number of nodes that run Commit.
+	Running int `json:"running"`
+	// Done is true if all nodes run Commit, no slot is held, and no node refuses the latest commit in Git.
+	Done bool `json:"done"`
+	// Paused is set if an operator has paused all groups.
+	Paused *rule.Mark `json:"paused,omitempty"`
+	// Retry is the most recent fleet-wide retry.
+	Retry *rule.Retry `json:"retry,omitempty"`
+	// Groups lists the groups in rollout order.
+	Groups []Group `json:"groups"`
+	// Blocked lists the blocked commits, newest first.
+	Blocked []BlockedCommit `json:"condemned,omitempty"`
+	// Problems lists the conditions that need an operator's attention.
+	Problems []string `json:"problems,omitempty"`
+}
+
+// Group is the status of a rollout group.
+type Group struct {
+	Name  string `json:"name"`
+	Index int    `json:"index"`
+	// MaxUnavailable is the number or percentage from the fleet file.
+	MaxUnavailable string `json:"maxUnavailable"`
+	// MaxUnavailableNodes is MaxUnavailable resolved to a number of nodes.
+	MaxUnavailableNodes int `json:"most"`
+	// Soak is the soak period, formatted as a Go duration.
+	Soak string `json:"soak,omitempty"`
+	// SoakEndTime is when the soak period ends. It is set only while the group is soaking.
+	SoakEndTime *time.Time `json:"soakedAt,omitempty"`
+	// Paused is set if an operator has paused the group.
+	Paused *rule.Mark `json:"paused,omitempty"`
+	// PausedInFleetFile is true if the fleet file pauses the group.
+	PausedInFleetFile bool `json:"pause,omitempty"`
+	// Running is the number of nodes in the group that run Report.Commit.
+	Running int `json:"running"`
+	// Done is true if all ready nodes run Report.Commit, the soak period has ended, and no node holds a slot or refuses
+	// the latest commit in Git.
+	Done bool `json:"done"`
+	// Nodes lists the nodes sorted by name.
+	Nodes []Node `json:"nodes"`
+}
+
+// These are the values of Node.State.
+const (
+	// StateDone means that the node runs Report.Commit.
+	StateDone = "done"
+	// StateHoldsSlot means that the node holds a rollout slot, because it is changing or is unhealthy after a change.
+	StateHoldsSlot = "turn"
+	// StateWaiting means that the node is waiting. Node.Reason explains why.
+	StateWaiting = "waits"
+	// StateBehind means that the node has not fetched Report.Commit yet.
+	StateBehind = "behind"
+	// StateBlocked means that the node has blocked Report.Commit.
+	StateBlocked = "condemned"
+	// StateRefused means that the node cannot apply the latest commit in Git, whichever commit it is running.
+	// Node.Message explains why.
+	StateRefused = "refused"
+	// StateDegraded means that the node is unhealthy even on its last good revision.
+	StateDegraded = "degraded"
+)
+
+// Node is the status of a node in a group.
+type Node struct {
+	Name  string `json:"name"`
+	State string `json:"state"`
+	Ready bool   `json:"ready"`
+	// Target is the newest commit that the node has fetched.
+	Target string `json:"wanted,omitempty"`
+	// Running is the commit of the node's confirmed revision.
+	Running      string            `json:"running,omitempty"`
+	RunningSince time.Time         `json:"runningSince,omitzero"`
+	Outcome      lifecycle.Outcome `json:"outcome,omitempty"`
+	// Since is when Outcome last changed.
+	Since time.Time `json:"since,omitzero"`
+	// Message explains an outcome other than Confirmed.
+	Message string `json:"message,omitempty"`
+	// Slot is the rollout slot that the node holds, if any.
+	Slot *HeldSlot `json:"turn,omitempty"`
+	// WaitingFor identifies the condition that the node is waiting for, such as "turn", "etcd", "window" or "fix".
+	WaitingFor string `json:"waits,omitempty"`
+	// Reason explains why the node is not running Report.Commit.
+	Reason  string      `json:"why,omitempty"`
+	Blocked *rule.Block `json:"condemned,omitempty"`
+	// APIServer is the host and port of the API server that the node's agent uses.
+	APIServer string `json:"apiServer,omitempty"`
+	// History lists the node's recent changes, oldest first.
+	History []fleet.Change `json:"history,omitempty"`
+}
+
+// HeldSlot is a rollout slot that a node holds.
+type HeldSlot struct {
+	Name string `json:"slot"`
+	// Commit is the commit for which the slot was acquired.
+	Commit string    `json:"commit,omitempty"`
+	Since  time.Time `json:"since,omitzero"`
+}
+
+// BlockedCommit is a commit that a node has blocked.
+type BlockedCommit struct {
+	Node string `json:"node"`
+	rule.Block
+	// Retried is true if an operator has since unblocked the commit.
+	Retried bool `json:"retried,omitempty"`
+}
