@@ -16,51 +16,52 @@ import (
 
 const acceptedFile = "accepted.json"
 
-// mostFollowed bounds how many things that were followed once are remembered.
-const mostFollowed = 32
+// maxAcceptedRefs limits the number of refs whose last accepted commit is stored.
+const maxAcceptedRefs = 32
 
-// acceptedCommits is the file's content, the newest first. It has a record for each ref, so that following another branch for a while does not let old
-// commits of the first one in again.
+// acceptedCommits is the content of accepted.json, newest record first. It has one record per ref, so that temporarily
+// following another branch does not make old commits of the first branch acceptable again.
 type acceptedCommits struct {
 	Accepted []gitsrc.Accepted `json:"accepted"`
 }
 
-// ofVersions is the ref of the record that lists all accepted versions, in its Tag field; no branch can have this name. It is a record like the others
-// because an older perch keeps those, but would drop a new field.
-const ofVersions = "all versions"
+// allVersionsRef is the ref of the record whose Tag field lists all accepted versions. It is not a valid branch name.
+// The list is stored as a record because older releases preserve records but would drop a new field.
+const allVersionsRef = "all versions"
 
-// Accepted returns the last accepted commit of a ref, if any, and all accepted versions of any ref. They have a file of their own, so that moving a
-// damaged state.json away does not let old commits in. It only reads files, since another goroutine polls Git during a rollback.
-func (s *Store) Accepted(follows string) (gitsrc.Accepted, error) {
+// LoadAccepted returns the last accepted commit of a ref, if any, and all accepted versions of any ref. They are stored
+// in a separate file, so that removing a corrupt state.json does not make old commits acceptable. LoadAccepted only
+// reads files, because another goroutine polls Git during a rollback.
+func (s *Store) Accepted(ref string) (gitsrc.Accepted, error) {
 	all, err := s.readAccepted()
 	if err != nil {
 		return gitsrc.Accepted{}, err
 	}
 	last := gitsrc.Accepted{}
-	if at := all.of(follows); at >= 0 {
-		last = all.Accepted[at]
-	} else if all.Accepted == nil { // the file was lost; this is the next best
+	if i := all.indexOf(ref); i >= 0 {
+		last = all.Accepted[i]
+	} else if all.Accepted == nil { // The file is missing, so the confirmed commit is the best substitute.
 		state, err := Read(s.dir)
 		if err != nil {
 			return last, err
 		}
 		if state.Confirmed != nil {
-			last = gitsrc.Accepted{Commit: state.Confirmed.Commit, Follows: follows}
+			last = gitsrc.Accepted{Commit: state.Confirmed.Commit, Follows: ref}
 		}
 	}
 	last.Versions = all.versions()
 	return last, nil
 }
 
-// of returns the index of a ref's record, or -1.
-func (a acceptedCommits) of(follows string) int {
-	return slices.IndexFunc(a.Accepted, func(a gitsrc.Accepted) bool { return a.Follows == follows })
+// indexOf returns the index of a ref's record, or -1.
+func (a acceptedCommits) indexOf(ref string) int {
+	return slices.IndexFunc(a.Accepted, func(a gitsrc.Accepted) bool { return a.Follows == ref })
 }
 
-// versions returns all accepted versions. An older perch has recorded only the last one of each range.
+// versions returns all accepted versions. Older releases recorded only the last version of each range.
 func (a acceptedCommits) versions() string {
-	if at := a.of(ofVersions); at >= 0 {
-		return a.Accepted[at].Tag
+	if i := a.indexOf(allVersionsRef); i >= 0 {
+		return a.Accepted[i].Tag
 	}
 	var all []string
 	for _, accepted := range a.Accepted {
@@ -78,27 +79,28 @@ func (s *Store) readAccepted() (all acceptedCommits, err error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return all, nil
 	case err != nil:
-		return all, fmt.Errorf("read which commit was accepted last: %w", err)
+		return all, fmt.Errorf("read the last accepted commit: %w", err)
 	}
 	if err := json.Unmarshal(data, &all); err != nil || len(all.Accepted) == 0 {
-		return all, fmt.Errorf("read which commit was accepted last: %s is damaged; no commit is taken until it is repaired; "+
-			"compare the repository with the confirmed commit in `perch status`, then remove the file: what descends from that one is taken then", path)
+		return all, fmt.Errorf("read the last accepted commit: %s is corrupt; no commit is accepted until it is repaired; "+
+			"compare the repository with the confirmed commit in `perch status`, then remove the file to accept descendants of that commit", path)
 	}
 	return all, nil
 }
 
-// SaveAccepted makes it durable, before anything is done about the commit.
+// SaveAccepted durably records an accepted commit. It must be called before the commit is acted on.
 func (s *Store) SaveAccepted(accepted gitsrc.Accepted) error {
 	all, err := s.readAccepted()
 	if err != nil {
 		return err
 	}
 	newest := []gitsrc.Accepted{accepted}
-	if newest[0].Versions = ""; accepted.Versions != "" {
-		newest = append(newest, gitsrc.Accepted{Follows: ofVersions, Tag: accepted.Versions})
+	newest[0].Versions = ""
+	if accepted.Versions != "" {
+		newest = append(newest, gitsrc.Accepted{Follows: allVersionsRef, Tag: accepted.Versions})
 	}
-	others := slices.DeleteFunc(all.Accepted, func(a gitsrc.Accepted) bool { return a.Follows == accepted.Follows || a.Follows == ofVersions })
-	all.Accepted = append(newest, others[:min(len(others), mostFollowed-len(newest))]...)
+	others := slices.DeleteFunc(all.Accepted, func(a gitsrc.Accepted) bool { return a.Follows == accepted.Follows || a.Follows == allVersionsRef })
+	all.Accepted = append(newest, others[:min(len(others), maxAcceptedRefs-len(newest))]...)
 	if err := durable.WriteJSON(filepath.Join(s.dir, acceptedFile), all); err != nil {
 		return fmt.Errorf("record the accepted commit: %w", err)
 	}

@@ -17,14 +17,14 @@ func TestEachThingThatIsFollowedIsRemembered(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range 2 * mostFollowed {
+	for i := range 2 * maxAcceptedRefs {
 		for _, commit := range []string{"old", "new"} {
 			if err := s.SaveAccepted(gitsrc.Accepted{Commit: fmt.Sprint(commit, i), Follows: fmt.Sprint("branch-", i)}); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	for i, want := range map[int]string{2*mostFollowed - 1: fmt.Sprint("new", 2*mostFollowed-1), mostFollowed: fmt.Sprint("new", mostFollowed), mostFollowed - 1: ""} {
+	for i, want := range map[int]string{2*maxAcceptedRefs - 1: fmt.Sprint("new", 2*maxAcceptedRefs-1), maxAcceptedRefs: fmt.Sprint("new", maxAcceptedRefs), maxAcceptedRefs - 1: ""} {
 		if got, err := s.Accepted(fmt.Sprint("branch-", i)); err != nil || got.Commit != want {
 			t.Errorf("of branch-%d it has %+v, %v; want %q", i, got, err, want)
 		}
@@ -82,7 +82,7 @@ func TestADamagedRecordOfTheAcceptedCommitOpensNoDoor(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(s.dir, acceptedFile), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.Accepted("main"); err == nil || !strings.Contains(err.Error(), "is damaged") {
+		if _, err := s.Accepted("main"); err == nil || !strings.Contains(err.Error(), "is corrupt") {
 			t.Errorf("%q: %v", content, err)
 		}
 		if err := s.SaveAccepted(gitsrc.Accepted{Commit: "c", Follows: "main"}); err == nil {

@@ -1,16 +1,18 @@
 package state
 
-// EtcdBaseline describes an etcd member just before a change gives it another image. A rollback needs it to tell whether the old image can still read the
-// data, because by then the member may not respond. It is never modified once it is recorded.
+// EtcdBaseline describes an etcd member just before a change gives it another image. A rollback needs it to determine
+// whether the old image can still read the data, because by then the member may not respond. It is never modified once
+// it is recorded.
 type EtcdBaseline struct {
 	Image string `json:"image"`
-	// Version is the version that the member reported, or that of its data if it was down. It is empty if neither could be read.
+	// Version is the version that the member reported, or the version of its data if it was down. It is empty if neither
+	// could be read.
 	Version string `json:"version,omitempty"`
-	// Others are the other members of the cluster.
+	// Others lists the other members of the cluster.
 	Others []EtcdMember `json:"others,omitempty"`
 }
 
-// EtcdMember says how to reach a member of etcd.
+// EtcdMember holds the identity and the client URLs of an etcd member.
 type EtcdMember struct {
 	ID         uint64   `json:"id,string"`
 	Name       string   `json:"name"`

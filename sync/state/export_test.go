@@ -4,7 +4,7 @@ import "time"
 
 // SetLockWait has a test wait for less long. It returns what ends that.
 func SetLockWait(wait time.Duration) func() {
-	before := lockWait
-	lockWait = wait
-	return func() { lockWait = before }
+	before := lockTimeout
+	lockTimeout = wait
+	return func() { lockTimeout = before }
 }

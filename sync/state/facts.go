@@ -12,7 +12,7 @@ import (
 const (
 	// maxRevisionFacts exceeds the number of revisions that are kept on disk, and of those that the history shows.
 	maxRevisionFacts = 64
-	// maxCommitsPerRevision lets Find resolve every commit that the history shows.
+	// maxCommitsPerRevision lets FindRevision resolve every commit that the history shows.
 	maxCommitsPerRevision = maxRecords
 	maxFoundFiles         = 256
 )
@@ -20,12 +20,11 @@ const (
 // Tick orders the events of one node. Timestamps cannot, because the wall clock may jump. Zero means never.
 type Tick int64
 
-// Facts holds everything that decisions need to know about past changes. It is saved in the same write as the rest of the state.
-// Repeating a change does not displace other facts, whereas it displaces older records from the history.
-//
-// Copies of a State share the slices and the map, so they are replaced and never modified.
+// Facts holds all information about past changes that decisions depend on. It is saved in the same write as the rest of
+// the state. Unlike in the history, repeating a change does not displace other entries. Copies of a State share the
+// slices and the map, so these are replaced and never modified.
 type Facts struct {
-	// Clock is the tick of the latest event. It is zero in a state that an older perch has written.
+	// Clock is the tick of the latest event. It is zero in a state that an older release has written.
 	Clock Tick `json:"clock"`
 	// Revisions lists the least recently used revision first.
 	Revisions []RevisionFacts `json:"revisions,omitempty"`
@@ -44,13 +43,14 @@ type RevisionFacts struct {
 	Digest string `json:"digest"`
 	// Commits lists the commits that rendered to this revision, the newest last.
 	Commits []string `json:"commits,omitempty"`
-	// Previous is the digest that the node ran before it last reached this revision. It is empty if there is none to return to.
+	// Previous is the digest that the node ran before it last reached this revision. It is empty if there is none to
+	// return to.
 	Previous string `json:"previous,omitempty"`
 	// Reached is true if the revision was ever confirmed or adopted.
 	Reached bool `json:"reached,omitempty"`
-	// Ran is when the node was last known to run the revision.
+	// LastRun is when the node was last known to run the revision.
 	Ran Tick `json:"ran,omitempty"`
-	// Tried is when a change to the revision last failed, not counting an operator's rollback.
+	// LastFailure is when a change to the revision last failed, not counting an operator's rollback.
 	Tried Tick `json:"tried,omitempty"`
 	// LastChange is the last change to the revision, whatever its outcome.
 	LastChange Change `json:"lastChange,omitzero"`
@@ -76,8 +76,9 @@ func (f Facts) Revision(digest string) RevisionFacts {
 	return RevisionFacts{Digest: digest}
 }
 
-// WasFoundSince reports whether perch has found a file in place, without owning it, since the node last ran a revision. For a
-// revision that never ran, the last try counts. A rollback to the revision keeps such a Pod, because perch did not create it.
+// WasFoundSince reports whether perch has found a file in place, without owning it, since the node last ran a revision.
+// For a revision that never ran, the last attempt counts. A rollback to the revision keeps such a Pod, because perch did
+// not create it.
 func (f Facts) WasFoundSince(digest, file string) bool {
 	revision := f.Revision(digest)
 	lastUse := revision.Ran
@@ -87,7 +88,7 @@ func (f Facts) WasFoundSince(digest, file string) bool {
 	return max(f.Found[file], f.FoundUnknown) > lastUse
 }
 
-// MarkFound records that manifests are in place which perch does not own.
+// MarkFound records that the manifest directory contains files that perch does not own.
 func (f *Facts) MarkFound(files []string) {
 	if len(files) == 0 {
 		return
@@ -102,7 +103,7 @@ func (f *Facts) MarkFound(files []string) {
 	f.trimFound(maxFoundFiles)
 }
 
-// trimFound forgets the files that were found longest ago, until at most limit remain.
+// trimFound drops the files that were found longest ago, until at most limit remain.
 func (f *Facts) trimFound(limit int) {
 	found := maps.Clone(f.Found)
 	for len(found) > limit {
@@ -116,8 +117,8 @@ func (f *Facts) trimFound(limit int) {
 // applyChange updates the facts for a change that has ended.
 func (f *Facts) applyChange(record Record) {
 	// A drift repair covers only the files that perch owns, so its digest may not be the one that the node runs.
-	isRepair := record.From == record.Digest
-	if record.From != "" && !isRepair {
+	isRestore := record.From == record.Digest
+	if record.From != "" && !isRestore {
 		from := f.Revision(record.From)
 		from.Ran = f.nextTick()
 		f.putRevision(from)
@@ -128,15 +129,15 @@ func (f *Facts) applyChange(record Record) {
 	to.LastChange = Change{Tick: now, Commit: record.Commit, CommitTime: record.Time, Outcome: record.Outcome, Started: record.Started, Ended: record.Ended}
 	to.addCommit(record.Commit)
 	switch {
-	case record.ran():
+	case record.isReached():
 		// The revert of a failed commit only brings back the revision that was reached last.
-		if !isRepair && f.LastReached != record.Digest {
+		if !isRestore && f.LastReached != record.Digest {
 			to.Previous = record.From
 		}
 		to.Reached = true
 		to.Ran = now
 		f.LastReached = record.Digest
-	case !isRepair && record.Trigger.Kind != ByRollback:
+	case !isRestore && record.Trigger.Kind != ByRollback:
 		to.Tried = now
 	}
 	if record.Outcome == lifecycle.Confirmed {
@@ -156,8 +157,8 @@ func (f *Facts) putRevision(revision RevisionFacts) {
 	f.Revisions = append(others, revision)
 }
 
-// trimRevisions forgets the least recently used revisions beyond the limit. The confirmed revision and its predecessor stay on disk
-// however many changes fail, so their facts stay too.
+// trimRevisions drops the least recently used revisions beyond the limit. The confirmed revision and its predecessor
+// stay on disk no matter how many changes fail, so their facts are kept too.
 func (f *Facts) trimRevisions(confirmed *Origin, limit int) {
 	var pinned []string
 	if confirmed != nil {

@@ -25,39 +25,44 @@ const (
 	holdsLock = "holds.lock"
 )
 
-// Holds stop changes on this node. They have a file of their own, which root may change at any time: setting a hold needs no agent, and does not wait
-// for a change in progress.
+// Holds prevents changes on this node. Holds are stored in a separate file that root may modify at any time, so setting
+// a hold needs no agent and does not wait for a change in progress.
 type Holds struct {
-	Node *Hold           `json:"node,omitempty"`
-	Pods map[string]Hold `json:"pods,omitempty"` // by namespace/name: no change that touches one of these is begun
+	Node *Hold `json:"node,omitempty"`
+	// Pods is keyed by namespace/name. No change that affects one of these Pods is started.
+	Pods map[string]Hold `json:"pods,omitempty"`
 }
 
-// Hold is why something is held.
+// Hold describes a hold on the node or on a Pod.
 type Hold struct {
-	Reason string    `json:"reason,omitempty"`
-	By     string    `json:"by,omitempty"` // the operator's user name on this machine
-	Since  time.Time `json:"since,omitzero"`
-	// Revision is the digest that the node is to run while it is held; empty: what it runs. Of a node only.
+	Reason string `json:"reason,omitempty"`
+	// Operator is the operator's user name on this machine.
+	By    string    `json:"by,omitempty"`
+	Since time.Time `json:"since,omitzero"`
+	// Revision is the digest of the revision that the node should run while it is held. If it is empty, the node keeps its
+	// current revision. It is only set for a node hold.
 	Revision string `json:"revision,omitempty"`
-	// Overrides let that revision pass a guard.
+	// Overrides lists the guard overrides for that revision.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
-	// File is set if the hold file holds the node, rather than a command.
+	// File is the path of the file that causes the hold. It is empty if a command has set the hold.
 	File string `json:"file,omitempty"`
 }
 
-// maxReason bounds what is shown of a hold file, in bytes.
-const maxReason = 200
+// maxReasonBytes limits the length of a reason that is read from a hold file.
+const maxReasonBytes = 200
 
-// ReadHolds returns the holds. The hold file is the last resort: if it exists the node is held, and its first line is the reason. An unreadable file
-// holds the node too, since an operator may rely on it; Reason then has the error.
+// ReadHolds returns the current holds. The hold file is a last resort: if it exists, the node is held, and its first
+// line is the reason. An unreadable file also holds the node, because an operator may rely on it. Reason then contains
+// the error.
 func ReadHolds(dir, holdFile string) Holds {
 	holds, err := readHolds(dir)
 	if err != nil {
 		holds = Holds{Node: &Hold{Reason: err.Error(), File: filepath.Join(dir, holdsFile)}}
 	}
-	if hold := byFile(holdFile); hold != nil {
-		if holds.Node != nil { // which may say which revision the node is to run
-			hold.Revision, hold.Overrides = holds.Node.Revision, holds.Node.Overrides
+	if hold := readHoldFile(holdFile); hold != nil {
+		if holds.Node != nil { // The stored hold may specify a revision.
+			hold.Revision = holds.Node.Revision
+			hold.Overrides = holds.Node.Overrides
 		}
 		holds.Node = hold
 	}
@@ -68,90 +73,93 @@ func readHolds(dir string) (Holds, error) {
 	path := filepath.Join(dir, holdsFile)
 	var holds Holds
 	if err := readJSON(path, &holds); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return Holds{}, fmt.Errorf("what is held cannot be read: %s: %w; hold again, or `perch release`", path, err)
+		return Holds{}, fmt.Errorf("read holds from %s: %w; run `perch hold` again, or `perch release`", path, err)
 	}
 	return holds, nil
 }
 
-// byFile returns the hold of a file, or nil if there is none.
-func byFile(path string) *Hold {
+// readHoldFile returns the hold that a hold file represents, or nil if the file does not exist.
+func readHoldFile(path string) *Hold {
 	if path == "" {
 		return nil
 	}
-	info, err := os.Lstat(path) // a link that leads nowhere was meant, too
+	info, err := os.Lstat(path) // A dangling symbolic link also holds the node.
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	hold := &Hold{File: path}
 	if err != nil {
-		hold.Reason = "it may be there: " + err.Error()
+		hold.Reason = "failed to check whether the file exists: " + err.Error()
 		return hold
 	}
 	hold.Since = info.ModTime().UTC().Truncate(time.Second)
-	if file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil { // a pipe must keep nobody waiting
-		defer file.Close() //nolint:errcheck // it is only read
-		text := make([]byte, 4*maxReason)
+	if file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil { // Opening a FIFO must not block.
+		defer file.Close() //nolint:errcheck // The file is open only for reading.
+		text := make([]byte, 4*maxReasonBytes)
 		n, _ := file.Read(text)
 		line, _, _ := strings.Cut(strings.TrimSpace(string(text[:n])), "\n")
-		hold.Reason = sanitize.Text(line, maxReason)
+		hold.Reason = sanitize.Text(line, maxReasonBytes)
 	}
 	return hold
 }
 
-// Holds returns what is held now.
+// Holds returns the current holds.
 func (s *Store) Holds() Holds { return ReadHolds(s.dir, s.HoldFile) }
 
-// ChangeHolds changes the holds durably. An unreadable file is passed to change as a hold of the node.
-func ChangeHolds(dir string, change func(*Holds)) error {
+// UpdateHolds modifies the holds durably. If the stored holds are unreadable, update receives a node hold instead.
+func ChangeHolds(dir string, update func(*Holds)) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make state folder: %w", err)
+		return fmt.Errorf("create state directory: %w", err)
 	}
-	return writeLocked(dir, holdsFile, "record what is held", func() any {
+	return writeLocked(dir, holdsFile, "save holds", func() any {
 		holds, err := readHolds(dir)
 		if err != nil {
-			holds = Holds{Node: &Hold{Reason: "what was held before could not be read", Since: time.Now().UTC().Truncate(time.Second)}}
+			holds = Holds{Node: &Hold{Reason: "the previous holds could not be read", Since: time.Now().UTC().Truncate(time.Second)}}
 		}
-		if change(&holds); holds.Node == nil && len(holds.Pods) == 0 {
+		update(&holds)
+		if holds.Node == nil && len(holds.Pods) == 0 {
 			return nil
 		}
 		return holds
 	})
 }
 
-// lockWait bounds the wait for another command, which may hang on the disk for ever. The operator then learns to use the hold file instead.
-var lockWait = 30 * time.Second
+// lockTimeout limits the wait for another command, which may be blocked on the disk indefinitely. The operator can then
+// use the hold file instead.
+var lockTimeout = 30 * time.Second
 
-// writeLocked writes the result of change to a file, under the lock that all commands share. For nil it removes the file, so that polls have nothing to read.
-func writeLocked(dir, file, doing string, change func() any) error {
+// writeLocked writes the result of update to a file, under the lock that all commands share. If the result is nil, it
+// removes the file, so that polls have nothing to read.
+func writeLocked(dir, file, operation string, update func() any) error {
 	lock := flock.New(filepath.Join(dir, holdsLock))
-	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
+	ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
 	defer cancel()
-	if _, err := lock.TryLockContext(ctx, lockWait/1000); errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("lock %s: another command has not given it back for %s", lock, lockWait)
+	if _, err := lock.TryLockContext(ctx, lockTimeout/1000); errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("lock %s: another command has held the lock for more than %s", lock, lockTimeout)
 	} else if err != nil {
 		return fmt.Errorf("lock %s: %w", file, err)
 	}
-	defer lock.Unlock() //nolint:errcheck // it ends with the process
+	defer lock.Unlock() //nolint:errcheck // The lock is released when the process exits.
 	if err := durable.Sweep(dir, file); err != nil {
-		return fmt.Errorf("tidy state folder: %w", err)
+		return fmt.Errorf("clean up state directory: %w", err)
 	}
 	var err error
-	if left := change(); left == nil {
+	if content := update(); content == nil {
 		err = durable.Remove(filepath.Join(dir, file))
 	} else {
-		err = durable.WriteJSON(filepath.Join(dir, file), left)
+		err = durable.WriteJSON(filepath.Join(dir, file), content)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", doing, err)
+		return fmt.Errorf("%s: %w", operation, err)
 	}
 	return nil
 }
 
-// Among returns those of some Pods that are held, sorted.
+// FilterHeld returns the given Pods that are held, sorted by name.
 func (h Holds) Among(pods []string) []string {
 	var held []string
 	for _, pod := range pods {
-		if _, is := h.Pods[pod]; is && !slices.Contains(held, pod) {
+		if _, isHeld := h.Pods[pod]; isHeld && !slices.Contains(held, pod) {
 			held = append(held, pod)
 		}
 	}
@@ -159,7 +167,7 @@ func (h Holds) Among(pods []string) []string {
 	return held
 }
 
-// String says what holds a node, for people.
+// String describes the hold for display.
 func (h Hold) String() string {
 	text := "held"
 	if by := cmp.Or(h.File, h.By); by != "" {

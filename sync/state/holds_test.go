@@ -75,7 +75,7 @@ func TestAHoldFileThatCannotBeLookedAtHolds(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if hold := state.ReadHolds(dir, filepath.Join(file, "hold")).Node; hold == nil || !strings.Contains(hold.Reason, "may be there") {
+	if hold := state.ReadHolds(dir, filepath.Join(file, "hold")).Node; hold == nil || !strings.Contains(hold.Reason, "failed to check whether the file exists") {
 		t.Errorf("%+v", hold)
 	}
 	if err := os.Mkdir(filepath.Join(dir, "folder"), 0o700); err != nil {
@@ -147,7 +147,7 @@ func TestAKeptRevisionIsFoundByTheBeginningOfItsDigestOrCommit(t *testing.T) {
 			t.Errorf("%s: %s, %v", prefix, got.Digest, err)
 		}
 	}
-	for prefix, want := range map[string]string{"c0ffee": "3 revisions", "": "3 revisions", "zzz": "no revision"} {
+	for prefix, want := range map[string]string{"c0ffee": "3 revisions", "": "3 revisions", "zzz": "not found"} {
 		if _, err := state.Find(dir, prefix); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", prefix, err)
 		}

@@ -15,67 +15,86 @@ import (
 
 const lastSyncFile = "last-sync.json"
 
-// LastSync is what the last poll of Git came to.
+// LastSync holds the result of the last sync.
 type LastSync struct {
 	Time    time.Time         `json:"time"`
 	Outcome lifecycle.Outcome `json:"outcome"`
 	Commit  string            `json:"commit"`
 	Error   string            `json:"error"`
-	Newest  *Newest           `json:"newest,omitempty"`  // the commit that Git names
-	Wanted  *Origin           `json:"wanted,omitempty"`  // the newest revision that this node accepts, whether it may run or not
-	Waits   *Waits            `json:"waits,omitempty"`   // what it has to wait for
-	Drift   []string          `json:"drift,omitempty"`   // what somebody has changed in staticPodPath, and perch was told to leave
-	Polled  string            `json:"polled,omitempty"`  // what came of asking Git: unchanged, new, refused or failed; empty: it was not asked
-	Refused *Refusal          `json:"refused,omitempty"` // why the commit is not run
+	// Newest is the commit that the followed ref points to.
+	Newest *Newest `json:"newest,omitempty"`
+	// Desired is the newest revision that this node accepts, whether or not it may be applied yet.
+	Wanted *Origin `json:"wanted,omitempty"`
+	// Wait explains why the desired revision is waiting.
+	Waits *Waits `json:"waits,omitempty"`
+	// Drift describes the manual edits that were left in place.
+	Drift []string `json:"drift,omitempty"`
+	// PollResult is "unchanged", "new", "refused" or "failed". It is empty if Git was not polled.
+	Polled string `json:"polled,omitempty"`
+	// Refusal explains why the commit was refused.
+	Refused *Refusal `json:"refused,omitempty"`
 
-	Verified time.Time `json:"verified,omitzero"` // when the first place of the repository last named a commit that this node accepts
-	Missed   int       `json:"missed,omitempty"`  // polls since then in which it did not
-	Signer   string    `json:"signer,omitempty"`  // who signed it, where that is asked
-	Alarm    string    `json:"alarm,omitempty"`   // what is suspicious about the silence of Git
+	// VerifiedAt is when source.url last returned a commit that this node accepts.
+	Verified time.Time `json:"verified,omitzero"`
+	// MissedPolls counts the polls since VerifiedAt that returned no such commit.
+	Missed int `json:"missed,omitempty"`
+	// Signer identifies the signer of the commit, if signatures are verified.
+	Signer string `json:"signer,omitempty"`
+	// Alarm explains why the source is considered stale.
+	Alarm string `json:"alarm,omitempty"`
 
-	// Fallback is the error of source.url if a mirror is followed instead, else empty.
+	// Fallback is the error from source.url if a mirror is being followed instead.
 	Fallback string `json:"fallback,omitempty"`
-	// FallbackRefused is set if source.url names a commit that this node refuses.
+	// FallbackRefusal is set if source.url returns a commit that this node refuses.
 	FallbackRefused *Refusal `json:"fallbackRefused,omitempty"`
 
-	// StandIns are the static Pods that stand in for normal ones while there is no API server.
+	// StandIns lists the static Pods that replace normal Pods while the API server is unavailable.
 	StandIns []StandIn `json:"standIns,omitempty"`
 
-	// Warnings are the lasting problems of the node that do not stop it from following Git.
+	// Warnings lists the persistent problems that do not stop the node from following Git.
 	Warnings []Warning `json:"warnings,omitempty"`
 }
 
-// StandIn is where a stand-in stood when it was last looked at.
+// StandIn holds the state of a stand-in at its last check.
 type StandIn struct {
-	Pod     string `json:"pod"`               // namespace/name
-	For     string `json:"for"`               // the labels of the normal Pods
-	Runs    bool   `json:"runs"`              // it is in place; else it rests
-	Problem string `json:"problem,omitempty"` // why it cannot be started or stopped, or nobody can tell whether it is needed
+	// Pod is the namespace/name of the stand-in.
+	Pod string `json:"pod"`
+	// Selector is the label selector of the normal Pods.
+	For string `json:"for"`
+	// Running is true if the stand-in is in the manifest directory.
+	Runs bool `json:"runs"`
+	// Problem explains why the stand-in cannot be checked, started or stopped.
+	Problem string `json:"problem,omitempty"`
 }
 
-// Newest is the commit that Git named last, whether this node can use it or not.
+// NewestCommit describes the commit that was fetched last, whether or not this node can use it.
 type Newest struct {
-	Commit   string `json:"commit"`
-	Subject  string `json:"subject,omitempty"`
-	Unusable string `json:"unusable,omitempty"` // why it is refused, or cannot be rendered here; empty: it is what the node goes by
+	Commit  string `json:"commit"`
+	Subject string `json:"subject,omitempty"`
+	// UnusableReason explains why the commit is refused or cannot be rendered for this node. It is empty for a usable
+	// commit.
+	Unusable string `json:"unusable,omitempty"`
 }
 
-// Waits says what an acceptable revision waits for.
+// Wait explains why an acceptable revision is waiting.
 type Waits struct {
-	For    string    `json:"for"` // hold, podHold, window, turn, etcd, peers, version or standIn
-	Reason string    `json:"reason"`
-	Again  time.Time `json:"again,omitzero"` // when it is looked at again, before the next sync
-	Until  time.Time `json:"until,omitzero"` // when that ends by itself; zero: it does not
+	// Check is the name of the preflight check: hold, podHold, window, turn, etcd, peers, version or standIn.
+	For    string `json:"for"`
+	Reason string `json:"reason"`
+	// RetryAt, if set, is when the check is repeated ahead of the next sync.
+	Again time.Time `json:"again,omitzero"`
+	// Until, if set, is when the wait expires.
+	Until time.Time `json:"until,omitzero"`
 }
 
-// SaveLastSync replaces the record by a rename but without fsync: a poll every few seconds must not make an etcd disk
-// wait, and a record lost with the power costs nobody anything. This process goes by it even if the disk refuses it.
+// SaveLastSync replaces the record atomically but without fsync. Frequent polls must not slow down etcd's disk, and
+// losing the record in a power failure is harmless. This process uses the new record even if the write fails.
 func (s *Store) SaveLastSync(last LastSync) error {
-	s.last = &last
+	s.lastSync = &last
 	return durable.WriteAdvisory(filepath.Join(s.dir, lastSyncFile), last)
 }
 
-// ReadLastSync returns the record, or nil if there is none or the power went while it was written.
+// ReadLastSync returns the stored record. It returns nil if there is none, or if a power failure has corrupted it.
 func ReadLastSync(dir string) (*LastSync, error) {
 	data, err := os.ReadFile(filepath.Join(dir, lastSyncFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -88,10 +107,11 @@ func ReadLastSync(dir string) (*LastSync, error) {
 	return &last, nil
 }
 
-// LastSync returns this node's record; without one its time is zero. Nobody else writes it while the lock is held.
+// LastSync returns the current record, or the zero value if there is none. No other process writes the record while the
+// lock is held.
 func (s *Store) LastSync() LastSync {
-	if s.last != nil {
-		return *s.last
+	if s.lastSync != nil {
+		return *s.lastSync
 	}
 	if last, err := ReadLastSync(s.dir); err == nil && last != nil {
 		return *last

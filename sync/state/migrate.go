@@ -9,29 +9,29 @@ import (
 
 const factsBackupFile = "facts.json"
 
-// factsBackup is a copy of the facts in a file of its own. An older perch drops unknown fields when it writes state.json, but leaves
-// other files alone. The backup is read only after such a downgrade.
+// factsBackup is a copy of the facts in a file of its own. Older releases drop unknown fields when they write
+// state.json, but do not touch other files. The backup is read only after such a downgrade.
 type factsBackup struct {
 	Facts Facts `json:"facts"`
 	// LastRecord is the newest record that the facts cover.
 	LastRecord Record `json:"lastRecord"`
 }
 
-// backUpFacts writes the backup if the state has newer facts. It does not wait for the disk and ignores errors: migrateFacts brings an
-// outdated backup up to date, and does without a damaged one.
+// backUpFacts writes the backup if the state has newer facts. It does not wait for the disk and ignores errors:
+// migrateFacts brings an outdated backup up to date, and ignores a corrupt one.
 func (s *Store) backUpFacts() {
 	records := s.state.Records
-	if len(records) == 0 || s.state.Facts.Clock == s.backedUp {
+	if len(records) == 0 || s.state.Facts.Clock == s.backupClock {
 		return
 	}
 	backup := factsBackup{Facts: s.state.Facts, LastRecord: records[len(records)-1]}
 	if durable.WriteAdvisory(filepath.Join(s.dir, factsBackupFile), backup) == nil {
-		s.backedUp = s.state.Facts.Clock
+		s.backupClock = s.state.Facts.Clock
 	}
 }
 
-// migrateFacts derives the facts for a state that an older perch has written. This is the only place where they come from the history.
-// In doubt a file counts as found, so that a rollback never removes it by mistake.
+// migrateFacts derives the facts for a state that an older release has written. This is the only place where they come
+// from the history. When in doubt, a file counts as found, so that a rollback never removes it by mistake.
 func migrateFacts(dir string, state State) Facts {
 	facts, records := restoreFacts(dir, state.Records)
 	m := migration{dir: dir, facts: facts}
@@ -49,8 +49,8 @@ func migrateFacts(dir string, state State) Facts {
 	return m.facts
 }
 
-// restoreFacts returns the backup and the records that were added after it. A backup whose last record has left the history is
-// useless, because the changes in between are unknown.
+// restoreFacts returns the backup and the records that were added after it. A backup whose last record has left the
+// history is useless, because the changes in between are unknown.
 func restoreFacts(dir string, records []Record) (Facts, []Record) {
 	var backup factsBackup
 	if readJSON(filepath.Join(dir, factsBackupFile), &backup) != nil {
@@ -63,28 +63,31 @@ func restoreFacts(dir string, records []Record) (Facts, []Record) {
 	return backup.Facts, records[last+1:]
 }
 
-// migration replays records. They do not list the files that a change found, but the revision that it started from includes those.
+// migration derives facts by replaying records. A record does not list the files that its change adopted, but the revision
+// from which the change started includes them.
 type migration struct {
 	dir   string
 	facts Facts
-	owned []string // the files of the last commit that the node reached
+	owned []string // owned lists the files of the last commit that the node reached.
 }
 
 func (m *migration) replayRecord(record Record) {
 	isKnown := m.markUnownedFiles(record.From)
-	if !isKnown && record.ran() {
-		// An adoption has no starting revision, and other revisions may have been pruned. Any new file may have been in place.
+	if !isKnown && record.isReached() {
+		// An adoption has no starting revision, and other revisions may have been pruned. Any new file may have been in
+		// place.
 		if !m.markUnownedFiles(record.Digest) {
 			m.facts.FoundUnknown = m.facts.nextTick()
 		}
 	}
 	m.facts.applyChange(record)
-	if record.ran() {
+	if record.isReached() {
 		m.setOwnedFiles(record.Digest, record.Commit)
 	}
 }
 
-// markUnownedFiles marks the files of a revision that perch did not own as found. It returns false if the revision cannot be read.
+// markUnownedFiles marks the files of a revision that perch did not own as found. It returns false if the revision
+// cannot be read.
 func (m *migration) markUnownedFiles(digest string) bool {
 	files, ok := m.readFileNames(digest)
 	m.facts.MarkFound(slices.DeleteFunc(files, func(file string) bool { return slices.Contains(m.owned, file) }))
@@ -99,7 +102,7 @@ func (m *migration) setOwnedFiles(digest, commit string) {
 }
 
 func (m *migration) readFileNames(digest string) ([]string, bool) {
-	var revision meta
+	var revision revisionMeta
 	if digest == "" || readJSON(filepath.Join(m.dir, revisionsDir, digest, metaFile), &revision) != nil {
 		return nil, false
 	}

@@ -13,13 +13,13 @@ import (
 
 const progressFile = "progress.json"
 
-// Progress is what an agent is doing in the middle of a change. It is for people alone.
+// Progress describes the current step of a change. It is only used for display.
 type Progress struct {
 	Step  string    `json:"step"`
 	Since time.Time `json:"since"`
 }
 
-// SaveProgress replaces the record, without fsync. An empty step removes it.
+// SaveProgress replaces the stored progress without fsync. An empty step removes it.
 func (s *Store) SaveProgress(progress Progress) error {
 	if progress.Step != "" {
 		return durable.WriteAdvisory(filepath.Join(s.dir, progressFile), progress)
@@ -30,7 +30,7 @@ func (s *Store) SaveProgress(progress Progress) error {
 	return nil
 }
 
-// ReadProgress returns the record, or nil if nothing is being done.
+// ReadProgress returns the stored progress, or nil if no step is in progress.
 func ReadProgress(dir string) *Progress {
 	progress := &Progress{}
 	if readJSON(filepath.Join(dir, progressFile), progress) != nil {

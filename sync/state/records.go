@@ -7,53 +7,64 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// maxRecords is the length of the history.
+// maxRecords is the maximum length of the history.
 const maxRecords = 50
 
-// Record is what became of one change. It is saved with the state that the change led to, so none is lost and none is made up.
+// Record describes the result of one change. It is saved in the same write as the resulting state, so the two always agree.
 type Record struct {
 	Origin
-	Kind    ChangeKind        `json:"kind,omitempty"`
-	From    string            `json:"from,omitempty"` // the digest that the node ran before
-	Started time.Time         `json:"started"`
-	Ended   time.Time         `json:"ended"`
-	Outcome lifecycle.Outcome `json:"outcome"`          // Confirmed, RolledBack, Replaced, Healed or Adopted
-	Reason  string            `json:"reason,omitempty"` // why it was rolled back
-	Blamed  bool              `json:"blamed,omitempty"` // and is not tried again
-	Away    *Away             `json:"away,omitempty"`   // nil: not known
+	Kind ChangeKind `json:"kind,omitempty"`
+	// From is the digest of the revision that the node ran before the change.
+	From    string    `json:"from,omitempty"`
+	Started time.Time `json:"started"`
+	Ended   time.Time `json:"ended"`
+	// Outcome is Confirmed, RolledBack, Replaced, Healed or Adopted.
+	Outcome lifecycle.Outcome `json:"outcome"`
+	// Reason explains why the change was rolled back.
+	Reason string `json:"reason,omitempty"`
+	// Blamed is true if the rollback blocked the revision.
+	Blamed bool `json:"blamed,omitempty"`
+	// Downtime is the downtime of the API server, or nil if it is unknown.
+	Away *Away `json:"away,omitempty"`
 	Trigger
 }
 
-// ran reports whether the node was confirmed to run the revision.
-func (r Record) ran() bool { return r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Adopted }
+// isReached reports whether the change made its revision the confirmed revision.
+func (r Record) isReached() bool {
+	return r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Adopted
+}
 
-// isSameChange compares only the fields that every release of perch stores.
+// isSameChange reports whether two records describe the same change. It compares only the fields that every release of
+// perch stores.
 func (r Record) isSameChange(other Record) bool {
 	sameRevisions := r.Digest == other.Digest && r.From == other.From
 	sameTimes := r.Started.Equal(other.Started) && r.Ended.Equal(other.Ended)
 	return sameRevisions && sameTimes && r.Outcome == other.Outcome
 }
 
-// Trigger is what began a change, if it was not simply the newest commit.
+// Trigger describes the cause of a change that was not simply started by a new commit.
 type Trigger struct {
-	Kind    TriggerKind `json:"trigger,omitempty"` // Rollback or Retry
-	By      string      `json:"by,omitempty"`      // who wanted it
-	For     string      `json:"because,omitempty"` // and why
-	Resumed int         `json:"resumed,omitempty"` // how many starts of the agent went on with it
+	Kind TriggerKind `json:"trigger,omitempty"`
+	// Operator is the name of the user who requested the change.
+	By string `json:"by,omitempty"`
+	// OperatorReason is the reason that the operator gave.
+	For string `json:"because,omitempty"`
+	// Restarts counts the agent restarts during the change.
+	Resumed int `json:"resumed,omitempty"`
 }
 
 // TriggerKind classifies a Trigger.
 type TriggerKind string
 
-// The kinds of a Trigger.
+// These are the kinds of triggers.
 const (
-	ByRollback TriggerKind = "Rollback" // an operator wanted to go back
-	ByRetry    TriggerKind = "Retry"    // it had been rolled back before
+	ByRollback TriggerKind = "Rollback" // An operator requested a rollback.
+	ByRetry    TriggerKind = "Retry"    // The revision had been rolled back before.
 )
 
-// Text is empty for the newest commit.
+// Describe returns a description of the trigger for display. It is empty for the zero value.
 func (t Trigger) Text() string {
-	text := map[TriggerKind]string{ByRollback: "rollback", ByRetry: "tried again"}[t.Kind]
+	text := map[TriggerKind]string{ByRollback: "rollback", ByRetry: "retry"}[t.Kind]
 	if t.By != "" {
 		text += " by " + t.By
 	}
@@ -66,23 +77,24 @@ func (t Trigger) Text() string {
 	return text
 }
 
-// Away is for how long the API server did not say that it was ready.
+// Downtime records how long the API server was not ready.
 type Away struct {
 	Total   Seconds `json:"totalSeconds"`
 	Longest Seconds `json:"longestSeconds"`
-	Partly  bool    `json:"partly,omitempty"` // an agent stopped in between, and nobody looked until the next one started
+	// Partial is true if the measurement has gaps, for example while the agent was restarting.
+	Partly bool `json:"partly,omitempty"`
 }
 
-// Seconds is a time as JSON has it: in seconds, to a tenth.
+// Seconds is a duration that is serialized as a number of seconds, with a precision of 100 ms.
 type Seconds float64
 
-// InSeconds rounds to what is measured.
+// RoundToSeconds converts a duration to Seconds, rounded to 100 ms.
 func InSeconds(d time.Duration) Seconds { return Seconds(d.Round(100 * time.Millisecond).Seconds()) }
 
-// Duration is the time as Go has it.
+// Duration converts s to a time.Duration.
 func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
 
-// Add updates the facts for a change that has ended, and appends its record to the history.
+// AddRecord updates the facts for a change that has ended, and appends its record to the history.
 func (s *State) Add(record Record) {
 	s.Facts.applyChange(record)
 	s.Facts.trimRevisions(s.Confirmed, maxRevisionFacts)

@@ -2,27 +2,35 @@ package state
 
 import "strings"
 
-// Refusal says in a word why a commit is not run on this node. Alert rules and receivers of notifications rest on these words, so they never change.
+// Refusal holds the machine-readable reason why this node refuses a commit. Alert rules and notification receivers depend
+// on the reasons, so they never change.
 type Refusal struct {
-	Reason string `json:"reason"`           // that of a gitsrc.Refusal, one of those below, or guard:NAME
-	Commit string `json:"commit,omitempty"` // empty: it is not known
+	// Reason is the reason of a gitsrc.Refusal, or one of the Reason constants.
+	Reason string `json:"reason"`
+	// Commit is empty if the commit is unknown.
+	Commit string `json:"commit,omitempty"`
 }
 
-// The reasons that are not those of a gitsrc.Refusal.
+// These are the reasons in addition to those of gitsrc.Refusal.
 const (
-	ReasonLimit     = "limit"     // it is larger than this node allows
-	ReasonCorrupt   = "corrupt"   // what the server sends is no sound repository
-	ReasonNoRef     = "no-ref"    // the branch or tag is not there
-	ReasonContent   = "content"   // it cannot be rendered for this node, or must not be
-	ReasonElsewhere = "elsewhere" // it was rolled back on another node of the fleet
+	ReasonLimit     = "limit"     // The commit exceeds a size limit of this node.
+	ReasonCorrupt   = "corrupt"   // The server sent a corrupt repository.
+	ReasonNoRef     = "no-ref"    // The branch or tag does not exist.
+	ReasonContent   = "content"   // The commit cannot be rendered for this node, or its content is not allowed.
+	ReasonElsewhere = "elsewhere" // The commit was rolled back on another node of the fleet.
 
-	ReasonImage      = "image"      // an image cannot be had
-	ReasonSecret     = "secret"     // an encrypted file cannot be opened
-	ReasonRolledBack = "taken-back" // it was rolled back on this node before
-	ReasonGuard      = "guard:"     // and the name of the guard that objects
+	ReasonImage      = "image"      // An image cannot be pulled.
+	ReasonSecret     = "secret"     // An encrypted file cannot be decrypted.
+	ReasonRolledBack = "taken-back" // The revision was rolled back on this node.
+	ReasonGuard      = "guard:"     // This prefix is followed by the name of the guard that objects.
 )
 
-// OfNode reports whether the cause is the node's present state, rather than the commit itself.
+// IsNodeSpecific reports whether the refusal is caused by the current state of the node rather than by the commit itself.
 func (r Refusal) OfNode() bool {
-	return r.Reason == ReasonImage || r.Reason == ReasonSecret || r.Reason == ReasonRolledBack || strings.HasPrefix(r.Reason, ReasonGuard)
+	switch r.Reason {
+	case ReasonImage, ReasonSecret, ReasonRolledBack:
+		return true
+	default:
+		return strings.HasPrefix(r.Reason, ReasonGuard)
+	}
 }

@@ -6,89 +6,95 @@ import (
 	"time"
 )
 
-// keepRejected bounds state.json. Dropping the oldest could let a revision in again, so it is far above what a branch
-// that somebody watches ever collects.
-const keepRejected = 200
+// maxRejections limits the size of state.json. Dropping the oldest entry could unblock a revision, so the limit is far
+// above the number that a maintained branch accumulates.
+const maxRejections = 200
 
-// The first wait before a revision that was rolled back without blame is tried again, and the longest; it doubles each time.
-// Each try is an outage of what it changes.
+// These constants bound the backoff of a revision that was rolled back but not blocked. The delay doubles after each
+// failure, because every attempt causes an outage of the Pods that it changes.
 const (
-	firstDeferral   = 10 * time.Minute
-	longestDeferral = 6 * time.Hour
+	initialBackoff = 10 * time.Minute
+	maxBackoff     = 6 * time.Hour
 )
 
-// Rejections are revisions that were rolled back, the oldest first.
+// Rejections lists rolled-back revisions, oldest first.
 type Rejections []Rejection
 
-// Has reports whether a digest is among them.
-func (all Rejections) Has(digest string) bool { return find(all, digest) != nil }
+// Has reports whether the list contains a digest.
+func (r Rejections) Has(digest string) bool { return findRejection(r, digest) != nil }
 
-// Rejection returns why a digest is blocked, or nil.
-func (s State) Rejection(digest string) *Rejection { return find(s.Rejected, digest) }
+// Rejection returns the entry that blocks a digest, or nil.
+func (s State) Rejection(digest string) *Rejection { return findRejection(s.Rejected, digest) }
 
-// Deferral returns why and until when a digest is not tried, or nil.
+// Deferral returns the entry of a digest that is backing off at the given time, or nil.
 func (s State) Deferral(digest string, now time.Time) *Rejection {
-	d := find(s.Deferred, digest)
-	if d != nil && now.Before(d.Until) && !now.Before(d.RejectedAt) { // else it was made by a clock that was ahead
-		return d
+	deferral := findRejection(s.Deferred, digest)
+	if deferral == nil || !now.Before(deferral.Until) {
+		return nil
 	}
-	return nil
+	if now.Before(deferral.RejectedAt) { // The entry was written while the clock was ahead.
+		return nil
+	}
+	return deferral
 }
 
 // Reject blocks a revision.
 func (s *State) Reject(rejection Rejection) {
-	s.Rejected = bounded(append(dropped(s.Rejected, rejection.Digest), rejection))
-	s.Deferred = dropped(s.Deferred, rejection.Digest)
+	s.Rejected = trimRejections(append(withoutDigest(s.Rejected, rejection.Digest), rejection))
+	s.Deferred = withoutDigest(s.Deferred, rejection.Digest)
 }
 
-// Defer keeps a revision from being tried for a while, longer each time.
+// Defer starts or extends the backoff of a revision.
 func (s *State) Defer(rejection Rejection) {
-	if before := find(s.Deferred, rejection.Digest); before != nil {
-		rejection.Tries = before.Tries
+	if previous := findRejection(s.Deferred, rejection.Digest); previous != nil {
+		rejection.Tries = previous.Tries
 	}
-	// What the disk has damaged, or a hand has edited, must not stop the agent.
+	// A corrupt or manually edited count must not crash the agent.
 	rejection.Tries = min(max(rejection.Tries, 0), math.MaxInt32)
-	wait := min(firstDeferral<<min(rejection.Tries, 10), longestDeferral)
+	delay := min(initialBackoff<<min(rejection.Tries, 10), maxBackoff)
 	rejection.Tries++
-	rejection.Until = rejection.RejectedAt.Add(wait)
-	s.Deferred = bounded(append(dropped(s.Deferred, rejection.Digest), rejection))
+	rejection.Until = rejection.RejectedAt.Add(delay)
+	s.Deferred = trimRejections(append(withoutDigest(s.Deferred, rejection.Digest), rejection))
 }
 
-// Forgive ends the block or the back-off of a digest.
+// Unblock ends the block or the backoff of a digest.
 func (s *State) Forgive(digest string) {
-	s.Rejected, s.Deferred = dropped(s.Rejected, digest), dropped(s.Deferred, digest)
+	s.Rejected = withoutDigest(s.Rejected, digest)
+	s.Deferred = withoutDigest(s.Deferred, digest)
 }
 
-func find(all []Rejection, digest string) *Rejection {
+func findRejection(all []Rejection, digest string) *Rejection {
 	if i := slices.IndexFunc(all, func(r Rejection) bool { return r.Digest == digest }); i >= 0 {
 		return &all[i]
 	}
 	return nil
 }
 
-// dropped returns the list without a digest, in a slice of its own.
-func dropped(all []Rejection, digest string) []Rejection {
+// withoutDigest returns a copy of the list without the entry for a digest.
+func withoutDigest(all []Rejection, digest string) []Rejection {
 	return slices.DeleteFunc(slices.Clone(all), func(r Rejection) bool { return r.Digest == digest })
 }
 
-func bounded(all []Rejection) []Rejection { return all[max(0, len(all)-keepRejected):] }
+func trimRejections(all []Rejection) []Rejection { return all[max(0, len(all)-maxRejections):] }
 
-// Retry lets a rolled back revision be tried again, or all of them if the digest is empty, and returns them. One that is backing off keeps its entry,
-// and is due now.
+// Retry unblocks a rolled-back revision, or all of them if the digest is empty, and returns the affected revisions. A
+// revision that is backing off keeps its entry, but its backoff expires immediately.
 func (s *State) Retry(digest string, now time.Time) []Origin {
-	var again []Origin
-	is := func(r Rejection) bool { return digest == "" || r.Digest == digest }
+	var unblocked []Origin
+	isSelected := func(r Rejection) bool { return digest == "" || r.Digest == digest }
 	for _, rejection := range s.Rejected {
-		if is(rejection) {
-			again = append(again, rejection.Origin)
-			s.Rejected = dropped(s.Rejected, rejection.Digest)
+		if isSelected(rejection) {
+			unblocked = append(unblocked, rejection.Origin)
+			s.Rejected = withoutDigest(s.Rejected, rejection.Digest)
 		}
 	}
 	for i, deferral := range s.Deferred {
-		if is(deferral) && (now.Before(deferral.Until) || deferral.Unhealthy) {
-			again = append(again, deferral.Origin)
-			s.Deferred[i].Until, s.Deferred[i].Unhealthy = now, false // Unhealthy would keep a node that is held at it from trying
+		isDelayed := now.Before(deferral.Until) || deferral.Unhealthy
+		if isSelected(deferral) && isDelayed {
+			unblocked = append(unblocked, deferral.Origin)
+			s.Deferred[i].Until = now
+			s.Deferred[i].Unhealthy = false // Otherwise a node that is held at the revision would not retry it.
 		}
 	}
-	return again
+	return unblocked
 }

@@ -15,29 +15,30 @@ import (
 )
 
 const (
-	revisionsDir  = "revisions"
-	metaFile      = "meta.json"
-	unfinished    = ".staging-" // prefix of a revision folder that is being written
-	keepRevisions = 10
+	revisionsDir = "revisions"
+	metaFile     = "meta.json"
+	// stagingPrefix is the name prefix of a revision directory that is still being written.
+	stagingPrefix      = ".staging-"
+	maxUnusedRevisions = 10
 )
 
-type meta struct {
+type revisionMeta struct {
 	Origin
 	Files []string `json:"files"`
 }
 
-// Stage writes a revision durably to its folder, outside staticPodPath. A damaged copy is written again. An intact one only gets a new modification
-// time, which Prune goes by.
+// Stage durably writes a revision to its own directory, outside the manifest directory. A corrupt copy is rewritten. An
+// intact copy only gets a new modification time, which Prune uses.
 func (s *Store) Stage(revision Revision) error {
 	if err := s.KeepVolumes(revision.Manifests); err != nil {
 		return fmt.Errorf("stage revision %s: %w", revision.Short(), err)
 	}
 	if _, err := s.Load(revision.Digest); err == nil {
 		now := time.Now()
-		os.Chtimes(s.revisionPath(revision.Digest), now, now) //nolint:errcheck // it is forgotten sooner then, if the state does not name it
+		os.Chtimes(s.revisionPath(revision.Digest), now, now) //nolint:errcheck // At worst, an unused revision is pruned earlier.
 		return nil
 	}
-	staging := filepath.Join(s.dir, revisionsDir, unfinished+revision.Digest)
+	staging := filepath.Join(s.dir, revisionsDir, stagingPrefix+revision.Digest)
 	if err := os.RemoveAll(staging); err != nil {
 		return fmt.Errorf("stage revision: %w", err)
 	}
@@ -54,15 +55,16 @@ func (s *Store) Stage(revision Revision) error {
 	return durable.SyncDir(filepath.Dir(final))
 }
 
-// writeRevision writes a folder that nobody reads until it is whole: the names in it get to the disk together, with the last one.
+// writeRevision writes a revision to a directory that is not read until it is complete. The directory is therefore
+// synced only once, with the last file.
 func writeRevision(dir string, revision Revision) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
-	m := meta{Origin: revision.Origin, Files: []string{}}
+	m := revisionMeta{Origin: revision.Origin, Files: []string{}}
 	for _, manifest := range revision.Manifests {
 		data := manifest.Data
-		if manifest.Stamp.UID != "" { // an older perch would take it for content
+		if manifest.Stamp.UID != "" { // Older releases would treat the UID as content.
 			data = manifest.Content()
 		}
 		if err := durable.Create(filepath.Join(dir, manifest.File), data, nil); err != nil {
@@ -73,10 +75,10 @@ func writeRevision(dir string, revision Revision) error {
 	return durable.WriteJSON(filepath.Join(dir, metaFile), m)
 }
 
-// Load reads a staged revision back and proves by its digest that it is the one that was staged.
+// Load reads a staged revision and verifies its digest. The caller must set Source before applying the revision.
 func (s *Store) Load(digest string) (Revision, error) {
 	dir := s.revisionPath(digest)
-	var m meta
+	var m revisionMeta
 	if err := readJSON(filepath.Join(dir, metaFile), &m); err != nil {
 		return Revision{}, fmt.Errorf("load revision from %s: %w", dir, err)
 	}
@@ -89,14 +91,14 @@ func (s *Store) Load(digest string) (Revision, error) {
 		revision.Manifests = append(revision.Manifests, manifest)
 	}
 	if got := revision.Manifests.Digest(); got != digest || m.Digest != digest {
-		return Revision{}, fmt.Errorf("load revision: %s holds other manifests than were stored there (digest %s): the disk has damaged them", dir, shorten(got))
+		return Revision{}, fmt.Errorf("load revision: the manifests in %s are corrupt: unexpected digest %s", dir, shortenHash(got))
 	}
 	return revision, nil
 }
 
 func (s *Store) readManifest(dir, file string) (render.Manifest, error) {
 	if !filepath.IsLocal(file) || file != filepath.Base(file) {
-		return render.Manifest{}, fmt.Errorf("%s names the file %q", filepath.Join(dir, metaFile), file)
+		return render.Manifest{}, fmt.Errorf("%s: invalid file name %q", filepath.Join(dir, metaFile), file)
 	}
 	data, err := os.ReadFile(filepath.Join(dir, file))
 	if err != nil {
@@ -105,7 +107,8 @@ func (s *Store) readManifest(dir, file string) (render.Manifest, error) {
 	return s.Parse(file, data)
 }
 
-// Prune keeps the ten revisions that were used last, those that the state names, and the one that the node ran before. It removes the others.
+// Prune removes old revisions. It keeps the revisions that the state or a hold refers to, the previous revision, and
+// the ten most recently used others.
 func (s *Store) Prune() error {
 	root := filepath.Join(s.dir, revisionsDir)
 	entries, err := os.ReadDir(root)
@@ -114,12 +117,12 @@ func (s *Store) Prune() error {
 	}
 	var old []fs.FileInfo
 	for _, entry := range entries {
-		if info, err := entry.Info(); err == nil && !s.inUse(entry.Name()) {
+		if info, err := entry.Info(); err == nil && !s.isInUse(entry.Name()) {
 			old = append(old, info)
 		}
 	}
 	slices.SortFunc(old, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
-	for _, revision := range old[min(len(old), cmp.Or(s.Limits.Revisions, keepRevisions)):] {
+	for _, revision := range old[min(len(old), cmp.Or(s.Limits.Revisions, maxUnusedRevisions)):] {
 		if err := os.RemoveAll(filepath.Join(root, revision.Name())); err != nil {
 			return fmt.Errorf("prune revisions: %w", err)
 		}
@@ -127,16 +130,19 @@ func (s *Store) Prune() error {
 	return nil
 }
 
-func (s *Store) inUse(digest string) bool {
-	if s.state.Confirmed != nil && s.state.Confirmed.Digest == digest || s.state.Before() == digest {
+func (s *Store) isInUse(digest string) bool {
+	if hasDigest(s.state.Confirmed, digest) || s.state.Before() == digest {
 		return true
 	}
 	if hold := s.Holds().Node; hold != nil && hold.Revision == digest {
 		return true
 	}
 	change := s.state.InProgress
-	return change != nil && (change.From.Digest == digest || change.To.Digest == digest || slices.Contains(change.Left, digest) ||
-		change.Keeps != nil && change.Keeps.Digest == digest)
+	if change == nil {
+		return false
+	}
+	isEndOfChange := change.From.Digest == digest || change.To.Digest == digest
+	return isEndOfChange || slices.Contains(change.Left, digest) || hasDigest(change.Keeps, digest)
 }
 
 func (s *Store) revisionPath(digest string) string {

@@ -1,8 +1,10 @@
-// Package state stores a node's revisions on disk: the confirmed one, the blocked ones, and the change in progress.
+// Package state stores a node's revisions on disk, along with which one is confirmed, which ones are blocked, and the
+// change in progress.
 //
-// Everything lies below one folder, the agent's state.dir. What each file holds stands in docs/architecture.md, "Files on disk".
+// All files are in the directory that state.dir in the agent configuration specifies. They are described in
+// docs/architecture.md under "Files on disk".
 //
-// The package decides nothing. It makes what rollout decides durable before rollout acts on it.
+// This package makes no decisions. It makes the decisions of package rollout durable before they are acted on.
 package state
 
 import (
@@ -16,68 +18,85 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// Revision is one node's whole set of manifests, and where it came from.
+// shortHashLength is the number of characters of a digest or commit that logs and tables show.
+const shortHashLength = 12
+
+// Revision is the complete set of manifests for one node, together with its origin. Only Origin and Manifests are stored.
 type Revision struct {
 	Origin
 	Manifests render.Manifests
-	Overrides []nodeselect.Override // what its fleet file allows besides; not kept on disk
-	ContentID string                // identifies its commit's files on all nodes, for overrides; not kept on disk
-	Windows   window.Windows        // when it may be begun on this node; not kept on disk
-	Place     nodeselect.Place      // after which other nodes; not kept on disk
-	Source    Source                // Source must be set by the caller that applies the revision.
+	// Source must be set by the caller that applies the revision.
+	Source Source
+	// Overrides lists the guard overrides from the fleet file.
+	Overrides []nodeselect.Override
+	// ContentID identifies the files of the commit on all nodes. Overrides can refer to it.
+	ContentID string
+	// Windows lists the maintenance windows in which this node may start a change to the revision.
+	Windows window.Windows
+	// Place is this node's position in the rollout order.
+	Place nodeselect.Place
 }
 
-// Origin says which revision is meant and who made it. The digest covers this node's rendered manifests alone, so that
-// commits which do not touch this node share it.
+// Origin identifies a revision and the commit that it was rendered from. The digest covers only this node's rendered
+// manifests, so a commit that does not affect this node keeps the same digest.
 type Origin struct {
-	Digest  string    `json:"digest"`
-	Commit  string    `json:"commit"` // empty for a set that was found on the node
-	Subject string    `json:"subject"`
-	Author  string    `json:"author,omitempty"`
-	Time    time.Time `json:"time,omitzero"` // when it was committed, or found
+	Digest string `json:"digest"`
+	// Commit is empty for manifests that were adopted from the node.
+	Commit  string `json:"commit"`
+	Subject string `json:"subject"`
+	Author  string `json:"author,omitempty"`
+	// Time is when the revision was committed or adopted.
+	Time time.Time `json:"time,omitzero"`
 }
 
-// Short is the digest as logs and tables show it.
-func (o Origin) Short() string { return shorten(o.Digest) }
+// Short returns the abbreviated digest.
+func (o Origin) Short() string { return shortenHash(o.Digest) }
 
-// ShortCommit is the commit as logs and tables show it; "adopted" for a set that was found on the node.
+// ShortCommit returns the abbreviated commit, or "adopted" for manifests that were adopted from the node.
 func (o Origin) ShortCommit() string {
 	if o.Commit == "" {
 		return "adopted"
 	}
-	return shorten(o.Commit)
+	return shortenHash(o.Commit)
 }
 
-func shorten(hex string) string {
-	const shown = 12
-	return hex[:min(len(hex), shown)]
-}
+func shortenHash(hash string) string { return hash[:min(len(hash), shortHashLength)] }
 
-// State is what the node remembers, as in state.json.
+// State is the content of state.json.
 type State struct {
-	APIVersion string       `json:"apiVersion"`
-	Kind       string       `json:"kind"`
-	Confirmed  *Origin      `json:"confirmed,omitempty"` // nil until a revision is known to run here
-	Rejected   []Rejection  `json:"rejected,omitempty"`  // not tried again until the content changes
-	Deferred   Rejections   `json:"deferred,omitempty"`  // rolled back without blame; tried again later
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	// Confirmed is nil until a revision has run successfully on this node.
+	Confirmed *Origin `json:"confirmed,omitempty"`
+	// Rejected lists the blocked revisions, which are not retried automatically.
+	Rejected []Rejection `json:"rejected,omitempty"`
+	// Deferred lists the revisions that were rolled back but may not be at fault. They are retried after a backoff.
+	Deferred   Rejections   `json:"deferred,omitempty"`
 	InProgress *Transaction `json:"inFlight,omitempty"`
-	Evidence   string       `json:"evidence,omitempty"` // what the last good health check rests on
-	Attempt    int          `json:"attempt"`            // the highest perch/attempt handed out; every write gets a new one
-	Records    []Record     `json:"records,omitempty"`  // the history, the oldest first; for display only
-	Facts      Facts        `json:"facts,omitzero"`     // what decisions need to know about past changes
+	// Evidence describes the signals on which the last successful health check was based.
+	Evidence string `json:"evidence,omitempty"`
+	// Attempt is the highest perch/attempt that has been issued. Every write of a manifest gets a new one.
+	Attempt int `json:"attempt"`
+	// Records is the history, oldest first. It is only used for display.
+	Records []Record `json:"records,omitempty"`
+	// Facts holds the information about past changes that decisions depend on.
+	Facts Facts `json:"facts,omitzero"`
 }
 
-// Rejection is a revision that was rolled back on this node.
+// Rejection describes a revision that was rolled back on this node.
 type Rejection struct {
 	Origin
 	Reason     string    `json:"reason"`
 	RejectedAt time.Time `json:"rejectedAt"`
-	Unhealthy  bool      `json:"ill,omitempty"`   // the node was seen not to be healthy with it; else something came in between, like a full disk
-	Tries      int       `json:"tries,omitempty"` // how often it was rolled back without blame
-	Until      time.Time `json:"until,omitzero"`  // when it may be tried again; zero if it is blocked
+	// Unhealthy is true if a health check failed, and false for other causes such as a full disk.
+	Unhealthy bool `json:"ill,omitempty"`
+	// Failures counts how often the revision was rolled back without being blocked.
+	Tries int `json:"tries,omitempty"`
+	// Until is when the backoff expires. It is zero for a blocked revision.
+	Until time.Time `json:"until,omitzero"`
 }
 
-// Transaction is a change under way from the confirmed revision to another one, or back.
+// Transaction is the stored record of a change in progress.
 type Transaction struct {
 	Kind   ChangeKind `json:"kind,omitempty"`
 	Source Source     `json:"source,omitempty"`
@@ -87,58 +106,89 @@ type Transaction struct {
 	From    Origin    `json:"from"`
 	To      Origin    `json:"to"`
 	Started time.Time `json:"started"`
-	Attempt int       `json:"attempt"`           // the highest perch/attempt before this change: what it writes has a higher one
-	Starts  int       `json:"starts"`            // agents that took it up and died; breaks crash loops
-	Adopted []string  `json:"adopted,omitempty"` // files that were in place before perch: never removed
-	Left    []string  `json:"left,omitempty"`    // digests of revisions whose changes this one replaced: files of theirs may lie about
-	Blames  []string  `json:"blames,omitempty"`  // those of them to block if the node gets healthy: an operator has interrupted their rollback
-	Stuck   string    `json:"stuck,omitempty"`   // why the node is unhealthy, where there is nothing to return to
-	Keeps   *Origin   `json:"keeps,omitempty"`   // what a rollback confirms instead of the old revision, since etcd cannot be downgraded
-	Before  Unhealthy `json:"before,omitempty"`  // what was unhealthy before anything was changed
-	Back    *Rollback `json:"back,omitempty"`
-	Away    *Away     `json:"away,omitempty"` // of the API server, so far
-	Trigger Trigger   `json:"trigger,omitzero"`
-	Kept    bool      `json:"kept,omitempty"` // Kept is true unless Source is SourceGit. Older releases read it instead of Source.
-	// Overrides are those of the fleet file with which it was begun.
+	// Attempt is the highest perch/attempt from before this change. Every manifest that the change writes has a higher one.
+	Attempt int `json:"attempt"`
+	// Starts counts the processes that have resumed the change since the last clean shutdown. It detects crash loops.
+	Starts int `json:"starts"`
+	// Adopted lists the files that perch did not create. They are never removed.
+	Adopted []string `json:"adopted,omitempty"`
+	// ReplacedDigests lists the targets of the changes that this change replaced. Their files may still be in place.
+	Left []string `json:"left,omitempty"`
+	// PendingBlocks lists the replaced revisions whose rollback an operator interrupted. They are blocked once the node
+	// is healthy.
+	Blames []string `json:"blames,omitempty"`
+	// StuckReason explains why the node is unhealthy if there is no revision to roll back to.
+	Stuck string `json:"stuck,omitempty"`
+	// PinnedRevision is the revision that a rollback confirms instead of the old one, because etcd cannot be downgraded.
+	Keeps *Origin `json:"keeps,omitempty"`
+	// Baseline holds the Pods that were unhealthy before the change.
+	Before Unhealthy `json:"before,omitempty"`
+	// Rollback is set once the change is being rolled back.
+	Back *Rollback `json:"back,omitempty"`
+	// Downtime is the downtime of the API server so far.
+	Away    *Away   `json:"away,omitempty"`
+	Trigger Trigger `json:"trigger,omitzero"`
+	// FromStore is true unless Source is SourceGit. Older releases read it instead of Source.
+	Kept bool `json:"kept,omitempty"`
+	// Overrides lists the guard overrides with which the change was started.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
-	// Etcd describes the etcd member before it got an image that may be of a newer minor version.
+	// Etcd describes the etcd member before it got an image that may be a newer minor version.
 	Etcd *EtcdBaseline `json:"etcd,omitempty"`
 }
 
-// Unhealthy says by file why a Pod was unhealthy. A Pod that was unhealthy before a change, and is not part of it, is not held
-// against it.
+// UnhealthyPods maps the file name of each unhealthy Pod to the reason. A Pod that was unhealthy before a change that does
+// not modify it does not count against the change.
 type Unhealthy map[string]string
 
-// Rollback is why and how a change returns to where it came from.
+// Rollback holds the cause and the progress of a rollback.
 type Rollback struct {
-	Reason   string    `json:"reason"`
-	Blame    bool      `json:"blame"`   // false if something other than the revision stopped it, like a full disk
-	Attempt  int       `json:"attempt"` // the highest perch/attempt before the rollback
-	Time     time.Time `json:"time"`
-	Revived  bool      `json:"revived,omitempty"`  // the kubelet has been restarted for it
-	Degraded string    `json:"degraded,omitempty"` // why the old revision does not get healthy, too; empty while it is not known
-	Asked    bool      `json:"asked,omitempty"`    // the revision is not at fault: an operator's order, etcd's quorum, or an upgrade by hand
+	Reason string `json:"reason"`
+	// Blamed is false if something other than the revision caused the failure, such as a full disk.
+	Blame bool `json:"blame"`
+	// Attempt is the highest perch/attempt from before the rollback.
+	Attempt int       `json:"attempt"`
+	Time    time.Time `json:"time"`
+	// KubeletRestarted is true once the rollback has restarted the kubelet.
+	Revived bool `json:"revived,omitempty"`
+	// DegradedReason explains why the old revision is also unhealthy. It is empty until its health check fails.
+	Degraded string `json:"degraded,omitempty"`
+	// Blameless is true if the revision is known not to be at fault, because an operator's request, etcd's quorum or a
+	// manual upgrade caused the rollback.
+	Asked bool `json:"asked,omitempty"`
 }
 
-// Clone returns a copy that shares nothing.
-func (f Transaction) Clone() Transaction {
-	f.Adopted, f.Left, f.Before, f.Overrides = slices.Clone(f.Adopted), slices.Clone(f.Left), maps.Clone(f.Before), slices.Clone(f.Overrides)
-	f.Blames = slices.Clone(f.Blames)
-	f.Back, f.Away, f.Keeps = copied(f.Back), copied(f.Away), copied(f.Keeps)
-	return f
+// Clone returns a copy that can be modified without affecting the original.
+func (t Transaction) Clone() Transaction {
+	t.Adopted = slices.Clone(t.Adopted)
+	t.Left = slices.Clone(t.Left)
+	t.Blames = slices.Clone(t.Blames)
+	t.Overrides = slices.Clone(t.Overrides)
+	t.Before = maps.Clone(t.Before)
+	t.Back = clonePointer(t.Back)
+	t.Away = clonePointer(t.Away)
+	t.Keeps = clonePointer(t.Keeps)
+	return t
 }
 
-func copied[T any](what *T) *T {
-	if what == nil {
+func clonePointer[T any](p *T) *T {
+	if p == nil {
 		return nil
 	}
-	return new(*what)
+	return new(*p)
 }
 
-// RolledBack reports whether the change is being rolled back.
-func (f Transaction) RolledBack() bool { return f.Back != nil }
+// IsRollingBack reports whether the change is being rolled back.
+func (t Transaction) RolledBack() bool { return t.Back != nil }
 
-// Phase says in one word where the node stands.
+// Problem returns the reason why the node is degraded, or an empty string.
+func (t Transaction) Problem() string {
+	if t.Back != nil {
+		return t.Back.Degraded
+	}
+	return t.Stuck
+}
+
+// Phase returns the current phase of the node.
 func (s State) Phase() lifecycle.Phase {
 	switch {
 	case s.InProgress != nil && s.InProgress.Problem() != "":
@@ -152,12 +202,4 @@ func (s State) Phase() lifecycle.Phase {
 	default:
 		return lifecycle.PhaseWaiting
 	}
-}
-
-// Problem is why the node is degraded, or empty.
-func (f Transaction) Problem() string {
-	if f.Back != nil {
-		return f.Back.Degraded
-	}
-	return f.Stuck
 }

@@ -21,13 +21,14 @@ const (
 	stateFile  = "state.json"
 )
 
-// ErrLocked means that another agent works on this node.
-var ErrLocked = errors.New("another perch is at work on this node; have the agent sync by `perch sync --wait`")
+// ErrLocked indicates that another process holds the lock on the state directory.
+var ErrLocked = errors.New("another perch process is running on this node; run `perch sync --wait` to make the agent sync")
 
-// Store keeps the state of one node. Not safe for concurrent use, but for Accepted.
+// Store manages the state of one node. It is not safe for concurrent use, except for LoadAccepted.
 type Store struct {
-	HoldFile string // that it exists holds the node; empty: there is none
-	// Parse reads a manifest. It is render.Parse; the simulator replaces it with a cache.
+	// HoldFile, if not empty, is the path of a file whose existence holds the node.
+	HoldFile string
+	// Parse parses a manifest. It defaults to render.Parse, and the simulator replaces it with a cache.
 	Parse func(file string, data []byte) (render.Manifest, error)
 	// Limits is set only by the simulator.
 	Limits Limits
@@ -35,65 +36,71 @@ type Store struct {
 	dir   string
 	lock  *flock.Flock
 	state State
-	own   map[string]Own // by digest; of the confirmed revision it is always known
-	last  *LastSync      // as this store has saved it; nil if it has saved none
+	// ownership is keyed by digest, and always has an entry for the confirmed revision.
+	ownership map[string]Own
+	// lastSync is the record that this store saved last, or nil.
+	lastSync *LastSync
 
-	backedUp Tick // the clock of the facts that this store last backed up
+	// backupClock is the clock of the facts that this store backed up last.
+	backupClock Tick
 
-	// These are true if the facts, or the Own of the confirmed revision, were missing on disk and had to be derived.
-	factsDerived, ownDerived bool
+	// These fields are true if the facts, or the ownership of the confirmed revision, were missing on disk and had to be
+	// derived.
+	areFactsDerived, isOwnershipDerived bool
 }
 
-// Open takes the node's lock and reads its state. It fails with ErrLocked while another process holds the lock, and
-// refuses a state.json that it cannot read rather than forget what the node is doing.
+// Open locks the state directory and reads the state. It returns ErrLocked if another process holds the lock. An
+// unreadable state.json is an error, because ignoring it could lose a change in progress.
 func Open(dir string) (*Store, error) {
 	if err := os.MkdirAll(filepath.Join(dir, revisionsDir), 0o700); err != nil {
-		return nil, fmt.Errorf("make state folder: %w", err)
+		return nil, fmt.Errorf("create state directory: %w", err)
 	}
 	if err := durable.SyncDir(filepath.Dir(dir)); err != nil {
-		return nil, fmt.Errorf("make state folder: %w", err)
+		return nil, fmt.Errorf("create state directory: %w", err)
 	}
 	lock := flock.New(filepath.Join(dir, "lock"))
-	switch locked, err := lock.TryLock(); {
+	switch isLocked, err := lock.TryLock(); {
 	case err != nil:
-		return nil, fmt.Errorf("lock state folder %s: %w", dir, err)
-	case !locked:
-		return nil, fmt.Errorf("lock state folder %s: %w", dir, ErrLocked)
+		return nil, fmt.Errorf("lock state directory %s: %w", dir, err)
+	case !isLocked:
+		return nil, fmt.Errorf("lock state directory %s: %w", dir, ErrLocked)
 	}
 	store, err := View(dir)
 	if err != nil {
 		return nil, errors.Join(err, lock.Unlock())
 	}
-	sweep(dir)
-	if store.ownDerived {
-		store.saveOwn(store.own) //nolint:errcheck // the disk may be full; the next start derives the same
+	removeTempFiles(dir)
+	if store.isOwnershipDerived {
+		store.saveOwnership(store.ownership) //nolint:errcheck // The disk may be full. The next start derives the same data.
 	}
-	if store.factsDerived {
-		store.write(store.state) //nolint:errcheck // likewise
+	if store.areFactsDerived {
+		store.write(store.state) //nolint:errcheck // The disk may be full. The next start derives the same data.
 	}
 	store.backUpFacts()
 	store.lock = lock
 	return store, nil
 }
 
-// sweep removes what a killed process left half written. A disk that is read-only keeps it, where it harms nobody, and must not keep the agent from starting.
-func sweep(dir string) {
-	durable.Sweep(dir, stateFile, acceptedFile, ownFile) //nolint:errcheck // see above
-	for _, folder := range []string{revisionsDir, volumesDir} {
-		left, _ := filepath.Glob(filepath.Join(dir, folder, ".*"))
-		for _, path := range left {
-			os.RemoveAll(path) //nolint:errcheck // likewise
+// removeTempFiles removes the incomplete files of a killed process. It ignores errors, because the files are harmless
+// and a read-only disk must not prevent the agent from starting.
+func removeTempFiles(dir string) {
+	durable.Sweep(dir, stateFile, acceptedFile, ownershipFile) //nolint:errcheck // The files are harmless.
+	for _, subdir := range []string{revisionsDir, volumesDir} {
+		paths, _ := filepath.Glob(filepath.Join(dir, subdir, ".*"))
+		for _, path := range paths {
+			os.RemoveAll(path) //nolint:errcheck // The files are harmless.
 		}
 	}
 }
 
-// Close gives the lock back.
+// Close releases the lock.
 func (s *Store) Close() error { return s.lock.Unlock() }
 
-// State returns what the node remembers. The caller changes its copy and saves it.
+// State returns a copy of the state, which the caller may modify and pass to Save.
 func (s *Store) State() State {
 	state := s.state
-	state.Rejected, state.Deferred = slices.Clone(s.state.Rejected), slices.Clone(s.state.Deferred)
+	state.Rejected = slices.Clone(s.state.Rejected)
+	state.Deferred = slices.Clone(s.state.Deferred)
 	state.Records = slices.Clone(s.state.Records)
 	if change := s.state.InProgress; change != nil {
 		state.InProgress = new(change.Clone())
@@ -101,19 +108,21 @@ func (s *Store) State() State {
 	return state
 }
 
-// Save makes the state durable. After an error the store holds what the next agent would read: the old state, if that can be written back.
+// Save writes the state durably. After an error, the store holds the state that the next process would read, which is
+// the old state if that could be written back.
 func (s *Store) Save(state State) error {
 	err := s.write(state)
-	if err != nil && s.write(s.state) != nil { // the rename may have succeeded, and only the fsync failed
-		if now, err := Read(s.dir); err == nil {
-			s.state = now
+	if err != nil && s.write(s.state) != nil { // The rename may have succeeded even though the fsync failed.
+		if onDisk, err := Read(s.dir); err == nil {
+			s.state = onDisk
 		}
 	}
 	return err
 }
 
 func (s *Store) write(state State) error {
-	state.APIVersion, state.Kind = apiVersion, stateKind
+	state.APIVersion = apiVersion
+	state.Kind = stateKind
 	s.Limits.trim(&state)
 	if err := durable.WriteJSON(filepath.Join(s.dir, stateFile), state); err != nil {
 		return fmt.Errorf("save state: %w", err)
@@ -123,27 +132,27 @@ func (s *Store) write(state State) error {
 	return nil
 }
 
-func readJSON(path string, into any) error {
+func readJSON(path string, target any) error {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(data, into)
+	return json.Unmarshal(data, target)
 }
 
-// Read returns the state of a node without taking its lock. A node without a state file has the empty state.
+// Read returns the state of a node without taking the lock. It returns the empty state if there is no state file.
 func Read(dir string) (State, error) {
 	state, err := readStateFile(dir)
-	if err == nil && state.lacksFacts() {
+	if err == nil && state.needsMigration() {
 		state.Facts = migrateFacts(dir, state)
 	}
 	return state, err
 }
 
-// lacksFacts reports whether an older perch has written the state.
-func (s State) lacksFacts() bool {
-	hasPast := len(s.Records) > 0 || s.Confirmed != nil || s.InProgress != nil
-	return hasPast && s.Facts.Clock == 0
+// needsMigration reports whether the state was written by a release that did not store facts.
+func (s State) needsMigration() bool {
+	hasHistory := len(s.Records) > 0 || s.Confirmed != nil || s.InProgress != nil
+	return hasHistory && s.Facts.Clock == 0
 }
 
 func readStateFile(dir string) (State, error) {
@@ -157,31 +166,31 @@ func readStateFile(dir string) (State, error) {
 	}
 	var state State
 	if err := json.Unmarshal(data, &state); err != nil {
-		return State{}, damaged(path, err)
+		return State{}, newCorruptStateError(path, err)
 	}
 	if state.APIVersion != apiVersion || state.Kind != stateKind {
-		return State{}, damaged(path, fmt.Errorf("it is %q %q, this perch reads %q %q", state.APIVersion, state.Kind, apiVersion, stateKind))
+		return State{}, newCorruptStateError(path, fmt.Errorf("unsupported apiVersion and kind %q %q, expected %q %q", state.APIVersion, state.Kind, apiVersion, stateKind))
 	}
 	state.deriveKinds()
 	return state, nil
 }
 
-func damaged(path string, err error) error {
+func newCorruptStateError(path string, err error) error {
 	return fmt.Errorf("read state %s: %w; nothing was changed on this node; "+
-		"move the file away and start again: perch then takes the manifests that are in place for good ones, so look at them first", path, err)
+		"to recover, review the manifests on the node, move the file away and restart perch, which then treats those manifests as good", path, err)
 }
 
-// View opens a read-only store without taking the lock, while an agent may be at work.
+// OpenReadOnly opens a store without taking the lock, so it can be used while an agent is running.
 func View(dir string) (*Store, error) {
 	state, err := readStateFile(dir)
 	if err != nil {
 		return nil, err
 	}
-	store := &Store{dir: dir, Parse: render.Parse, state: state, factsDerived: state.lacksFacts()}
-	if store.factsDerived {
+	store := &Store{dir: dir, Parse: render.Parse, state: state, areFactsDerived: state.needsMigration()}
+	if store.areFactsDerived {
 		store.state.Facts = migrateFacts(dir, state)
 	}
-	if store.ownDerived, err = store.readOwn(); err != nil {
+	if store.isOwnershipDerived, err = store.readOwnership(); err != nil {
 		return nil, err
 	}
 	return store, nil

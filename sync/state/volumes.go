@@ -14,32 +14,34 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// volumesDir keeps the files that Pods mount in place of ConfigMaps and Secrets, one file for each mounted folder. An older perch ignores it. Encrypted
-// files stay as sops has written them.
+// volumesDir stores the files that Pods mount in place of ConfigMaps and Secrets, with one file per volume. Older
+// releases ignore it. Encrypted files are stored as sops wrote them.
 const volumesDir = "volumes"
 
-// KeepVolumes stores the mounted files of a revision. A revision that was read from the disk has none: they are stored already.
+// SaveVolumes stores the volumes of the given manifests. Manifests that were loaded from the store carry no volumes,
+// because those are already stored.
 func (s *Store) KeepVolumes(manifests render.Manifests) error {
-	seen := map[string]bool{} // folders that differ only in their recipients are kept once
+	seen := map[string]bool{} // Volumes that differ only in their recipients are stored once.
 	for _, manifest := range manifests {
-		for _, folder := range manifest.Volumes {
-			digest := folder.Digest()
+		for _, volume := range manifest.Volumes {
+			digest := volume.Digest()
 			if seen[digest] {
 				continue
 			}
 			seen[digest] = true
-			if kept, err := s.Volume(digest); err == nil && bytes.Equal(kept.Encode(), folder.Encode()) { // else the recipients have changed
+			// The digest does not cover the recipients, so the content is compared too.
+			if stored, err := s.Volume(digest); err == nil && bytes.Equal(stored.Encode(), volume.Encode()) {
 				continue
 			}
-			if err := s.writeVolume(digest, folder); err != nil {
-				return fmt.Errorf("keep the files of Pod %s: %w", manifest, err)
+			if err := s.writeVolume(digest, volume); err != nil {
+				return fmt.Errorf("store the files of Pod %s: %w", manifest, err)
 			}
 		}
 	}
 	return nil
 }
 
-func (s *Store) writeVolume(digest string, folder configmap.Folder) error {
+func (s *Store) writeVolume(digest string, volume configmap.Folder) error {
 	err := os.Mkdir(filepath.Join(s.dir, volumesDir), 0o700)
 	if err == nil {
 		err = durable.SyncDir(s.dir)
@@ -47,23 +49,23 @@ func (s *Store) writeVolume(digest string, folder configmap.Folder) error {
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return durable.WriteFile(s.volumePath(digest), folder.Encode())
+	return durable.WriteFile(s.volumePath(digest), volume.Encode())
 }
 
-// Volume returns the folder of a digest that a kept revision names.
+// LoadVolume returns the stored volume with the given digest.
 func (s *Store) Volume(digest string) (configmap.Folder, error) {
 	data, err := os.ReadFile(s.volumePath(digest))
 	if err != nil {
 		return configmap.Folder{}, err
 	}
-	folder, err := configmap.Decode(digest, data)
+	volume, err := configmap.Decode(digest, data)
 	if err != nil {
-		return folder, fmt.Errorf("read %s: %w", s.volumePath(digest), err)
+		return volume, fmt.Errorf("read %s: %w", s.volumePath(digest), err)
 	}
-	return folder, nil
+	return volume, nil
 }
 
-// HasVolumes reports whether there are any, or have been.
+// HasVolumes reports whether any volume has ever been stored.
 func (s *Store) HasVolumes() bool {
 	_, err := os.Stat(filepath.Join(s.dir, volumesDir))
 	return err == nil
@@ -71,27 +73,28 @@ func (s *Store) HasVolumes() bool {
 
 func (s *Store) volumePath(digest string) string { return filepath.Join(s.dir, volumesDir, digest) }
 
-// UnnamedVolumes returns the digests of the folders whose files are kept here although no kept revision names them any more.
+// UnreferencedVolumes returns the digests of the stored volumes that no stored revision refers to.
 func (s *Store) UnnamedVolumes() ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(s.dir, volumesDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	named, namedErr := s.namedVolumes()
-	if err := errors.Join(err, namedErr); err != nil {
+	referenced, referencedErr := s.referencedVolumes()
+	if err := errors.Join(err, referencedErr); err != nil {
 		return nil, err
 	}
-	var unnamed []string
+	var unreferenced []string
 	for _, entry := range entries {
-		if !slices.Contains(named, entry.Name()) {
-			unnamed = append(unnamed, entry.Name())
+		if !slices.Contains(referenced, entry.Name()) {
+			unreferenced = append(unreferenced, entry.Name())
 		}
 	}
-	return unnamed, nil
+	return unreferenced, nil
 }
 
-// namedVolumes returns the digests that the manifests of kept revisions name. An unreadable revision is an error, since it may name any.
-func (s *Store) namedVolumes() (digests []string, err error) {
+// referencedVolumes returns the digests of the volumes that stored revisions refer to. An unreadable revision is an
+// error, because it may refer to any volume.
+func (s *Store) referencedVolumes() (digests []string, err error) {
 	err = filepath.WalkDir(filepath.Join(s.dir, revisionsDir), func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".yaml" {
 			return err
@@ -101,10 +104,10 @@ func (s *Store) namedVolumes() (digests []string, err error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the kept revisions: %w", err)
+		return nil, fmt.Errorf("read the stored revisions: %w", err)
 	}
 	return digests, nil
 }
 
-// DropVolume removes the files of a folder that is gone.
+// RemoveVolume removes the stored copy of a volume.
 func (s *Store) DropVolume(digest string) error { return durable.Remove(s.volumePath(digest)) }
