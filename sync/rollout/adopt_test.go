@@ -117,7 +117,7 @@ func TestAPodThatSomebodyPutsThereMeanwhileStays(t *testing.T) {
 		return nil
 	}
 	err := m.apply(revision("c2", "api=a:2", "web=w:1"), lifecycle.RolledBack)
-	if got := m.files(); got != "api.yaml=a:1 web.yaml=h:1" || !strings.Contains(err.Error(), "somebody has put Pod kube-system/his into "+filepath.Join(m.dir, "web.yaml")) {
+	if got := m.files(); got != "api.yaml=a:1 web.yaml=h:1" || !strings.Contains(err.Error(), "Pod kube-system/his was added to "+filepath.Join(m.dir, "web.yaml")) {
 		t.Errorf("in place %s: %v", got, err)
 	}
 	if len(m.History.State().Rejected) > 0 {
@@ -133,7 +133,7 @@ func TestAPodStaysThatSomebodyPutsWhereAFailedChangeHadOne(t *testing.T) {
 		says string
 	}{
 		"before the fix": {false, lifecycle.Failed, "web.yaml conflicts with Pod kube-system/web: it defines Pod kube-system/his"},
-		"during the fix": {true, lifecycle.RolledBack, "somebody has put Pod kube-system/his into "},
+		"during the fix": {true, lifecycle.RolledBack, "Pod kube-system/his was added to "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)

@@ -70,12 +70,12 @@ func (r *Rollout) runMaintenance(ctx context.Context) time.Time {
 
 // changeManifests returns the manifests at both ends of the change in progress, or nil if there is none.
 func (r *Rollout) changeManifests() []render.Manifests {
-	change := r.inProgress()
+	change := r.openChange()
 	if change == nil {
 		return nil
 	}
-	from, _ := r.load(change.From.Digest) // The change itself reports a lost revision.
-	to, _ := r.load(change.To.Digest)
+	from, _ := r.loadRevision(change.From.Digest) // The change itself reports a lost revision.
+	to, _ := r.loadRevision(change.To.Digest)
 	return []render.Manifests{from, to}
 }
 
@@ -91,7 +91,7 @@ func (r *Rollout) waitForHealth(ctx context.Context, want health.Want) (err erro
 	return err
 }
 
-// waitForTermination calls Node.WaitForTermination as a blocking step.
+// waitForTermination calls Node.ReplaceAndAwaitTermination as a blocking step.
 func (r *Rollout) waitForTermination(ctx context.Context, old render.Manifest, write func() error) (terminated bool, err error) {
 	r.runBlocking(ctx, func() {
 		terminated, err = r.Node.Ending(ctx, old, func() error {
@@ -132,7 +132,7 @@ func (r *Rollout) installWithStandIns(ctx context.Context, in installation) erro
 		if !isOutdated {
 			return err
 		}
-		in.ending = true
+		in.mayBeTerminating = true
 	}
 }
 
@@ -143,8 +143,8 @@ func (t *transaction) startedStandIns(inPlace render.Manifests) []string {
 		return nil
 	}
 	var started []string
-	for _, m := range standInsOf(inPlace) {
-		isUnchanged := has(t.from, m) && has(t.to, m)
+	for _, m := range filterStandIns(inPlace) {
+		isUnchanged := containsManifest(t.from, m) && containsManifest(t.to, m)
 		if isUnchanged && m.Stamp.Attempt > t.Attempt {
 			started = append(started, m.File)
 		}

@@ -12,146 +12,175 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// This file has the ways in which a change ends. Each is one durable write of the state.
+// This file contains the ways in which a change can end. Each is a single durable write of the state.
 
-// confirm makes the revision the one to return to.
-func (r *Rollout) confirm(t *transaction) (lifecycle.Outcome, error) {
-	stored, own := r.History.State(), r.History.Own()
-	if heals := t.Source != state.SourceGit && t.Kind.IsRestore() && len(t.Adopted) == 0; !heals || stored.Confirmed == nil { // a heal may cover only a part of the confirmed revision
+// confirmChange makes the target of a change the confirmed revision.
+func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
+	stored := r.History.State()
+	ownership := r.History.Own()
+	// A drift repair may cover only a part of the confirmed revision, so it must not replace that revision.
+	isRepairOnly := t.Source != state.SourceGit && t.Kind.IsRestore() && len(t.Adopted) == 0
+	if !isRepairOnly || stored.Confirmed == nil {
 		stored.Confirmed = &t.To
-		own = ownOf(state.Revision{Manifests: t.to, Overrides: t.Overrides, Source: t.Source}, t.Adopted)
+		ownership = newOwnership(state.Revision{Manifests: t.to, Overrides: t.Overrides, Source: t.Source}, t.Adopted)
 	}
-	stored.InProgress, stored.Evidence = nil, r.Node.Evidence()
+	stored.InProgress = nil
+	stored.Evidence = r.Node.Evidence()
 	stored.Forgive(t.To.Digest)
 	blockRevisions(&stored, t.Blames)
-	stored.Add(t.record(lifecycle.Confirmed))
-	if err := r.end(stored, own); err != nil {
-		return lifecycle.Interrupted, fmt.Errorf("the revision runs, but that could not be recorded; the next sync tries again: %w", err)
+	stored.Add(t.newRecord(lifecycle.Confirmed))
+	if err := r.closeChange(stored, ownership); err != nil {
+		return lifecycle.Interrupted, fmt.Errorf("the revision is running, but saving the state failed; the next sync will retry: %w", err)
 	}
-	r.log(t.To).Info("confirmed: the node runs this revision")
+	r.logFor(t.To).Info("confirmed: the node runs this revision")
 	return lifecycle.Confirmed, r.History.Prune()
 }
 
-// close ends a successful rollback. The revision is blocked only if the rollback made the node healthy. If the old revision was unhealthy too, before
-// the change or for a while after it, something else was to blame. If no Pod was put back, nothing was compared. In both cases the revision only backs
-// off.
-func (r *Rollout) close(t *transaction) (lifecycle.Outcome, error) {
-	if err := r.stageEnds(t); err != nil {
-		return lifecycle.Interrupted, fmt.Errorf("the node is back where it came from, but that could not be recorded; the next sync tries again: %w", err)
+// confirmRollback records a successful rollback. The revision is blocked only if the rollback made the node healthy. It
+// merely backs off if the old revision was also unhealthy, before the change or for a while after the rollback, or if no
+// Pod was restored and there was nothing to compare.
+func (r *Rollout) confirmRollback(t *transaction) (lifecycle.Outcome, error) {
+	if err := r.stageRollbackTarget(t); err != nil {
+		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but storing its revision failed; the next sync will retry: %w", err)
 	}
 	stored := r.History.State()
-	blocks := t.isToBlame(stored.Confirmed)
-	stored.InProgress, stored.Evidence = nil, r.Node.Evidence()
+	isBlocked := t.isToBlame(stored.Confirmed)
+	stored.InProgress = nil
+	stored.Evidence = r.Node.Evidence()
 	switch {
 	case stored.Confirmed == nil || stored.Confirmed.Commit == "":
-		stored.Confirmed = &t.From // what was found is proved to be healthy by now
+		stored.Confirmed = &t.From // The adopted manifests have now passed a health check.
 	case t.Keeps != nil:
 		stored.Confirmed = t.Keeps
 	}
 	rejection := state.Rejection{Origin: t.To, Reason: t.Back.Reason, RejectedAt: now(), Unhealthy: t.Back.Blame}
 	switch {
-	case blocks:
+	case isBlocked:
 		stored.Reject(rejection)
 	case t.Back.Asked:
-		stored.Forgive(t.To.Digest) // the node may have been degraded during the rollback
+		stored.Forgive(t.To.Digest) // The node may have been degraded during the rollback, which starts a backoff.
 	default:
 		stored.Defer(rejection)
 	}
 	blockRevisions(&stored, t.Blames)
-	record := t.record(lifecycle.RolledBack)
-	record.Blamed = blocks
+	record := t.newRecord(lifecycle.RolledBack)
+	record.Blamed = isBlocked
 	stored.Add(record)
-	if err := r.end(stored, r.History.Own()); err != nil {
-		return lifecycle.Interrupted, fmt.Errorf("the node is back at its confirmed revision, but that could not be recorded; the next sync tries again: %w", err)
+	if err := r.closeChange(stored, r.History.Own()); err != nil {
+		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but saving the state failed; the next sync will retry: %w", err)
 	}
-	r.log(t.From).WithField("blocked", blocks).Info("rolled back: the node runs its confirmed revision again")
-	return lifecycle.RolledBack, errors.Join(fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Back.Reason),
-		r.History.Prune())
+	r.logFor(t.From).WithField("blocked", isBlocked).Info("rolled back: the node runs its confirmed revision again")
+	rolledBackErr := fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Back.Reason)
+	return lifecycle.RolledBack, errors.Join(rolledBackErr, r.History.Prune())
 }
 
-// isToBlame reports whether a rolled back revision is to be blocked if the node gets healthy without it.
+// isToBlame reports whether a rolled-back revision should be blocked once the node is healthy without it.
 func (t *transaction) isToBlame(confirmed *state.Origin) bool {
-	from := without(t.from, standInsOf(t.from)) // a stand-in that rests proves nothing
-	compared := len(from) > 0 && (confirmed == nil || confirmed.Digest != t.To.Digest)
-	unhealthyBefore := slices.ContainsFunc(t.to, func(m render.Manifest) bool { return t.Before[m.File] != "" && !has(t.from, m) })
-	allWere := !slices.ContainsFunc(from, func(m render.Manifest) bool { return t.Before[m.File] == "" }) // what hit them may have hit a new Pod, too
-	return t.Back.Blame && t.Back.Degraded == "" && compared && !unhealthyBefore && !allWere
+	if !t.Back.Blame || t.Back.Degraded != "" {
+		return false
+	}
+	from := withoutFilesOf(t.from, filterStandIns(t.from)) // An inactive stand-in is no evidence of health.
+	isTargetConfirmed := confirmed != nil && confirmed.Digest == t.To.Digest
+	if len(from) == 0 || isTargetConfirmed {
+		return false
+	}
+	wasChangedPodUnhealthy := slices.ContainsFunc(t.to, func(m render.Manifest) bool {
+		return t.Before[m.File] != "" && !containsManifest(t.from, m)
+	})
+	// If every Pod was unhealthy before the change, the same cause may have affected a new Pod.
+	wasAnyPodHealthy := slices.ContainsFunc(from, func(m render.Manifest) bool { return t.Before[m.File] == "" })
+	return !wasChangedPodUnhealthy && wasAnyPodHealthy
 }
 
-// blockRevisions blocks revisions whose rollback an operator has interrupted. They were only backing off, and now the node has proved healthy without
-// them.
+// blockRevisions blocks the revisions whose rollback an operator has interrupted. They were only backing off, but the
+// node has now become healthy without them.
 func blockRevisions(stored *state.State, digests []string) {
 	for _, digest := range digests {
 		if i := slices.IndexFunc(stored.Deferred, func(r state.Rejection) bool { return r.Digest == digest }); i >= 0 {
 			rejection := stored.Deferred[i]
-			rejection.Until, rejection.Tries = time.Time{}, 0
+			rejection.Until = time.Time{}
+			rejection.Tries = 0
 			stored.Reject(rejection)
 		}
 	}
 }
 
-// degraded records that the rollback did not help. The change stays open: each sync checks the confirmed revision again, and a newer commit may replace
-// the change.
-func (r *Rollout) degraded(t *transaction, unhealthy error) (lifecycle.Outcome, error) {
-	first := t.Back.Degraded == ""
-	t.Away = t.away()
-	t.Back.Degraded = unhealthy.Error()
-	r.open = new(t.Clone())
+// markDegraded records that the node is still unhealthy after a rollback. The change stays open, so each sync checks the
+// confirmed revision again, and a newer commit may replace the change.
+func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outcome, error) {
+	isFirstFailure := t.Back.Degraded == ""
+	t.Away = t.measureDowntime()
+	t.Back.Degraded = healthErr.Error()
+	r.change = new(t.Clone())
 	stored := r.History.State()
 	stored.InProgress = new(t.Clone())
-	if first || !stored.Deferred.Has(t.To.Digest) {
+	if isFirstFailure || !stored.Deferred.Has(t.To.Digest) {
 		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Back.Reason, RejectedAt: now(), Unhealthy: t.Back.Blame})
 	}
-	err := r.History.Save(stored)
-	return lifecycle.Degraded, errors.Join(
-		fmt.Errorf("degraded: the confirmed revision %s is back in place, but the node is unhealthy with it too; look at the node, or push a fix; "+
-			"revision %s, tried before, is not blocked for it, and is tried again later. What is wrong: %w\nWhy it was rolled back: %s",
-			t.From.Short(), t.To.Short(), unhealthy, t.Back.Reason), err)
+	saveErr := r.History.Save(stored)
+	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+
+		"the rolled-back revision %s is not blocked and will be retried later. Cause: %w\nReason for the rollback: %s",
+		t.From.Short(), t.To.Short(), healthErr, t.Back.Reason)
+	return lifecycle.Degraded, errors.Join(degradedErr, saveErr)
 }
 
-// stuck leaves an unhealthy revision in place if there is none to return to. It may only be slow, so each sync checks it again.
-func (r *Rollout) stuck(t *transaction, unhealthy error) (lifecycle.Outcome, error) {
-	t.Stuck, t.Away = unhealthy.Error(), t.away()
-	return lifecycle.Degraded, errors.Join(
-		fmt.Errorf("degraded: revision %s does not get healthy, and there is no other one to return to, so it stays in place and perch keeps looking; "+
-			"look at the node, or push a fix. What is wrong: %w", t.To.Short(), unhealthy), r.save(t))
+// markStuck leaves an unhealthy revision in place because there is no revision to roll back to. The revision may only be
+// slow to start, so each sync checks it again.
+func (r *Rollout) markStuck(t *transaction, healthErr error) (lifecycle.Outcome, error) {
+	t.Stuck = healthErr.Error()
+	t.Away = t.measureDowntime()
+	degradedErr := fmt.Errorf("degraded: revision %s is unhealthy and there is no revision to roll back to, so it stays in place and perch keeps checking it; "+
+		"inspect the node or push a fix. Cause: %w", t.To.Short(), healthErr)
+	return lifecycle.Degraded, errors.Join(degradedErr, r.saveChange(t))
 }
 
-// leave gives up a heal, because somebody upgrades the node or etcd cannot spare its member. The next poll finds the remaining edits.
-func (r *Rollout) leave(t *transaction, why error) (lifecycle.Outcome, error) {
+// abandonChange ends a change that has no rollback target, because the node is being upgraded manually or etcd cannot
+// spare its member. The next poll detects the remaining drift.
+func (r *Rollout) abandonChange(t *transaction, cause error) (lifecycle.Outcome, error) {
 	stored := r.History.State()
 	stored.InProgress = nil
-	stored.Add(t.record(lifecycle.Replaced))
-	return lifecycle.Held, errors.Join(why, r.end(stored, r.History.Own()))
+	stored.Add(t.newRecord(lifecycle.Replaced))
+	return lifecycle.Held, errors.Join(cause, r.closeChange(stored, r.History.Own()))
 }
 
-// interrupted leaves the change for the next start. Being asked to stop is no fault, so this start does not count.
-func (r *Rollout) interrupted(t *transaction) (lifecycle.Outcome, error) {
-	t.Starts, t.Away = 0, t.away()
-	err := errors.Join(fmt.Errorf("stopped in the middle of the change to revision %s; the next start goes on with it", t.To.Short()), r.save(t))
-	return lifecycle.Interrupted, err
+// suspendChange saves a change for the next process to resume. It resets the crash count, because a shutdown is not a
+// failure.
+func (r *Rollout) suspendChange(t *transaction) (lifecycle.Outcome, error) {
+	t.Starts = 0
+	t.Away = t.measureDowntime()
+	stoppedErr := fmt.Errorf("stopped during the change to revision %s; it resumes when the agent next starts", t.To.Short())
+	return lifecycle.Interrupted, errors.Join(stoppedErr, r.saveChange(t))
 }
 
-// save records the change in progress. This process keeps it in memory even if the write fails.
-func (r *Rollout) save(t *transaction) error {
-	r.open = new(t.Clone())
+// saveChange records the change in progress. This process keeps it in memory even if the write fails.
+func (r *Rollout) saveChange(t *transaction) error {
+	r.change = new(t.Clone())
 	stored := r.History.State()
 	stored.InProgress = new(t.Clone())
 	return r.History.Save(stored)
 }
 
-// end saves a state without a change in progress. The change stays open until the write succeeds.
-func (r *Rollout) end(stored state.State, own state.Own) error {
-	if err := r.History.Confirm(stored, own); err != nil {
+// closeChange saves a state that has no change in progress. The change stays open until the write succeeds.
+func (r *Rollout) closeChange(stored state.State, ownership state.Own) error {
+	if err := r.History.Confirm(stored, ownership); err != nil {
 		return err
 	}
-	r.open = nil
+	r.change = nil
 	return nil
 }
 
-// record says what became of a change, for people.
-func (t *transaction) record(outcome lifecycle.Outcome) state.Record {
-	record := state.Record{Origin: t.To, Kind: t.Kind, From: cmp.Or(t.OriginalFrom, t.From.Digest), Started: t.Started, Ended: now(), Outcome: outcome, Away: t.away(), Trigger: t.Trigger}
+// newRecord returns the history record for a change that has ended.
+func (t *transaction) newRecord(outcome lifecycle.Outcome) state.Record {
+	record := state.Record{
+		Origin:  t.To,
+		Kind:    t.Kind,
+		From:    cmp.Or(t.OriginalFrom, t.From.Digest),
+		Started: t.Started,
+		Ended:   now(),
+		Outcome: outcome,
+		Away:    t.measureDowntime(),
+		Trigger: t.Trigger,
+	}
 	record.Resumed = t.Starts
 	if t.Back != nil {
 		record.Reason = t.Back.Reason
@@ -162,19 +191,24 @@ func (t *transaction) record(outcome lifecycle.Outcome) state.Record {
 	return record
 }
 
-// away stops the meter, and returns the API server's downtime during the change, across restarts; nil if it is not known.
-func (t *transaction) away() *state.Away {
-	if t.metered == nil {
+// measureDowntime stops the meter and returns the downtime of the API server during the change, across restarts of the
+// agent. It returns nil if the downtime is unknown.
+func (t *transaction) measureDowntime() *state.Away {
+	if t.stopMeter == nil {
 		return t.Away
 	}
-	measured := t.metered()
+	measured := t.stopMeter()
 	if !measured.Known {
 		return t.Away
 	}
-	now := &state.Away{Total: state.InSeconds(measured.Total), Longest: state.InSeconds(measured.Longest)}
-	if before := t.Away; before != nil {
-		now.Total, now.Longest, now.Partly = now.Total+before.Total, max(now.Longest, before.Longest), before.Partly
+	downtime := &state.Away{Total: state.InSeconds(measured.Total), Longest: state.InSeconds(measured.Longest)}
+	if earlier := t.Away; earlier != nil {
+		downtime.Total += earlier.Total
+		downtime.Longest = max(downtime.Longest, earlier.Longest)
+		downtime.Partly = earlier.Partly
 	}
-	now.Partly = now.Partly || t.Starts > 0 || t.Problem() != "" // nothing is measured between two checks of a degraded node
-	return now
+	if t.Starts > 0 || t.Problem() != "" { // Nothing is measured during a restart, or between checks of a degraded node.
+		downtime.Partly = true
+	}
+	return downtime
 }

@@ -8,54 +8,57 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// Drift is how the folder differs from what perch has put there.
+// Drift describes how the manifest directory differs from the confirmed revision.
 type Drift struct {
-	Changes  []string          // a sentence each, in a stable order
-	Versions []string          // those of them that are versions of the control plane, which are not put right
-	Foreign  map[string]string // files that are not perch's, and what each is
+	// Changes describes each difference in one sentence, in a stable order.
+	Changes []string
+	// Versions lists the entries of Changes that are manual upgrades of the control plane, which are not repaired.
+	Versions []string
+	// Unmanaged maps the name of each unmanaged file to a description of its content.
+	Foreign map[string]string
 }
 
-// Drift compares the folder with the confirmed revision. It returns nothing during a change.
+// DetectDrift compares the manifest directory with the confirmed revision. It reports no drift during a change.
 func (r *Rollout) Drift(ctx context.Context) (Drift, error) {
-	if r.inProgress() != nil {
+	if r.openChange() != nil {
 		return Drift{}, nil
 	}
-	own, err := r.own()
+	revision, err := r.ownedRevision()
 	if err != nil {
 		return Drift{}, err
 	}
-	ours := own.Manifests
+	owned := revision.Manifests
 	scan, err := r.Dir.Scan()
 	if err != nil {
 		return Drift{}, err
 	}
 	r.Node.Notice(ctx, scan.Pods())
-	drift := Drift{Foreign: scan.Foreign(ours)}
-	versions := changedVersions(scan, ours)
-	for _, version := range versions {
-		drift.Versions = append(drift.Versions, version.String())
+	drift := Drift{Foreign: scan.Foreign(owned)}
+	upgrades := findManualUpgrades(scan, owned)
+	for _, upgrade := range upgrades {
+		drift.Versions = append(drift.Versions, upgrade.String())
 	}
 	drift.Changes = slices.Clone(drift.Versions)
-	said := map[string]bool{} // a file that makes way for another one has two changes
-	for _, change := range scan.Plan(activeManifests(scan, besideVersions(ours, versions), false), standInsOf(ours)) {
-		if !said[change.File] {
-			drift.Changes = append(drift.Changes, describe(change))
+	seen := map[string]bool{} // A file that is removed temporarily for another Pod has two changes.
+	for _, change := range scan.Plan(activeManifests(scan, withoutUpgrades(owned, upgrades), false), filterStandIns(owned)) {
+		if !seen[change.File] {
+			drift.Changes = append(drift.Changes, describeEdit(change))
 		}
-		said[change.File] = true
+		seen[change.File] = true
 	}
 	return drift, nil
 }
 
-// describe says how a file was edited, given the change that would undo the edit.
-func describe(change manifestdir.Change) string {
+// describeEdit describes a manual edit, given the change that would undo it.
+func describeEdit(change manifestdir.Change) string {
 	switch {
 	case change.Action == manifestdir.Add:
-		return fmt.Sprintf("%s of Pod %s is gone", change.File, change.Pod())
+		return fmt.Sprintf("%s of Pod %s is missing", change.File, change.Pod())
 	case change.Old == nil:
-		return fmt.Sprintf("%s of Pod %s is no manifest of a Pod any more", change.File, change.Pod())
+		return fmt.Sprintf("%s of Pod %s is no longer a Pod manifest", change.File, change.Pod())
 	case change.Old.String() != change.Pod():
-		return fmt.Sprintf("%s of Pod %s defines Pod %s now", change.File, change.Pod(), change.Old)
+		return fmt.Sprintf("%s of Pod %s now defines Pod %s", change.File, change.Pod(), change.Old)
 	default:
-		return fmt.Sprintf("%s of Pod %s has another content", change.File, change.Pod())
+		return fmt.Sprintf("%s of Pod %s was modified", change.File, change.Pod())
 	}
 }

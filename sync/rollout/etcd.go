@@ -18,49 +18,99 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Etcd has the checks and snapshots that come before a member of etcd is changed.
+const (
+	// quorumRetryInterval is the delay before a waiting revision checks the quorum again. An election takes only seconds,
+	// whereas the next poll may be a day away.
+	quorumRetryInterval = 30 * time.Second
+	// quorumPollInterval is the time between quorum checks in the middle of a change.
+	quorumPollInterval = 3 * time.Second
+	// quorumTimeout limits the wait for the quorum in the middle of a change.
+	quorumTimeout = time.Minute
+	// maxSnapshotAge is how much older than the change a snapshot may be. The change may have waited for its rollout slot
+	// after taking the snapshot.
+	maxSnapshotAge = 5 * time.Minute
+)
+
+// EtcdHooks provides the checks and snapshots that precede a change to an etcd member.
 type Etcd struct {
-	// MayChange returns the objections to taking the member down; next is nil if it is removed. An objection without a name cannot be overridden. An
-	// error means that etcd could not be asked.
+	// CheckRestart returns the objections to stopping the member. The next argument is nil if the member is removed. An
+	// objection with an empty Of cannot be overridden. An error means that etcd could not be queried.
 	MayChange func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error)
-	// Saved returns the time of the member's last snapshot; zero: there is none.
+	// LastSnapshotTime returns the time of the member's last snapshot, or zero if there is none.
 	Saved func(old render.Manifest) time.Time
 	// Snapshot saves the member's data.
 	Snapshot func(ctx context.Context, old render.Manifest) error
-	// Stagger returns the wait until the member's time slice, in which no other member is taken down.
+	// TimeSliceDelay returns the time until the member's next time slice, during which no other member is stopped.
 	Stagger func(ctx context.Context, old render.Manifest) time.Duration
-	// RunningVersion returns the version that the member reports. Nil: it is not asked.
+	// RunningVersion, if not nil, returns the version that the member reports.
 	RunningVersion func(ctx context.Context, member render.Manifest) (string, error)
-	// Founds reports whether a new member would found a second cluster, although this node belongs to one. Nil: not checked.
+	// WouldBootstrapCluster, if not nil, reports whether a new member would start a second cluster although this node
+	// already belongs to one.
 	Founds func(ctx context.Context, next render.Manifest) bool
-	// Baseline describes the member before it gets another image. Nil: nothing is recorded.
+	// Baseline, if not nil, describes the member before its image changes.
 	Baseline func(ctx context.Context, old render.Manifest) state.EtcdBaseline
-	// CheckMigration reports whether the cluster has moved beyond the old version; see etcd.Etcd.CheckMigration. Nil: only the data are read.
+	// CheckMigration reports whether the cluster has moved beyond the old version; see etcd.Client.CheckMigration. If it
+	// is nil, only the member's data is inspected.
 	CheckMigration func(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []state.EtcdMember) etcd.Migration
 }
 
-// founds refuses an etcd that would found a second cluster. Its API server would serve an empty cluster to clients of the load balancer.
-func (r *Rollout) founds(ctx context.Context, p *plan) error {
+// checkEtcdBootstrap refuses an etcd member that would bootstrap a second cluster. Its API server would serve an empty
+// cluster to the clients of the load balancer.
+func (r *Rollout) checkEtcdBootstrap(ctx context.Context, p *plan) error {
 	if r.Etcd == nil || r.Etcd.Founds == nil {
 		return nil
 	}
 	var objections []guard.Objection
 	for _, change := range p.changes {
-		if change.Old == nil && change.New != nil && r.Etcd.Founds(ctx, *change.New) {
+		isNewPod := change.Old == nil && change.New != nil
+		if isNewPod && r.Etcd.Founds(ctx, *change.New) {
 			// The Of text is a released identifier. Do not change it.
-			objections = append(objections, guard.Objection{Guard: nodeselect.EtcdQuorum, Of: "a new cluster of " + change.Pod(),
-				Reason: fmt.Sprintf("Pod %s has no data here and is told of no other member, so it would found a cluster of its own beside the one that this node belongs to; "+
-					"add it to that one (etcdctl member add), and give it --initial-cluster with all members and --initial-cluster-state=existing", change.Pod())})
+			objections = append(objections, guard.Objection{
+				Guard: nodeselect.EtcdQuorum,
+				Of:    "a new cluster of " + change.Pod(),
+				Reason: fmt.Sprintf("Pod %s has no data on this node and lists no other member, so it would bootstrap a new cluster although this node already belongs to one; "+
+					"add it to the existing cluster (etcdctl member add), list all members in --initial-cluster, and set --initial-cluster-state=existing", change.Pod()),
+			})
 		}
 	}
-	if err := p.check(objections...); err != nil {
-		return refuses(ForGuard, err)
+	if err := p.checkObjections(objections...); err != nil {
+		return newRefusalError(ForGuard, err)
 	}
 	return nil
 }
 
-// askEtcd returns the objections that can be overridden. Any other objection, and a failure to ask, is the error.
-func (r *Rollout) askEtcd(ctx context.Context, member manifestdir.Change) ([]guard.Objection, error) {
+// checkQuorum delays a change to etcd while the cluster needs this node's member. That applies even to an unhealthy node,
+// because losing two members is worse than losing one. Only an automatic rollback skips the check, because its member is
+// usually down already.
+func (r *Rollout) checkQuorum(ctx context.Context, p *plan) error {
+	for _, member := range r.findEtcdStops(p) {
+		objections, err := r.queryQuorum(ctx, member)
+		if err == nil {
+			err = p.checkObjections(objections...)
+		}
+		if err != nil {
+			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because it changes Pod %s, and continues automatically once etcd can spare it: %v",
+				p.next.Short(), member.Old, err))
+		}
+	}
+	return nil
+}
+
+// recheckQuorum checks the quorum again after all waits, because a snapshot may have outlasted the time slice.
+func (r *Rollout) recheckQuorum(ctx context.Context, p *plan) error {
+	if !r.needsSlot(p) {
+		r.waitForFirstTimeSlice(ctx, p)
+	}
+	return r.checkQuorum(ctx, p)
+}
+
+func newEtcdWaitError(reason string) error {
+	return &No{Waits: state.Waits{For: ForEtcd, Again: time.Now().Add(quorumRetryInterval), Reason: reason}}
+}
+
+// queryQuorum returns the objections to stopping a member that can be overridden. It returns an error for any other
+// objection, or if etcd cannot be queried.
+func (r *Rollout) queryQuorum(ctx context.Context, member manifestdir.Change) ([]guard.Objection, error) {
 	objections, err := r.Etcd.MayChange(ctx, *member.Old, member.New)
 	for _, objection := range objections {
 		if objection.Of == "" {
@@ -70,95 +120,133 @@ func (r *Rollout) askEtcd(ctx context.Context, member manifestdir.Change) ([]gua
 	return objections, err
 }
 
-// waitForQuorum returns once etcd can spare the member that a change takes down. Other members may have failed since the transaction began, such as in a
-// power cut. After a minute it gives up; the change is begun again when etcd allows it.
+// waitForQuorum waits until etcd can spare the member that a change stops. Other members may have failed since the
+// transaction began, for example in a power failure. After quorumTimeout it gives up, and the change is retried once etcd
+// allows it.
 //
-// The quorum check is always the last step before the write. So it is repeated after a snapshot, and after the wait for the member's time slice. The
-// holder of a rollout slot waits for its time slice, too: nodes without a slot may reach their members at the same moment.
+// The quorum check is always the last step before the write, so it is repeated after a snapshot and after the wait for
+// the member's time slice. The holder of a rollout slot also waits for its time slice, because nodes without a slot may
+// stop their members at the same moment.
 func (r *Rollout) waitForQuorum(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	if r.Etcd == nil || !takesEtcdDown(change) || !t.policy().waitsBeforeWrite {
+	needsQuorum := isEtcdStop(change) && t.policy().waitsBeforeWrite
+	if r.Etcd == nil || !needsQuorum {
 		return nil
 	}
-	isOwnTime, isSaved := false, false
+	var isInTimeSlice, hasSnapshot bool
 	for {
 		waited, err := r.pollQuorum(ctx, t, change)
 		if err != nil {
 			return err
 		}
 		if waited {
-			isOwnTime, isSaved = false, false
+			isInTimeSlice = false
+			hasSnapshot = false
 		}
 		switch {
-		case !isSaved && r.snapshotLate(ctx, t, *change.Old):
-			isSaved = true
-		case !isOwnTime && r.stagger(ctx, *change.Old):
-			isOwnTime, isSaved = true, true
+		case !hasSnapshot && r.takeMissingSnapshot(ctx, t, *change.Old):
+			hasSnapshot = true
+		case !isInTimeSlice && r.waitForTimeSlice(ctx, *change.Old):
+			isInTimeSlice = true
+			hasSnapshot = true
 		default:
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// pollQuorum asks etcd until it can spare a member, and reports whether it had to ask more than once.
+// pollQuorum polls etcd until it can spare a member, and reports whether that took more than one attempt.
 func (r *Rollout) pollQuorum(ctx context.Context, t *transaction, change manifestdir.Change) (waited bool, err error) {
-	for end := time.Now().Add(longestWithoutQuorum); ; waited = true {
-		objections, err := r.askEtcd(ctx, change)
+	for deadline := time.Now().Add(quorumTimeout); ; waited = true {
+		objections, err := r.queryQuorum(ctx, change)
 		if err == nil {
 			err = guard.Refusal(guard.Standing(objections, t.Overrides))
 		}
 		switch {
 		case ctx.Err() != nil || err == nil:
 			return waited, context.Cause(ctx)
-		case !time.Now().Before(end):
-			return waited, &blameless{fmt.Sprintf("Pod %s is left as it is, since etcd cannot spare its member any more: %v", change.Old, err)}
+		case !time.Now().Before(deadline):
+			return waited, &blamelessError{fmt.Sprintf("Pod %s was not changed, because etcd can no longer spare its member: %v", change.Old, err)}
 		case !waited:
-			r.Log.WithError(err).WithField("pod", change.Pod()).Warn("waiting with this Pod until etcd can spare its member")
-			r.progress("waiting until etcd can spare its member: " + err.Error())
+			r.Log.WithError(err).WithField("pod", change.Pod()).Warn("waiting until etcd can spare its member")
+			r.reportProgress("waiting until etcd can spare its member: " + err.Error())
 		}
-		r.sleep(ctx, askEtcdSoon)
+		r.sleep(ctx, quorumPollInterval)
 	}
 }
 
-// snapshotLate takes a snapshot of a member that was down when the change began. It reports whether it has tried to.
-func (r *Rollout) snapshotLate(ctx context.Context, t *transaction, member render.Manifest) bool {
-	if t.policy().snapshot != snapshotRequired || r.Etcd.Saved(member).After(t.Started.Add(-longestUnsaved)) { // a repair waits for no copy
+// waitForFirstTimeSlice calls waitForTimeSlice for the first member that a plan stops, if there is one.
+func (r *Rollout) waitForFirstTimeSlice(ctx context.Context, p *plan) bool {
+	members := r.findEtcdStops(p)
+	return len(members) > 0 && r.waitForTimeSlice(ctx, *members[0].Old)
+}
+
+// waitForTimeSlice waits for the member's time slice, so that no two etcd members change at the same moment, and reports
+// whether it had to wait. Rollout slots alone do not ensure that, because operator rollbacks, drift repairs and nodes
+// without a cluster need no slot.
+func (r *Rollout) waitForTimeSlice(ctx context.Context, member render.Manifest) bool {
+	delay := r.Etcd.Stagger(ctx, member)
+	if delay == 0 {
+		return false
+	}
+	r.reportProgress(fmt.Sprintf("waiting for %s, so that no two members of etcd are changed at the same moment", delay.Round(time.Second)))
+	r.sleep(ctx, delay)
+	return true
+}
+
+// takeSnapshots saves the data of the members that a change stops, as its policy requires.
+func (r *Rollout) takeSnapshots(ctx context.Context, p *plan) error {
+	if p.policy().snapshot == snapshotNever {
+		return nil
+	}
+	for _, member := range r.findEtcdStops(p) {
+		err := r.takeSnapshot(ctx, *member.Old)
+		switch {
+		case err == nil:
+		case p.policy().snapshot == snapshotBestEffort && ctx.Err() == nil:
+			r.logFor(p.next.Origin).WithError(err).Warn("continuing without a snapshot, because this node is unhealthy")
+		default:
+			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because it changes Pod %s and there is no snapshot of its data: %v",
+				p.next.Short(), member.Old, err))
+		}
+	}
+	return nil
+}
+
+// takeMissingSnapshot takes a snapshot of a member that was down when the change began. It reports whether it made an
+// attempt.
+func (r *Rollout) takeMissingSnapshot(ctx context.Context, t *transaction, member render.Manifest) bool {
+	if t.policy().snapshot != snapshotRequired || r.Etcd.Saved(member).After(t.Started.Add(-maxSnapshotAge)) {
 		return false
 	}
 	if err := r.takeSnapshot(ctx, member); err != nil && ctx.Err() == nil {
-		r.Log.WithError(err).WithField("pod", member.String()).Warn("going on without a snapshot: the change is in progress")
+		r.Log.WithError(err).WithField("pod", member.String()).Warn("continuing without a snapshot, because the change is already in progress")
 	}
 	return true
 }
 
-// longestUnsaved is how much older than the change a snapshot may be: the change may have waited for its slot after taking it.
-const longestUnsaved = 5 * time.Minute
-
-// In the middle of a change etcd is asked more often, and not for long.
-const (
-	askEtcdSoon          = 3 * time.Second
-	longestWithoutQuorum = time.Minute
-)
-
-// members returns the changes that take a member of etcd down.
-func (r *Rollout) members(p *plan) []manifestdir.Change {
+// findEtcdStops returns the changes of a plan that stop an etcd member, at most one per file.
+func (r *Rollout) findEtcdStops(p *plan) []manifestdir.Change {
 	if r.Etcd == nil {
 		return nil
 	}
-	var members []manifestdir.Change
+	var stops []manifestdir.Change
 	seen := map[string]bool{}
 	for _, change := range p.changes {
-		if takesEtcdDown(change) && !seen[change.File] {
-			members, seen[change.File] = append(members, change), true
+		if isEtcdStop(change) && !seen[change.File] {
+			stops = append(stops, change)
+			seen[change.File] = true
 		}
 	}
-	return members
+	return stops
 }
 
-func takesEtcdDown(change manifestdir.Change) bool {
+// isEtcdStop reports whether a change stops an etcd member.
+func isEtcdStop(change manifestdir.Change) bool {
 	return change.Old != nil && controlplane.Runs(change.Old.Pod, controlplane.Etcd)
 }
 
-// touchesEtcd reports whether a change takes a member down, or brings one that its rollback would take down.
-func touchesEtcd(change manifestdir.Change) bool {
-	return takesEtcdDown(change) || change.New != nil && controlplane.Runs(change.New.Pod, controlplane.Etcd)
+// isEtcdChange reports whether a change stops an etcd member, or starts one that its rollback would stop.
+func isEtcdChange(change manifestdir.Change) bool {
+	startsEtcd := change.New != nil && controlplane.Runs(change.New.Pod, controlplane.Etcd)
+	return startsEtcd || isEtcdStop(change)
 }

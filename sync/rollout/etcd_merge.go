@@ -14,11 +14,12 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// programFields are the fields of a container that have to match its image. For example, etcd 3.7 exits on the --experimental-* flags of 3.6.
+// programFields are the fields of a container that have to match its image. For example, etcd 3.7 exits on
+// the --experimental-* flags of 3.6.
 var programFields = []string{"image", "imagePullPolicy", "command", "args", "workingDir", "env", "envFrom", "volumeMounts"}
 
-// mergeEtcdProgram returns the old manifest with the image, command, environment and files of the upgraded etcd container. It works on generic documents,
-// so that fields which perch does not know survive.
+// mergeEtcdProgram returns the old manifest with the image, command, environment and files of the upgraded etcd
+// container. It works on generic documents, so that fields that perch does not recognize are preserved.
 func mergeEtcdProgram(old, upgraded render.Manifest) (render.Manifest, error) {
 	merged, err := decodeDocument(old)
 	if err != nil {
@@ -28,8 +29,8 @@ func mergeEtcdProgram(old, upgraded render.Manifest) (render.Manifest, error) {
 	if err != nil {
 		return render.Manifest{}, err
 	}
-	oldContainer := etcdOf(old).Container
-	newContainer := etcdOf(upgraded).Container
+	oldContainer := findEtcd(old).Container
+	newContainer := findEtcd(upgraded).Container
 	target := findContainer(merged, oldContainer.Name)
 	program := findContainer(source, newContainer.Name)
 	if target == nil || program == nil {
@@ -42,20 +43,20 @@ func mergeEtcdProgram(old, upgraded render.Manifest) (render.Manifest, error) {
 		}
 	}
 
-	// The volumes of the upgraded container come from the upgraded Pod, and all others from the old one. They keep the order of the upgraded Pod, so that
-	// the result equals that Pod if nothing else differs.
-	oldVolumes := listOf(merged, "volumes")
+	// The volumes of the upgraded container come from the upgraded Pod, and all others from the old one. They keep the
+	// order of the upgraded Pod, so that the result equals that Pod if nothing else differs.
+	oldVolumes := specList(merged, "volumes")
 	var volumes []any
-	for _, volume := range listOf(source, "volumes") {
-		if name := nameOf(volume); mounts(newContainer, name) {
+	for _, volume := range specList(source, "volumes") {
+		if name := elementName(volume); hasVolumeMount(newContainer, name) {
 			volumes = append(volumes, volume)
 		} else if oldVolume := findNamed(oldVolumes, name); oldVolume != nil {
 			volumes = append(volumes, oldVolume)
 		}
 	}
 	for _, volume := range oldVolumes {
-		name := nameOf(volume)
-		isObsolete := mounts(oldContainer, name) && !isMountedByOthers(old.Pod, oldContainer.Name, name)
+		name := elementName(volume)
+		isObsolete := hasVolumeMount(oldContainer, name) && !isMountedByOthers(old.Pod, oldContainer.Name, name)
 		if !isObsolete && findNamed(volumes, name) == nil {
 			volumes = append(volumes, volume)
 		}
@@ -102,38 +103,38 @@ func decodeDocument(m render.Manifest) (map[string]any, error) {
 	return document, nil
 }
 
-// listOf returns a list in the spec of a Pod, without copying it.
-func listOf(pod map[string]any, field string) []any {
+// specList returns a list field of a Pod's spec without copying it.
+func specList(pod map[string]any, field string) []any {
 	value, _, _ := unstructured.NestedFieldNoCopy(pod, "spec", field)
 	list, _ := value.([]any)
 	return list
 }
 
 func findContainer(pod map[string]any, name string) map[string]any {
-	return findNamed(slices.Concat(listOf(pod, "containers"), listOf(pod, "initContainers")), name)
+	return findNamed(slices.Concat(specList(pod, "containers"), specList(pod, "initContainers")), name)
 }
 
 func findNamed(list []any, name string) map[string]any {
 	for _, element := range list {
-		if object, isObject := element.(map[string]any); isObject && nameOf(object) == name {
+		if object, isObject := element.(map[string]any); isObject && elementName(object) == name {
 			return object
 		}
 	}
 	return nil
 }
 
-func nameOf(element any) string {
+func elementName(element any) string {
 	object, _ := element.(map[string]any)
 	name, _ := object["name"].(string)
 	return name
 }
 
-func mounts(container corev1.Container, volume string) bool {
+func hasVolumeMount(container corev1.Container, volume string) bool {
 	return slices.ContainsFunc(container.VolumeMounts, func(mount corev1.VolumeMount) bool { return mount.Name == volume })
 }
 
 func isMountedByOthers(pod *corev1.Pod, container, volume string) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(other corev1.Container) bool {
-		return other.Name != container && mounts(other, volume)
+		return other.Name != container && hasVolumeMount(other, volume)
 	})
 }

@@ -98,7 +98,7 @@ func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
 			spoil(etcd)
 			next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
 			err := m.apply(next, lifecycle.Held)
-			has(t, err, "waits, since it changes Pod kube-system/etcd", next.Short())
+			has(t, err, "is waiting because it changes Pod kube-system/etcd", next.Short())
 			if m.files() != "etcd.yaml=etcd:3.6.1 kube-scheduler.yaml=s:1" || m.History.State().InProgress != nil {
 				t.Error(m.files())
 			}
@@ -255,7 +255,7 @@ func TestAnOverrideCoversNoObjectionThatCameLater(t *testing.T) {
 			}
 			return nil, nil
 		}
-		has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.RolledBack), "is left as it is", "both are a quorum")
+		has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.RolledBack), "was not changed", "both are a quorum")
 	})
 }
 
@@ -326,7 +326,7 @@ func TestAnEtcdDoesNotFoundAClusterOfItsOwnOnANodeOfAnotherOne(t *testing.T) {
 	m.Etcd = (&member{}).hooks()
 	m.Etcd.Founds = func(_ context.Context, next render.Manifest) bool { return belongs && next.Name == "etcd" }
 	next := revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1")
-	has(t, m.apply(next, lifecycle.Refused), "would found a cluster of its own", "--initial-cluster-state=existing", "EtcdQuorum", "a new cluster of kube-system/etcd")
+	has(t, m.apply(next, lifecycle.Refused), "would bootstrap a new cluster", "--initial-cluster-state=existing", "EtcdQuorum", "a new cluster of kube-system/etcd")
 	if m.files() != "" {
 		t.Error(m.files())
 	}

@@ -15,20 +15,24 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// This file keeps a rollback from starting an old etcd on data that a newer minor version has migrated. Whether that has happened depends on the versions
-// of the members, and not on the health of the Pod: an etcd with a mistyped probe serves and migrates like any other.
+// This file keeps a rollback from starting an old etcd on data that a newer minor version has migrated. Whether that has
+// happened depends on the versions of the members rather than the health of the Pod, because an etcd with a mistyped
+// probe serves and migrates like any other.
 
 // errEtcdPinned restarts a rollback whose target has changed.
 var errEtcdPinned = errors.New("the rollback keeps the upgraded etcd")
 
-// recordEtcdBaseline records the state of the etcd member before a change gives it an image that may be of a newer minor version.
+// recordEtcdBaseline records the state of the etcd member before a change gives it an image that may be a newer
+// minor version.
 func (r *Rollout) recordEtcdBaseline(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	if r.Etcd == nil || r.Etcd.Baseline == nil || !takesEtcdDown(change) {
+	hasBaselineHook := r.Etcd != nil && r.Etcd.Baseline != nil
+	if !hasBaselineHook || !isEtcdStop(change) {
 		return nil
 	}
 	old := *change.Old
-	isRecorded := t.Etcd != nil && t.Etcd.Image == etcdOf(old).Container.Image
-	if isRecorded || !has(t.from, old) || len(findEtcdUpgrades(old, t.to)) == 0 {
+	isRecorded := t.Etcd != nil && t.Etcd.Image == findEtcd(old).Container.Image
+	isUpgrade := containsManifest(t.from, old) && len(findEtcdUpgrades(old, t.to)) > 0
+	if isRecorded || !isUpgrade {
 		return nil
 	}
 	baseline := r.Etcd.Baseline(ctx, old)
@@ -36,41 +40,45 @@ func (r *Rollout) recordEtcdBaseline(ctx context.Context, t *transaction, change
 		return context.Cause(ctx)
 	}
 	t.Etcd = &baseline
-	return r.save(t)
+	return r.saveChange(t)
 }
 
-// pinUpgradedEtcd makes a rollback keep the upgraded etcd if the old one may be unable to read the data. It reports whether the target of the
-// rollback has changed. It is called just before the old manifest is written, and again if the node is unhealthy with that manifest.
+// pinUpgradedEtcd makes a rollback keep the upgraded etcd if the old one may be unable to read the data. It reports
+// whether the rollback target has changed. It is called just before the old manifest is written, and again if
+// the node is unhealthy with that manifest.
 func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
 	scan, err := r.Dir.Scan()
 	if err != nil {
-		return false // no manifest can be written either
+		return false // No manifest can be written either.
 	}
 	for _, old := range t.from {
-		upgrades := slices.Concat(findEtcdUpgrades(old, t.to), findEtcdUpgrades(old, t.left))
+		upgrades := slices.Concat(findEtcdUpgrades(old, t.to), findEtcdUpgrades(old, t.replaced))
 		if len(upgrades) == 0 {
 			continue
 		}
 		upgraded := upgrades[0]
-		if i := slices.IndexFunc(upgrades, func(m render.Manifest) bool { return has(scan.Pods(), m) }); i >= 0 {
+		if i := slices.IndexFunc(upgrades, func(m render.Manifest) bool { return containsManifest(scan.Pods(), m) }); i >= 0 {
 			upgraded = upgrades[i]
 		}
 		found := scan.Pods().Of(old.File)
-		hasOldImage := found != nil && etcdOf(*found).Container.Image == etcdOf(old).Container.Image
-		if hasOldImage && found.Stamp.Attempt <= t.Attempt && len(t.Left) == 0 {
-			continue // the change has not reached etcd
+		hasOldImage := found != nil && findEtcd(*found).Container.Image == findEtcd(old).Container.Image
+		isUntouched := hasOldImage && found.Stamp.Attempt <= t.Attempt
+		if isUntouched && len(t.Left) == 0 {
+			continue // The change has not reached etcd.
 		}
 		migration := r.checkMigration(ctx, t, old, upgraded)
 		if ctx.Err() != nil {
 			return false
 		}
-		// Without evidence, a migration is assumed if the tags show an upgrade. That does not overturn an earlier decision to restore the old image.
-		isAssumed := migration.State == etcd.MaybeMigrated && etcdOf(upgraded).Version() != nil && !hasOldImage
+		// Without evidence, a migration is assumed if the tags show an upgrade. That does not overturn an earlier
+		// decision to restore the old image.
+		isAssumed := migration.State == etcd.MaybeMigrated && findEtcd(upgraded).Version() != nil && !hasOldImage
 		if migration.State == etcd.Migrated || isAssumed {
 			if hasOldImage {
-				// The manifest in place must stay known as perch's own. Otherwise it would count as a manual downgrade, which a rollback keeps.
+				// The manifest in place must remain known to perch. Otherwise it would count as a manual downgrade, which
+				// a rollback keeps.
 				t.Left = append(t.Left, t.From.Digest)
-				t.left = union(t.left, t.from)
+				t.replaced = union(t.replaced, t.from)
 			}
 			r.keepEtcdProgram(t, old, upgraded, migration.Reason)
 			return true
@@ -85,18 +93,18 @@ func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
 // checkMigration gathers the evidence on whether the old etcd can still read the data.
 func (r *Rollout) checkMigration(ctx context.Context, t *transaction, old, upgraded render.Manifest) (migration etcd.Migration) {
 	var baseline state.EtcdBaseline
-	if t.Etcd != nil && t.Etcd.Image == etcdOf(old).Container.Image {
+	if t.Etcd != nil && t.Etcd.Image == findEtcd(old).Container.Image {
 		baseline = *t.Etcd
 	}
-	oldVersion := etcdOf(old).Version()
+	oldVersion := findEtcd(old).Version()
 	if oldVersion == nil {
 		oldVersion, _ = version.ParseGeneric(baseline.Version)
 	}
 	if oldVersion == nil {
 		return etcd.Migration{State: etcd.NotMigrated, Reason: "its version is unknown, so no upgrade can be detected"}
 	}
-	if next := etcdOf(upgraded).Version(); next != nil && !etcd.IsNewerMinor(next, oldVersion) {
-		return etcd.Migration{State: etcd.NotMigrated, Reason: "the minor version has not risen"}
+	if next := findEtcd(upgraded).Version(); next != nil && !etcd.IsNewerMinor(next, oldVersion) {
+		return etcd.Migration{State: etcd.NotMigrated, Reason: "the minor version has not increased"}
 	}
 	r.runBlocking(ctx, func() {
 		if r.Etcd == nil || r.Etcd.CheckMigration == nil {
@@ -108,51 +116,52 @@ func (r *Rollout) checkMigration(ctx context.Context, t *transaction, old, upgra
 	return migration
 }
 
-// keepEtcdProgram changes the target of a rollback, so that it keeps the image, command, environment and files of the upgraded etcd. If the change
-// consists of nothing else, no rollback is left, and the transaction goes forward again.
+// keepEtcdProgram changes the target of a rollback, so that it keeps the image, command, environment and files of the
+// upgraded etcd. If the change consists of nothing else, nothing remains to roll back and the transaction moves forward.
 func (r *Rollout) keepEtcdProgram(t *transaction, old, upgraded render.Manifest, reason string) {
-	log := r.log(t.To).WithField("pod", old.String())
+	log := r.logFor(t.To).WithField("pod", old.String())
 	merged, err := mergeEtcdProgram(old, upgraded)
 	if err != nil {
 		log.WithError(err).Error("keeping the whole new manifest of etcd, because it cannot be merged with the old one")
 		merged = upgraded
 		merged.File = old.File
 	}
-	kept := fmt.Sprintf("etcd keeps the image %s with its command, environment and files, because %s", etcdOf(upgraded).Container.Image, reason)
+	kept := fmt.Sprintf("etcd keeps the image %s with its command, environment and files, because %s", findEtcd(upgraded).Container.Image, reason)
 	log.Warn(kept)
 	t.Back.Reason += "; " + kept
 	if union(render.Manifests{merged}, t.from).Digest() == t.target().Digest() {
 		t.Stuck = t.Back.Reason
 		t.Back = nil
 	}
-	if err := r.moveStart(t, merged); err != nil {
-		log.WithError(err).Error("continuing the rollback without a record of that")
+	if err := r.pinManifest(t, merged); err != nil {
+		log.WithError(err).Error("failed to record the new rollback target; continuing the rollback")
 	}
 }
 
 // findEtcdUpgrades returns the manifests that replace an etcd with an image that is, or may be, of a newer minor version.
 func findEtcdUpgrades(old render.Manifest, candidates render.Manifests) render.Manifests {
-	before, runs := controlplane.Find(old.Pod, controlplane.Etcd)
-	if !runs {
+	before, ok := controlplane.Find(old.Pod, controlplane.Etcd)
+	if !ok {
 		return nil
 	}
 	var upgrades render.Manifests
 	for _, m := range candidates {
-		after, runs := controlplane.Find(m.Pod, controlplane.Etcd)
-		if !runs || after.Container.Image == before.Container.Image {
+		after, ok := controlplane.Find(m.Pod, controlplane.Etcd)
+		if !ok || after.Container.Image == before.Container.Image {
 			continue
 		}
 		isRenamed := candidates.Of(old.File) == nil
 		isSameMinor := before.Version() != nil && after.Version() != nil && !etcd.IsNewerMinor(after.Version(), before.Version())
-		if (m.File == old.File || isRenamed) && !isSameMinor {
+		isSuccessor := m.File == old.File || isRenamed
+		if isSuccessor && !isSameMinor {
 			upgrades = append(upgrades, m)
 		}
 	}
 	return upgrades
 }
 
-// etcdOf returns the etcd that a Pod runs, or the zero value.
-func etcdOf(m render.Manifest) controlplane.Component {
+// findEtcd returns the etcd that a Pod runs, or the zero value.
+func findEtcd(m render.Manifest) controlplane.Component {
 	component, _ := controlplane.Find(m.Pod, controlplane.Etcd)
 	return component
 }

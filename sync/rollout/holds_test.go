@@ -100,7 +100,7 @@ func TestHoldsThatCannotBeReadHoldTheNode(t *testing.T) {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		has(t, m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Held), path, "cannot be read")
+		has(t, m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Held), path, "read holds from")
 	}
 	m.hold(release)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
@@ -210,7 +210,7 @@ func TestWhereThereIsNothingToReturnToNobodyCanRollBack(t *testing.T) {
 	if back {
 		t.Error("it rolled back")
 	}
-	has(t, err, "no other one to return to")
+	has(t, err, "no revision to roll back to")
 }
 
 func TestHistoryTellsWhatBecameOfEachChange(t *testing.T) {

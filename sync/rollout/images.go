@@ -41,8 +41,8 @@ func (b *pullBackoff) recordFailure(next state.Revision, err error) error {
 		*b = pullBackoff{digest: next.Digest, delays: delays}
 	}
 	b.retryAt = time.Now().Add(b.delays.NextBackOff())
-	b.err = refuses(ForImages, fmt.Errorf("revision %s of commit %s is not begun: %w; nothing was changed on this node; "+
-		"it is tried again by itself, after some minutes at most", next.Short(), next.ShortCommit(), err))
+	b.err = newRefusalError(ForImages, fmt.Errorf("revision %s of commit %s was not started: %w; nothing was changed on this node; "+
+		"it will be retried automatically within a few minutes", next.Short(), next.ShortCommit(), err))
 	return b.err
 }
 
@@ -54,9 +54,9 @@ func (b *pullBackoff) reset() { *b = pullBackoff{} }
 // outage. A drift repair restores a missing or invalid manifest without waiting for its images, because that Pod is
 // already down and the kubelet keeps pulling.
 func (r *Rollout) pullImages(ctx context.Context, p *plan) error {
-	set := p.arriving()
+	set := p.incomingManifests()
 	if p.kind == state.KindDriftRepair {
-		set = only(set, files(p.inPlace))
+		set = selectFiles(set, fileNames(p.inPlace))
 	}
 	if len(set) == 0 {
 		return nil
@@ -75,7 +75,7 @@ func (r *Rollout) pullImages(ctx context.Context, p *plan) error {
 
 // HasPendingWork reports whether a change is in progress or an image pull is due for a retry. Neither should wait for
 // the next poll.
-func (r *Rollout) Due() bool { return r.inProgress() != nil || r.pullBackoff.isRetryDue() }
+func (r *Rollout) Due() bool { return r.openChange() != nil || r.pullBackoff.isRetryDue() }
 
 // SetDesired records the revision that Git currently specifies. Pulls for any other revision are no longer retried.
 func (r *Rollout) Names(revision state.Revision) {

@@ -10,7 +10,7 @@ import (
 // findUpdatableUID returns the UID of the running Pod if it can be updated in place. An empty result means that the Pod
 // is replaced, which always works but takes longer.
 func (r *Rollout) findUpdatableUID(ctx context.Context, in installation, change manifestdir.Change) string {
-	if r.Mirrors == nil || in.unseen != nil {
+	if r.Mirrors == nil || in.unobservableErr != nil {
 		return ""
 	}
 	if !in.policy().canUpdateInPlace || !change.GoesInPlace() {
@@ -38,5 +38,5 @@ func (r *Rollout) touchManifest(manifest render.Manifest) error {
 		return err
 	}
 	change := manifestdir.Change{Action: manifestdir.Replace, File: manifest.File, Old: &manifest, New: &manifest, UID: manifest.Stamp.UID}
-	return r.carryAgain(change, attempt)
+	return r.rewriteManifest(change, attempt)
 }

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,138 +13,165 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// This file is about versions of the control plane that somebody else has put in place, as `kubeadm upgrade` does. Putting the old version back would
-// undo the upgrade, and an older etcd may not start on the newer data. So perch treats such a Pod as adopted: it is not healed, and a rollback returns
-// to it, even during a change. That ends when Git names the same or a newer version, or after `perch sync --put-back`.
+// This file handles control-plane versions that were changed outside perch, for example by `kubeadm upgrade`. Restoring
+// the old version would undo the upgrade, and an older etcd may not start on the newer data. perch therefore treats such a
+// Pod as adopted: a drift repair skips it, and a rollback keeps it, even if the upgrade happens during the change. That
+// ends when Git specifies the same or a newer version, or after `perch sync --put-back`.
 
-// HowToGoOn says what an operator can do about a version that somebody has changed on a node.
-const HowToGoOn = "to keep it, `perch init --into CLONE` takes the node's manifests into the repository: commit and push; to undo it, `perch sync --put-back`"
+// ManualUpgradeAdvice explains how an operator can resolve a manual upgrade.
+const HowToGoOn = "to keep it, import the node's manifests with `perch init --into CLONE`, then commit and push; to undo it, run `perch sync --put-back`"
 
-// changedVersion is a component of the control plane in another version than any that perch has put there.
-type changedVersion struct {
-	found render.Manifest
-	is    controlplane.Component
-	was   []string // its releases in what perch knows
+// manualUpgrade describes a control-plane component that runs a version that perch has not installed.
+type manualUpgrade struct {
+	manifest  render.Manifest
+	component controlplane.Component
+	// knownReleases lists the releases of the component in the revisions that perch has written.
+	knownReleases []string
 }
 
-func (v changedVersion) String() string {
-	return fmt.Sprintf("%s of Pod %s has %s now, not %s", v.found.File, v.found, named(v.is.Release()), named(v.was[0]))
+func (u manualUpgrade) String() string {
+	return fmt.Sprintf("%s of Pod %s has %s instead of %s",
+		u.manifest.File, u.manifest, describeRelease(u.component.Release()), describeRelease(u.knownReleases[0]))
 }
 
-func named(release string) string {
+func describeRelease(release string) string {
 	if release == "" {
 		return "an image without a version"
 	}
 	return "version " + release
 }
 
-// changedVersions compares what is in place with the sets that perch knows of this node. An image that names no version, like "latest", is an edit as any other.
-func changedVersions(scan manifestdir.Scan, known ...render.Manifests) []changedVersion {
-	var changed []changedVersion
+// checkManualUpgrades delays a revision that would undo a manual upgrade.
+func (r *Rollout) checkManualUpgrades(_ context.Context, p *plan) error {
+	reverted := p.revertedUpgrades()
+	if len(reverted) == 0 {
+		return nil
+	}
+	return newWaitError(ForVersion, fmt.Sprintf("revision %s of commit %s is waiting because it would undo a manual version change, such as one by `kubeadm upgrade`: %s; %s",
+		p.next.Short(), p.next.ShortCommit(), describeUpgrades(reverted), HowToGoOn))
+}
+
+// findManualUpgrades compares the versions in the manifest directory with those in the known sets. A change to an image
+// without a version, such as "latest", counts as ordinary drift.
+func findManualUpgrades(scan manifestdir.Scan, known ...render.Manifests) []manualUpgrade {
+	var upgrades []manualUpgrade
 	for _, found := range scan.Of(union(known...)) {
-		if slices.ContainsFunc(known, func(set render.Manifests) bool { return has(set, found) }) {
+		if slices.ContainsFunc(known, func(set render.Manifests) bool { return containsManifest(set, found) }) {
 			continue
 		}
-		for _, is := range controlplane.Of(found.Pod) {
-			v := changedVersion{found: found, is: is}
+		for _, component := range controlplane.Of(found.Pod) {
+			var releases []string
 			for _, set := range known {
 				if m := set.Of(found.File); m != nil && m.String() == found.String() {
-					if was, runs := controlplane.Find(m.Pod, is.Name); runs {
-						v.was = append(v.was, was.Release())
+					if previous, ok := controlplane.Find(m.Pod, component.Name); ok {
+						releases = append(releases, previous.Release())
 					}
 				}
 			}
-			if len(v.was) > 0 && is.Release() != "" && !slices.Contains(v.was, is.Release()) {
-				changed = append(changed, v)
+			isNewRelease := component.Release() != "" && !slices.Contains(releases, component.Release())
+			if len(releases) > 0 && isNewRelease {
+				upgrades = append(upgrades, manualUpgrade{manifest: found, component: component, knownReleases: releases})
 			}
 		}
 	}
-	return changed
+	return upgrades
 }
 
-// known returns the sets that perch has written or was about to write. The first is the confirmed one, as it was before any upgrade by hand.
-func (r *Rollout) known() []render.Manifests {
-	own, _ := r.own() // what cannot be read is said by the change that needs it
-	change := r.inProgress()
+// knownManifestSets returns the sets that perch has written or was about to write. The first is the confirmed set as it
+// was before any manual upgrade.
+func (r *Rollout) knownManifestSets() []render.Manifests {
+	owned, _ := r.ownedRevision() // The change that needs an unreadable revision reports the error.
+	change := r.openChange()
 	if change == nil {
-		return []render.Manifests{own.Manifests}
+		return []render.Manifests{owned.Manifests}
 	}
-	sets := r.setsOf(*change)
-	sets[0] = union(own.Manifests, sets[0])
+	sets := r.loadManifestSets(*change)
+	sets[0] = union(owned.Manifests, sets[0])
 	return sets
 }
 
-// setsOf returns the revisions of a change, the old one first.
-func (r *Rollout) setsOf(change state.Transaction) []render.Manifests {
+// loadManifestSets returns the manifests of each revision of a change, starting with the old revision.
+func (r *Rollout) loadManifestSets(change state.Transaction) []render.Manifests {
 	var sets []render.Manifests
 	for _, digest := range append([]string{change.From.Digest, change.To.Digest}, change.Left...) {
-		set, _ := r.load(digest) // likewise
+		set, _ := r.loadRevision(digest) // The change that needs an unreadable revision reports the error.
 		sets = append(sets, set)
 	}
 	return sets
 }
 
-// besideVersions is a set without the Pods whose version somebody has changed.
-func besideVersions(set render.Manifests, changed []changedVersion) render.Manifests {
+// withoutUpgrades returns a set without the manually upgraded Pods.
+func withoutUpgrades(set render.Manifests, upgrades []manualUpgrade) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
-		return slices.ContainsFunc(changed, func(v changedVersion) bool { return v.found.File == m.File })
+		return slices.ContainsFunc(upgrades, func(u manualUpgrade) bool { return u.manifest.File == m.File })
 	})
 }
 
-// undoes returns the upgrades by hand that a revision of Git would undo. A revision undoes none if it names the version in place, or a newer one that
-// was pushed since. An operator's order is always carried out.
-func (p *plan) undoes() []changedVersion {
+// revertedUpgrades returns the manual upgrades that a revision from Git would undo. A revision does not undo an upgrade
+// if it specifies the installed version, or a newer version that was pushed since. An operator's request is always
+// carried out.
+func (p *plan) revertedUpgrades() []manualUpgrade {
 	if p.next.Source != state.SourceGit || p.PutsBack {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(p.versions), func(v changedVersion) bool {
-		manifest := p.next.Manifests.Of(v.found.File)
+	return slices.DeleteFunc(slices.Clone(p.manualUpgrades), func(u manualUpgrade) bool {
+		manifest := p.next.Manifests.Of(u.manifest.File)
 		if manifest == nil {
 			return false
 		}
-		then, runs := controlplane.Find(manifest.Pod, v.is.Name)
-		from, to := v.is.Version(), then.Version()
-		newer := from != nil && to != nil && from.LessThan(to) && !slices.Contains(v.was, then.Release())
-		return runs && (then.Release() == v.is.Release() || newer)
+		desired, ok := controlplane.Find(manifest.Pod, u.component.Name)
+		if !ok {
+			return false
+		}
+		if desired.Release() == u.component.Release() {
+			return true
+		}
+		from := u.component.Version()
+		to := desired.Version()
+		isNewer := from != nil && to != nil && from.LessThan(to)
+		return isNewer && !slices.Contains(u.knownReleases, desired.Release())
 	})
 }
 
-func list(changed []changedVersion) string {
-	var texts []string
-	for _, v := range changed {
-		texts = append(texts, v.String())
+func describeUpgrades(upgrades []manualUpgrade) string {
+	var descriptions []string
+	for _, upgrade := range upgrades {
+		descriptions = append(descriptions, upgrade.String())
 	}
-	return strings.Join(texts, ", ")
+	return strings.Join(descriptions, ", ")
 }
 
-// upgraded returns the versions in place that are none of a change's: somebody has changed them meanwhile.
-func (r *Rollout) upgraded(t *transaction) []changedVersion {
+// findConcurrentUpgrades returns the manual upgrades that have happened since a change began.
+func (r *Rollout) findConcurrentUpgrades(t *transaction) []manualUpgrade {
 	scan, err := r.Dir.Scan()
 	if err != nil {
-		return nil // it is said by the change itself
+		return nil // The change itself reports the error.
 	}
-	return changedVersions(scan, r.setsOf(t.Transaction)...)
+	return findManualUpgrades(scan, r.loadManifestSets(t.Transaction)...)
 }
 
-func meanwhile(upgraded []changedVersion) error {
-	return &blameless{"somebody has changed a version on this node meanwhile, as `kubeadm upgrade` does: " + list(upgraded)}
+func newConcurrentUpgradeError(upgrades []manualUpgrade) error {
+	return &blamelessError{"a version was changed manually during the change, for example by `kubeadm upgrade`: " + describeUpgrades(upgrades)}
 }
 
-// keepUpgraded makes the versions that somebody has changed part of what a change returns to. They stay what perch has only found.
-func (r *Rollout) keepUpgraded(t *transaction) {
-	upgraded := r.upgraded(t)
-	if len(upgraded) == 0 {
+// adoptConcurrentUpgrades adds the manual upgrades that have happened during a change to its rollback target. Their
+// files count as adopted rather than owned.
+func (r *Rollout) adoptConcurrentUpgrades(t *transaction) {
+	upgrades := r.findConcurrentUpgrades(t)
+	if len(upgrades) == 0 {
 		return
 	}
 	var errs []error
-	for _, v := range upgraded {
-		from, err := r.merge(t.From, t.from, v.found, fmt.Sprintf("%s (with Pod %s as it was found)", t.From.Subject, v.found))
-		t.From, t.from = from.Origin, from.Manifests
-		t.Adopted = append(t.Adopted, v.found.File)
+	for _, upgrade := range upgrades {
+		subject := fmt.Sprintf("%s (with Pod %s as it was found)", t.From.Subject, upgrade.manifest)
+		from, err := r.stageMergedRevision(t.From, t.from, upgrade.manifest, subject)
+		t.From = from.Origin
+		t.from = from.Manifests
+		t.Adopted = append(t.Adopted, upgrade.manifest.File)
 		errs = append(errs, err)
 	}
-	r.log(t.To).Warn(meanwhile(upgraded).Error() + "; that stays, and all else is put back")
-	if err := errors.Join(append(errs, r.save(t))...); err != nil { // a rollback does not wait for the disk
-		r.Log.WithError(err).Error("what somebody has changed cannot be recorded; leaving it all the same")
+	r.logFor(t.To).Warn(newConcurrentUpgradeError(upgrades).Error() + "; keeping that version and rolling back everything else")
+	if err := errors.Join(append(errs, r.saveChange(t))...); err != nil { // A disk error must not stop a rollback.
+		r.Log.WithError(err).Error("failed to record the manual upgrade; keeping it anyway")
 	}
 }

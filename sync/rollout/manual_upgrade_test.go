@@ -123,7 +123,7 @@ func TestACommitGoesOnOnceItNamesWhatWasUpgraded(t *testing.T) {
 			}
 			err := m.apply(next, lifecycle.Held)
 			var waits *rollout.No
-			if !errors.As(err, &waits) || waits.For != rollout.ForVersion || !strings.Contains(err.Error(), "version 1.37.2 now, not version 1.36.3") ||
+			if !errors.As(err, &waits) || waits.For != rollout.ForVersion || !strings.Contains(err.Error(), "version 1.37.2 instead of version 1.36.3") ||
 				!strings.Contains(err.Error(), "perch init --into") || !strings.Contains(err.Error(), "perch sync --put-back") {
 				t.Errorf("it says %v", err)
 			}
@@ -294,7 +294,7 @@ func TestWhatWasMendedByHandWithAnotherVersionIsConfirmedOncePushed(t *testing.T
 	m.judge = unhealthyWith(api36)
 	m.apply(revision("c1", "kube-apiserver="+api36), lifecycle.Degraded)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
-	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded || !strings.Contains(err.Error(), "version 1.37.2 now") {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded || !strings.Contains(err.Error(), "version 1.37.2 instead") {
 		t.Errorf("%s %v", outcome, err)
 	}
 	m.apply(revision("c2", "kube-apiserver="+api37), lifecycle.Confirmed)

@@ -58,7 +58,7 @@ type mirrorRenewer struct {
 // RenewMirrors replaces the outdated mirrors of Pods that were updated in place, without restarting any Pod. The agent
 // calls it when it is idle. It does nothing if all mirrors are current, or while an operator holds the node or a Pod.
 func (r *Rollout) RenewMirrors(ctx context.Context) {
-	if r.Mirrors == nil || r.inProgress() != nil {
+	if r.Mirrors == nil || r.openChange() != nil {
 		return
 	}
 	renewer := mirrorRenewer{mirrorState: &r.mirrorState, client: r.Mirrors, dir: r.Dir, store: r.History, log: r.Log, touch: r.touchManifest}

@@ -5,14 +5,15 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// newRefusal returns the error for objections that are not overridden, with the advice that fits the cause of the change. It is nil without objections.
-func (p *plan) newRefusal(objections []guard.Objection) error {
+// newGuardError returns the error for objections that are not overridden, with advice that matches the cause of the
+// change. It returns nil if there are no objections.
+func (p *plan) newGuardError(objections []guard.Objection) error {
 	if len(objections) == 0 {
 		return nil
 	}
 	refusal := &guard.Error{Objections: objections, ContentID: p.next.ContentID, Given: p.next.Overrides}
 	switch {
-	case p.restores, p.kind == state.KindDriftRepair, p.next.Source == state.SourceConfirmed:
+	case p.isTargetConfirmed, p.kind == state.KindDriftRepair, p.next.Source == state.SourceConfirmed:
 		refusal.Cause = guard.ByDriftRepair
 	case p.next.Source == state.SourceOperator:
 		refusal.Cause = guard.ByRollback
@@ -20,7 +21,8 @@ func (p *plan) newRefusal(objections []guard.Objection) error {
 	return refusal
 }
 
-// guardWarnings reports the guards that cannot protect this node: because of a broad override, or an image without a version. It sends no requests.
+// guardWarnings reports the guards that cannot protect this node because of a broad override or an image without a
+// version. It sends no requests.
 func guardWarnings(next state.Revision) []state.Warning {
 	var warnings []state.Warning
 	for _, message := range guard.OverrideWarnings(next.Overrides, next.Manifests) {

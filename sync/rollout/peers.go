@@ -14,71 +14,74 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// ForPeers names the check that keeps the API servers of a cluster from restarting at the same time; see package peers.
+// CheckPeers is the name of the check that keeps the API servers of a cluster from restarting at the same time; see
+// package peers.
 const ForPeers = "peers"
 
 const (
-	// peersRetryInterval is how soon a revision that waits for a peer is checked again.
+	// peersRetryInterval is the delay before a waiting revision checks the peers again.
 	peersRetryInterval = 10 * time.Second
 	// peersPollInterval is how often the peers are probed during a wait for the time slice, or in the middle of a change.
 	peersPollInterval = 5 * time.Second
 )
 
-// stopsAPIServer reports whether a change stops an API server, or the etcd member beside one.
-func stopsAPIServer(change manifestdir.Change) bool {
-	return takesEtcdDown(change) || change.Old != nil && controlplane.Runs(change.Old.Pod, controlplane.APIServer)
+// isAPIServerStop reports whether a change stops an API server, or an etcd member on which one depends.
+func isAPIServerStop(change manifestdir.Change) bool {
+	return isEtcdStop(change) || change.Old != nil && controlplane.Runs(change.Old.Pod, controlplane.APIServer)
 }
 
-// checkPeers makes a revision wait while the API server of a peer is not ready. Until a change has begun, it can still be held or replaced by a newer
-// commit. So a node without a rollout slot also waits for its time slice here: all nodes may have received the commit at the same moment, and none of
-// them has started to restart yet.
+// checkPeers delays a revision while the API server of a peer is not ready. A node without a rollout slot also waits for
+// its time slice, because all nodes may have received the commit at the same moment, before any of them has restarted.
+// It waits here because a change that has not started can still be held or replaced by a newer commit.
 func (r *Rollout) checkPeers(ctx context.Context, p *plan) error {
-	if r.Peers == nil || !slices.ContainsFunc(p.changes, stopsAPIServer) {
+	if r.Peers == nil || !slices.ContainsFunc(p.changes, isAPIServerStop) {
 		return nil
 	}
-	for ctx.Err() == nil && !p.skipsPeers() {
-		verdict, err := r.askPeers(ctx, p.next.Manifests)
+	for ctx.Err() == nil && !p.shouldSkipPeers() {
+		verdict, err := r.probePeers(ctx, p.next.Manifests)
 		switch {
 		case err != nil:
 			return err
 		case len(verdict.Unready) > 0:
 			return &No{Waits: state.Waits{For: ForPeers, Again: time.Now().Add(peersRetryInterval),
-				Reason: fmt.Sprintf("revision %s waits because it interrupts this node's API server and %s", p.next.Short(), describeUnready(verdict))}}
+				Reason: fmt.Sprintf("revision %s is waiting because it interrupts this node's API server and %s", p.next.Short(), describeUnready(verdict))}}
 		case verdict.Wait == 0 || r.needsSlot(p):
 			return nil
 		}
-		r.pauseForPeers(ctx, verdict)
+		r.sleepUntilNextProbe(ctx, verdict)
 	}
 	return nil
 }
 
-// waitToWrite returns once a change may stop the Pod that it replaces or removes: within this node's time slice, while the API servers of all peers are
-// ready and etcd can spare the member. The holder of a rollout slot waits too, because drift repairs and operator rollbacks take no slot.
+// waitToWrite waits until a change may stop the Pod that it replaces or removes. That requires this node's time slice,
+// ready API servers on all peers, and an etcd that can spare the member. The holder of a rollout slot also waits, because
+// drift repairs and operator rollbacks take no slot.
 func (r *Rollout) waitToWrite(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	if r.Peers == nil || !stopsAPIServer(change) || !t.policy().waitsBeforeWrite {
+	needsPeers := isAPIServerStop(change) && t.policy().waitsBeforeWrite
+	if r.Peers == nil || !needsPeers {
 		return r.waitForQuorum(ctx, t, change)
 	}
 	for {
-		if err := r.waitForPeers(ctx, t, change); err != nil || !takesEtcdDown(change) {
+		if err := r.waitForPeers(ctx, t, change); err != nil || !isEtcdStop(change) {
 			return err
 		}
-		if err := r.waitForQuorum(ctx, t, change); err != nil || t.options.skipsPeers() {
+		if err := r.waitForQuorum(ctx, t, change); err != nil || t.options.shouldSkipPeers() {
 			return err
 		}
-		// The wait for etcd ends within a time slice, but that may be a later one.
-		verdict, err := r.askPeers(ctx, t.to)
+		// The wait for etcd ends within a time slice, but possibly a later one, so the peers are probed again.
+		verdict, err := r.probePeers(ctx, t.to)
 		if err != nil || len(verdict.Unready) == 0 {
 			return err
 		}
 	}
 }
 
-// waitForPeers returns within this node's time slice, once every peer is ready or gone.
+// waitForPeers waits until every peer is ready or gone, and returns within this node's time slice.
 func (r *Rollout) waitForPeers(ctx context.Context, t *transaction, change manifestdir.Change) error {
 	log := r.Log.WithField("pod", change.Pod())
 	logged := false
-	for ctx.Err() == nil && !t.options.skipsPeers() {
-		verdict, err := r.askPeers(ctx, t.to)
+	for ctx.Err() == nil && !t.options.shouldSkipPeers() {
+		verdict, err := r.probePeers(ctx, t.to)
 		if err != nil {
 			return err
 		}
@@ -92,12 +95,12 @@ func (r *Rollout) waitForPeers(ctx context.Context, t *transaction, change manif
 			log.Info("waiting because " + describeUnready(verdict))
 			logged = true
 		}
-		r.pauseForPeers(ctx, verdict)
+		r.sleepUntilNextProbe(ctx, verdict)
 	}
 	return context.Cause(ctx)
 }
 
-func (r *Rollout) askPeers(ctx context.Context, next render.Manifests) (peers.Verdict, error) {
+func (r *Rollout) probePeers(ctx context.Context, next render.Manifests) (peers.Verdict, error) {
 	scan, err := r.Dir.Scan()
 	if err != nil {
 		return peers.Verdict{}, err
@@ -106,27 +109,29 @@ func (r *Rollout) askPeers(ctx context.Context, next render.Manifests) (peers.Ve
 	return verdict, context.Cause(ctx)
 }
 
-// pauseForPeers pauses until the peers are to be probed again, and no longer than until this node's time slice starts.
-func (r *Rollout) pauseForPeers(ctx context.Context, verdict peers.Verdict) {
-	wait := peersPollInterval
+// sleepUntilNextProbe sleeps until the next probe of the peers or the start of this node's time slice, whichever comes
+// first.
+func (r *Rollout) sleepUntilNextProbe(ctx context.Context, verdict peers.Verdict) {
+	delay := peersPollInterval
 	if verdict.Wait > 0 {
-		wait = min(wait, verdict.Wait)
+		delay = min(delay, verdict.Wait)
 	}
 	if len(verdict.Unready) > 0 {
-		r.progress("waiting because " + describeUnready(verdict))
+		r.reportProgress("waiting because " + describeUnready(verdict))
 	} else {
-		r.progress(fmt.Sprintf("waiting %s for this node's time slice, so that the API servers restart one at a time", verdict.Wait.Round(time.Second)))
+		r.reportProgress(fmt.Sprintf("waiting %s for this node's time slice, so that the API servers restart one at a time", verdict.Wait.Round(time.Second)))
 	}
-	r.sleep(ctx, wait)
+	r.sleep(ctx, delay)
 }
 
 func describeUnready(verdict peers.Verdict) string {
-	return fmt.Sprintf("%s; a node is waited for until it is ready, for at most %.0f minutes", strings.Join(verdict.Unready, ", and "), peers.GoneAfter.Minutes())
+	return fmt.Sprintf("%s; perch waits at most %.0f minutes for a node to become ready", strings.Join(verdict.Unready, ", and "), peers.GoneAfter.Minutes())
 }
 
-func (o Options) skipsPeers() bool { return o.IsAlone != nil && o.IsAlone() }
+func (o Options) shouldSkipPeers() bool { return o.IsAlone != nil && o.IsAlone() }
 
-// ObservePeers keeps track of the peers between changes, so that a change does not wait for one that is long gone. Call it at least once a minute.
+// ObservePeers keeps track of the peers between changes, so that a change does not wait for one that is long gone.
+// Call it at least once a minute.
 func (r *Rollout) ObservePeers(ctx context.Context) {
 	if r.Peers == nil {
 		return
@@ -142,7 +147,7 @@ func (r *Rollout) peerWarnings(ctx context.Context) []state.Warning {
 	}
 	scan, err := r.Dir.Scan()
 	if err != nil {
-		return nil // the sync reports this error
+		return nil // The sync reports this error.
 	}
 	return r.Peers.Warnings(ctx, scan.Pods())
 }

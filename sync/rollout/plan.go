@@ -9,30 +9,41 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// plan is what it takes to make the node run a revision: what has to change, and what the node would return to.
+// plan describes the changes that make the node run a revision, and the revision that a rollback would restore.
 type plan struct {
 	Options
-	kind     state.ChangeKind
-	next     state.Revision
-	replaces *state.Transaction // the change in progress that this one would replace; nil: there is none
+	kind state.ChangeKind
+	next state.Revision
+	// replaces is the change in progress that this change would replace, or nil.
+	replaces *state.Transaction
 
-	from    state.Revision   // what the node returns to
-	adopted []string         // files of from that were in place before perch: never removed
-	set     render.Manifests // the revision and the adopted files that it does not name; all but stand-ins are to be in place
+	// from is the revision that a rollback restores.
+	from state.Revision
+	// adopted lists the files in from that perch did not create. They are never removed.
+	adopted []string
+	// set holds the manifests of the revision, and the adopted manifests that the revision does not include. All of them
+	// except stand-ins belong in the manifest directory.
+	set     render.Manifests
 	changes []manifestdir.Change
-	inPlace render.Manifests // every Pod in the folder, whosever it is
-	attempt int              // the highest perch/attempt in the folder
+	// inPlace holds every manifest in the manifest directory, including unmanaged ones.
+	inPlace render.Manifests
+	// highestAttempt is the highest perch/attempt in the manifest directory.
+	highestAttempt int
 
-	versions []changedVersion // that somebody else has put in place
-	restores bool             // the revision is what the node is to run already
-	obstacle error            // why nothing can be planned
+	manualUpgrades []manualUpgrade
+	// isTargetConfirmed is true if next equals the owned part of the confirmed revision and no change is in progress.
+	isTargetConfirmed bool
+	// err is the error that prevented planning, or nil.
+	err error
 
-	overridden []guard.Objection // objections that the fleet file overrides by name
-	asBefore   []guard.Objection // objections that apply to the node already, and so do not count
+	// overridden lists the objections that the fleet file overrides.
+	overridden []guard.Objection
+	// preexisting lists the objections that already apply to the node, and therefore do not refuse the change.
+	preexisting []guard.Objection
 }
 
-// written returns the manifests that are to be written.
-func (p *plan) written() (set render.Manifests) {
+// writtenManifests returns the manifests that the change writes.
+func (p *plan) writtenManifests() (set render.Manifests) {
 	for _, change := range p.changes {
 		if change.New != nil {
 			set = append(set, *change.New)
@@ -41,28 +52,33 @@ func (p *plan) written() (set render.Manifests) {
 	return set
 }
 
-// arriving returns these and the new stand-ins. A stand-in is not written yet, but its images and files have to be here before it is needed.
-func (p *plan) arriving() render.Manifests {
-	set := p.written()
-	newStandIns := slices.DeleteFunc(standInsOf(p.next.Manifests), func(m render.Manifest) bool { return has(p.from.Manifests, m) })
-	return append(set, without(newStandIns, set)...)
+// incomingManifests returns the manifests that the change writes, and the new stand-ins. A stand-in is not written yet,
+// but its images and volumes must be on the node before it is needed.
+func (p *plan) incomingManifests() render.Manifests {
+	set := p.writtenManifests()
+	newStandIns := slices.DeleteFunc(filterStandIns(p.next.Manifests), func(m render.Manifest) bool {
+		return containsManifest(p.from.Manifests, m)
+	})
+	return append(set, withoutFilesOf(newStandIns, set)...)
 }
 
-// plan looks at the node and changes nothing on it.
-func (r *Rollout) plan(next state.Revision, o Options) *plan {
-	next.Overrides = guard.ResolveOverrides(next.Overrides, next.ContentID) // The transaction stores these, so they outlast a restart.
-	p := &plan{Options: o, next: next, replaces: r.inProgress()}
-	p.obstacle = r.survey(p)
+// planChange inspects the node and returns the plan for a revision. It modifies nothing.
+func (r *Rollout) planChange(next state.Revision, o Options) *plan {
+	// The transaction stores the resolved overrides, so that they survive a restart.
+	next.Overrides = guard.ResolveOverrides(next.Overrides, next.ContentID)
+	p := &plan{Options: o, next: next, replaces: r.openChange()}
+	p.err = r.computeChanges(p)
 	p.kind = r.classifyChange(p)
 	return p
 }
 
-// survey compares the folder with the revision.
+// computeChanges compares the manifest directory with the revision and fills in the plan.
 //
-// A file that is in place already and defines the same Pod is adopted: a rollback returns to it. That does not make it perch's own. Only a confirmed
-// revision of Git does, so a commit that is rolled back cannot cause a later one to remove the file.
-func (r *Rollout) survey(p *plan) error {
-	known, err := r.holdings(p)
+// An existing file that defines the same Pod is adopted, which means that a rollback restores it. perch owns the file
+// only once a revision from Git that includes it is confirmed, so a rolled-back commit cannot cause a later commit to
+// remove the file.
+func (r *Rollout) computeChanges(p *plan) error {
+	managed, err := r.loadManagedManifests(p)
 	if err != nil {
 		return err
 	}
@@ -70,104 +86,127 @@ func (r *Rollout) survey(p *plan) error {
 	if err != nil {
 		return err
 	}
-	known = without(known, taken(scan, without(known, p.from.Manifests)))
-	p.restores = p.replaces == nil && p.from.Digest == p.next.Digest
-	if p.versions = changedVersions(scan, r.known()...); len(p.versions) > 0 { // they count as found, and not as perch's
-		known, p.from.Manifests = besideVersions(known, p.versions), besideVersions(p.from.Manifests, p.versions)
+	managed = withoutFilesOf(managed, findReusedFiles(scan, withoutFilesOf(managed, p.from.Manifests)))
+	p.isTargetConfirmed = p.replaces == nil && p.from.Digest == p.next.Digest
+	p.manualUpgrades = findManualUpgrades(scan, r.knownManifestSets()...)
+	if len(p.manualUpgrades) > 0 { // Manually upgraded Pods count as adopted rather than owned.
+		managed = withoutUpgrades(managed, p.manualUpgrades)
+		p.from.Manifests = withoutUpgrades(p.from.Manifests, p.manualUpgrades)
 		p.from.Digest = p.from.Manifests.Digest()
 	}
-	if lacks := without(p.from.Manifests, union(p.next.Manifests, standInsOf(p.from.Manifests))); p.next.Source != state.SourceGit && len(lacks) > 0 {
-		facts := r.History.State().Facts
-		for _, manifest := range scan.Of(besides(lacks, p.adopted)) {
-			if facts.WasFoundSince(p.next.Digest, manifest.File) { // Git has taken it over since, but the rollback keeps it
-				p.adopted = append(p.adopted, manifest.File)
-			}
-		}
+	if p.next.Source != state.SourceGit {
+		p.adopted = append(p.adopted, r.findFilesAdoptedSince(p, scan)...)
 	}
-	if err := scan.InTheWay(p.next.Manifests, known); err != nil {
+	if err := scan.InTheWay(p.next.Manifests, managed); err != nil {
 		return err
 	}
 	var shadows []guard.Objection
 	for _, shadow := range scan.Shadows(p.next.Manifests) {
 		// The Of text is a released identifier. Do not change it.
-		shadows = append(shadows, guard.ForeignFile(shadow.File, shadow.String()+"; move it out of the folder"))
+		shadows = append(shadows, guard.ForeignFile(shadow.File, shadow.String()+"; move it out of the manifest directory"))
 	}
-	if err := p.check(shadows...); err != nil {
+	if err := p.checkObjections(shadows...); err != nil {
 		return err
 	}
-	p.attempt, p.inPlace = scan.HighestAttempt(), scan.Pods()
-	p.set = union(p.next.Manifests, only(p.from.Manifests, p.adopted))
-	p.changes = scan.Plan(activeManifests(scan, p.set, false), besides(union(known), p.adopted))
-	found := scan.Of(without(p.next.Manifests, known))
+	p.highestAttempt = scan.HighestAttempt()
+	p.inPlace = scan.Pods()
+	p.set = union(p.next.Manifests, selectFiles(p.from.Manifests, p.adopted))
+	p.changes = scan.Plan(activeManifests(scan, p.set, false), withoutFiles(union(managed), p.adopted))
+	found := scan.Of(withoutFilesOf(p.next.Manifests, managed))
 	if p.from.Digest != "" && len(found) == 0 {
 		return nil
 	}
 	p.from.Manifests = union(p.from.Manifests, found)
 	p.from.Digest = p.from.Manifests.Digest()
-	p.adopted = append(p.adopted, files(found)...)
+	p.adopted = append(p.adopted, fileNames(found)...)
 	return nil
 }
 
-// holdings returns all manifests that perch has written or owns, and sets the revision that a rollback returns to.
-func (r *Rollout) holdings(p *plan) (render.Manifests, error) {
+// findFilesAdoptedSince returns the files that a stored revision lacks because perch has adopted them since that revision
+// last ran. A rollback to the revision keeps them, even if Git has taken them over.
+func (r *Rollout) findFilesAdoptedSince(p *plan, scan manifestdir.Scan) []string {
+	dropped := withoutFilesOf(p.from.Manifests, union(p.next.Manifests, filterStandIns(p.from.Manifests)))
+	facts := r.History.State().Facts
+	var files []string
+	for _, manifest := range scan.Of(withoutFiles(dropped, p.adopted)) {
+		if facts.WasFoundSince(p.next.Digest, manifest.File) {
+			files = append(files, manifest.File)
+		}
+	}
+	return files
+}
+
+// loadManagedManifests returns all manifests that perch owns or has written, and sets the rollback target of the plan.
+func (r *Rollout) loadManagedManifests(p *plan) (render.Manifests, error) {
 	if p.replaces != nil {
 		t := &transaction{Transaction: p.replaces.Clone()}
-		t.Left, t.To = r.readable(append(t.Left, t.To.Digest)), t.From // its target may be lost, which must not keep a fix out
-		err := r.read(t)
-		p.from, p.adopted = state.Revision{Origin: t.From, Manifests: t.from}, t.Adopted
-		return union(t.from, t.left), err
+		// The target of the replaced change may be lost from disk, which must not prevent a fix.
+		t.Left = r.filterLoadable(append(t.Left, t.To.Digest))
+		t.To = t.From
+		err := r.loadManifests(t)
+		p.from = state.Revision{Origin: t.From, Manifests: t.from}
+		p.adopted = t.Adopted
+		return union(t.from, t.replaced), err
 	}
-	own, err := r.own()
-	if len(own.Manifests) == 0 && err == nil {
-		own = state.Revision{Origin: state.Origin{Subject: "found in " + r.Dir.Path(), Time: now()}}
+	owned, err := r.ownedRevision()
+	if len(owned.Manifests) == 0 && err == nil {
+		owned = state.Revision{Origin: state.Origin{Subject: "found in " + r.Dir.Path(), Time: now()}}
 	}
-	p.from = own
-	return own.Manifests, err
+	p.from = owned
+	return owned.Manifests, err
 }
 
-// taken returns the Pods that somebody has put into files which only failed changes have named. A change that was not confirmed has made no file perch's own.
-func taken(scan manifestdir.Scan, left render.Manifests) render.Manifests {
-	return slices.DeleteFunc(scan.Of(left), func(found render.Manifest) bool { return found.String() == left.Of(found.File).String() })
+// findReusedFiles returns the manifests that define a different Pod in a file that only failed changes have used. perch
+// does not own such a file, because those changes were never confirmed.
+func findReusedFiles(scan manifestdir.Scan, unconfirmed render.Manifests) render.Manifests {
+	return slices.DeleteFunc(scan.Of(unconfirmed), func(found render.Manifest) bool {
+		return found.String() == unconfirmed.Of(found.File).String()
+	})
 }
 
-// own returns the files of the confirmed revision that are perch's own, usually all of them, with its overrides. It is empty without a confirmed
-// revision.
-func (r *Rollout) own() (state.Revision, error) {
+// ownedRevision returns the part of the confirmed revision that perch owns, which is usually all of it, together with its
+// overrides. The result is empty if no revision is confirmed.
+func (r *Rollout) ownedRevision() (state.Revision, error) {
 	confirmed := r.History.State().Confirmed
 	if confirmed == nil {
 		return state.Revision{}, nil
 	}
-	manifests, err := r.load(confirmed.Digest)
+	manifests, err := r.loadRevision(confirmed.Digest)
 	if err != nil {
 		return state.Revision{}, err
 	}
-	known := r.History.Own()
-	own := state.Revision{Origin: *confirmed, Overrides: known.Overrides, Source: state.SourceConfirmed, Manifests: only(manifests, known.Files)}
-	own.Digest = own.Manifests.Digest()
-	return own, nil
+	ownership := r.History.Own()
+	owned := state.Revision{
+		Origin:    *confirmed,
+		Source:    state.SourceConfirmed,
+		Manifests: selectFiles(manifests, ownership.Files),
+		Overrides: ownership.Overrides,
+	}
+	owned.Digest = owned.Manifests.Digest()
+	return owned, nil
 }
 
-// check returns an error for the objections that the fleet file does not override.
-func (p *plan) check(objections ...guard.Objection) error {
-	standing := guard.Standing(objections, p.next.Overrides)
+// checkObjections returns an error for the objections that are not overridden, and records the others in the plan.
+func (p *plan) checkObjections(objections ...guard.Objection) error {
+	remaining := guard.Standing(objections, p.next.Overrides)
 	for _, objection := range objections {
-		if !slices.Contains(standing, objection) && !slices.Contains(p.overridden, objection) {
+		if !slices.Contains(remaining, objection) && !slices.Contains(p.overridden, objection) {
 			p.overridden = append(p.overridden, objection)
 		}
 	}
-	return p.newRefusal(standing)
+	return p.newGuardError(remaining)
 }
 
 // isPutBack reports whether an operator has requested that all manual edits be undone, including manual upgrades.
-func (p *plan) isPutBack() bool { return p.PutsBack && p.restores }
+func (p *plan) isPutBack() bool { return p.PutsBack && p.isTargetConfirmed }
 
-// after is what the folder will hold of those Pods.
-func (p *plan) after() render.Manifests {
+// resultingManifests returns the manifests of the node after the change, including unmanaged ones.
+func (p *plan) resultingManifests() render.Manifests {
 	var removed []string
 	for _, change := range p.changes {
 		if change.Action == manifestdir.Remove {
 			removed = append(removed, change.File)
 		}
 	}
-	return union(p.set, besides(p.inPlace, removed))
+	return union(p.set, withoutFiles(p.inPlace, removed))
 }

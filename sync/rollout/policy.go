@@ -93,7 +93,7 @@ func (r *Rollout) classifyChange(p *plan) state.ChangeKind {
 		return state.KindDriftRepair
 	case p.next.Source == state.SourceOperator, p.isPutBack():
 		return state.KindRollback
-	case isFirstRevision && apiServerOf(p.inPlace) == "":
+	case isFirstRevision && findAPIServerFile(p.inPlace) == "":
 		return state.KindBootstrap
 	default:
 		return state.KindUpdate

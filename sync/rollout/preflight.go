@@ -6,30 +6,29 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// No is why a revision is not begun: the answer of the check that keeps it.
+// PreflightError reports that a preflight check has delayed or refused a revision.
 type No struct {
-	state.Waits       // which check objects, why, and until when
-	Refuses     error // why the revision is refused; nil: it only waits, for a time or for an operator
+	state.Waits
+	// Refusal is the reason why the revision is refused. It is nil if the revision is only waiting.
+	Refuses error
 }
 
-func (n *No) Error() string { return n.Reason }
-func (n *No) Unwrap() error { return n.Refuses }
+func (e *No) Error() string { return e.Reason }
+func (e *No) Unwrap() error { return e.Refuses }
 
-func (n *No) outcome() lifecycle.Outcome {
-	if n.Refuses != nil {
+func (e *No) outcome() lifecycle.Outcome {
+	if e.Refuses != nil {
 		return lifecycle.Refused
 	}
 	return lifecycle.Held
 }
 
-// The names of the checks. The last four only refuse.
+// These are the names of the preflight checks. The last four can only refuse a revision, and never delay it.
 const (
 	ForHold    = "hold"
 	ForPodHold = "podHold"
@@ -44,46 +43,73 @@ const (
 	ForImages  = "images"
 )
 
-func waits(who, why string) error { return &No{Waits: state.Waits{For: who, Reason: why}} }
+// timeFormat is the format of timestamps in messages.
+const timeFormat = "2006-01-02 15:04:05Z"
 
-func refuses(who string, why error) error {
-	return &No{Waits: state.Waits{For: who, Reason: why.Error()}, Refuses: why}
+func newWaitError(checkName, reason string) error {
+	return &No{Waits: state.Waits{For: checkName, Reason: reason}}
 }
 
-// These errors end the checks without an objection.
+func newRefusalError(checkName string, cause error) error {
+	return &No{Waits: state.Waits{For: checkName, Reason: cause.Error()}, Refuses: cause}
+}
+
+// These errors end the preflight checks without an objection.
 var (
-	errNothingToDo = errors.New("the node runs this revision, or what somebody has changed by hand is left as it is")
-	errMoved       = errors.New("somebody has changed the folder since this was planned")
+	errNothingToDo      = errors.New("the node already runs this revision, apart from drift that is kept")
+	errDirectoryChanged = errors.New("the manifest directory has changed since the change was planned")
 )
 
-// check may keep a plan from being begun. Its error is a *No, or the reason why it could not decide.
-type check struct {
-	ask  func(context.Context, *plan) error
-	acts bool // it sends requests or takes a slot, so a preview skips it
+// preflightCheck can prevent a change from starting.
+type preflightCheck struct {
+	// run returns a *PreflightError if the check objects, or another error if the check itself fails.
+	run func(context.Context, *plan) error
+	// hasSideEffects is true if the check sends requests or acquires a rollout slot. A preview skips such checks.
+	hasSideEffects bool
 }
 
-// checks lists all checks in order: cheap ones first, those that keep other nodes waiting last. Images and a rollout slot may take hours, so etcd, Git
-// and the folder are checked once more at the end.
-func (r *Rollout) checks() []check {
+// preflightChecks returns all checks in order. Cheap checks come first, and checks that keep other nodes waiting come
+// last. Pulling images and acquiring a rollout slot may take hours, so etcd, the stand-ins, Git and the manifest directory
+// are checked again at the end.
+func (r *Rollout) preflightChecks() []preflightCheck {
 	return slices.Concat(
-		[]check{{ask: r.rejections}, {ask: r.folder}, {ask: r.need}},
-		r.operators(),
-		[]check{{ask: r.kubelet, acts: true}, {ask: r.guards}, {ask: r.secrets}, {ask: r.checkStandIns}, {ask: r.founds, acts: true}, {ask: r.pullImages, acts: true}, {ask: r.blockedElsewhere, acts: true},
-			{ask: r.quorum, acts: true}, {ask: r.checkPeers, acts: true}, {ask: r.slot, acts: true}, {ask: r.snapshots, acts: true}, {ask: r.quorumByNow, acts: true}, {ask: r.checkStandIns, acts: true},
-			{ask: r.git, acts: true}, {ask: r.folderByNow, acts: true}})
+		[]preflightCheck{
+			{run: r.checkNotBlocked},
+			{run: r.checkPlan},
+			{run: r.checkChangeNeeded},
+		},
+		r.operatorChecks(),
+		[]preflightCheck{
+			{run: r.checkKubelet, hasSideEffects: true},
+			{run: r.checkGuards},
+			{run: r.checkSecrets},
+			{run: r.checkStandIns},
+			{run: r.checkEtcdBootstrap, hasSideEffects: true},
+			{run: r.pullImages, hasSideEffects: true},
+			{run: r.checkNotBlockedByFleet, hasSideEffects: true},
+			{run: r.checkQuorum, hasSideEffects: true},
+			{run: r.checkPeers, hasSideEffects: true},
+			{run: r.acquireSlot, hasSideEffects: true},
+			{run: r.takeSnapshots, hasSideEffects: true},
+			{run: r.recheckQuorum, hasSideEffects: true},
+			{run: r.checkStandIns, hasSideEffects: true},
+			{run: r.checkStillDesired, hasSideEffects: true},
+			{run: r.recheckDirectory, hasSideEffects: true},
+		},
+	)
 }
 
-// operators are the checks that are repeated just before a change is recorded.
-func (r *Rollout) operators() []check {
-	return []check{{ask: r.holds}, {ask: r.versions}, {ask: r.window}}
+// operatorChecks returns the checks that are repeated just before a change is recorded.
+func (r *Rollout) operatorChecks() []preflightCheck {
+	return []preflightCheck{{run: r.checkHolds}, {run: r.checkManualUpgrades}, {run: r.checkWindow}}
 }
 
-// pass runs the checks, and returns the first error.
-func pass(ctx context.Context, p *plan, checks []check) error {
+// runChecks runs the checks in order and returns the first error.
+func runChecks(ctx context.Context, p *plan, checks []preflightCheck) error {
 	for _, check := range checks {
-		err := check.ask(ctx, p)
-		if check.acts && ctx.Err() != nil {
-			return context.Cause(ctx) // a cancelled check has not decided
+		err := check.run(ctx, p)
+		if check.hasSideEffects && ctx.Err() != nil {
+			return context.Cause(ctx) // The result of a canceled check is meaningless.
 		}
 		if err != nil {
 			return err
@@ -92,129 +118,75 @@ func pass(ctx context.Context, p *plan, checks []check) error {
 	return nil
 }
 
-// Preview is what Apply would do now.
-type Preview struct {
-	Changes []manifestdir.Change
-	Against []*No // the objections that are known without requests or pulls
-	InPlace render.Manifests
-
-	VolumeDrift []VolumeDrift
-	Warnings    []state.Warning
-
-	Outcome lifecycle.Outcome // what Apply would return without a change; empty: it would begin
-	Why     error             // as Apply says it
+// checkNotBlocked refuses a revision that was rolled back on this node.
+func (r *Rollout) checkNotBlocked(_ context.Context, p *plan) error {
+	return r.checkDigestNotBlocked(p.next.Digest)
 }
 
-// Preview returns what Apply would do, without changing or recording anything.
-func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (Preview, error) {
-	if !next.Source.IsValid() {
-		return Preview{}, fmt.Errorf("preview revision %s: invalid source %q", next.Short(), next.Source)
-	}
-	p := r.plan(next, o)
-	preview := Preview{Changes: r.volumes().withFiles(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
-	preview.VolumeDrift = r.volumes().previewVolumeDrift(o)
-	preview.Outcome, preview.Why = r.stillOpen(next)
-	for _, check := range r.checks() {
-		if check.acts {
-			continue
-		}
-		err := check.ask(ctx, p)
-		var no *No
-		switch {
-		case errors.As(err, &no):
-			preview.Against = append(preview.Against, no)
-			if preview.Outcome == "" {
-				preview.Outcome, preview.Why = no.outcome(), no
-			}
-			if p.obstacle != nil && errors.Is(no, p.obstacle) { // The remaining checks need a complete plan.
-				return preview, nil
-			}
-		case errors.Is(err, errNothingToDo):
-			if preview.Outcome == "" { // any remaining differences are edits by hand, which stay
-				preview.Outcome = lifecycle.Unchanged
-			}
-			return preview, nil
-		case err != nil:
-			return preview, err
-		}
-	}
-	return preview, nil
-}
-
-// rejections refuse what was rolled back on this node.
-func (r *Rollout) rejections(_ context.Context, p *plan) error { return r.blocked(p.next.Digest) }
-
-// blocked returns why a revision is not tried, or nil.
-func (r *Rollout) blocked(digest string) error {
+// checkDigestNotBlocked returns an error if a revision is blocked or backing off.
+func (r *Rollout) checkDigestNotBlocked(digest string) error {
 	stored := r.History.State()
 	if rejection := stored.Rejection(digest); rejection != nil {
-		return refuses(ForBlocked, fmt.Errorf("revision %s is blocked on this node since %s, and is tried again only when its content changes, or after `perch retry`. What was wrong: %s",
+		return newRefusalError(ForBlocked, fmt.Errorf("revision %s is blocked on this node since %s; push a fix or run `perch retry`. Cause: %s",
 			rejection.Short(), rejection.RejectedAt.Format(timeFormat), rejection.Reason))
 	}
 	if deferral := stored.Deferral(digest, now()); deferral != nil {
-		return refuses(ForBlocked, fmt.Errorf("revision %s backs off until %s, since it was rolled back on this node and is not known to be to blame; `perch retry` tries it at once. What was wrong: %s",
-			deferral.Short(), deferral.Until.Format(timeFormat), deferral.Reason))
+		return newRefusalError(ForBlocked, fmt.Errorf("revision %s is backing off until %s: it was rolled back on this node, but may not be at fault; "+
+			"run `perch retry` to retry it now. Cause: %s", deferral.Short(), deferral.Until.Format(timeFormat), deferral.Reason))
 	}
 	return nil
 }
 
-const timeFormat = "2006-01-02 15:04:05Z"
-
-// Retry unblocks revisions that were rolled back, and forgets missing images and refusals of other nodes. It returns the revisions that were blocked or
-// backing off.
+// Retry unblocks rolled-back revisions, and clears the image pull backoff and the cached refusal by other nodes. It
+// returns the revisions that were blocked or backing off.
 func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	r.pullBackoff.reset()
-	r.refusal = refusal{}
+	r.fleetRefusal = fleetRefusal{}
 	stored := r.History.State()
-	var again []state.Origin
+	var unblocked []state.Origin
 	for _, digest := range digests {
-		again = append(again, stored.Retry(digest, now())...)
+		unblocked = append(unblocked, stored.Retry(digest, now())...)
 	}
-	if len(again) == 0 {
+	if len(unblocked) == 0 {
 		return nil, nil
 	}
-	return again, r.History.Save(stored)
+	return unblocked, r.History.Save(stored)
 }
 
-// folder fails if no plan could be made. If a guard is the reason, the revision is refused.
-func (r *Rollout) folder(_ context.Context, p *plan) error {
-	if errors.As(p.obstacle, new(*guard.Error)) {
-		return refuses(ForGuard, p.obstacle)
+// checkPlan returns the error that prevented planning. If a guard caused the error, the revision is refused.
+func (r *Rollout) checkPlan(_ context.Context, p *plan) error {
+	if errors.As(p.err, new(*guard.Error)) {
+		return newRefusalError(ForGuard, p.err)
 	}
-	return p.obstacle
+	return p.err
 }
 
-// need ends the checks if there is nothing to change. A node that is held at another revision keeps that one, even if the manifests are the same: two
-// revisions may differ only in files that perch has found.
-func (r *Rollout) need(ctx context.Context, p *plan) error {
-	switch {
-	case len(p.changes) == 0 && p.from.Digest == p.next.Digest && (p.replaces == nil || len(p.versions) == 0), // else the change in progress has to end
-		p.LeaveDrift && p.kind == state.KindDriftRepair,
-		p.restores && len(p.undoes()) > 0: // all else is put right
-		if held := r.holds(ctx, p); held != nil && r.isWhereHeld(p.next) {
-			return held
-		}
-		return errNothingToDo
+// checkChangeNeeded returns errNothingToDo if no change is needed. A node that is held at another revision keeps that
+// revision even if the manifests are the same, because two revisions may differ only in adopted files.
+func (r *Rollout) checkChangeNeeded(ctx context.Context, p *plan) error {
+	mustEndOpenChange := p.replaces != nil && len(p.manualUpgrades) > 0
+	isUpToDate := len(p.changes) == 0 && p.from.Digest == p.next.Digest && !mustEndOpenChange
+	keepsDrift := p.LeaveDrift && p.kind == state.KindDriftRepair
+	keepsUpgrade := p.isTargetConfirmed && len(p.revertedUpgrades()) > 0 // handlePreflightFailure repairs other drift.
+	if !isUpToDate && !keepsDrift && !keepsUpgrade {
+		return nil
 	}
-	return nil
+	if err := r.checkHolds(ctx, p); err != nil && r.isHeldAtOtherRevision(p.next) {
+		return err
+	}
+	return errNothingToDo
 }
 
-// isWhereHeld reports whether the node runs what an operator holds it at, and that is another revision.
-func (r *Rollout) isWhereHeld(next state.Revision) bool {
-	hold, confirmed := r.History.Holds().Node, r.History.State().Confirmed
-	return hold != nil && confirmed != nil && hold.Revision == confirmed.Digest && confirmed.Digest != next.Digest
-}
-
-// folderByNow asks for a new plan if somebody has changed the folder during the other checks.
-func (r *Rollout) folderByNow(_ context.Context, p *plan) error {
-	if now := r.plan(p.next, p.Options); now.obstacle != nil || now.inPlace.Digest() != p.inPlace.Digest() {
-		return errMoved
+// recheckDirectory returns errDirectoryChanged if the manifest directory was modified during the other checks.
+func (r *Rollout) recheckDirectory(_ context.Context, p *plan) error {
+	if current := r.planChange(p.next, p.Options); current.err != nil || current.inPlace.Digest() != p.inPlace.Digest() {
+		return errDirectoryChanged
 	}
 	return nil
 }
 
-// git polls once more, for a revision that may have waited for hours.
-func (r *Rollout) git(ctx context.Context, p *plan) error {
+// checkStillDesired returns an error if the revision was superseded during the other checks, which may take hours.
+func (r *Rollout) checkStillDesired(ctx context.Context, p *plan) error {
 	if p.Current == nil {
 		return nil
 	}

@@ -14,8 +14,19 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// canRollBack reports whether there is a revision to return to. An empty folder is none: it would only stop what still runs. Nor does a Pod count that
-// somebody adds while a first revision is unhealthy.
+const (
+	// maxReachabilityAttempts is how often a rollback tries to reach the node, because a single response may be late.
+	maxReachabilityAttempts   = 3
+	reachabilityRetryInterval = 2 * time.Second
+
+	commandTimeout = time.Minute
+	// commandWaitDelay limits the wait for a command's output, which a kubelet that it has started may keep open.
+	commandWaitDelay = 5 * time.Second
+)
+
+// canRollBack reports whether there is a revision to roll back to. An empty manifest directory does not count, because
+// restoring it would only stop the remaining Pods. Neither does a Pod that is added manually while the first revision is
+// unhealthy.
 func (r *Rollout) canRollBack(t *transaction) bool {
 	if !t.hasRollbackTarget() || t.Stuck != "" {
 		return false
@@ -24,151 +35,179 @@ func (r *Rollout) canRollBack(t *transaction) bool {
 		return true
 	}
 	scan, err := r.Dir.Scan()
-	return err == nil && scan.HoldsMoreThan(union(t.to, t.left))
+	return err == nil && scan.HoldsMoreThan(union(t.to, t.replaced))
 }
 
-// rollBack records the decision to roll back, and whether the revision is to blame. It is if a health check has failed. It is not after a full disk, a
-// registry that is down, a kubelet that does not answer, or an agent that keeps dying.
-func (r *Rollout) rollBack(t *transaction, why error) {
-	var result *health.UnhealthyError
-	t.Back = &state.Rollback{Reason: why.Error(), Blame: errors.As(why, &result) && !result.Outside, Asked: errors.As(why, new(*blameless)),
-		Attempt: r.History.State().Attempt, Time: now()}
-	r.log(t.To).WithError(why).Warn("rolling back: the node does not get healthy with this revision")
-	if err := r.save(t); err != nil { // a bad revision may be what filled the disk: a rollback does not wait for it
-		r.Log.WithError(err).Error("the rollback cannot be recorded; going on with it")
+// startRollback records the decision to roll back, and whether the revision is to blame. Only a failed health check
+// counts against the revision. A full disk, an unavailable registry, an unresponsive kubelet or a crashing agent does not.
+func (r *Rollout) startRollback(t *transaction, cause error) {
+	var unhealthyErr *health.UnhealthyError
+	t.Back = &state.Rollback{
+		Reason:  cause.Error(),
+		Blame:   errors.As(cause, &unhealthyErr) && !unhealthyErr.Outside,
+		Asked:   errors.As(cause, new(*blamelessError)),
+		Attempt: r.History.State().Attempt,
+		Time:    now(),
+	}
+	r.logFor(t.To).WithError(cause).Warn("rolling back: the node did not become healthy with this revision")
+	if err := r.saveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.
+		r.Log.WithError(err).Error("failed to record the rollback; continuing")
 	}
 }
 
-// blameless is a reason for a rollback that does not count against the revision.
-type blameless struct{ why string }
+// blamelessError is a reason for a rollback that does not count against the revision.
+type blamelessError struct{ reason string }
 
-func (e *blameless) Error() string { return e.why }
+func (e *blamelessError) Error() string { return e.reason }
 
-// RollBack marks the change in progress for rollback, on an operator's order. That does not count against its revision. It reports false if no change
-// goes forward. The caller then calls Resume.
+// RollBack marks the change in progress for rollback at an operator's request, which does not count against its revision.
+// It returns false if no change is moving forward. The caller must then call Resume to perform the rollback.
 func (r *Rollout) RollBack(reason string) (bool, error) {
-	change := r.inProgress()
+	change := r.openChange()
 	if change == nil || change.RolledBack() {
 		return false, nil
 	}
 	t := &transaction{Transaction: *change}
-	if err := r.read(t); err != nil {
+	if err := r.loadManifests(t); err != nil {
 		return false, err
 	}
 	if !r.canRollBack(t) {
-		return false, fmt.Errorf("revision %s cannot be rolled back: there is no other one to return to", t.To.Short())
+		return false, fmt.Errorf("revision %s cannot be rolled back: there is no revision to roll back to", t.To.Short())
 	}
 	t.Back = &state.Rollback{Reason: reason, Asked: true, Attempt: r.History.State().Attempt, Time: now()}
-	r.log(t.To).Warn("rolling back: " + reason)
-	return true, r.save(t)
+	r.logFor(t.To).Warn("rolling back: " + reason)
+	return true, r.saveChange(t)
 }
 
-// restore puts the old revision back, but keeps upgrades by hand that happen meanwhile, and an etcd that may have migrated its data. If that leaves
-// nothing to roll back, the transaction is no longer marked as rolled back.
-func (r *Rollout) restore(ctx context.Context, t *transaction) error {
+// restoreOldRevision installs the old revision, but keeps concurrent manual upgrades and an etcd that may have migrated
+// its data. If that leaves nothing to roll back, the transaction is no longer marked for rollback.
+func (r *Rollout) restoreOldRevision(ctx context.Context, t *transaction) error {
 	for {
-		r.keepUpgraded(t)
-		unhealthy := r.putBack(ctx, t)
+		r.adoptConcurrentUpgrades(t)
+		err := r.installRollbackTarget(ctx, t)
 		if ctx.Err() != nil {
-			return unhealthy
+			return err
 		}
-		isPinned := errors.Is(unhealthy, errEtcdPinned) || unhealthy != nil && r.pinUpgradedEtcd(ctx, t)
-		if !t.RolledBack() || !isPinned && len(r.upgraded(t)) == 0 {
-			return unhealthy
+		isPinned := err != nil && (errors.Is(err, errEtcdPinned) || r.pinUpgradedEtcd(ctx, t))
+		if !t.RolledBack() {
+			return err
+		}
+		if !isPinned && len(r.findConcurrentUpgrades(t)) == 0 {
+			return err
 		}
 	}
 }
 
-// putBack writes the old revision. Every file is written even if an early Pod does not get healthy. While the kubelet is down, or ends no Pod, health
-// checks between writes show nothing. Then all files are written at once, so that the kubelet finds them when it starts.
-func (r *Rollout) putBack(ctx context.Context, t *transaction) error {
-	unseen := r.unseen(ctx, t.from)
+// installRollbackTarget writes every manifest of the old revision, even if an early Pod does not become healthy. Health
+// checks between writes are useless while the kubelet is down or cannot terminate Pods. In that case all files are written
+// at once, so that the kubelet finds them when it starts.
+func (r *Rollout) installRollbackTarget(ctx context.Context, t *transaction) error {
+	unobservableErr := r.checkObservable(ctx, t.from)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return r.installWithStandIns(ctx, installation{transaction: t, set: t.from, leftover: t.ours(t.to, t.left), since: t.Back.Attempt,
-		spent: t.Back.Degraded != "", ending: t.resumed, excused: excused(t), unseen: unseen})
+	return r.installWithStandIns(ctx, installation{
+		transaction:      t,
+		set:              t.from,
+		leftover:         t.removableManifests(t.to, t.replaced),
+		baseAttempt:      t.Back.Attempt,
+		hasTimedOut:      t.Back.Degraded != "",
+		mayBeTerminating: t.isResumed,
+		exemptFiles:      t.findExemptFiles(),
+		unobservableErr:  unobservableErr,
+	})
 }
 
-// unseen returns why the node cannot be observed, or that its kubelet ends no Pod. It tries three times, since one answer may be late.
-func (r *Rollout) unseen(ctx context.Context, inPlace render.Manifests) error {
-	for try := 1; ; try++ {
+// checkObservable returns an error if the node's health cannot be checked, or its kubelet cannot terminate Pods.
+func (r *Rollout) checkObservable(ctx context.Context, inPlace render.Manifests) error {
+	for attempt := 1; ; attempt++ {
 		err := r.Node.Answers(ctx, inPlace)
-		if err == nil || errors.Is(err, health.ErrInitialising) || try == 3 {
+		isConclusive := err == nil || errors.Is(err, health.ErrInitialising)
+		if isConclusive || attempt == maxReachabilityAttempts {
 			return err
 		}
-		if !wait.For(ctx, 2*time.Second) {
+		if !wait.For(ctx, reachabilityRetryInterval) {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// revive restarts a kubelet that has started without its API server, once a change. Such a kubelet ends no Pod
-// (pkg/kubelet/kubelet.go, deletePod): with a bad API server in place, whose successor waits for it to end, neither would
-// ever come. It reads the good manifest when it starts. Running Pods are not touched by a restart of the kubelet.
-func (r *Rollout) revive(ctx context.Context, t *transaction, unseen error) error {
-	if !errors.Is(unseen, health.ErrInitialising) || t.Back.Revived || len(r.RestartKubelet) == 0 { // without a command health says what a person has to do
+// restartStuckKubelet restarts a kubelet that has started without its API server, at most once per change. Such a kubelet
+// terminates no Pods (pkg/kubelet/kubelet.go, deletePod), so a broken API server would keep its successor from ever
+// starting. After the restart the kubelet reads the good manifest. Restarting the kubelet does not affect running Pods.
+func (r *Rollout) restartStuckKubelet(ctx context.Context, t *transaction, unobservableErr error) error {
+	if !errors.Is(unobservableErr, health.ErrInitialising) || t.Back.Revived {
 		return nil
 	}
-	if ctx.Err() != nil { // the next start does it
+	if len(r.RestartKubelet) == 0 { // The error of the health check explains the manual steps.
+		return nil
+	}
+	if ctx.Err() != nil { // The next process restarts the kubelet.
 		return nil
 	}
 	t.Back.Revived = true
-	if err := r.save(t); err != nil {
-		r.Log.WithError(err).Error("that the kubelet is restarted cannot be recorded; restarting it all the same")
+	if err := r.saveChange(t); err != nil {
+		r.Log.WithError(err).Error("failed to record the kubelet restart; restarting it anyway")
 	}
-	r.log(t.From).Warn("restarting the kubelet: it has started without its API server, and would not end the Pod that has to make way")
-	if err := run(ctx, r.RestartKubelet); err != nil {
-		return fmt.Errorf("restart the kubelet: %w; restart it by hand: it then starts what is in place", err)
+	r.logFor(t.From).Warn("restarting the kubelet: it started without its API server and cannot terminate the old Pod")
+	if err := runCommand(ctx, r.RestartKubelet); err != nil {
+		return fmt.Errorf("restart the kubelet: %w; restart it manually so that it starts the restored manifests", err)
 	}
 	return nil
 }
 
-// run runs a command of the configuration, and says what it said if it fails.
-func run(ctx context.Context, words []string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+// runCommand runs a command from the agent configuration. If the command fails, the error includes its output.
+func runCommand(ctx context.Context, args []string) error {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	command := exec.CommandContext(ctx, words[0], words[1:]...) //nolint:gosec // the node's administrator has written it
-	command.WaitDelay = 5 * time.Second                         // a kubelet that it leaves behind may hold on to the output
+	command := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // The node's administrator has configured the command.
+	command.WaitDelay = commandWaitDelay
 	if out, err := command.CombinedOutput(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return fmt.Errorf("%s: %w: %s", strings.Join(words, " "), err, strings.TrimSpace(string(out)))
+		return fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}
 	return nil
 }
 
-// Failing is a change that is being rolled back, and the state when the rollback began. It is read-only.
+// RollbackInfo is a read-only view of a change that is being rolled back, and of the state when the rollback began.
 type Failing struct {
 	Change state.Transaction
 	State  state.State
 
-	from, to render.Manifests
-	holds    func() state.Holds
+	from, to  render.Manifests
+	readHolds func() state.Holds
 }
 
-// Failing returns the change that is being rolled back at this moment, or nil. Any goroutine may ask.
-func (r *Rollout) Failing() *Failing { return r.failing.Load() }
+// ActiveRollback returns the rollback in progress, or nil. It is safe to call from any goroutine.
+func (r *Rollout) Failing() *Failing { return r.activeRollback.Load() }
 
-// Knows reports whether a manifest is at one of the change's ends: its image has been there.
-func (f *Failing) Knows(manifest render.Manifest) bool {
-	return has(f.from, manifest) || has(f.to, manifest)
+// HasManifest reports whether a manifest belongs to either end of the change, in which case its images were already pulled.
+func (i *Failing) Knows(manifest render.Manifest) bool {
+	return containsManifest(i.from, manifest) || containsManifest(i.to, manifest)
 }
 
-// MayReplace reports whether a revision is worth aborting the rollback: it differs from both ends of the change, and is not blocked, backing off or
-// held. An operator's revision ignores the back-off.
-func (f *Failing) MayReplace(next state.Revision) bool {
-	return !f.held(next) && next.Digest != f.Change.To.Digest && next.Digest != f.Change.From.Digest &&
-		f.State.Rejection(next.Digest) == nil && (next.Source == state.SourceOperator || f.State.Deferral(next.Digest, now()) == nil)
+// CanBeReplacedBy reports whether the rollback should be aborted in favor of a revision. The revision must differ from
+// both ends of the change, and must not be blocked, backing off or held. An operator's revision ignores the backoff.
+func (i *Failing) MayReplace(next state.Revision) bool {
+	isPartOfChange := next.Digest == i.Change.To.Digest || next.Digest == i.Change.From.Digest
+	if i.isHeld(next) || isPartOfChange {
+		return false
+	}
+	if i.State.Rejection(next.Digest) != nil {
+		return false
+	}
+	return next.Source == state.SourceOperator || i.State.Deferral(next.Digest, now()) == nil
 }
 
-// held reports whether a hold would make a revision wait.
-func (f *Failing) held(next state.Revision) bool {
-	holds := f.holds()
-	var touched []string
-	for _, manifest := range union(next.Manifests, f.from, f.to) {
-		if !has(next.Manifests, manifest) || !has(f.from, manifest) || !has(f.to, manifest) {
-			touched = append(touched, manifest.String())
+// isHeld reports whether a hold would delay a revision.
+func (i *Failing) isHeld(next state.Revision) bool {
+	holds := i.readHolds()
+	var affected []string
+	for _, manifest := range union(next.Manifests, i.from, i.to) {
+		isUnchanged := containsManifest(next.Manifests, manifest) && containsManifest(i.from, manifest) && containsManifest(i.to, manifest)
+		if !isUnchanged {
+			affected = append(affected, manifest.String())
 		}
 	}
-	elsewhere := holds.Node != nil && (holds.Node.File != "" || holds.Node.Revision != next.Digest)
-	return elsewhere || len(holds.Among(touched)) > 0
+	isNodeHeld := holds.Node != nil && !isAllowedByHold(*holds.Node, next.Digest)
+	return isNodeHeld || len(holds.Among(affected)) > 0
 }

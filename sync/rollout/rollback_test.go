@@ -105,7 +105,7 @@ func TestAFileThatVanishesDuringAChangeIsNoSuccess(t *testing.T) {
 		return nil
 	}
 	err := m.apply(revision("c2", "etcd=etcd:2"), lifecycle.RolledBack)
-	if !strings.Contains(err.Error(), "somebody else has removed or edited etcd.yaml") || m.files() != "etcd.yaml=etcd:1" {
+	if !strings.Contains(err.Error(), "another process removed or edited etcd.yaml") || m.files() != "etcd.yaml=etcd:1" {
 		t.Errorf("%v; the folder has %s", err, m.files())
 	}
 	if rejected := m.History.State().Rejected; len(rejected) != 0 {

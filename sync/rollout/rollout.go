@@ -1,9 +1,10 @@
-// Package rollout makes one revision run, or puts the last good one back.
+// Package rollout applies a revision to one node, and rolls back to the confirmed revision if the node does not become
+// healthy.
 //
-// A change is a straight line: plan it, pass the checks, put it on record, write wave after wave and see each get healthy, then
-// confirm. If a wave does not get healthy, the change is rolled back: the old manifests are written, and if they make the node
-// healthy again, the revision is blocked. A change is on record before it is acted on, and writing is idempotent, so one
-// that a crash interrupted is finished by the same function that began it.
+// A change is planned, passes the preflight checks, and is recorded. Its manifests are then written wave by wave, with a
+// health check after each write, and finally the revision is confirmed. If a health check fails, the old manifests are
+// restored, and if that makes the node healthy again, the revision is blocked. Every step is recorded before it is taken
+// and writes are idempotent, so the same code finishes a change that a crash has interrupted.
 package rollout
 
 import (
@@ -25,120 +26,155 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Rollout changes one node. Not safe for concurrent use, but for Failing.
+// maxAgentCrashes is the number of crashes after which a change is rolled back, so that a revision that brings down the
+// agent or the machine cannot do so forever.
+const maxAgentCrashes = 5
+
+// Rollout applies changes to one node. It is not safe for concurrent use, except for ActiveRollback.
 type Rollout struct {
 	Dir     *manifestdir.Dir
 	History *state.Store
 	Log     logrus.FieldLogger
 	Node    Node
-	Kubelet guard.Node // the kubelet's settings that guards need
-	Etcd    *Etcd      // is asked before a member of etcd is taken down; nil: there is nobody to ask
-	// Peers keeps the API servers of the cluster from restarting at the same time. Nil: this node does not wait for others.
+	// KubeletConfig holds the kubelet settings that the guards need.
+	Kubelet guard.Node
+	// Etcd is consulted before an etcd member is stopped. If it is nil, the etcd checks are skipped.
+	Etcd *Etcd
+	// Peers keeps the API servers of the cluster from restarting at the same time. If it is nil, this node does not wait
+	// for other nodes.
 	Peers *peers.Tracker
-	// NormalPods returns the state of the Pods that a stand-in stands in for; see health.Node. Nil: there can be no stand-ins.
+	// NormalPods returns the state of the Pods that a stand-in replaces; see health.Node. If it is nil, revisions with
+	// stand-ins are refused.
 	NormalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Facts, error)
-	Mirrors    Mirrors // of this node's Pods; nil: they could not be renewed, so no Pod is updated in place
-	Volumes    Volumes // that Pods mount in place of ConfigMaps
+	// Mirrors provides access to this node's mirror Pods. If it is nil, they cannot be renewed, so no Pod is updated in
+	// place.
+	Mirrors Mirrors
+	// Volumes configures the directories that Pods mount in place of ConfigMaps and Secrets.
+	Volumes Volumes
 
-	InterruptAPIServer bool              // for its etcd; see interruptForEtcd
-	RestartKubelet     []string          // the command that restarts the kubelet; see revive. Empty: there is none
-	Progress           func(step string) // tells a person what is being done; nil: nobody is told
-	Deadline           time.Duration     // how long a health check may take, for the progress messages; zero: there is none
+	// InterruptAPIServer kills the API server when the manifest of etcd is replaced; see interruptAPIServerForEtcd.
+	InterruptAPIServer bool
+	// RestartKubeletCommand, if not empty, is the command that restarts the kubelet; see restartStuckKubelet.
+	RestartKubelet []string
+	// Progress, if not nil, receives a description of each step for display.
+	Progress func(step string)
+	// HealthTimeout is the timeout of a health check. It is only used in progress messages, which omit it if it is zero.
+	Deadline time.Duration
 
-	loaded  map[string]render.Manifests // revisions by digest, as read from the disk and proved
-	attempt int                         // the highest perch/attempt handed out by this process
-	refusal refusal                     // of other nodes
+	// revisionCache holds the revisions that were read from disk and verified, keyed by digest.
+	revisionCache map[string]render.Manifests
+	// lastAttempt is the highest perch/attempt that this process has issued.
+	lastAttempt int
+	// change is the change in progress. It may be ahead of the stored state if the disk is full.
+	change         *state.Transaction
+	activeRollback atomic.Pointer[Failing]
 
+	fleetRefusal fleetRefusal
 	pullBackoff  pullBackoff
 	mirrorState  mirrorState
 	standInState standInState
 
-	// writeMutex serializes a blocking step with the maintenance that runs beside it; see runBlocking.
+	// writeMutex serializes a blocking step with the maintenance that runs alongside it; see runBlocking.
 	writeMutex sync.Mutex
-
-	// open is the change in progress, in memory. It may be ahead of the state if the disk is full.
-	open    *state.Transaction
-	failing atomic.Pointer[Failing]
 }
 
-// Options are the options of one change. The funcs may be nil.
+// Options configures one change. All functions are optional.
 type Options struct {
-	LeaveDrift bool // what somebody has changed by hand stays as it is, for now or until there is a new revision
-	PutsBack   bool // what somebody has changed by hand is undone, versions of the control plane included, as an operator wants
+	// LeaveDrift keeps manual edits in place unless a new revision is applied.
+	LeaveDrift bool
+	// PutBack undoes all manual edits at an operator's request, including upgrades of the control plane.
+	PutsBack bool
 
-	// Acquire returns nil once the node holds a rollout slot; etcd says whether the change touches its member. A *No means to wait, any other error is a
-	// refusal. Nil: no slot is needed.
-	Acquire func(ctx context.Context, next state.Revision, etcd bool) error
-	// Against returns other nodes' objections to a repair, which needs no slot. Nil: they are not asked.
+	// AcquireSlot returns nil once the node holds a rollout slot. A *PreflightError makes the change wait, and any other
+	// error refuses it. If AcquireSlot is nil, no slot is needed.
+	Acquire func(ctx context.Context, next state.Revision, changesEtcd bool) error
+	// CheckFix returns an error if other nodes object to a fix, which needs no rollout slot.
 	Against func(ctx context.Context, next state.Revision) error
-	// Current returns an error if a revision has become outdated while it waited.
+	// CheckCurrent returns an error if a revision was superseded while it was waiting.
 	Current func(ctx context.Context, next state.Revision) error
-	// RollsBack is called when a rollback starts, and the func that it returns when the rollback ends.
-	RollsBack func(context.Context) (over func())
-	// IsAlone reports whether an operator has told the node not to wait for its peers. That can happen in the middle of a change.
+	// OnRollback is called when a rollback starts. The function that it returns is called when the rollback ends.
+	RollsBack func(context.Context) (done func())
+	// IsAlone reports whether an operator has requested that the node not wait for its peers. The result can change in
+	// the middle of a change.
 	IsAlone func() bool
-	// CheckStandIns is called while the change blocks. It calls StandIn if that is due, and returns when it is due next; zero: there are no stand-ins.
+	// CheckStandIns is called while the change blocks. It calls SyncStandIns if a check is due, and returns the time of the
+	// next check, or zero if there are no stand-ins.
 	CheckStandIns func(context.Context) time.Time
 }
 
-// Apply makes the node run a revision. An error says why it does not; the outcome says what the node runs instead.
+// Apply makes the node run a revision. The outcome describes the resulting state of the node, and the error explains
+// why the node does not run the revision.
 func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (lifecycle.Outcome, error) {
 	if !next.Source.IsValid() {
 		return lifecycle.Failed, fmt.Errorf("apply revision %s: invalid source %q", next.Short(), next.Source)
 	}
 	defer r.useStandInCheck(o)()
-	if err := r.restage(next); err != nil {
+	if err := r.restageRevision(next); err != nil {
 		return lifecycle.Failed, err
 	}
-	if outcome, err := r.stillOpen(next); err != nil {
+	if outcome, err := r.checkReplaceable(next); err != nil {
 		return outcome, err
 	}
-	p := r.plan(next, o)
-	if err := pass(ctx, p, r.checks()); err != nil {
-		return r.instead(ctx, p, err)
+	p := r.planChange(next, o)
+	if err := runChecks(ctx, p, r.preflightChecks()); err != nil {
+		return r.handlePreflightFailure(ctx, p, err)
 	}
-	t, err := r.begin(ctx, p)
+	t, err := r.beginChange(ctx, p)
 	if err != nil {
-		return r.instead(ctx, p, err)
+		return r.handlePreflightFailure(ctx, p, err)
 	}
-	return r.finish(ctx, t, o)
+	return r.finishChange(ctx, t, o)
 }
 
-// instead returns the outcome for a revision that is not begun. While that one is refused or waits, edits by hand to the confirmed one are still undone.
-func (r *Rollout) instead(ctx context.Context, p *plan, why error) (lifecycle.Outcome, error) {
-	var no *No
+// handlePreflightFailure returns the outcome for a change that has not started. While a revision is refused or waiting,
+// drift from the confirmed revision is still repaired.
+func (r *Rollout) handlePreflightFailure(ctx context.Context, p *plan, cause error) (lifecycle.Outcome, error) {
+	var preflightErr *No
 	switch {
-	case errors.Is(why, errMoved) && p.next.Source == state.SourceConfirmed:
+	case errors.Is(cause, errDirectoryChanged) && p.next.Source == state.SourceConfirmed:
 		return r.Heal(ctx, p.Options) // The target of a drift repair depends on the manifest directory.
-	case errors.Is(why, errMoved):
+	case errors.Is(cause, errDirectoryChanged):
 		return r.Apply(ctx, p.next, p.Options)
-	case errors.Is(why, errNothingToDo):
-		if p.restores && len(p.undoes()) > 0 {
+	case errors.Is(cause, errNothingToDo):
+		if p.isTargetConfirmed && len(p.revertedUpgrades()) > 0 {
 			if outcome, err := r.Heal(ctx, p.Options); outcome != lifecycle.Unchanged {
 				return outcome, err
 			}
 		}
-		return lifecycle.Unchanged, r.note(p)
-	case !errors.As(why, &no):
-		return lifecycle.Failed, why
+		return lifecycle.Unchanged, r.confirmWithoutChange(p)
+	case !errors.As(cause, &preflightErr):
+		return lifecycle.Failed, cause
 	}
-	outcome, confirmed := no.outcome(), r.History.State().Confirmed
-	if p.next.Source != state.SourceGit || p.restores || p.replaces != nil || confirmed == nil || confirmed.Digest == p.next.Digest || r.blocked(confirmed.Digest) != nil {
-		return outcome, why // there is no other revision to heal, or this was the heal
+	if !r.canRepairDriftInstead(p) {
+		return preflightErr.outcome(), cause
 	}
-	if healed, err := r.Heal(ctx, p.Options); healed != lifecycle.Unchanged && healed != lifecycle.Held {
-		return healed, errors.Join(why, err)
+	if outcome, err := r.Heal(ctx, p.Options); outcome != lifecycle.Unchanged && outcome != lifecycle.Held {
+		return outcome, errors.Join(cause, err)
 	}
-	return outcome, why
+	return preflightErr.outcome(), cause
 }
 
-// Heal undoes edits by hand to the confirmed revision, in the same kind of transaction as any other change. Unchanged means that there was nothing to
-// do, or that the edits are to stay.
+// canRepairDriftInstead reports whether drift from the confirmed revision can be repaired while a plan is waiting or
+// refused. That requires a plan for a different revision from Git.
+func (r *Rollout) canRepairDriftInstead(p *plan) bool {
+	isNewCommit := p.next.Source == state.SourceGit && !p.isTargetConfirmed
+	if !isNewCommit || p.replaces != nil {
+		return false
+	}
+	confirmed := r.History.State().Confirmed
+	if confirmed == nil || confirmed.Digest == p.next.Digest {
+		return false
+	}
+	return r.checkDigestNotBlocked(confirmed.Digest) == nil
+}
+
+// RepairDrift undoes manual edits to the confirmed revision, in a transaction like any other change. It returns
+// Unchanged if there is no drift or the options keep it.
 func (r *Rollout) Heal(ctx context.Context, o Options) (lifecycle.Outcome, error) {
-	if r.inProgress() != nil || o.LeaveDrift {
+	if r.openChange() != nil || o.LeaveDrift {
 		return lifecycle.Unchanged, nil
 	}
-	own, err := r.own()
+	owned, err := r.ownedRevision()
 	if err != nil {
 		return lifecycle.Failed, err
 	}
@@ -147,116 +183,124 @@ func (r *Rollout) Heal(ctx context.Context, o Options) (lifecycle.Outcome, error
 		if err != nil {
 			return lifecycle.Failed, err
 		}
-		own.Manifests = besideVersions(own.Manifests, changedVersions(scan, own.Manifests))
-		own.Digest = own.Manifests.Digest()
+		owned.Manifests = withoutUpgrades(owned.Manifests, findManualUpgrades(scan, owned.Manifests))
+		owned.Digest = owned.Manifests.Digest()
 	}
-	if len(own.Manifests) == 0 {
+	if len(owned.Manifests) == 0 {
 		return lifecycle.Unchanged, nil
 	}
-	if p := r.plan(own, o); p.obstacle == nil && len(p.changes) == 0 {
-		return lifecycle.Unchanged, nil // and nothing to note: what is perch's own may be a part of what is confirmed
+	if p := r.planChange(owned, o); p.err == nil && len(p.changes) == 0 {
+		// Nothing is confirmed here, because the owned files may be only a part of the confirmed revision.
+		return lifecycle.Unchanged, nil
 	}
-	return r.Apply(ctx, own, o)
+	return r.Apply(ctx, owned, o)
 }
 
-// Resume finishes what a crash or a stop interrupted. It is called before each poll.
+// Resume finishes a change that a crash or a shutdown has interrupted. It is called before each poll.
 func (r *Rollout) Resume(ctx context.Context, o Options) (lifecycle.Outcome, error) {
-	change := r.inProgress()
+	change := r.openChange()
 	if change == nil {
 		return lifecycle.Unchanged, nil
 	}
-	if err := r.leftAlone(*change); err != nil {
+	if err := r.checkDegradedHolds(*change); err != nil {
 		return lifecycle.Degraded, err
 	}
-	if err := r.Dir.Check(); err != nil { // it may be mounted late, and that is no fault of the revision
+	if err := r.Dir.Check(); err != nil { // The directory may be mounted late, which must not count against the revision.
 		return lifecycle.Failed, err
 	}
 	defer r.useStandInCheck(o)()
-	t := &transaction{Transaction: *change, resumed: true}
-	if r.open == nil { // an earlier process began it
-		r.log(t.To).Info("finishing what an earlier start began")
+	t := &transaction{Transaction: *change, isResumed: true}
+	if r.change == nil { // An earlier process started the change.
+		r.logFor(t.To).Info("resuming an interrupted change")
 		t.Starts++
-		if err := r.save(t); err != nil {
-			r.Log.WithError(err).Error("the state cannot be recorded; going on")
+		if err := r.saveChange(t); err != nil {
+			r.Log.WithError(err).Error("failed to save the state; continuing")
 		}
 	}
-	return r.finish(ctx, t, o)
+	return r.finishChange(ctx, t, o)
 }
 
-// finish brings a change to its end: forward, else back.
-func (r *Rollout) finish(ctx context.Context, t *transaction, o Options) (lifecycle.Outcome, error) {
-	if err := r.read(t); err != nil {
+// finishChange installs the target of a change and confirms it, or rolls the change back.
+func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (lifecycle.Outcome, error) {
+	if err := r.loadManifests(t); err != nil {
 		return lifecycle.Degraded, err
 	}
 	r.volumes().writeVolumesOfChange(t)
 	t.options = o
-	t.metered = r.Node.MeterAPIServer(ctx, t.Away != nil, t.from, t.to)
-	defer t.metered()
+	t.stopMeter = r.Node.MeterAPIServer(ctx, t.Away != nil, t.from, t.to)
+	defer t.stopMeter()
 	if !t.RolledBack() {
-		unhealthy := r.advance(ctx, t)
-		upgraded := r.upgraded(t)
+		installErr := r.installTarget(ctx, t)
+		upgrades := r.findConcurrentUpgrades(t)
+		isDriftRepair := t.Kind == state.KindDriftRepair && t.Stuck == ""
 		switch {
-		case unhealthy == nil:
-			return r.confirm(t)
+		case installErr == nil:
+			return r.confirmChange(t)
 		case ctx.Err() != nil:
-			return r.interrupted(t)
-		case len(upgraded) > 0 && !t.hasRollbackTarget():
-			return r.leave(t, meanwhile(upgraded))
-		case t.Kind == state.KindDriftRepair && t.Stuck == "" && errors.As(unhealthy, new(*blameless)):
-			return r.leave(t, etcdWaits(unhealthy.Error()))
+			return r.suspendChange(t)
+		case len(upgrades) > 0 && !t.hasRollbackTarget():
+			return r.abandonChange(t, newConcurrentUpgradeError(upgrades))
+		case isDriftRepair && errors.As(installErr, new(*blamelessError)):
+			return r.abandonChange(t, newEtcdWaitError(installErr.Error()))
 		case !r.canRollBack(t):
-			return r.stuck(t, unhealthy)
-		case len(upgraded) > 0: // the upgrade is the cause, whatever the health check says
-			unhealthy = meanwhile(upgraded)
+			return r.markStuck(t, installErr)
+		case len(upgrades) > 0: // The upgrade is the cause, regardless of the result of the health check.
+			installErr = newConcurrentUpgradeError(upgrades)
 		}
-		r.rollBack(t, unhealthy)
+		r.startRollback(t, installErr)
 		r.volumes().writeVolumesOfChange(t)
 	}
 	outcome, err := r.finishRollback(ctx, t)
 	if errors.Is(err, errEtcdPinned) {
-		t.Away = t.away()
-		return r.finish(ctx, t, o)
+		t.Away = t.measureDowntime()
+		return r.finishChange(ctx, t, o)
 	}
 	return outcome, err
 }
 
-// finishRollback brings a rollback to its end. It returns errEtcdPinned if there is nothing to roll back after all.
+// finishRollback restores the old revision and records the result. It returns errEtcdPinned if keeping the upgraded etcd
+// leaves nothing to roll back.
 func (r *Rollout) finishRollback(ctx context.Context, t *transaction) (lifecycle.Outcome, error) {
 	if t.options.RollsBack != nil {
 		defer t.options.RollsBack(ctx)()
 	}
-	r.failing.Store(&Failing{Change: t.Clone(), State: r.History.State(), from: t.from, to: t.to, holds: r.History.Holds})
-	defer r.failing.Store(nil)
-	unhealthy := r.restore(ctx, t)
+	r.activeRollback.Store(&Failing{Change: t.Clone(), State: r.History.State(), from: t.from, to: t.to, readHolds: r.History.Holds})
+	defer r.activeRollback.Store(nil)
+	err := r.restoreOldRevision(ctx, t)
 	switch {
 	case !t.RolledBack():
 		return lifecycle.Degraded, errEtcdPinned
-	case unhealthy == nil:
-		return r.close(t)
+	case err == nil:
+		return r.confirmRollback(t)
 	case ctx.Err() != nil:
-		return r.interrupted(t)
+		return r.suspendChange(t)
 	default:
-		return r.degraded(t, unhealthy)
+		return r.markDegraded(t, err)
 	}
 }
 
-// advance installs the target, and stops at the first Pod that does not get healthy. The revision to return to may change meanwhile; see passed.
-func (r *Rollout) advance(ctx context.Context, t *transaction) error {
-	if t.Starts > maxStarts && r.canRollBack(t) {
+// installTarget installs the target of a change, and stops at the first Pod that does not become healthy. The rollback
+// target may change in the meantime; see pinHealthyEtcd.
+func (r *Rollout) installTarget(ctx context.Context, t *transaction) error {
+	if t.Starts > maxAgentCrashes && r.canRollBack(t) {
 		return fmt.Errorf("the agent or the machine went down %d times during the change to this revision", t.Starts)
 	}
-	return r.installWithStandIns(ctx, installation{transaction: t, set: t.target(), leftover: t.ours(t.from, t.left), since: t.Attempt,
-		spent: t.Stuck != "", ending: t.resumed || t.inMotion, excused: excused(t)})
+	return r.installWithStandIns(ctx, installation{
+		transaction:      t,
+		set:              t.target(),
+		leftover:         t.removableManifests(t.from, t.replaced),
+		baseAttempt:      t.Attempt,
+		hasTimedOut:      t.Stuck != "",
+		mayBeTerminating: t.isResumed || t.replacesActiveChange,
+		exemptFiles:      t.findExemptFiles(),
+	})
 }
 
-// maxStarts is how many agents may die over one change before it is rolled back: a revision that brings the agent or the
-// machine down must not do so for ever.
-const maxStarts = 5
-
-func (r *Rollout) log(origin state.Origin) logrus.FieldLogger { return withOrigin(r.Log, origin) }
+func (r *Rollout) logFor(origin state.Origin) logrus.FieldLogger { return withOrigin(r.Log, origin) }
 
 func withOrigin(log logrus.FieldLogger, origin state.Origin) logrus.FieldLogger {
 	return log.WithFields(logrus.Fields{"commit": origin.ShortCommit(), "digest": origin.Short()})
 }
 
+// now returns the current time with the precision that the state stores.
 func now() time.Time { return time.Now().UTC().Truncate(time.Second) }

@@ -7,7 +7,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// runningVersions asks each etcd and API server in place whose image names no version. It returns their answers by image.
+// runningVersions queries each installed etcd and API server whose image has no version tag, and returns their versions
+// keyed by image.
 func (r *Rollout) runningVersions(ctx context.Context, inPlace render.Manifests) map[string]string {
 	versions := map[string]string{}
 	for _, manifest := range inPlace {
@@ -15,7 +16,7 @@ func (r *Rollout) runningVersions(ctx context.Context, inPlace render.Manifests)
 			if component.Version() != nil {
 				continue
 			}
-			version, err := r.askVersion(ctx, manifest, component.Name)
+			version, err := r.queryVersion(ctx, manifest, component.Name)
 			if err != nil {
 				r.Log.WithError(err).WithField("pod", manifest.String()).Debug("the running version is unknown, so the version guards skip this Pod")
 			}
@@ -27,8 +28,8 @@ func (r *Rollout) runningVersions(ctx context.Context, inPlace render.Manifests)
 	return versions
 }
 
-// askVersion returns the version that a component reports, or an empty string if it cannot be asked.
-func (r *Rollout) askVersion(ctx context.Context, manifest render.Manifest, component string) (string, error) {
+// queryVersion returns the version that a component reports, or an empty string if it cannot be queried.
+func (r *Rollout) queryVersion(ctx context.Context, manifest render.Manifest, component string) (string, error) {
 	switch {
 	case component == controlplane.APIServer:
 		return r.Node.APIServerVersion(ctx, manifest)

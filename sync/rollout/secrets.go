@@ -10,43 +10,43 @@ import (
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
-// secrets refuse a revision with an encrypted file that this node cannot open: a Pod without its files does not start. Pods that stay as they are
-// do not count: a node that has lost its key still takes what has nothing to do with that.
-func (r *Rollout) secrets(_ context.Context, p *plan) error {
-	for _, manifest := range p.arriving() {
-		for _, folder := range r.volumes().folders(manifest) {
-			if err := r.Volumes.Dir.CanOpen(folder); err != nil {
-				return refuses(ForSecrets, fmt.Errorf("this node cannot open a Secret that Pod %s mounts: %w; nothing was changed on this node", manifest, err))
+// checkSecrets refuses a revision with an encrypted file that this node cannot decrypt, because a Pod does not start
+// without its files. Unchanged Pods are not checked, so a node that has lost its key still accepts unrelated changes.
+func (r *Rollout) checkSecrets(_ context.Context, p *plan) error {
+	for _, manifest := range p.incomingManifests() {
+		for _, volume := range r.volumes().mountedVolumes(manifest) {
+			if err := r.Volumes.Dir.CanOpen(volume); err != nil {
+				return newRefusalError(ForSecrets, fmt.Errorf("this node cannot decrypt a Secret that Pod %s mounts: %w; nothing was changed on this node", manifest, err))
 			}
 		}
 	}
 	return nil
 }
 
-// secretWarnings reports the keys that this node cannot use, and the Secrets that it could not decrypt again. The Pods still run with
-// the files on the disk, so nothing else shows the problem before a Secret changes or its files are lost. `sops updatekeys` changes
-// no digest, so the files of next count instead of the stored ones.
+// secretWarnings reports the keys that this node cannot use, and the Secrets that it can no longer decrypt. The Pods keep
+// running with the files on disk, so the problem would otherwise go unnoticed until a Secret changes or its files are
+// lost. `sops updatekeys` changes no digest, so the files of next take precedence over the stored ones.
 func (v volumeManager) secretWarnings(next state.Revision) []state.Warning {
-	active, _ := v.activeMounts() // The sync reports an unreadable staticPodPath.
+	active, _ := v.activeMounts() // The sync reports an unreadable manifest directory.
 	if len(active) == 0 {
 		return nil
 	}
 	rendered := map[string]configmap.Folder{}
 	for _, manifest := range next.Manifests {
-		for _, folder := range manifest.Volumes {
-			if _, isKnown := rendered[folder.Digest()]; !isKnown { // History.KeepVolumes stores the first one, too.
-				rendered[folder.Digest()] = folder
+		for _, volume := range manifest.Volumes {
+			if _, isKnown := rendered[volume.Digest()]; !isKnown { // Store.SaveVolumes also stores the first one.
+				rendered[volume.Digest()] = volume
 			}
 		}
 	}
 	var encrypted []configmap.Folder
 	for _, m := range active {
-		folder, isRendered := rendered[m.digest]
+		volume, isRendered := rendered[m.digest]
 		if !isRendered {
-			folder, _ = v.store.Volume(m.digest) // Without a copy there is nothing to decrypt.
+			volume, _ = v.store.Volume(m.digest) // Without a copy there is nothing to decrypt.
 		}
-		if volumes.IsEncrypted(folder) {
-			encrypted = append(encrypted, folder)
+		if volumes.IsEncrypted(volume) {
+			encrypted = append(encrypted, volume)
 		}
 	}
 	if len(encrypted) == 0 {
@@ -71,16 +71,17 @@ func (v volumeManager) secretWarnings(next state.Revision) []state.Warning {
 	return warnings
 }
 
-// folders returns those that a Pod mounts, as far as this node knows what they hold: from Git, or as they were kept.
-func (v volumeManager) folders(manifest render.Manifest) []configmap.Folder {
+// mountedVolumes returns the content of the volumes that a Pod mounts, from Git or from the store. It omits volumes whose
+// content is unavailable.
+func (v volumeManager) mountedVolumes(manifest render.Manifest) []configmap.Folder {
 	if len(manifest.Volumes) > 0 {
 		return manifest.Volumes
 	}
-	var kept []configmap.Folder
+	var stored []configmap.Folder
 	for _, digest := range configmap.Named(manifest.Data) {
-		if folder, err := v.store.Volume(digest); err == nil {
-			kept = append(kept, folder)
+		if volume, err := v.store.Volume(digest); err == nil {
+			stored = append(stored, volume)
 		}
 	}
-	return kept
+	return stored
 }

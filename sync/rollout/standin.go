@@ -81,25 +81,25 @@ func (r *Rollout) StandIn(ctx context.Context) []state.StandIn {
 // desiredStandIns returns the stand-ins of the revision that the node should run. It ignores errors, because the next
 // change reports them.
 func (r *Rollout) desiredStandIns() render.Manifests {
-	change := r.inProgress()
+	change := r.openChange()
 	if change == nil {
-		owned, _ := r.own()
-		return standInsOf(owned.Manifests)
+		owned, _ := r.ownedRevision()
+		return filterStandIns(owned.Manifests)
 	}
 	if change.Problem() == "" && !r.standInState.isDuringChange {
 		// A change with pending writes is about to be resumed. Without any, only a full disk keeps it open.
-		if pending, err := r.missing(*change); err != nil || len(pending) > 0 {
+		if pending, err := r.pendingChanges(*change); err != nil || len(pending) > 0 {
 			return nil
 		}
 	}
 	t := &transaction{Transaction: *change}
-	if r.read(t) != nil {
+	if r.loadManifests(t) != nil {
 		return nil
 	}
 	if t.RolledBack() {
-		return standInsOf(t.from)
+		return filterStandIns(t.from)
 	}
-	return standInsOf(t.to)
+	return filterStandIns(t.to)
 }
 
 // syncAll starts or stops each of the desired stand-ins and returns their states.
@@ -170,7 +170,7 @@ func (s standInManager) syncStandIn(ctx context.Context, m render.Manifest) (sta
 		s.onChange()
 	}
 	if facts.Shares != "" { // The normal Pod was created or modified after the preflight check.
-		status.Problem = "it " + sharing(rule, facts)
+		status.Problem = "it " + describeSharedDirectory(rule, facts)
 	}
 	return status, !facts.Kept, err
 }
@@ -182,7 +182,7 @@ func (s standInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) e
 		return err
 	}
 	if shadows := scan.Shadows(set); len(shadows) > 0 {
-		return errors.New(shadows[0].String() + "; move it out of the folder")
+		return errors.New(shadows[0].String() + "; move it out of the manifest directory")
 	}
 	if err := s.volumes.writeVolumes(set); err != nil { // They may have been deleted while no Pod mounted them.
 		return err
@@ -211,7 +211,7 @@ func (s standInManager) ensureImages(ctx context.Context, set render.Manifests) 
 	ctx, cancel := context.WithTimeout(ctx, standInPullTimeout)
 	defer cancel()
 	if err := s.pull(ctx, set); err != nil {
-		s.log.WithError(err).Warn("a stand-in could not start without its registry")
+		s.log.WithError(err).Warn("failed to pull the images of the stand-ins; they cannot start while the registry is unavailable")
 	}
 }
 
@@ -220,8 +220,8 @@ func isStandIn(m render.Manifest) bool {
 	return ok
 }
 
-// standInsOf returns the stand-ins in a set.
-func standInsOf(set render.Manifests) render.Manifests {
+// filterStandIns returns the stand-ins in a set.
+func filterStandIns(set render.Manifests) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return !isStandIn(m) })
 }
 

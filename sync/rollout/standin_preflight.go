@@ -11,30 +11,32 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// lookAtNormalPods is how soon to check again for a normal Pod.
-const lookAtNormalPods = 10 * time.Second
+// normalPodRetryInterval is the delay before a waiting revision checks for a normal Pod again.
+const normalPodRetryInterval = 10 * time.Second
 
-// checkStandIns makes a revision wait that turns a static Pod into a stand-in, until a normal Pod is there. The reverse change waits until the normal Pod is
-// gone. Else the kubelet would run two Pods that exclude each other, or none.
+// checkStandIns delays a revision that turns a static Pod into a stand-in until a normal Pod exists, and delays the
+// reverse change until the normal Pod is gone. Otherwise the kubelet would run two conflicting Pods, or neither.
 func (r *Rollout) checkStandIns(ctx context.Context, p *plan) error {
-	next := standInsOf(p.next.Manifests)
-	if len(next) > 0 && r.NormalPods == nil {
-		return refuses(ForStandIn, fmt.Errorf("revision %s has the stand-in %s, and with health.mode: none nobody looks whether it is needed; set health.mode: full, or leave it out",
-			p.next.Short(), next[0]))
+	standIns := filterStandIns(p.next.Manifests)
+	if len(standIns) > 0 && r.NormalPods == nil {
+		return newRefusalError(ForStandIn, fmt.Errorf("revision %s contains the stand-in %s, but stand-ins do not work with health.mode: none; "+
+			"set health.mode: full in the agent configuration, or remove the stand-in", p.next.Short(), standIns[0]))
 	}
-	for _, m := range next {
-		if err := r.maySitBeside(ctx, p, m); err != nil {
+	for _, m := range standIns {
+		if err := r.checkStandInConflicts(ctx, p, m); err != nil {
 			return err
 		}
 	}
 	for _, change := range p.changes {
 		var err error
-		ends, comes := change.New == nil, change.Old == nil || isStandIn(*change.Old)
+		isRemoval := change.New == nil
+		hadStaticPod := change.Old != nil && !isStandIn(*change.Old)
+		hasStaticPod := !isRemoval && !isStandIn(*change.New)
 		switch {
-		case ends && !comes:
-			err = r.awaitNormal(ctx, p, next, *change.Old)
-		case !ends && comes && !isStandIn(*change.New):
-			err = r.awaitNoNormal(ctx, p, standInsOf(p.from.Manifests), *change.New)
+		case hadStaticPod && isRemoval:
+			err = r.checkNormalPodPresent(ctx, p, standIns, *change.Old)
+		case !hadStaticPod && hasStaticPod:
+			err = r.checkNormalPodAbsent(ctx, p, filterStandIns(p.from.Manifests), *change.New)
 		}
 		if err != nil {
 			return err
@@ -43,30 +45,32 @@ func (r *Rollout) checkStandIns(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// maySitBeside refuses a new stand-in that would be in the way of what is there.
-func (r *Rollout) maySitBeside(ctx context.Context, p *plan, m render.Manifest) error {
-	if found := p.inPlace.Of(m.File); slices.Contains(p.adopted, m.File) && found != nil && !isStandIn(*found) {
-		return refuses(ForStandIn, fmt.Errorf("revision %s makes Pod %s a stand-in, which perch has only found on this node; nothing was changed; "+
-			"first push its manifest as it is, and make it a stand-in in a commit after that", p.next.Short(), m))
+// checkStandInConflicts refuses a new stand-in that conflicts with an adopted Pod or with its normal Pod.
+func (r *Rollout) checkStandInConflicts(ctx context.Context, p *plan, m render.Manifest) error {
+	found := p.inPlace.Of(m.File)
+	hasStaticPod := found != nil && !isStandIn(*found)
+	if hasStaticPod && slices.Contains(p.adopted, m.File) {
+		return newRefusalError(ForStandIn, fmt.Errorf("revision %s makes Pod %s a stand-in, but perch does not manage that Pod yet; nothing was changed; "+
+			"first push its manifest as it is, then make it a stand-in in a later commit", p.next.Short(), m))
 	}
 	rule, _ := standin.Of(m.Pod)
-	if len(rule.Folders) == 0 || has(p.from.Manifests, m) {
+	if len(rule.Folders) == 0 || containsManifest(p.from.Manifests, m) {
 		return nil
 	}
 	facts, err := r.NormalPods(ctx, rule, false)
 	if err == nil && facts.Shares != "" {
-		err = refuses(ForStandIn, fmt.Errorf("revision %s has the stand-in %s, which %s; nothing was changed; give it a folder of its own, or mount that one read-only",
-			p.next.Short(), m, sharing(rule, facts)))
+		err = newRefusalError(ForStandIn, fmt.Errorf("revision %s contains the stand-in %s, which %s; nothing was changed; "+
+			"give it a directory of its own, or mount the shared one read-only", p.next.Short(), m, describeSharedDirectory(rule, facts)))
 	}
 	return err
 }
 
-func sharing(rule standin.Rule, facts standin.Facts) string {
-	return fmt.Sprintf("writes to %s, as the normal Pod with %s does: both run at once for some seconds whenever one takes over", facts.Shares, rule.Selector)
+func describeSharedDirectory(rule standin.Rule, facts standin.Facts) string {
+	return fmt.Sprintf("writes to %s, as does the normal Pod with %s, and both run for a few seconds during each handover", facts.Shares, rule.Selector)
 }
 
-// ruleFor returns the rule of the stand-in that matches a static Pod, by file name or by labels.
-func ruleFor(standIns render.Manifests, static render.Manifest) (standin.Rule, bool) {
+// findStandInRule returns the rule of the stand-in that matches a static Pod by file name or by labels.
+func findStandInRule(standIns render.Manifests, static render.Manifest) (standin.Rule, bool) {
 	for _, m := range standIns {
 		rule, _ := standin.Of(m.Pod)
 		if m.File == static.File || rule.Selects(static.Namespace, static.Pod.Labels) {
@@ -76,38 +80,42 @@ func ruleFor(standIns render.Manifests, static render.Manifest) (standin.Rule, b
 	return standin.Rule{}, false
 }
 
-// awaitNormal has a static Pod end for its stand-in only once a normal Pod is there.
-func (r *Rollout) awaitNormal(ctx context.Context, p *plan, standIns render.Manifests, ends render.Manifest) error {
-	rule, is := ruleFor(standIns, ends)
-	if !is {
+// checkNormalPodPresent delays the removal of a static Pod in favor of a stand-in until a normal Pod exists.
+func (r *Rollout) checkNormalPodPresent(ctx context.Context, p *plan, standIns render.Manifests, removed render.Manifest) error {
+	rule, ok := findStandInRule(standIns, removed)
+	if !ok {
 		return nil
 	}
 	facts, err := r.NormalPods(ctx, rule, true)
 	if err != nil || rule.Back(facts) {
 		return err
 	}
-	state := "has a container"
+	condition := "has a container"
 	if rule.UntilReady {
-		state = "is Ready"
+		condition = "is Ready"
 	}
-	return waitsForNormal(fmt.Sprintf("revision %s waits, since it ends the static Pod %s for a stand-in, and no normal Pod with %s %s on this node; create that Pod in the cluster",
-		p.next.Short(), ends, rule.Selector, state))
+	return newNormalPodWaitError(fmt.Sprintf("revision %s is waiting because it replaces the static Pod %s with a stand-in, and no normal Pod with %s %s on this node; "+
+		"create that Pod in the cluster", p.next.Short(), removed, rule.Selector, condition))
 }
 
-// awaitNoNormal has a static Pod come back only once the normal Pod is gone, unless both can run.
-func (r *Rollout) awaitNoNormal(ctx context.Context, p *plan, standIns render.Manifests, comes render.Manifest) error {
-	rule, is := ruleFor(standIns, comes)
-	if !is || rule.UntilReady || r.NormalPods == nil {
+// checkNormalPodAbsent delays turning a stand-in back into a static Pod until the normal Pod is gone, unless both can run
+// at the same time.
+func (r *Rollout) checkNormalPodAbsent(ctx context.Context, p *plan, standIns render.Manifests, added render.Manifest) error {
+	if r.NormalPods == nil {
+		return nil
+	}
+	rule, ok := findStandInRule(standIns, added)
+	if !ok || rule.UntilReady {
 		return nil
 	}
 	facts, err := r.NormalPods(ctx, rule, false)
 	if err != nil || !facts.Kept {
 		return err
 	}
-	return waitsForNormal(fmt.Sprintf("revision %s waits, since it makes %s a static Pod again, and a normal Pod with %s runs on this node; delete that Pod in the cluster, with what makes it",
-		p.next.Short(), comes, rule.Selector))
+	return newNormalPodWaitError(fmt.Sprintf("revision %s is waiting because it makes %s a static Pod again, and a normal Pod with %s runs on this node; "+
+		"delete that Pod and its controller in the cluster", p.next.Short(), added, rule.Selector))
 }
 
-func waitsForNormal(why string) error {
-	return &No{Waits: state.Waits{For: ForStandIn, Again: time.Now().Add(lookAtNormalPods), Reason: why}}
+func newNormalPodWaitError(reason string) error {
+	return &No{Waits: state.Waits{For: ForStandIn, Again: time.Now().Add(normalPodRetryInterval), Reason: reason}}
 }

@@ -273,7 +273,7 @@ func TestWhatPerchHasOnlyFoundIsNoStandInAtOnce(t *testing.T) {
 	m, facts := standsInFor(t)
 	facts.Kept = true
 	m.write("dns.yaml", dns("dns:1", ""))
-	if err := m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Refused); !strings.Contains(err.Error(), "has only found") {
+	if err := m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Refused); !strings.Contains(err.Error(), "does not manage that Pod yet") {
 		t.Error(err)
 	}
 	m.apply(withDNS(t, "c2", "dns:1", ""), lifecycle.Confirmed)

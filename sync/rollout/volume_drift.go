@@ -13,8 +13,8 @@ type VolumeDrift struct {
 	Path        string
 	Pods        []string
 	Differences []string
-	Edits       []volumes.Edit // set only in a Preview
-	KeptBecause string         // why the drift is left in place; empty if it is undone
+	Edits       []volumes.Edit // Edits is set only in a Preview.
+	KeptBecause string         // KeepReason explains why the drift is kept. It is empty if the drift is repaired.
 }
 
 func (d VolumeDrift) String() string {
@@ -33,22 +33,23 @@ func listDifferences(differences []string) string {
 	return fmt.Sprintf("%s, and %d more", strings.Join(differences[:maxListed], ", "), len(differences)-maxListed)
 }
 
-// driftPolicy decides which edits of mounted files stay, by the same rules as for manifests.
+// driftPolicy determines which edits of mounted files are kept, by the same rules as for manifests.
 type driftPolicy struct {
-	holds  state.Holds
-	report bool
+	holds      state.Holds
+	reportOnly bool
 }
 
-// reasonToKeep returns why drift in a volume stays, or an empty string. A hold on any of the Pods that share a volume keeps it.
+// reasonToKeep returns the reason why drift in a volume is kept, or an empty string. A hold on any Pod that mounts the
+// volume keeps the drift.
 func (p driftPolicy) reasonToKeep(m mount) string {
 	if hold := p.holds.Node; hold != nil {
-		return fmt.Sprintf("this node is %s; %s", hold, howToRelease(*hold))
+		return fmt.Sprintf("this node is %s; %s", hold, releaseHint(*hold))
 	}
 	if held := p.holds.Among(m.pods); len(held) > 0 {
-		pods, release := heldPods(p.holds, held)
-		return fmt.Sprintf("it affects Pod %s; %s", pods, release)
+		pods, hint := describePodHolds(p.holds, held)
+		return fmt.Sprintf("it affects Pod %s; %s", pods, hint)
 	}
-	if p.report {
+	if p.reportOnly {
 		return "this node has `drift: report`; a new revision or `perch sync --put-back` undoes it"
 	}
 	return ""
@@ -60,10 +61,10 @@ func (v volumeManager) repairDrift(putBack bool) []VolumeDrift {
 		return nil
 	}
 	if err := v.protectVolumes(); err != nil {
-		v.failures = append(v.failures, fmt.Errorf("the files of ConfigMaps and Secrets cannot be protected: %w", err))
+		v.failures = append(v.failures, fmt.Errorf("failed to restrict access to the files of ConfigMaps and Secrets: %w", err))
 	}
-	active, _ := v.activeMounts() // The sync reports an unreadable staticPodPath.
-	policy := driftPolicy{holds: v.store.Holds(), report: v.ReportDrift && !putBack}
+	active, _ := v.activeMounts() // The sync reports an unreadable manifest directory.
+	policy := driftPolicy{holds: v.store.Holds(), reportOnly: v.ReportDrift && !putBack}
 	var kept []VolumeDrift
 	for _, m := range active {
 		reason := policy.reasonToKeep(m)
@@ -94,15 +95,15 @@ func (v volumeManager) volumeWarnings() []state.Warning {
 
 // previewVolumeDrift returns all drift in mounted files, and writes nothing.
 func (v volumeManager) previewVolumeDrift(o Options) []VolumeDrift {
-	active, _ := v.activeMounts() // The preview reports an unreadable staticPodPath.
-	policy := driftPolicy{holds: v.store.Holds(), report: o.LeaveDrift}
+	active, _ := v.activeMounts() // The preview reports an unreadable manifest directory.
+	policy := driftPolicy{holds: v.store.Holds(), reportOnly: o.LeaveDrift}
 	var all []VolumeDrift
 	for _, m := range active {
-		folder, err := v.store.Volume(m.digest)
+		volume, err := v.store.Volume(m.digest)
 		if err != nil {
 			continue // There is nothing to compare with.
 		}
-		differences, isMissing, err := v.Dir.Differences(folder)
+		differences, isMissing, err := v.Dir.Differences(volume)
 		if err != nil {
 			differences = []string{err.Error()}
 		}
@@ -112,7 +113,7 @@ func (v volumeManager) previewVolumeDrift(o Options) []VolumeDrift {
 		drift := v.newVolumeDrift(m, differences)
 		if !isMissing {
 			drift.KeptBecause = policy.reasonToKeep(m)
-			drift.Edits, _ = v.Dir.Edits(folder) // Differences has returned the same error.
+			drift.Edits, _ = v.Dir.Edits(volume) // Differences has returned the same error.
 		}
 		all = append(all, drift)
 	}

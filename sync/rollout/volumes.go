@@ -18,20 +18,19 @@ import (
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
-// This file writes and removes the directories that Pods mount in place of ConfigMaps and Secrets. It does nothing on a node whose
-// Pods mount none.
-
-// Volumes manages the directories that Pods mount in place of ConfigMaps and Secrets.
+// Volumes configures the directories that Pods mount in place of ConfigMaps and Secrets. It is unused on a node whose Pods
+// mount none.
 type Volumes struct {
 	Dir *volumes.Dir
-	// InUse returns the digests of those that sandboxes may mount, ready or ending. Nil: nobody can tell, and none is removed.
+	// InUse returns the digests of the volumes that ready or terminating sandboxes may mount. If it is nil, no volume is
+	// ever removed.
 	InUse func(context.Context) ([]string, error)
-	// ReportDrift leaves edited files as they are until a new revision begins.
+	// ReportDrift keeps edited files until a new revision is applied.
 	ReportDrift bool
 
-	pruned    time.Time
-	failures  []error   // of the last RepairVolumes
+	prunedAt  time.Time
 	checkedAt time.Time // checkedAt is when a blocked change last checked for missing volumes.
+	failures  []error   // failures holds the errors of the last call to RepairVolumes.
 }
 
 // volumeCheckInterval is the time between checks for missing volumes while a change is blocked.
@@ -47,7 +46,7 @@ type volumeManager struct {
 }
 
 func (r *Rollout) volumes() volumeManager {
-	return volumeManager{Volumes: &r.Volumes, manifestDir: r.Dir, store: r.History, log: r.Log, ownedRevision: r.own}
+	return volumeManager{Volumes: &r.Volumes, manifestDir: r.Dir, store: r.History, log: r.Log, ownedRevision: r.ownedRevision}
 }
 
 // RestoreVolumes restores the mode of the volumes directory and recreates missing volumes. It ignores holds, because a
@@ -61,20 +60,21 @@ func (r *Rollout) RepairVolumes(putBack bool) []VolumeDrift { return r.volumes()
 // PruneVolumes removes the volumes that no stored revision, manifest or sandbox refers to. It runs at most once per
 // hour, and never during a change.
 func (r *Rollout) PruneVolumes(ctx context.Context) error {
-	if r.inProgress() != nil {
+	if r.openChange() != nil {
 		return nil
 	}
 	return r.volumes().pruneUnused(ctx)
 }
 
-// mount is a volume and the Pods that mount it. Volumes with the same content are one directory, so there may be several Pods.
+// mount is a volume and the Pods that mount it. Volumes with the same content share one directory, so there may be
+// several Pods.
 type mount struct {
 	digest string
-	pods   []string // namespace/name
+	pods   []string // Each Pod is given as namespace/name.
 }
 
-// mountsOf returns the volumes that some Pods mount.
-func mountsOf(sets ...render.Manifests) []mount {
+// collectMounts returns the volumes that the given Pods mount.
+func collectMounts(sets ...render.Manifests) []mount {
 	var mounts []mount
 	for _, manifest := range slices.Concat(sets...) {
 		for _, digest := range configmap.Named(manifest.Data) {
@@ -101,7 +101,8 @@ func describePods(pods []string) string {
 	return "Pods " + strings.Join(pods, " and ") + " mount"
 }
 
-// activeMounts returns the volumes of the Pods in staticPodPath and of the confirmed revision, which includes inactive stand-ins.
+// activeMounts returns the volumes of the Pods in the manifest directory, of the confirmed revision, which includes
+// inactive stand-ins, and of any additional sets.
 func (v volumeManager) activeMounts(additional ...render.Manifests) ([]mount, error) {
 	if !v.store.HasVolumes() {
 		return nil, nil
@@ -110,41 +111,44 @@ func (v volumeManager) activeMounts(additional ...render.Manifests) ([]mount, er
 	if err != nil {
 		return nil, err
 	}
-	own, _ := v.ownedRevision() // The next change reports a lost revision.
-	return mountsOf(scan.Pods(), own.Manifests, slices.Concat(additional...)), nil
+	owned, _ := v.ownedRevision() // The next change reports a lost revision.
+	return collectMounts(scan.Pods(), owned.Manifests, slices.Concat(additional...)), nil
 }
 
-// writeVolumes creates the missing volumes of some Pods: the kubelet starts no Pod without them, and a container that restarts would
-// get an empty directory. It also undoes drift in them, unless a hold or ReportDrift keeps it.
+// writeVolumes creates the missing volumes of the given Pods. The kubelet starts no Pod without them, and a restarting
+// container would get an empty directory. It also repairs drift in them, unless a hold or ReportDrift keeps it.
 func (v volumeManager) writeVolumes(sets ...render.Manifests) error {
-	return v.writeMounts(mountsOf(sets...), driftPolicy{holds: v.store.Holds(), report: v.ReportDrift})
+	return v.writeMounts(collectMounts(sets...), driftPolicy{holds: v.store.Holds(), reportOnly: v.ReportDrift})
 }
 
-// writeVolumesOfChange prepares the volumes for the direction in which a change is going. Like the manifests, the files of the
-// revision that is installed lose their drift, even with ReportDrift or on a node that is held at a revision. The volumes of the other
-// revision are only created: an edit in them may be what keeps the old Pod running until it is replaced.
+// writeVolumesOfChange prepares the volumes for the direction in which a change is going. As with manifests, drift in
+// the revision that is being installed is repaired even with ReportDrift or on a node that is held at a revision. The
+// volumes of the other revision are only created, because an edit in them may be keeping the old Pod running.
 func (v volumeManager) writeVolumesOfChange(t *transaction) {
 	installed := t.to
 	if t.RolledBack() {
 		installed = t.from
 	}
-	policy := driftPolicy{holds: v.store.Holds(), report: v.ReportDrift}
+	policy := driftPolicy{holds: v.store.Holds(), reportOnly: v.ReportDrift}
 	if t.Kind != state.KindDriftRepair && t.Problem() == "" {
-		policy.report = false
-		if hold := policy.holds.Node; hold != nil && hold.File == "" && hold.Revision != "" {
+		policy.reportOnly = false
+		if hold := policy.holds.Node; hold != nil && isRevisionHold(*hold) {
 			policy.holds.Node = nil
 		}
 	}
-	errs := []error{v.writeMounts(mountsOf(installed), policy)}
-	for _, m := range mountsOf(t.from, t.to) {
-		if !v.Dir.Has(m.digest) && indexOfMount(mountsOf(installed), m.digest) < 0 {
+	errs := []error{v.writeMounts(collectMounts(installed), policy)}
+	for _, m := range collectMounts(t.from, t.to) {
+		if !v.Dir.Has(m.digest) && indexOfMount(collectMounts(installed), m.digest) < 0 {
 			errs = append(errs, v.writeMounts([]mount{m}, policy))
 		}
 	}
 	if err := errors.Join(errs...); err != nil { // Both revisions had their files when the change began.
-		withOrigin(v.log, t.To).WithError(err).Error("Pods may have to wait for their files")
+		withOrigin(v.log, t.To).WithError(err).Error("failed to write volumes; Pods may not start until their files are restored")
 	}
 }
+
+// isRevisionHold reports whether a hold only pins the node at a revision.
+func isRevisionHold(hold state.Hold) bool { return hold.File == "" && hold.Revision != "" }
 
 func (v volumeManager) writeMounts(mounts []mount, policy driftPolicy) error {
 	if len(mounts) == 0 {
@@ -161,35 +165,37 @@ func (v volumeManager) writeMounts(mounts []mount, policy driftPolicy) error {
 			keep = policy.reasonToKeep(active[i]) != ""
 		}
 		if _, err := v.writeMount(m, keep); err != nil {
-			errs = append(errs, fmt.Errorf("the files that %s: %w", describePods(m.pods), err))
+			errs = append(errs, fmt.Errorf("write the files that %s: %w", describePods(m.pods), err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// writeMount creates a missing volume. It undoes drift in an existing one, or with keepDrift returns the differences.
+// writeMount creates a missing volume. It repairs drift in an existing volume, or returns the differences if keepDrift
+// is true.
 func (v volumeManager) writeMount(m mount, keepDrift bool) (kept []string, err error) {
-	folder, err := v.store.Volume(m.digest)
+	volume, err := v.store.Volume(m.digest)
 	switch {
 	case err != nil && v.Dir.Has(m.digest): // The volume was found on this node, or the next poll restores the lost copy.
 		return nil, nil
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%w; if Git names this folder, name the ConfigMap instead that it was made of", err)
+		return nil, fmt.Errorf("%w; if a manifest in Git refers to this directory, refer to its ConfigMap instead", err)
 	case err != nil:
 		return nil, err
 	}
-	if err := v.Dir.Create(folder); err != nil {
+	if err := v.Dir.Create(volume); err != nil {
 		return nil, err
 	}
-	differences, _, err := v.Dir.Differences(folder)
-	if err != nil || keepDrift || len(differences) == 0 {
+	differences, _, err := v.Dir.Differences(volume)
+	needsRepair := len(differences) > 0 && !keepDrift
+	if err != nil || !needsRepair {
 		return differences, err
 	}
-	if err := v.Dir.Write(folder); err != nil {
+	if err := v.Dir.Write(volume); err != nil {
 		return nil, fmt.Errorf("%s: %w", listDifferences(differences), err)
 	}
 	v.log.WithField("drift", v.newVolumeDrift(m, differences).String()).
-		Warn("somebody has changed files of a ConfigMap or Secret by hand; they are as they were again, and a program that has read them meanwhile has to start again")
+		Warn("repaired manually edited files of a ConfigMap or Secret; restart any program that has read the edited files")
 	return nil, nil
 }
 
@@ -206,7 +212,7 @@ func (v volumeManager) restoreIfDue(changeManifests func() []render.Manifests) t
 	return v.checkedAt.Add(volumeCheckInterval)
 }
 
-// restoreMissing restores the mode of the volumes directory, and the missing volumes of the active Pods and of some
+// restoreMissing restores the mode of the volumes directory, and the missing volumes of the active Pods and of any
 // additional sets.
 func (v volumeManager) restoreMissing(additional ...render.Manifests) {
 	v.protectVolumes() //nolint:errcheck // RepairVolumes reports it.
@@ -234,42 +240,43 @@ func (v volumeManager) protectVolumes() error {
 	return err
 }
 
-// withFiles adds the mounted files to the manifests of changes, as far as this node has them, for `perch plan`.
-func (v volumeManager) withFiles(changes []manifestdir.Change) []manifestdir.Change {
-	read := func(m *render.Manifest) *render.Manifest {
+// attachVolumes adds the mounted files to the manifests of changes, where their content is available, for `perch plan`.
+func (v volumeManager) attachVolumes(changes []manifestdir.Change) []manifestdir.Change {
+	attach := func(m *render.Manifest) *render.Manifest {
 		if m == nil {
 			return nil
 		}
-		whole := *m
-		whole.Volumes = v.folders(whole)
-		return &whole
+		complete := *m
+		complete.Volumes = v.mountedVolumes(complete)
+		return &complete
 	}
 	changes = slices.Clone(changes)
 	for i, change := range changes {
-		changes[i].Old, changes[i].New = read(change.Old), read(change.New)
+		changes[i].Old = attach(change.Old)
+		changes[i].New = attach(change.New)
 	}
 	return changes
 }
 
-// pruneInterval is how often unused folders are removed.
+// pruneInterval is the time between removals of unused volumes.
 const pruneInterval = time.Hour
 
 func (v volumeManager) pruneUnused(ctx context.Context) error {
-	if v.InUse == nil || time.Since(v.pruned) < pruneInterval {
+	if v.InUse == nil || time.Since(v.prunedAt) < pruneInterval {
 		return nil
 	}
-	unnamed, err := v.store.UnnamedVolumes()
-	if err == nil && len(unnamed) > 0 {
-		err = v.removeVolumes(ctx, unnamed)
+	unreferenced, err := v.store.UnnamedVolumes()
+	if err == nil && len(unreferenced) > 0 {
+		err = v.removeVolumes(ctx, unreferenced)
 	}
-	if err == nil { // else it is tried again at the next sync
-		v.pruned = time.Now()
+	if err == nil { // After an error, the next sync retries.
+		v.prunedAt = time.Now()
 	}
 	return err
 }
 
-// removeVolumes removes those folders that nothing on this node mounts, or may mount.
-func (v volumeManager) removeVolumes(ctx context.Context, unnamed []string) error {
+// removeVolumes removes the unreferenced volumes that no manifest or sandbox on this node mounts.
+func (v volumeManager) removeVolumes(ctx context.Context, unreferenced []string) error {
 	scan, err := v.manifestDir.Scan()
 	if err != nil {
 		return err
@@ -278,18 +285,19 @@ func (v volumeManager) removeVolumes(ctx context.Context, unnamed []string) erro
 	if err != nil {
 		return err
 	}
-	inPlace := mountsOf(scan.Pods())
-	for _, digest := range unnamed {
+	inPlace := collectMounts(scan.Pods())
+	for _, digest := range unreferenced {
 		if slices.Contains(inUse, digest) || indexOfMount(inPlace, digest) >= 0 {
 			continue
 		}
 		if err := v.Dir.Remove(digest); err != nil {
 			return err
 		}
-		if err := v.store.DropVolume(digest); err != nil { // last, so that a crash before it leads here again
+		// The stored copy is removed last, so that the removal is repeated after a crash.
+		if err := v.store.DropVolume(digest); err != nil {
 			return err
 		}
-		v.log.WithField("folder", v.Dir.Path(digest)).Info("removed files that no Pod mounts any more")
+		v.log.WithField("folder", v.Dir.Path(digest)).Info("removed files that no Pod mounts anymore")
 	}
 	return nil
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Warnings returns the lasting problems of this node, in a stable order. Next is the newest revision that the node has rendered; its digest is empty if
-// there is none. Warnings is called after every poll and changes nothing, so each source of warnings has to be cheap.
+// Warnings returns the persistent problems of this node, in a stable order. The next argument is the newest
+// revision that the node has rendered, and has an empty digest if there is none. Warnings modifies nothing. It is called
+// after every poll, so each source of warnings must be cheap.
 func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.Warning {
 	warnings := r.peerWarnings(ctx)
 	warnings = append(warnings, r.volumes().volumeWarnings()...)

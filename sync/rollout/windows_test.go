@@ -32,7 +32,7 @@ func TestARevisionWaitsForItsWindow(t *testing.T) {
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	next := revision("c2", "etcd=etcd:2")
 	err := m.apply(opensIn(t, 5, next), lifecycle.Held)
-	has(t, err, "waits for a maintenance window", next.Short(), "UTC")
+	has(t, err, "is waiting for a maintenance window", next.Short(), "UTC")
 	if again := m.apply(opensIn(t, 5, next), lifecycle.Held); again.Error() != err.Error() {
 		t.Errorf("it is told anew each time: %v", again)
 	}

@@ -1,0 +1,91 @@
+package rollout
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// A layer orders the components of the control plane by dependency. The API server is unhealthy without etcd, and its
+// clients exit after a few seconds without the API server.
+const (
+	apiServerLayer = 1
+	etcdLayer      = 2
+)
+
+var (
+	// providedLayers maps a component to the layer that it provides.
+	providedLayers = map[string]int{controlplane.Etcd: etcdLayer, controlplane.APIServer: apiServerLayer}
+	// requiredLayers maps a component to the layer that it depends on.
+	requiredLayers = map[string]int{
+		controlplane.APIServer:              etcdLayer,
+		controlplane.ControllerManager:      apiServerLayer,
+		controlplane.Scheduler:              apiServerLayer,
+		controlplane.CloudControllerManager: apiServerLayer,
+	}
+)
+
+// takeBaseline returns the Pods that are unhealthy before the change. Later health checks are compared with it.
+func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.Unhealthy {
+	inPlace := selectFiles(p.inPlace, fileNames(p.from.Manifests))
+	if len(inPlace) == 0 {
+		return nil
+	}
+	unhealthy, err := r.Node.UnhealthyPods(ctx, inPlace)
+	if err != nil {
+		r.Log.WithError(err).Warn("failed to check the health of the node before the change")
+		return nil
+	}
+	for _, file := range slices.Sorted(maps.Keys(unhealthy)) {
+		r.Log.WithField("file", file).Warn("unhealthy before the change: " + unhealthy[file])
+	}
+	return unhealthy
+}
+
+// findExemptFiles returns the files of the Pods whose health does not count against a change, because they were already
+// unhealthy and the change does not modify them. If etcd or the API server is exempt, so are the Pods that depend on it,
+// even if they were still healthy when the change began.
+func (t *transaction) findExemptFiles() []string {
+	if !t.hasRollbackTarget() {
+		return nil
+	}
+	changedLayer := 0
+	for _, manifest := range t.to {
+		if !containsManifest(t.from, manifest) {
+			changedLayer = max(changedLayer, maxLayer(providedLayers, manifest))
+		}
+	}
+	var files []string
+	unhealthyLayer := 0
+	for _, manifest := range t.to {
+		if t.Before[manifest.File] == "" || !containsManifest(t.from, manifest) {
+			continue
+		}
+		if required := maxLayer(requiredLayers, manifest); required > 0 && required <= changedLayer {
+			continue // One of the Pod's dependencies changes, so its health counts.
+		}
+		files = append(files, manifest.File)
+		unhealthyLayer = max(unhealthyLayer, maxLayer(providedLayers, manifest))
+	}
+	for _, manifest := range t.to {
+		required := maxLayer(requiredLayers, manifest)
+		hasExemptDependency := required > changedLayer && required <= unhealthyLayer
+		if hasExemptDependency && containsManifest(t.from, manifest) && !slices.Contains(files, manifest.File) {
+			files = append(files, manifest.File)
+		}
+	}
+	return files
+}
+
+// maxLayer returns the highest layer among the components that a Pod runs, or zero.
+func maxLayer(layers map[string]int, manifest render.Manifest) int {
+	highest := 0
+	for _, c := range controlplane.Of(manifest.Pod) {
+		highest = max(highest, layers[c.Name])
+	}
+	return highest
+}

@@ -1,0 +1,64 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// Preview describes the effect that Apply would have.
+type Preview struct {
+	Changes []manifestdir.Change
+	// Objections lists the failed preflight checks among those that need no requests or pulls.
+	Against []*No
+	InPlace render.Manifests
+
+	VolumeDrift []VolumeDrift
+	Warnings    []state.Warning
+
+	// Outcome and Err are the results that Apply would return. Outcome is empty if Apply would start a change.
+	Outcome lifecycle.Outcome
+	Why     error
+}
+
+// Preview returns the effect that Apply would have, without changing or recording anything.
+func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (Preview, error) {
+	if !next.Source.IsValid() {
+		return Preview{}, fmt.Errorf("preview revision %s: invalid source %q", next.Short(), next.Source)
+	}
+	p := r.planChange(next, o)
+	preview := Preview{Changes: r.volumes().attachVolumes(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
+	preview.VolumeDrift = r.volumes().previewVolumeDrift(o)
+	preview.Outcome, preview.Why = r.checkReplaceable(next)
+	for _, check := range r.preflightChecks() {
+		if check.hasSideEffects {
+			continue
+		}
+		err := check.run(ctx, p)
+		var objection *No
+		switch {
+		case errors.As(err, &objection):
+			preview.Against = append(preview.Against, objection)
+			if preview.Outcome == "" {
+				preview.Outcome = objection.outcome()
+				preview.Why = objection
+			}
+			if p.err != nil && errors.Is(objection, p.err) { // The remaining checks need a complete plan.
+				return preview, nil
+			}
+		case errors.Is(err, errNothingToDo):
+			if preview.Outcome == "" { // Any remaining differences are drift that is kept.
+				preview.Outcome = lifecycle.Unchanged
+			}
+			return preview, nil
+		case err != nil:
+			return preview, err
+		}
+	}
+	return preview, nil
+}

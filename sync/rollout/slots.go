@@ -1,0 +1,71 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// fleetRetryInterval is how long a refusal by other nodes is cached.
+const fleetRetryInterval = 5 * time.Minute
+
+// fleetRefusal caches that other nodes have refused a commit. The refusal applies to every node until a fix is pushed, so
+// the nodes must not repeat the request on every poll.
+type fleetRefusal struct {
+	commit  string
+	err     error
+	retryAt time.Time
+}
+
+// acquireSlot delays a change until the node holds a rollout slot. A change to etcd that needs no slot waits for the
+// member's time slice instead.
+func (r *Rollout) acquireSlot(ctx context.Context, p *plan) error {
+	if !r.needsSlot(p) {
+		// If another member went first, its restart is visible after the wait, which avoids a needless snapshot.
+		if r.waitForFirstTimeSlice(ctx, p) {
+			return r.checkQuorum(ctx, p)
+		}
+		return nil
+	}
+	return r.queryFleet(ctx, p, func() error { return p.Acquire(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange)) })
+}
+
+// checkNotBlockedByFleet refuses a fix that another node has blocked. For an update, acquireSlot makes that check.
+func (r *Rollout) checkNotBlockedByFleet(ctx context.Context, p *plan) error {
+	if p.Against == nil || p.replaces == nil {
+		return nil
+	}
+	if r.isHeldAtTarget(p) {
+		return nil
+	}
+	return r.queryFleet(ctx, p, func() error { return p.Against(ctx, p.next) })
+}
+
+// needsSlot reports whether a change needs a rollout slot. A change to the revision that an operator holds the node at
+// never does, even if it comes from Git.
+func (r *Rollout) needsSlot(p *plan) bool {
+	hasSlots := p.Acquire != nil
+	return hasSlots && p.policy().needsSlot && !r.isHeldAtTarget(p)
+}
+
+// DependsOnOtherNodes reports whether a revision is waiting for a rollout slot, for etcd or for a peer.
+func DependsOnOtherNodes(w state.Waits) bool {
+	return slices.Contains([]string{ForSlot, ForEtcd, ForPeers}, w.For)
+}
+
+// queryFleet calls query, unless other nodes have recently refused the same commit.
+func (r *Rollout) queryFleet(ctx context.Context, p *plan, query func() error) error {
+	if r.fleetRefusal.commit == p.next.Commit && time.Now().Before(r.fleetRefusal.retryAt) {
+		return r.fleetRefusal.err
+	}
+	err := query()
+	isRefusal := err != nil && !errors.As(err, new(*No))
+	if !isRefusal || ctx.Err() != nil {
+		return err
+	}
+	r.fleetRefusal = fleetRefusal{commit: p.next.Commit, err: newRefusalError(ForSlot, err), retryAt: time.Now().Add(fleetRetryInterval)}
+	return r.fleetRefusal.err
+}
