@@ -75,7 +75,7 @@ func TestAChangeByHandIsNoticedAtOnceAndHealedWithoutGit(t *testing.T) {
 	s.soon("the first sync is over", func() bool { return strings.Contains(s.log.String(), "fleet.git") })
 	s.edit("etcd.yaml", strings.Replace(good, "etcd:1", "etcd:by-hand", 1))
 	s.soon("it is said", func() bool {
-		return strings.Contains(s.log.String(), "etcd.yaml of Pod kube-system/etcd has another content")
+		return strings.Contains(s.log.String(), "etcd.yaml of Pod kube-system/etcd was modified")
 	})
 	s.soon("it is healed", func() bool {
 		return strings.Contains(s.file("etcd.yaml"), `"etcd:1"`) || strings.Contains(s.file("etcd.yaml"), "image: etcd:1")
@@ -93,7 +93,7 @@ func TestAFileThatIsDeletedIsPutBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.soon("it is back", func() bool { return s.file("etcd.yaml") != "" })
-	if !strings.Contains(s.log.String(), "etcd.yaml of Pod kube-system/etcd is gone") {
+	if !strings.Contains(s.log.String(), "etcd.yaml of Pod kube-system/etcd is missing") {
 		t.Error(s.log.String())
 	}
 }
@@ -112,7 +112,7 @@ func TestDriftThatIsOnlyToBeReportedStaysUntilThereIsANewRevision(t *testing.T) 
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.edit("etcd.yaml", "broken: [")
-	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "no manifest of a Pod any more") {
+	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "no longer a Pod manifest") {
 		t.Error(log)
 	}
 	if log := s.sync(lifecycle.Unchanged); log != "" {

@@ -80,7 +80,7 @@ func TestWhatCannotBeRecordedAsAcceptedIsNotBegun(t *testing.T) {
 	if err := os.WriteFile(accepted, []byte(`{"commit"`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if log := s.sync(lifecycle.Failed); !strings.Contains(log, "accepted.json is damaged") {
+	if log := s.sync(lifecycle.Failed); !strings.Contains(log, "accepted.json is corrupt") {
 		t.Errorf("log: %s", log)
 	}
 	if err := os.Remove(accepted); err != nil {

@@ -211,12 +211,12 @@ func TestADegradedNodeThatIsHeldSaysThatItIsLeftAlone(t *testing.T) {
 	s.sync(lifecycle.Degraded)
 	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "at work"} })
 	s.sync(lifecycle.Degraded)
-	if said := s.Store.LastSync().Error; !strings.Contains(said, "at work: perch leaves it alone") || strings.Contains(said, "push a fix") {
+	if said := s.Store.LastSync().Error; !strings.Contains(said, "at work; perch will not modify it") || strings.Contains(said, "push a fix") {
 		t.Error(said)
 	}
 	s.push("etcd:3")
 	s.sync(lifecycle.Degraded)
-	if last := s.Store.LastSync(); !strings.Contains(last.Error, "perch leaves it alone") || last.Wanted.Subject != "etcd:3" {
+	if last := s.Store.LastSync(); !strings.Contains(last.Error, "perch will not modify it") || last.Wanted.Subject != "etcd:3" {
 		t.Errorf("%+v", last)
 	}
 }

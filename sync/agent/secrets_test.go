@@ -78,7 +78,7 @@ func TestAPodWhoseSecretCannotBeOpenedIsNotBegun(t *testing.T) {
 	text := s.sops("encrypted/encryption.yaml")
 	s.key("other.txt")
 	s.push("etcd:1", text)
-	if why := s.refused(); !strings.Contains(why, `this node cannot open a Secret that Pod kube-system/etcd mounts: file "pods/encryption.yaml" is encrypted for age1`) {
+	if why := s.refused(); !strings.Contains(why, `this node cannot decrypt a Secret that Pod kube-system/etcd mounts: file "pods/encryption.yaml" is encrypted for age1`) {
 		t.Errorf("it is refused since %s", why)
 	}
 	s.key("age.txt")
@@ -108,7 +108,7 @@ func TestAStandInWhoseSecretCannotBeOpenedIsRefusedAtOnce(t *testing.T) {
 	s.git(s.tree, "add", "-A")
 	s.git(s.tree, "commit", "-q", "-m", "a stand-in")
 	s.git(s.tree, "push", "-q", "origin", "HEAD:main")
-	if why := s.refused(); !strings.Contains(why, "this node cannot open a Secret that Pod kube-system/dns mounts") {
+	if why := s.refused(); !strings.Contains(why, "this node cannot decrypt a Secret that Pod kube-system/dns mounts") {
 		t.Errorf("it is refused since %s", why)
 	}
 }

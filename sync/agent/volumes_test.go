@@ -125,7 +125,7 @@ func TestFilesChangedByHandArePutRightWithoutARestart(t *testing.T) {
 	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, `which Pod kube-system/etcd mounts: \"policy\" has different content`) || s.policy() != "one" {
 		t.Errorf("etcd reads %q; the log has\n%s", s.policy(), log)
 	}
-	if log := s.sync(lifecycle.Unchanged); strings.Contains(log, "by hand") {
+	if log := s.sync(lifecycle.Unchanged); strings.Contains(log, "manually edited") {
 		t.Errorf("it is said again:\n%s", log)
 	}
 	s.ReportDrift = true

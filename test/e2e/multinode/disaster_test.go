@@ -44,7 +44,7 @@ func (d *disaster) diskDies(t *testing.T) {
 	d.goesOn(ctx)
 }
 
-// foundsNothing starts perch too early, with an etcd that would found a cluster of its own.
+// foundsNothing starts perch too early, with an etcd that would bootstrap a new cluster.
 func (d *disaster) foundsNothing(m *cluster.Member) {
 	d.t.Helper()
 	d.tellsEtcd(m, "new", m)
@@ -52,7 +52,7 @@ func (d *disaster) foundsNothing(m *cluster.Member) {
 	if err := m.Agent().Restart(); err != nil {
 		d.t.Fatal(err)
 	}
-	d.await(time.Minute, m.Name+" refuses to found a cluster", func() bool { return strings.Contains(d.agentLog(m), "would found a cluster of its own") })
+	d.await(time.Minute, m.Name+" refuses to found a cluster", func() bool { return strings.Contains(d.agentLog(m), "would bootstrap a new cluster") })
 	if written, _ := filepath.Glob(filepath.Join(m.ManifestDir, "*.yaml")); len(written) > 0 {
 		d.t.Errorf("all the same there are %v", written)
 	}

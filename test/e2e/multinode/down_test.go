@@ -52,7 +52,7 @@ func (w *world) memberIsDown(t *testing.T) {
 // waits reports whether a node's agent says that it waits because of another one, in words that name it or the slot.
 func (w *world) waits(m *cluster.Member, for_ string) bool {
 	log := w.agentLog(m)
-	return strings.Contains(log, "waits, since it changes Pod kube-system/etcd") && strings.Contains(log, for_) || strings.Contains(log, "node "+for_+" is not ready")
+	return strings.Contains(log, "is waiting because it changes Pod kube-system/etcd") && strings.Contains(log, for_) || strings.Contains(log, "node "+for_+" is not ready")
 }
 
 // etcds are the UIDs of the etcd Pods of some nodes.

@@ -94,7 +94,7 @@ func retriesWhileDegraded(s *steered) {
 func leftAlone(s *steered, hold, release func()) string {
 	bad, same := s.degrade(), s.same("store")
 	hold()
-	s.untilEvery(50*time.Millisecond, time.Minute, "perch leaves it alone", func() bool { return strings.Contains(s.lastSync().Error, "perch leaves it alone") })
+	s.untilEvery(50*time.Millisecond, time.Minute, "perch leaves it alone", func() bool { return strings.Contains(s.lastSync().Error, "perch will not modify it") })
 	byHand := strings.Replace(s.manifests()["web.yaml"], "--note="+s.now.note+"\n", "--note=by-hand\n", 1)
 	if err := os.WriteFile(filepath.Join(s.n.ManifestDir, "web.yaml"), []byte(byHand), 0o600); err != nil {
 		s.Fatal(err)

@@ -28,9 +28,9 @@ func steeredByWindows(s *steered) {
 		s.window(time.Now().Add(5 * time.Hour))
 		s.web(note)
 		s.pushed(note)
-		s.waits("window", note, "waits for a maintenance window, which opens at")
+		s.waits("window", note, "is waiting for a maintenance window, which opens at")
 		s.crash()
-		s.waits("window", note, "waits for a maintenance window, which opens at")
+		s.waits("window", note, "is waiting for a maintenance window, which opens at")
 		same()
 		return "waits, visibly"
 	})
@@ -43,7 +43,7 @@ func steeredByWindows(s *steered) {
 		s.must(4, "released", "release", "--wait")
 		s.web(note)
 		s.pushed(note)
-		s.waits("window", note, "waits for a maintenance window")
+		s.waits("window", note, "is waiting for a maintenance window")
 		return "passes; what is released waits"
 	})
 	s.cell("closed window", "fix of a degraded node", func(s *steered) string {

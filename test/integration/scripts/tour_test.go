@@ -172,7 +172,7 @@ func TestATrialAsItIsWrittenChangesNothing(t *testing.T) {
 	s, blocks := fleetSite(t), section(t, "docs/trust.md", "Try it without any change", 3)
 	says(t, s.tour(blocks[0]), "perch is enabled")
 	agent := s.run("perch.yaml")
-	agent.says("waits: this node is", 1)
+	agent.says("is waiting: this node is", 1)
 	s.answers("state.sock")
 	says(t, s.tour(blocks[1]), "a trial", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "would not apply this revision", "[exit code 4]")
 	if found := s.sh("ls -A manifests"); found != "" {

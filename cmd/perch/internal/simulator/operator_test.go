@@ -144,7 +144,7 @@ func (n *simNode) rollsBack(e event) {
 	}
 	n.operate(done, err)
 	nothing := to == "" && stored.Before() == render.Manifests(nil).Digest() // was on the node: nobody goes back there
-	if err != nil && !nothing && (strings.Contains(err.Error(), "is kept on this node") || strings.Contains(err.Error(), "use a longer prefix")) {
+	if err != nil && !nothing && (strings.Contains(err.Error(), "not found on this node") || strings.Contains(err.Error(), "use a longer prefix")) {
 		n.world.fault("kept: node %s refuses to go back to %q, where it was: %v", n.name, to, err)
 	}
 	inProgress := stored.InProgress
