@@ -33,7 +33,7 @@ func signWith(r *gittest.Repo, key string) {
 
 func signedBy(allowed string) func(*gitsrc.Config) {
 	return func(c *gitsrc.Config) {
-		c.Verify = signature.New(signature.Config{Mode: signature.Required, AllowedSigners: allowed})
+		c.Verify = signature.New(signature.Config{Mode: signature.ModeRequired, AllowedSigners: allowed})
 	}
 }
 
@@ -59,7 +59,7 @@ func TestOnlyWhatIsSignedIsFetched(t *testing.T) {
 	r.Commit("a.yaml", "nobody's\n")
 	wantRefusal(t, refusedAfter(t, s, c.Accepted), "unsigned")
 	forged := strings.Replace(r.Git("cat-file", "commit", good), "Write a.yaml", "Wrote a.yaml", 1)
-	r.Git("update-ref", "refs/heads/main", r.Store("commit", forged+"\n"))
+	r.Git("update-ref", "refs/heads/main", r.StoreObject("commit", forged+"\n"))
 	wantRefusal(t, fetchError(t, s), "broken")
 
 	// Ada signs what eve and nobody did before: her signature covers it.

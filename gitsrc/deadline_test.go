@@ -37,7 +37,7 @@ func resolvePath(t *testing.T, do func()) {
 func TestSlowServersEndWithinTheTimeout(t *testing.T) {
 	silent := func(net.Conn) {}
 	key, private := gittest.NewKey(t)
-	auth := sshAuth(t, &gittest.SSHD{Addr: "127.0.0.1:1", Client: private, HostKey: key.PublicKey()})
+	auth := sshAuth(t, &gittest.SSHD{Addr: "127.0.0.1:1", ClientKey: private, HostKey: key.PublicKey()})
 	none := access.Config{}
 	cases := map[string]struct {
 		scheme string
@@ -67,7 +67,7 @@ func TestSlowServersEndWithinTheTimeout(t *testing.T) {
 		}
 		resolvePath(t, all.Wait)
 	})
-	testutil.NoGoroutinesLeak(t, before)
+	testutil.AssertNoGoroutineLeak(t, before)
 }
 
 func trickleBody(status string) func(net.Conn) {
@@ -103,12 +103,12 @@ func TestAPackThatTricklesEndsWithinTheTimeout(t *testing.T) {
 	}
 	errorSays(t, err, "download: timed out after "+short.String())
 	slow.Close()
-	testutil.NoGoroutinesLeak(t, before)
+	testutil.AssertNoGoroutineLeak(t, before)
 }
 
 func TestAStoppedFetchReturnsAtOnce(t *testing.T) {
 	key, private := gittest.NewKey(t)
-	auth := sshAuth(t, &gittest.SSHD{Addr: "127.0.0.1:1", Client: private, HostKey: key.PublicKey()})
+	auth := sshAuth(t, &gittest.SSHD{Addr: "127.0.0.1:1", ClientKey: private, HostKey: key.PublicKey()})
 	for scheme, auth := range map[string]access.Config{"http": {}, "ssh": auth} {
 		t.Run(scheme, func(t *testing.T) {
 			s, _ := source(t, scheme+"://"+gittest.Listen(t, func(net.Conn) {})+"/x", func(c *gitsrc.Config) { c.Auth, c.Timeout = auth, time.Hour })
@@ -147,5 +147,5 @@ func TestAFetchLeavesNoGoroutine(t *testing.T) {
 	}
 	overHTTP.Close()
 	overSSH.Close()
-	testutil.NoGoroutinesLeak(t, before)
+	testutil.AssertNoGoroutineLeak(t, before)
 }

@@ -30,7 +30,7 @@ func rawTree(r *gittest.Repo, entries ...rawEntry) string {
 		}
 		b.WriteString(e.mode + " " + e.name + "\x00" + string(hash))
 	}
-	return r.Store("tree", b.String())
+	return r.StoreObject("tree", b.String())
 }
 
 // manyRefs makes n refs that begin so.
@@ -40,7 +40,7 @@ func manyRefs(r *gittest.Repo, name string, n int) {
 	for i := range n {
 		fmt.Fprintf(&refs, "create %s%d HEAD\n", name, i)
 	}
-	r.GitIn(refs.String(), "update-ref", "--stdin")
+	r.GitWithInput(refs.String(), "update-ref", "--stdin")
 }
 
 // noise is that many lines that do not compress.

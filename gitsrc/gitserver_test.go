@@ -104,7 +104,7 @@ func refusedAfter(t testing.TB, s *gitsrc.Source, after gitsrc.Accepted, says ..
 	return err
 }
 
-var errorSays = gittest.ErrorSays
+var errorSays = gittest.AssertErrorContains
 
 func wantCommit(t testing.TB, c *gitsrc.Commit, hash string) {
 	t.Helper()

@@ -74,11 +74,11 @@ func repoOfSizes(t *testing.T) *gittest.Repo {
 	}
 	r.Commit("d/e/f.yaml", "deep")
 	var many strings.Builder
-	empty := r.Store("blob", "")
+	empty := r.StoreObject("blob", "")
 	for i := range 20 {
 		fmt.Fprintf(&many, "100644 blob %s\t%d\n", empty, i)
 	}
-	tree := r.GitIn(many.String(), "mktree")
+	tree := r.GitWithInput(many.String(), "mktree")
 	r.Git("read-tree", "--prefix=wide/", tree)
 	r.Git("commit", "-q", "-m", "wide")
 	return r

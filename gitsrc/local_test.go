@@ -92,7 +92,7 @@ func TestSource_FetchesLocalRepositoryWithLargeDelta(t *testing.T) {
 	r.Commit("inventory.txt", first+second+section("retired", 5000)+rest)
 	want := r.Commit("inventory.txt", second+first+rest)
 	r.Git("gc", "-q")
-	base := strings.TrimSpace(r.GitIn("HEAD:inventory.txt\n", "cat-file", "--batch-check=%(deltabase)"))
+	base := strings.TrimSpace(r.GitWithInput("HEAD:inventory.txt\n", "cat-file", "--batch-check=%(deltabase)"))
 	if strings.Trim(base, "0") == "" {
 		t.Fatal("git has not stored the file as a delta")
 	}

@@ -46,7 +46,7 @@ func TestTheFileSystemKeepsTheRulesOfFS(t *testing.T) {
 func TestLinksAndSubmodulesAreRefusedWhenOpened(t *testing.T) {
 	r := gittest.New(t)
 	commit := r.Commit("dir/plain.yaml", "plain\n")
-	link := r.Store("blob", "/etc/shadow")
+	link := r.StoreObject("blob", "/etc/shadow")
 	for _, e := range []string{"120000," + link + ",dir/link", "120000," + link + ",dirlink", "160000," + commit + ",dir/sub"} {
 		r.Git("update-index", "--add", "--cacheinfo", e)
 	}
@@ -98,7 +98,7 @@ func TestNamesThatAreNotPlainAreRefused(t *testing.T) {
 		"nothing":                 "",
 	}
 	r := gittest.New(t)
-	blob := r.Store("blob", "x")
+	blob := r.StoreObject("blob", "x")
 	for why, name := range names {
 		t.Run(why, func(t *testing.T) {
 			odd := rawTree(r, rawEntry{"100644", name, blob}, rawEntry{"100644", "plain", blob})
@@ -125,7 +125,7 @@ func TestNamesThatAreNotPlainAreRefused(t *testing.T) {
 
 func TestTreesThatGitWouldNotMakeAreRefused(t *testing.T) {
 	r := gittest.New(t)
-	blob := r.Store("blob", "x")
+	blob := r.StoreObject("blob", "x")
 	trees := map[string]struct {
 		tree string
 		says string
@@ -133,7 +133,7 @@ func TestTreesThatGitWouldNotMakeAreRefused(t *testing.T) {
 		"a name that is there twice": {rawTree(r, rawEntry{"100644", "a", blob}, rawEntry{"100755", "a", blob}), `duplicate entry "a"`},
 		"a mode that is no number":   {rawTree(r, rawEntry{"rw-r--r--", "a", blob}), "malformed"},
 		"a mode that is unknown":     {rawTree(r, rawEntry{"20644", "a", blob}), "unknown mode 20644"},
-		"an entry that is cut off":   {r.Store("tree", "100644 a\x00123"), "malformed"},
+		"an entry that is cut off":   {r.StoreObject("tree", "100644 a\x00123"), "malformed"},
 	}
 	for name, tc := range trees {
 		t.Run(name, func(t *testing.T) {

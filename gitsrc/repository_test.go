@@ -81,8 +81,8 @@ func TestAHashThatIsCutTooShortIsRefused(t *testing.T) {
 		hash := plumbing.ComputeHash(plumbing.CommitObject, []byte(text)).String()
 		if other, ok := texts[hash[:4]]; ok && other[:5] != hash[:5] {
 			first, second = other, hash
-			r.Store("commit", texts[other])
-			r.Store("commit", text)
+			r.StoreObject("commit", texts[other])
+			r.StoreObject("commit", text)
 		}
 		texts[hash[:4]], texts[hash] = hash, text
 	}

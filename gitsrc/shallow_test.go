@@ -28,7 +28,7 @@ func grown(t *testing.T, commits int) *gittest.Repo {
 func grow(r *gittest.Repo, commits int) {
 	r.T.Helper()
 	script, from := "", ""
-	if _, err := r.Try("", "rev-parse", "-q", "--verify", "main"); err == nil {
+	if _, err := r.TryGit("", "rev-parse", "-q", "--verify", "main"); err == nil {
 		from = "from refs/heads/main^0\n"
 	}
 	for i := range commits {
@@ -37,7 +37,7 @@ func grow(r *gittest.Repo, commits int) {
 			1_700_000_000+i, from, len(text), text)
 		from = ""
 	}
-	r.GitIn(script, "fast-import", "--quiet", "--force")
+	r.GitWithInput(script, "fast-import", "--quiet", "--force")
 	r.Git("reset", "-q", "--hard", "main")
 }
 

@@ -12,7 +12,7 @@ import (
 // sshAuth is the access of the one client that a server knows.
 func sshAuth(t testing.TB, d *gittest.SSHD) access.Config {
 	t.Helper()
-	dir := d.Files(t)
+	dir := d.WriteClientFiles(t)
 	return access.Config{SSHKeyFile: dir + "/key", KnownHostsFile: dir + "/known_hosts"}
 }
 
@@ -32,7 +32,7 @@ func TestSSHTellsWhatIsWrong(t *testing.T) {
 
 	// A key that was replaced on disk while the service runs is still the old one among its credentials.
 	old := *d
-	_, old.Client = gittest.NewKey(t)
+	_, old.ClientKey = gittest.NewKey(t)
 	auth := sshAuth(t, &old)
 	t.Setenv("CREDENTIALS_DIRECTORY", filepath.Dir(auth.SSHKeyFile))
 	auth.SSHKeyFile = "key"

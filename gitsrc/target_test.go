@@ -201,7 +201,7 @@ func TestATagOfSomethingElseIsRefused(t *testing.T) {
 	r := gittest.New(t)
 	r.Commit("a.yaml", "one\n")
 	r.Git("tag", "-a", "-m", "t", "tree", "HEAD^{tree}")
-	r.Git("tag", "blob", r.Store("blob", "x"))
+	r.Git("tag", "blob", r.StoreObject("blob", "x"))
 	r.Git("tag", "-a", "-m", "t", "inner")
 	r.Git("tag", "-a", "-m", "t", "outer", "inner")
 	for name, url := range map[string]string{"over HTTP": serve(t, r).url(), "from a folder": r.Dir} {

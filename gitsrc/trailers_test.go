@@ -19,7 +19,7 @@ func gitFindsNow(t *testing.T, messages []string) []bool {
 	for i, message := range messages {
 		fmt.Fprintf(&all, "commit refs/heads/main\ncommitter A <a@example.com> %d +0000\ndata %d\n%s\n", i, len(message), message)
 	}
-	r.GitIn(all.String(), "fast-import", "--quiet")
+	r.GitWithInput(all.String(), "fast-import", "--quiet")
 	said := r.Git("log", "--reverse", "--topo-order", "--format=%ct %(trailers:key=priority,valueonly=true,unfold=true,separator=%x01)%x00")
 	found := make([]bool, len(messages))
 	for i, record := range strings.Split(strings.TrimSuffix(said, "\x00"), "\x00") {
@@ -36,7 +36,7 @@ func gitFindsNow(t *testing.T, messages []string) []bool {
 
 // gitParsesNow reports the same of one message, as git interpret-trailers sees it.
 func gitParsesNow(r *gittest.Repo, message string) bool {
-	for line := range strings.Lines(r.GitIn(message, "interpret-trailers", "--parse", "--no-divider")) {
+	for line := range strings.Lines(r.GitWithInput(message, "interpret-trailers", "--parse", "--no-divider")) {
 		if key, value, _ := strings.Cut(line, ":"); strings.EqualFold(key, "priority") && strings.EqualFold(strings.TrimSpace(value), "now") {
 			return true
 		}

@@ -92,15 +92,15 @@ type Overlay struct {
 // Parse parses and validates a fleet file. The error is of type strictyaml.FileError and lists every problem with its
 // line and field.
 func Parse(data []byte) (Fleet, error) {
-	doc, _ := strictyaml.Single(data) // DecodePartial reports the error below.
+	doc, _ := strictyaml.ParseSingle(data) // DecodePartial reports the error below.
 	if kind, _ := doc.Scalar("kind"); kind == "AgentConfiguration" {
-		return Fleet{}, strictyaml.FileProblems{File: File, Problems: strictyaml.Problems{{Line: doc.Line("kind"), Field: "kind",
+		return Fleet{}, strictyaml.FileError{File: File, Problems: strictyaml.Problems{{Line: doc.Line("kind"), Field: "kind",
 			Message: "is AgentConfiguration: the agent configuration belongs on the node, at /etc/perch/perch.yaml; " +
 				"the fleet file in the repository defines what the nodes run and must have kind " + Kind}}}
 	}
 	var f Fleet
 	// Validate the decodable fields as well, so that all problems are reported at once.
-	problems := strictyaml.DecodeRest(data, &f)
+	problems := strictyaml.DecodePartial(data, &f)
 	for i, p := range problems {
 		// Use the whole remainder of the path, because most label keys contain dots.
 		_, label, inSelector := strings.Cut(p.Field, ".nodeSelector.")
@@ -112,7 +112,7 @@ func Parse(data []byte) (Fleet, error) {
 	problems = append(problems, f.validate(doc, problems)...)
 	if len(problems) > 0 {
 		problems.Sort()
-		return Fleet{}, strictyaml.FileProblems{File: File, Problems: problems}
+		return Fleet{}, strictyaml.FileError{File: File, Problems: problems}
 	}
 	return f, nil
 }

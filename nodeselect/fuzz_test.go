@@ -73,7 +73,7 @@ func FuzzFleet(f *testing.F) {
 
 func refusedFleet(t *testing.T, fleet Fleet, err error) {
 	t.Helper()
-	var problems strictyaml.FileProblems
+	var problems strictyaml.FileError
 	if !errors.As(err, &problems) || len(problems.Problems) == 0 || problems.File != File {
 		t.Fatalf("refused without problems of the file: %v", err)
 	}

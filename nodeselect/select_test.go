@@ -119,7 +119,7 @@ func TestParseSaysLineAndFieldOfEverythingThatIsWrong(t *testing.T) {
 			if err == nil {
 				t.Fatal("no error")
 			}
-			var fp strictyaml.FileProblems
+			var fp strictyaml.FileError
 			if !errors.As(err, &fp) {
 				t.Errorf("the error is a %T", err)
 			}

@@ -21,7 +21,7 @@ func (f Fleet) validate(doc strictyaml.Document, known strictyaml.Problems) stri
 	}
 	v.validateFleet(f)
 	for i, p := range v.problems {
-		v.problems[i].Line = doc.Near(p.Field)
+		v.problems[i].Line = doc.NearestLine(p.Field)
 	}
 	return v.problems
 }

@@ -85,7 +85,7 @@ func runWithRecover(memory filesys.FileSystem, overlay string, run runFunc) (obj
 	objects, err = run(memory, path.Join(memoryRoot, toMemoryPath(overlay)))
 	if err != nil && !errors.As(err, new(transientError)) {
 		// Reduce the message to one line and restore the repository paths.
-		err = fmt.Errorf("kustomize: %s", sanitize.Middle(restoreTreePaths(strings.ReplaceAll(sanitize.OneLine(err.Error()), memoryRoot+"/", "")), maxErrorBytes))
+		err = fmt.Errorf("kustomize: %s", sanitize.TruncateMiddle(restoreTreePaths(strings.ReplaceAll(sanitize.OneLine(err.Error()), memoryRoot+"/", "")), maxErrorBytes))
 	}
 	return objects, err
 }

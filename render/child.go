@@ -26,7 +26,7 @@ func Child(in io.Reader, out, errOut io.Writer) int {
 		_, err = out.Write(objects)
 	}
 	if err != nil {
-		fmt.Fprint(errOut, childErrorMarker, sanitize.Middle(err.Error(), maxErrorBytes)) //nolint:errcheck // A failed write cannot be reported.
+		fmt.Fprint(errOut, childErrorMarker, sanitize.TruncateMiddle(err.Error(), maxErrorBytes)) //nolint:errcheck // A failed write cannot be reported.
 		return 1
 	}
 	return 0

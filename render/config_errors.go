@@ -161,7 +161,7 @@ func (w *walker) listDefinitions(kind string) (all []definition) {
 			}
 			name, _ := doc.Scalar("metadata.name")
 			namespace, _ := doc.Scalar("metadata.namespace")
-			all = append(all, definition{name, namespace, location{file, doc.Near("metadata.name"), "metadata.name"}})
+			all = append(all, definition{name, namespace, location{file, doc.NearestLine("metadata.name"), "metadata.name"}})
 		}
 	}
 	for _, g := range w.generators {

@@ -124,7 +124,7 @@ func (c *configObjects) locate(object *resource.Resource, p strictyaml.Problem) 
 		name, _ := doc.Scalar("metadata.name")
 		if kind == object.GetKind() && len(name) > longestName {
 			longestName = len(name)
-			at.line = doc.Near(p.Field)
+			at.line = doc.NearestLine(p.Field)
 		}
 	}
 	return at, p
@@ -162,7 +162,7 @@ var hashSuffixPattern = regexp.MustCompile(`^-[2456789bcdfghkmt]{10}$`)
 
 // DescribeAlternatives lists the existing objects of a kind. kustomize appends a content hash to a generated name, but
 // updates references only in Pods of the same namespace.
-func (c *configObjects) Others(kind, namespace, name string) string {
+func (c *configObjects) DescribeAlternatives(kind, namespace, name string) string {
 	names := slices.Sorted(maps.Keys(c.resources[kind]))
 	if len(names) == 0 {
 		return "; the overlay has no " + kind + "s: use a " + strings.ToLower(kind[:1]) + kind[1:] + "Generator to create one from files"

@@ -44,7 +44,7 @@ func TestAPodGetsItsConfigMaps(t *testing.T) {
 	if source == nil || source.Path != folder.Path() || m.Pod.Spec.Containers[0].Env[0].Value != "a$$b" || m.Pod.Annotations[configmap.Annotation] != folder.Digest() {
 		t.Errorf("the Pod is\n%s", m.Data)
 	}
-	if back, err := Parse(m.File, m.Bytes(3)); err != nil || back.Digest != m.Digest || !slices.Equal(configmap.Named(m.Bytes(3)), []string{folder.Digest()}) {
+	if back, err := Parse(m.File, m.Bytes(3)); err != nil || back.Digest != m.Digest || !slices.Equal(configmap.ReferencedDigests(m.Bytes(3)), []string{folder.Digest()}) {
 		t.Errorf("read back: %v, %s", err, m.Bytes(3))
 	}
 	next, err := overlays(t, treeOf(auditOverlay("rules: [{level: None}]\n")), "o")

@@ -55,7 +55,7 @@ func (w *walker) checkManifests(file string, content []byte, role fileRole) (for
 		return checked
 	}
 	replaced, err := replaceEncryptedValues(checked, func(key sops.SecretKey) string {
-		value := configmap.Encrypted{Digest: key.Digest(fileDigest), Name: file, Text: content, SecretKey: &key}
+		value := configmap.EncryptedFile{Digest: key.Digest(fileDigest), Name: file, Text: content, SecretKey: &key}
 		// Copies of a file can differ in their recipients, which the digest does not cover.
 		placeholder := fmt.Sprintf(`%s:"%s %x"}`, placeholderPrefix, value.Digest, file)
 		w.placeholders[placeholder] = value
@@ -87,7 +87,7 @@ func findEncryptedIdentity(docs []strictyaml.Document) (strictyaml.Problem, bool
 			continue
 		}
 		if doc.Line("kind") == 0 {
-			return strictyaml.Problem{Line: doc.Start(), Message: "is encrypted with sops and has no readable kind: if it is a Secret manifest, " + encryptOnlyValuesHint +
+			return strictyaml.Problem{Line: doc.StartLine(), Message: "is encrypted with sops and has no readable kind: if it is a Secret manifest, " + encryptOnlyValuesHint +
 				"; list any other encrypted file under files in a secretGenerator"}, true
 		}
 		for _, field := range []string{"apiVersion", "kind", "metadata.name", "metadata.namespace"} {
@@ -105,7 +105,7 @@ func checkEncryptedManifests(file string, content []byte, docs []strictyaml.Docu
 	firstMAC, _ := docs[0].Scalar("sops.mac")
 	for _, doc := range docs {
 		if mac, _ := doc.Scalar("sops.mac"); mac != firstMAC {
-			return "", strictyaml.Problems{{Line: doc.Start(),
+			return "", strictyaml.Problems{{Line: doc.StartLine(),
 				Message: "this document was not encrypted together with the first one, but sops authenticates a file as a whole: move it to a separate file"}}
 		}
 	}
@@ -115,7 +115,7 @@ func checkEncryptedManifests(file string, content []byte, docs []strictyaml.Docu
 	}
 	for _, doc := range docs {
 		for _, p := range checkEncryptedFields(doc) {
-			p.Line = doc.Near(p.Field)
+			p.Line = doc.NearestLine(p.Field)
 			problems = append(problems, p)
 		}
 	}

@@ -31,7 +31,7 @@ func (p Problem) String() string {
 		msg = "Pod " + p.Pod + ": " + msg
 	}
 	if p.File != "" {
-		msg = strictyaml.Problem{Line: p.Line, Message: msg}.In(p.File)
+		msg = strictyaml.Problem{Line: p.Line, Message: msg}.StringWithFile(p.File)
 	}
 	if p.Overlay != "" {
 		msg = fmt.Sprintf("render overlay %q: %s", p.Overlay, msg)

@@ -63,7 +63,9 @@ func (w *walker) readGenerators(file string, doc strictyaml.Document, k *types.K
 }
 
 func (w *walker) readGenerator(kind, file string, doc strictyaml.Document, field string, args types.GeneratorArgs) {
-	locate := func(subfield string) location { return location{file, doc.Near(field + subfield), field + subfield} }
+	locate := func(subfield string) location {
+		return location{file, doc.NearestLine(field + subfield), field + subfield}
+	}
 	g := &generator{kind: kind, name: args.Name, namespace: args.Namespace, behavior: args.Behavior, location: locate(""), keys: map[string]keySource{}}
 	w.generators = append(w.generators, g)
 	if g.name == "" {

@@ -98,7 +98,7 @@ func (m Manifest) Wave() int {
 		return wave
 	}
 	wave := defaultWave
-	for _, c := range controlplane.Of(m.Pod) {
+	for _, c := range controlplane.Detect(m.Pod) {
 		if componentWave, ok := componentWaves[c.Name]; ok {
 			wave = min(wave, componentWave)
 		}

@@ -29,7 +29,7 @@ func (w *walker) locate(rendered []byte, name, field, origin string) location {
 		}
 	}
 	if docs := w.findDocuments(at.file, name); len(docs) > 0 {
-		at.line = docs[0].Near(translateIndices(field, out, docs[0]))
+		at.line = docs[0].NearestLine(translateIndices(field, out, docs[0]))
 	}
 	return at
 }
@@ -138,7 +138,7 @@ func findJSONPatchLine(doc strictyaml.Document, field string, rendered strictyam
 		case !hasValue || rest == "" || !isSameScalar(doc, valueField+"[name]", rendered, targetField+"[name]"):
 			// The operation is unrelated. Names are compared because a list element may have moved since.
 		case isAbsent, doc.Line(valueField+rest) > 0 && isSameScalar(doc, valueField+rest, rendered, field):
-			return doc.Near(valueField + rest)
+			return doc.NearestLine(valueField + rest)
 		}
 	}
 	return 0

@@ -139,7 +139,7 @@ func findConflicts(ms Manifests, parts []builtOverlay) (problems Problems) {
 	}
 	var at location
 	last := -1
-	for _, c := range podcheck.Set(pods...) {
+	for _, c := range podcheck.FindConflicts(pods...) {
 		a, b := ms[c.First], ms[c.Second]
 		// Locate each Pod only once, because it may conflict with many others.
 		if c.Second != last {

@@ -98,7 +98,7 @@ func isInline(s string) bool {
 	if strings.Contains(s, "\n") {
 		return true
 	}
-	docs, err := strictyaml.Documents([]byte(s))
+	docs, err := strictyaml.ParseDocuments([]byte(s))
 	if err != nil {
 		// A file name such as @a.yaml is also invalid YAML.
 		return strings.ContainsAny(s, ":{")
@@ -139,7 +139,7 @@ func (w *walker) checkInlinePatches(file string, doc strictyaml.Document, k *typ
 				continue
 			}
 			field := fmt.Sprintf("%s[%d].patch", kind.field, i)
-			at := location{file, doc.Near(field), field}
+			at := location{file, doc.NearestLine(field), field}
 			kind.patches[i].Patch = string(w.checkInline(at, p.Patch, rolePatch))
 			w.patches = append(w.patches, patchSource{content: []byte(p.Patch), hasTarget: p.Target != nil, file: file, line: at.line})
 		}
@@ -169,7 +169,7 @@ func (w *walker) checkFile(file string, content []byte, role fileRole) (forKusto
 		return content
 	}
 	before := len(w.problems)
-	docs, err := strictyaml.Documents(content)
+	docs, err := strictyaml.ParseDocuments(content)
 	if err != nil {
 		w.addYAMLProblems(file, err)
 		return nil
@@ -178,7 +178,7 @@ func (w *walker) checkFile(file string, content []byte, role fileRole) (forKusto
 		w.addProblem(file, 0, "", "is empty")
 	}
 	for _, doc := range docs {
-		for _, p := range doc.Duplicates() {
+		for _, p := range doc.DuplicateKeys() {
 			w.addProblem(file, p.Line, p.Field, "%s", p.Message)
 		}
 		switch role {
@@ -197,7 +197,7 @@ func (w *walker) checkFile(file string, content []byte, role fileRole) (forKusto
 // checkObject checks that a document is a Kubernetes object that kustomize can process.
 func (w *walker) checkObject(file string, doc strictyaml.Document) {
 	if !doc.IsMapping() {
-		w.addProblem(file, doc.Start(), "", "is not a Kubernetes object: must be a mapping with apiVersion and kind")
+		w.addProblem(file, doc.StartLine(), "", "is not a Kubernetes object: must be a mapping with apiVersion and kind")
 		return
 	}
 	if hasOnlySopsMetadata(doc) {
@@ -205,14 +205,14 @@ func (w *walker) checkObject(file string, doc strictyaml.Document) {
 	}
 	kind, _ := doc.Scalar("kind")
 	if name, _ := doc.Scalar("metadata.name"); name == "" && slices.Contains(configKinds, kind) {
-		w.addProblem(file, doc.Near("metadata.name"), "metadata.name", "is missing")
+		w.addProblem(file, doc.NearestLine("metadata.name"), "metadata.name", "is missing")
 	}
 	for _, want := range []string{"apiVersion", "kind"} {
 		if _, ok := doc.Scalar(want); ok {
 			continue
 		}
 		msg := "is missing"
-		line := doc.Start()
+		line := doc.StartLine()
 		for _, key := range doc.Keys("") {
 			if strings.EqualFold(key, want) {
 				msg = fmt.Sprintf("is missing; found %q: did you mean %q?", key, want)
@@ -243,7 +243,7 @@ func (w *walker) checkTransformer(file string, doc strictyaml.Document) {
 	apiVersion, _ := doc.Scalar("apiVersion")
 	kind, _ := doc.Scalar("kind")
 	if apiVersion != "builtin" || !allowedTransformers[kind] {
-		w.addProblem(file, doc.Near("kind"), "kind", "%s %q is not supported: perch does not run programs or containers, and allows only builtin transformers that read no files; use the kustomization's fields instead", apiVersion, kind)
+		w.addProblem(file, doc.NearestLine("kind"), "kind", "%s %q is not supported: perch does not run programs or containers, and allows only builtin transformers that read no files; use the kustomization's fields instead", apiVersion, kind)
 	}
 	for _, key := range doc.Keys("metadata.annotations") {
 		if strings.HasPrefix(key, "config.kubernetes.io/") || strings.HasPrefix(key, "config.k8s.io/") {

@@ -73,7 +73,7 @@ func (c *configObjects) readSecret(res *resource.Resource, text []byte, into *co
 		return problems
 	}
 	into.BinaryData = secret.Data
-	into.Encrypted = map[string]configmap.Encrypted{}
+	into.Encrypted = map[string]configmap.EncryptedFile{}
 	for _, key := range slices.Sorted(maps.Keys(secret.Data)) {
 		field := "data[" + key + "]"
 		value := secret.Data[key]
@@ -87,8 +87,8 @@ func (c *configObjects) readSecret(res *resource.Resource, text []byte, into *co
 		case sops.HasEncryptedValue(value):
 			file := cmp.Or(c.walker.encryptedFiles[string(value)], key)
 			digest, err := sops.Digest(file, value)
-			problems.Note(field, err)
-			into.Encrypted[key] = configmap.Encrypted{Digest: digest, Name: file, Text: value}
+			problems.AddError(field, err)
+			into.Encrypted[key] = configmap.EncryptedFile{Digest: digest, Name: file, Text: value}
 			if isSecretManifest(c.walker.src.parseDocuments(value)) {
 				at, _ := c.locate(res, strictyaml.Problem{Field: field})
 				c.walker.addWarningAt(at, "%q is a Secret manifest, so Pods get the whole manifest as the file %q, not a file for each of its keys: "+

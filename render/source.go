@@ -135,7 +135,7 @@ func (s *treeReader) parseDocuments(text []byte) []strictyaml.Document {
 		s.parsed = map[string][]strictyaml.Document{}
 		s.parsedBytes = len(text)
 	}
-	docs, _ := strictyaml.Documents(text)
+	docs, _ := strictyaml.ParseDocuments(text)
 	s.parsed[string(text)] = docs
 	return docs
 }

@@ -42,7 +42,7 @@ type walker struct {
 	// generators is in the order in which kustomize runs them.
 	generators []*generator
 	// placeholders maps each placeholder to the encrypted Secret value that it replaces.
-	placeholders map[string]configmap.Encrypted
+	placeholders map[string]configmap.EncryptedFile
 	// deferredProblems holds problems with encrypted manifests, which are reported only if the overlay renders one.
 	deferredProblems Problems
 	warnings         Problems
@@ -69,7 +69,7 @@ func newWalker(src *treeReader, overlay string, g networkGuards) *walker {
 		savedKustomizations: map[string]bool{},
 		copiedFiles:         map[fileVisit]bool{},
 		encryptedFiles:      map[string]string{},
-		placeholders:        map[string]configmap.Encrypted{},
+		placeholders:        map[string]configmap.EncryptedFile{},
 	}
 }
 
@@ -124,7 +124,7 @@ func (w *walker) walkDirectory(dir string, at location, chain []string, wantKind
 		return nil
 	}
 	for _, ref := range listReferences(&k) {
-		at := location{file, doc.Near(ref.field), ref.field}
+		at := location{file, doc.NearestLine(ref.field), ref.field}
 		if err := w.followReference(dir, at, ref, append(chain, dir)); err != nil {
 			return err
 		}
@@ -186,10 +186,10 @@ func (w *walker) decodeKustomization(file string, content []byte, k *types.Kusto
 	}
 	usesDefaultKind := k.Kind == "" && wantKind != types.ComponentKind
 	if k.Kind != wantKind && !usesDefaultKind {
-		w.addProblem(file, doc.Near("kind"), "kind", "must be %s when included this way, got %q", wantKind, k.Kind)
+		w.addProblem(file, doc.NearestLine("kind"), "kind", "must be %s when included this way, got %q", wantKind, k.Kind)
 	}
 	for _, msg := range k.EnforceFields() {
-		w.addProblem(file, doc.Near("apiVersion"), "apiVersion", "%s", msg)
+		w.addProblem(file, doc.NearestLine("apiVersion"), "apiVersion", "%s", msg)
 	}
 	if field, line, found := doc.Find(func(text string) bool { return strings.ContainsFunc(text, isControl) }); found {
 		w.addProblem(file, line, field, "contains a control character, which kustomize would alter: move the value to a file and refer to that file")

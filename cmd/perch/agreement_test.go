@@ -86,8 +86,8 @@ func (s *site) start(source, drift string) {
 	s.stop()
 	s.write("perch.yaml", fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q%s}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %s/manifests}\nhealth: {mode: none}\n"+
 		"state: {dir: %s/state}\nsocket: %s/s\ndrift: %s\nkubernetes: {kubeconfig: %s/kubeconfig, coordination: required}\n", s.repo.Dir, source, s.dir, s.dir, s.dir, drift, s.dir))
-	o := cli.Options{Config: s.config}
-	c, err := o.Load()
+	o := cli.Options{ConfigPath: s.config}
+	c, err := o.LoadConfig()
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func (s *site) start(source, drift string) {
 		s.t.Fatal(err)
 	}
 	a, r := s.node.Agent, s.node.Agent.Rollout
-	r.Node = assembly.HealthCheckNode{Node: r.Node, Check: func(_ context.Context, want health.Want) error {
+	r.Node = assembly.HealthCheckNode{Node: r.Node, Check: func(_ context.Context, want health.DesiredState) error {
 		if strings.Contains(want.Running[0].Pod.Spec.Containers[0].Image, "3.6.666") {
 			return &health.UnhealthyError{Reason: "it crashes"}
 		}
@@ -163,7 +163,7 @@ func (s *site) status() status.Node {
 func (s *site) ready() string {
 	s.t.Helper()
 	w := httptest.NewRecorder()
-	s.counts.Ready().ServeHTTP(w, httptest.NewRequest("GET", "/readyz", nil))
+	s.counts.ReadinessHandler().ServeHTTP(w, httptest.NewRequest("GET", "/readyz", nil))
 	var answer struct{ Reasons []struct{ Reason string } }
 	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
 		s.t.Fatal(err)
@@ -178,9 +178,9 @@ func (s *site) ready() string {
 // member returns the node as the cluster has it. The agent writes its outcome there a moment later.
 func (s *site) member(outcome string) (fleet.Member, fleetview.Node) {
 	s.t.Helper()
-	look := fleet.Config{Transport: fakes.Network{To: s.cluster}, Namespace: "perch-system"}
+	look := fleet.Config{Transport: fakes.Network{Handler: s.cluster}, Namespace: "perch-system"}
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		seen, err := fleet.Look(s.t.Context(), look)
+		seen, err := fleet.Inspect(s.t.Context(), look)
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -244,18 +244,18 @@ func TestStatusIsTheSameEverywhere(t *testing.T) {
 				now, screen := s.status(), s.run("status")
 				last := now.LastSync
 
-				if now.State != "Confirmed" || now.Confirmed.Digest != first.Digest || string(last.Outcome) != c.outcome || now.Newest.Commit != s.repo.Head() || now.UpToDate() != c.runs {
+				if now.State != "Confirmed" || now.Confirmed.Digest != first.Digest || string(last.Outcome) != c.outcome || now.Newest.Commit != s.repo.Head() || now.IsUpToDate() != c.runs {
 					t.Errorf("status: %s", s.run("status", "-o", "json"))
 				}
 				if says := strings.Contains(screen, "the node is up to date with Git"); says != c.runs {
 					t.Errorf("what Git names runs: %t. The screen says\n%s", c.runs, screen)
 				}
 				refused, waits := "", ""
-				if last.Refused != nil {
-					refused = last.Refused.Reason
+				if last.Refusal != nil {
+					refused = last.Refusal.Reason
 				}
-				if now.Waits != nil {
-					waits = now.Waits.For
+				if now.Wait != nil {
+					waits = now.Wait.Check
 				}
 				if refused != c.refused || waits != c.waits || len(last.Drift) != c.drift {
 					t.Errorf("status: refused %q, waits for %q, drift %q", refused, waits, last.Drift)
@@ -273,7 +273,7 @@ func TestStatusIsTheSameEverywhere(t *testing.T) {
 					}
 				}
 				member, row := s.member(c.node)
-				if string(member.Outcome) != c.node || member.Commit != now.Confirmed.Commit || member.Wanted != now.Wanted.Commit || row.State != c.fleet {
+				if string(member.Outcome) != c.node || member.Commit != now.Confirmed.Commit || member.DesiredCommit != now.Desired.Commit || row.State != c.fleet {
 					t.Errorf("cluster: %+v\nfleet: %+v", member, row)
 				}
 				if c.refused != "" && !strings.Contains(last.Error, member.Message[:min(len(member.Message), 20)]) {

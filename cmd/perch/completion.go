@@ -53,8 +53,8 @@ func registerCompletions(o *cli.Options, root *cobra.Command) {
 
 // completeRetainedRevisions returns the digests that the node can roll back to, each with its commit subject.
 func completeRetainedRevisions(o *cli.Options, _ *cobra.Command) (digests []string) {
-	c, _ := config.Load(o.Config) //nolint:errcheck // A partially loaded configuration is sufficient.
-	revisions, _ := state.Kept(c.State.Dir)
+	c, _ := config.Load(o.ConfigPath) //nolint:errcheck // A partially loaded configuration is sufficient.
+	revisions, _ := state.ListRevisions(c.State.Dir)
 	for _, revision := range revisions {
 		digests = append(digests, cobra.CompletionWithDesc(revision.Short(), revision.Subject))
 	}
@@ -63,7 +63,7 @@ func completeRetainedRevisions(o *cli.Options, _ *cobra.Command) (digests []stri
 
 // completeBlockedRevisions returns the digests of the revisions that are blocked or backing off.
 func completeBlockedRevisions(o *cli.Options, _ *cobra.Command) (digests []string) {
-	c, _ := config.Load(o.Config) //nolint:errcheck // A partially loaded configuration is sufficient.
+	c, _ := config.Load(o.ConfigPath) //nolint:errcheck // A partially loaded configuration is sufficient.
 	stored, _ := state.Read(c.State.Dir)
 	for _, r := range slices.Concat(stored.Rejected, []state.Rejection(stored.Deferred)) {
 		digests = append(digests, cobra.CompletionWithDesc(r.Short(), r.Subject))
@@ -73,8 +73,8 @@ func completeBlockedRevisions(o *cli.Options, _ *cobra.Command) (digests []strin
 
 // completeRunningPods returns the names of the Pods in the confirmed revision.
 func completeRunningPods(o *cli.Options, _ *cobra.Command) (names []string) {
-	c, _ := config.Load(o.Config) //nolint:errcheck // A partially loaded configuration is sufficient.
-	store, err := state.View(c.State.Dir)
+	c, _ := config.Load(o.ConfigPath) //nolint:errcheck // A partially loaded configuration is sufficient.
+	store, err := state.OpenReadOnly(c.State.Dir)
 	if err != nil || store.State().Confirmed == nil {
 		return nil
 	}
@@ -97,7 +97,7 @@ func newFleetCompletion(listNames func(fleet.Fleet) []string) completionFunc {
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
-		f, err := fleet.Look(ctx, c)
+		f, err := fleet.Inspect(ctx, c)
 		if err != nil {
 			return nil
 		}

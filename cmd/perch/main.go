@@ -98,7 +98,7 @@ Exit codes:
 		SilenceErrors: true,
 	}
 	flags := root.PersistentFlags()
-	flags.StringVar(&o.Config, "config", config.DefaultPath, "path to the agent configuration `file`")
+	flags.StringVar(&o.ConfigPath, "config", config.DefaultPath, "path to the agent configuration `file`")
 	flags.BoolVarP(&o.Verbose, "verbose", "v", false, "enable debug logging, including every poll")
 	cli.AddLogFormatFlag(o, root)
 

@@ -36,7 +36,7 @@ func newManCommand() *cobra.Command {
 			// Cobra prints the date in the location of the time value, so use UTC.
 			day := time.Unix(timestamp, 0).UTC()
 			header := &doc.GenManHeader{Section: "1", Date: &day, Source: "perch " + cli.Version, Manual: "perch"}
-			return cli.Failed(errors.Join(
+			return cli.WrapFailure(errors.Join(
 				doc.GenManTree(root, header, dir),
 				addCommonSections(dir),
 				writeFleetFilePage(filepath.Join(dir, "perch-fleet.yaml.5"), day),

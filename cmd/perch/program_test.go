@@ -27,10 +27,10 @@ func answering(t *testing.T, result api.Result) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var syncs api.Syncs
+	var syncs api.SyncBroadcaster
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	server, err := api.Listen(api.Options{Path: filepath.Join(dir, "s"), Syncs: &syncs, Log: log, RequestSync: func() { syncs.Began(); syncs.Ended(result) }})
+	server, err := api.Listen(api.Options{Path: filepath.Join(dir, "s"), Syncs: &syncs, Log: log, RequestSync: func() { syncs.NotifyStarted(); syncs.NotifyFinished(result) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,9 +126,9 @@ func TestWithoutAnAgentSyncFails(t *testing.T) {
 
 // The compiler cannot check this, since neither package imports the other.
 func TestEveryResultOfAWebhookHasItsCounter(t *testing.T) {
-	results := append(slices.Clone(webhook.Results), webhook.Reasons...)
+	results := append(slices.Clone(webhook.Results), webhook.RejectionReasons...)
 	slices.Sort(results)
-	if counted := slices.Sorted(slices.Values(metrics.Webhooks)); !slices.Equal(results, counted) {
+	if counted := slices.Sorted(slices.Values(metrics.WebhookResults)); !slices.Equal(results, counted) {
 		t.Errorf("the webhook has %v, counted are %v", results, counted)
 	}
 }

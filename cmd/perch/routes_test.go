@@ -19,8 +19,8 @@ func TestEveryReleasedRouteIsAnswered(t *testing.T) {
 	well, nothing := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), func() {}
 	dir := t.TempDir()
 	path := filepath.Join(dir, "s")
-	server, err := api.Listen(api.Options{Path: path, RequestSync: nothing, Syncs: &api.Syncs{}, Metrics: well, Ready: well, Log: logrus.New(), Node: control.Node{Dir: dir},
-		RecheckHolds: nothing, SkipSlot: nothing, RetryImages: nothing, UndoDrift: nothing,
+	server, err := api.Listen(api.Options{Path: path, RequestSync: nothing, Syncs: &api.SyncBroadcaster{}, Metrics: well, Ready: well, Log: logrus.New(), Node: control.Node{Dir: dir},
+		RecheckHolds: nothing, SkipSlot: nothing, RetryImages: nothing, RepairDrift: nothing,
 		Status: func(context.Context) (any, error) { return nil, nil }, History: func() (any, error) { return nil, nil }})
 	if err != nil {
 		t.Fatal(err)

@@ -38,18 +38,18 @@ var record = flag.Bool("record", false, "write test/conformance/surface anew, as
 var (
 	// printed is what commands print as JSON, and what the agent's socket and receivers of notifications are sent.
 	printed = map[string]any{
-		"perch status": status.Node{}, "perch history": state.Past{}, "perch plan": nodecmd.Preview{}, "perch once": nodecmd.SyncResult{}, "perch sync": nodecmd.SyncAccepted{},
+		"perch status": status.Node{}, "perch history": state.History{}, "perch plan": nodecmd.Preview{}, "perch once": nodecmd.SyncResult{}, "perch sync": nodecmd.SyncAccepted{},
 		"perch sync --wait": nodecmd.SyncResult{}, "perch hold, release, retry and rollback": nodecmd.OperationResult{},
-		"perch init": repocmd.Initialised{}, "perch render": repocmd.Rendered{}, "perch validate": repocmd.Validation{}, "perch validate --nodes": repocmd.FleetValidation{}, "perch diff": repocmd.Comparison{},
+		"perch init": repocmd.InitResult{}, "perch render": repocmd.RenderResult{}, "perch validate": repocmd.Validation{}, "perch validate --nodes": repocmd.FleetValidation{}, "perch diff": repocmd.Comparison{},
 		"perch fleet status": fleetcmd.Status{}, "perch fleet pause, resume and unlock, and retry --fleet": fleetcmd.Result{},
-		"perch config check": configcmd.Check{}, "perch version": cli.VersionInfo{},
+		"perch config check": configcmd.CheckResult{}, "perch version": cli.VersionInfo{},
 		"POST": api.Response{}, "notification": notices.Payload{},
 	}
 	// taken is what perch reads: files that people write, orders, what an older perch has stored, and what one has written into the cluster.
 	taken = map[string]any{
 		"agent configuration": config.AgentConfiguration{}, "fleet file": nodeselect.Fleet{}, "inventory": inventory.File{}, "POST": api.Request{},
 		"state.json": state.State{}, "holds.json": state.Holds{}, "last-sync.json": state.LastSync{}, "progress.json": state.Progress{},
-		"perch/paused": rule.Mark{}, "perch/unlocked": rule.Mark{}, "perch/retry": rule.Retry{}, "perch/condemned": rule.Block{}, "perch/condemned of a slot": rule.BlockedBy{},
+		"perch/paused": rule.OperatorAction{}, "perch/unlocked": rule.OperatorAction{}, "perch/retry": rule.Retry{}, "perch/condemned": rule.Block{}, "perch/condemned of a slot": rule.NodeBlock{},
 		"perch/place": fleet.Place{}, "perch/history": []fleet.Change{},
 	}
 )

@@ -61,7 +61,7 @@ func commands(c *cobra.Command) (all []string) {
 // outcomes returns the outcomes of syncs with their exit codes, and the words for events.
 func outcomes() []string {
 	all := []string{fmt.Sprintf("exit code of bad usage: %d", cli.ExitUsage), fmt.Sprintf("exit code of changes: %d", cli.ExitChanges)}
-	for _, outcome := range metrics.Outcomes {
+	for _, outcome := range metrics.SyncOutcomes {
 		all = append(all, fmt.Sprintf("exit code of %s: %d", outcome, cli.ExitCode(lifecycle.Outcome(outcome))))
 	}
 	for _, kind := range notices.Kinds {

@@ -44,7 +44,7 @@ func reach(t testing.TB, c access.Config, url string) *access.Access {
 	return a
 }
 
-var errorSays = gittest.ErrorSays
+var errorSays = gittest.AssertErrorContains
 
 // shows fails if a text shows a secret.
 func shows(t testing.TB, text string, secrets ...string) {

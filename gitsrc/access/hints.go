@@ -21,8 +21,8 @@ func (a *Access) AuthFailureHint() string {
 			"for Bitbucket, set it to x-token-auth (access tokens) or x-bitbucket-api-token-auth (API tokens)")
 	}
 	for _, f := range append(c.credentialFields(), omitEmpty([]fileField{{"sshKeyFile", c.SSHKeyFile}})...) {
-		if f.field != "githubApp" && secretfile.IsBare(f.name) {
-			hints = append(hints, secretfile.Renewal(f.name))
+		if f.field != "githubApp" && secretfile.IsCredentialName(f.name) {
+			hints = append(hints, secretfile.RotationHint(f.name))
 		}
 	}
 	return strings.Join(hints, "; ")

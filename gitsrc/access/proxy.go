@@ -14,7 +14,7 @@ import (
 
 // ProxyFromEnvironment returns a function that selects the proxy for a URL based on the current environment. Errors
 // never contain a password.
-func Proxy() (func(*url.URL) (*url.URL, error), error) {
+func ProxyFromEnvironment() (func(*url.URL) (*url.URL, error), error) {
 	c, err := loadProxyConfig()
 	if err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ var proxyPasswordPattern = regexp.MustCompile(`^(?:.*?://)?[^/:]*:([^/]*)@`)
 
 // CheckProxyResponse converts a failed CONNECT response into a descriptive error. It is meant to be used as
 // http.Transport.OnProxyConnectResponse.
-func ProxyAnswered(_ context.Context, proxy *url.URL, _ *http.Request, resp *http.Response) error {
+func CheckProxyResponse(_ context.Context, proxy *url.URL, _ *http.Request, resp *http.Response) error {
 	switch resp.StatusCode {
 	case http.StatusOK:
 		return nil

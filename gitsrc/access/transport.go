@@ -136,7 +136,7 @@ func newTransport(config *tls.Config, proxies httpproxy.Config, timeout time.Dur
 	proxy := proxies.ProxyFunc()
 	return &http.Transport{
 		Proxy:                  func(r *http.Request) (*url.URL, error) { return proxy(r.URL) },
-		OnProxyConnectResponse: ProxyAnswered,
+		OnProxyConnectResponse: CheckProxyResponse,
 		DialContext:            (&net.Dialer{Timeout: connectTimeout}).DialContext,
 		TLSClientConfig:        config,
 		TLSHandshakeTimeout:    connectTimeout,

@@ -14,13 +14,13 @@ import (
 type repo struct{ *gittest.Repo }
 
 func newRepo(t testing.TB) *repo {
-	return &repo{gittest.New(t).With("GIT_AUTHOR_DATE=1700000000 +0000", "GIT_COMMITTER_DATE=1700000000 +0000")}
+	return &repo{gittest.New(t).WithEnv("GIT_AUTHOR_DATE=1700000000 +0000", "GIT_COMMITTER_DATE=1700000000 +0000")}
 }
 
 // git runs git in the work tree and returns exactly what it printed.
 func (r *repo) git(stdin string, args ...string) string {
 	r.T.Helper()
-	out, err := r.Try(stdin, args...)
+	out, err := r.TryGit(stdin, args...)
 	if err != nil {
 		r.T.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func (o oracle) index(content []byte, args ...string) ([]byte, error) {
 	idx := filepath.Join(o.Dir, "it.idx")
 	os.Remove(idx)
 	args = append([]string{"index-pack", "--no-rev-index"}, args...)
-	if _, err := o.Try("", append(args, "-o", idx, "it.pack")...); err != nil {
+	if _, err := o.TryGit("", append(args, "-o", idx, "it.pack")...); err != nil {
 		return nil, err
 	}
 	index, err := os.ReadFile(idx)

@@ -65,7 +65,7 @@ func TestFetchGivesPacksThatStandAlone(t *testing.T) {
 		}
 		for _, pack := range [][]byte{clone, update} {
 			stands(t, pack)
-			mine.GitIn(string(pack), "index-pack", "--strict", "--stdin")
+			mine.GitWithInput(string(pack), "index-pack", "--strict", "--stdin")
 		}
 		mine.Git("update-ref", "refs/heads/main", second.String())
 		mine.Git("fsck", "--full", "--strict")

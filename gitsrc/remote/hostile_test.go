@@ -114,12 +114,12 @@ func TestAServerThatStopsRespondingEndsWithTheContext(t *testing.T) {
 				failed = late
 			}
 			key, private := gittest.NewKey(t)
-			d := &sshd{gittest.SSHD{Addr: gittest.Listen(t, serve), User: "git", HostKey: key.PublicKey(), Client: private}}
+			d := &sshd{gittest.SSHD{Addr: gittest.Listen(t, serve), User: "git", HostKey: key.PublicKey(), ClientKey: private}}
 			wantEnd("ssh "+name, d.server(t, "/fleet"), failed)
 		}
 		all.Wait()
 	})
-	testutil.NoGoroutinesLeak(t, before)
+	testutil.AssertNoGoroutineLeak(t, before)
 }
 
 func TestAServerThatDisconnectsAnywhereIsNamed(t *testing.T) {

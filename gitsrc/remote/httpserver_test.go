@@ -12,7 +12,7 @@ import (
 
 // counts is what a server saw, below HTTP and above.
 type counts struct {
-	*gittest.Wire
+	*gittest.TrafficCounter
 	requests atomic.Int64
 }
 
@@ -20,7 +20,7 @@ type counts struct {
 func serve(t testing.TB, h http.Handler) (url string, c *counts) {
 	t.Helper()
 	c = &counts{}
-	url, c.Wire = gittest.Serve(t, "127.0.0.1", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	url, c.TrafficCounter = gittest.Serve(t, "127.0.0.1", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		c.requests.Add(1)
 		h.ServeHTTP(w, req)
 	}))

@@ -64,7 +64,7 @@ func wantRefs(t testing.TB, refs []remote.Ref, names ...string) {
 	}
 }
 
-var errorSays = gittest.ErrorSays
+var errorSays = gittest.AssertErrorContains
 
 func parse(t testing.TB, url string) remote.Address {
 	t.Helper()

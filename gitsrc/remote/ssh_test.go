@@ -38,7 +38,7 @@ func TestSSHTellsWhatIsWrong(t *testing.T) {
 	errorSays(t, err, "host key mismatch")
 
 	nobody := *d
-	nobody.Client = private
+	nobody.ClientKey = private
 	_, err = nobody.server(t, r.Dir).Refs(ctx, "")
 	errorSays(t, err, "authentication failed for server ", ": check source.auth")
 
@@ -214,13 +214,13 @@ func TestNothingIsLeftAfterClose(t *testing.T) {
 						kept = runtime.NumGoroutine()
 					}
 				}
-				testutil.NoGoroutinesLeak(t, kept) // one connection is kept, and not one for each poll
+				testutil.AssertNoGoroutineLeak(t, kept) // one connection is kept, and not one for each poll
 				s.Close()
-				testutil.NoGoroutinesLeak(t, none) // while the servers still run
+				testutil.AssertNoGoroutineLeak(t, none) // while the servers still run
 			}
 		}
 	})
-	testutil.NoGoroutinesLeak(t, goroutines)
+	testutil.AssertNoGoroutineLeak(t, goroutines)
 	for range 3000 {
 		if files() <= before {
 			return

@@ -16,7 +16,7 @@ type sshd struct{ gittest.SSHD }
 func startSSHD(t testing.TB, version int) *sshd { return &sshd{*gittest.StartSSHD(t, version)} }
 
 func (d *sshd) config(_ context.Context, user, _ string) (*ssh.ClientConfig, func(), error) {
-	signer, err := ssh.NewSignerFromKey(d.Client)
+	signer, err := ssh.NewSignerFromKey(d.ClientKey)
 	return &ssh.ClientConfig{
 		User: user, Auth: []ssh.AuthMethod{ssh.PublicKeys(signer)},
 		HostKeyCallback: ssh.FixedHostKey(d.HostKey), HostKeyAlgorithms: []string{ssh.KeyAlgoED25519},

@@ -16,7 +16,7 @@ func startScript(t *testing.T, exec func(ssh.Channel)) *sshd {
 	t.Helper()
 	host, _ := gittest.NewKey(t)
 	_, client := gittest.NewKey(t)
-	d := &sshd{gittest.SSHD{User: "git", HostKey: host.PublicKey(), Client: client}}
+	d := &sshd{gittest.SSHD{User: "git", HostKey: host.PublicKey(), ClientKey: client}}
 	config := &ssh.ServerConfig{NoClientAuth: true}
 	config.AddHostKey(host)
 	done := make(chan struct{})

@@ -100,7 +100,7 @@ func TestASignerIsNamedAsGitNamesThem(t *testing.T) {
 	for _, principals := range []string{"ada", "ada,grace", "*@example.com", "!eve,ada", `"ada,x"`} {
 		c := verdict{signers: key.line(principals, "")}.config(t)
 		_, signer, err := ours(t, c, "commit", raw)
-		shown, bad := r.Try("", "-c", "gpg.ssh.allowedSignersFile="+c.AllowedSigners, "log", "-1", "--format=%GS %GF", r.Store("commit", string(raw)))
+		shown, bad := r.TryGit("", "-c", "gpg.ssh.allowedSignersFile="+c.AllowedSigners, "log", "-1", "--format=%GS %GF", r.StoreObject("commit", string(raw)))
 		if err != nil || bad != nil || signer.Name+" "+signer.Key != strings.TrimSpace(shown) {
 			t.Errorf("for %q it is %q %q, and to git %q: %v %v", principals, signer.Name, signer.Key, shown, err, bad)
 		}

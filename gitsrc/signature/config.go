@@ -11,8 +11,8 @@ import (
 
 // These are the valid values of Config.Mode.
 const (
-	Required = "required"
-	ModeNone = "none"
+	ModeRequired = "required"
+	ModeNone     = "none"
 )
 
 // Config specifies the trusted signers. It corresponds to source.verify in the agent configuration.
@@ -34,7 +34,7 @@ func (c Config) Validate() (errs strictyaml.Problems) {
 	add := errs.Add
 	files := c.trustFileFields()
 	switch c.Mode {
-	case Required:
+	case ModeRequired:
 		if len(files) == 0 {
 			add("mode", "is \"required\", but no keys are configured; set openPGPKeyrings or allowedSigners")
 		}

@@ -33,7 +33,7 @@ func newRepo(t testing.TB) *repo { return &repo{Repo: gittest.New(t), gpgs: map[
 // object returns an object's content as it is stored.
 func (r *repo) object(kind, name string) []byte {
 	r.T.Helper()
-	out, err := r.Try("", "cat-file", kind, name)
+	out, err := r.TryGit("", "cat-file", kind, name)
 	if err != nil {
 		r.T.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func (r *repo) commit(env []string, args ...string) []byte {
 	r.n++
 	r.Write("file", fmt.Sprintln(r.n))
 	r.Git("add", "-A")
-	r.With(env...).Git(append(args, "-q")...)
+	r.WithEnv(env...).Git(append(args, "-q")...)
 	return r.object("commit", "HEAD")
 }
 

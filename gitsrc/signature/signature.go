@@ -51,7 +51,7 @@ type Verifier struct {
 func New(c Config) *Verifier { return &Verifier{config: c, files: map[string]*trustFile{}} }
 
 // CheckTrustFiles returns an error if no signer can be trusted, for example because a trust file is missing.
-func (v *Verifier) Ready() error {
+func (v *Verifier) CheckTrustFiles() error {
 	_, err := v.loadTrustStore()
 	return err
 }

@@ -122,7 +122,7 @@ func TestAnUnreadableTrustFileRevokesAllTrust(t *testing.T) {
 			t.Errorf("%s: the verdict is %q: %v", name, reason, err)
 		}
 	}
-	if reason, _, err := ours(t, signature.Config{Mode: signature.Required}, "commit", raw); reason != "keys" {
+	if reason, _, err := ours(t, signature.Config{Mode: signature.ModeRequired}, "commit", raw); reason != "keys" {
 		t.Errorf("without any file the verdict is %q: %v", reason, err)
 	}
 	if reason, _, err := ours(t, signature.Config{AllowedSigners: "signers"}, "commit", raw); reason != "keys" || !strings.Contains(err.Error(), "absolute") {

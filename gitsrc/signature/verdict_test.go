@@ -25,7 +25,7 @@ type verdict struct {
 // config writes the trust files.
 func (v verdict) config(t testing.TB) signature.Config {
 	t.Helper()
-	c := signature.Config{Mode: signature.Required, Principals: v.principals}
+	c := signature.Config{Mode: signature.ModeRequired, Principals: v.principals}
 	dir := t.TempDir()
 	for i, keyring := range v.keyrings {
 		c.OpenPGPKeyrings = append(c.OpenPGPKeyrings, write(t, filepath.Join(dir, "keyring"+string(rune('a'+i))), keyring))
@@ -79,7 +79,7 @@ func newOracle(t testing.TB, r *repo, c signature.Config) oracle {
 }
 
 func (o oracle) accepts(kind string, raw []byte) (bool, string) {
-	_, err := o.repo.Try("", "-c", "gpg.program="+o.gpg, "-c", "gpg.ssh.allowedSignersFile="+o.ssh, "verify-"+kind, o.repo.Store(kind, string(raw)))
+	_, err := o.repo.TryGit("", "-c", "gpg.program="+o.gpg, "-c", "gpg.ssh.allowedSignersFile="+o.ssh, "verify-"+kind, o.repo.StoreObject(kind, string(raw)))
 	if err != nil {
 		return false, err.Error()
 	}

@@ -32,12 +32,12 @@ type Component struct {
 
 // Detect returns the components that a Pod runs, without duplicates. Components detected by their command come before
 // those detected by their image.
-func Of(pod *corev1.Pod) []Component {
+func Detect(pod *corev1.Pod) []Component {
 	if pod == nil {
 		return nil
 	}
 	var found, opaque []Component
-	for _, container := range LongRunning(pod.Spec) {
+	for _, container := range LongRunningContainers(pod.Spec) {
 		prog := detectProgram(container)
 		c := Component{prog.component, container, prog.settings()}
 		if prog.isOpaque {
@@ -69,7 +69,7 @@ func appendUnique(found []Component, c Component) []Component {
 
 // Find returns the named component if the Pod runs it.
 func Find(pod *corev1.Pod, name string) (Component, bool) {
-	found := Of(pod)
+	found := Detect(pod)
 	if i := slices.IndexFunc(found, func(c Component) bool { return c.Name == name }); i >= 0 {
 		return found[i], true
 	}
@@ -77,16 +77,16 @@ func Find(pod *corev1.Pod, name string) (Component, bool) {
 }
 
 // HasComponent reports whether a Pod runs the named component.
-func Runs(pod *corev1.Pod, name string) bool {
+func HasComponent(pod *corev1.Pod, name string) bool {
 	_, runs := Find(pod, name)
 	return runs
 }
 
 // IsComponentName reports whether name is the name of a control-plane component.
-func IsName(name string) bool { return slices.Contains(componentNames, name) }
+func IsComponentName(name string) bool { return slices.Contains(componentNames, name) }
 
 // LongRunningContainers returns the containers that run for the lifetime of the Pod, including sidecars.
-func LongRunning(spec corev1.PodSpec) []corev1.Container {
+func LongRunningContainers(spec corev1.PodSpec) []corev1.Container {
 	sidecars := slices.DeleteFunc(slices.Clone(spec.InitContainers), func(c corev1.Container) bool {
 		return c.RestartPolicy == nil || *c.RestartPolicy != corev1.ContainerRestartPolicyAlways
 	})

@@ -76,7 +76,7 @@ func TestComponentsAreFoundByTheirCommand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []string
-			for _, c := range Of(pod(t, tt.metadata, tt.containers)) {
+			for _, c := range Detect(pod(t, tt.metadata, tt.containers)) {
 				got = append(got, c.Name)
 			}
 			if strings.Join(got, " ") != tt.want {
@@ -87,7 +87,7 @@ func TestComponentsAreFoundByTheirCommand(t *testing.T) {
 }
 
 func TestAContainerThatTellsIsPreferredToOneOfTheSameImage(t *testing.T) {
-	found := Of(pod(t, "", "{name: script, image: 'r/etcd:3.6.1', command: [/do.sh]}, {name: member, image: 'r/etcd:3.6.1', command: [etcd]}"))
+	found := Detect(pod(t, "", "{name: script, image: 'r/etcd:3.6.1', command: [/do.sh]}, {name: member, image: 'r/etcd:3.6.1', command: [etcd]}"))
 	if len(found) != 1 || found[0].Container.Name != "member" {
 		t.Errorf("got %+v", found)
 	}
@@ -117,8 +117,8 @@ func TestFlagsAreReadInEveryFormThatWorks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, found := Find(pod(t, "", "{name: proxy, image: p, command: [proxy, --secure-port=2]}, {name: kube-apiserver, image: x, "+tt.container+", "+env+"}"), APIServer)
-			if !found || c.Get("secure-port") != tt.port || c.Get("bind-address") != tt.address || (c.Hidden != "") != (tt.hidden != "") || !strings.Contains(c.Hidden, tt.hidden) {
-				t.Errorf("found %v, port %q, address %q, hidden %q", found, c.Get("secure-port"), c.Get("bind-address"), c.Hidden)
+			if !found || c.Get("secure-port") != tt.port || c.Get("bind-address") != tt.address || (c.IncompleteReason != "") != (tt.hidden != "") || !strings.Contains(c.IncompleteReason, tt.hidden) {
+				t.Errorf("found %v, port %q, address %q, hidden %q", found, c.Get("secure-port"), c.Get("bind-address"), c.IncompleteReason)
 			}
 		})
 	}
@@ -149,7 +149,7 @@ func TestSidecarsAreContainersToo(t *testing.T) {
 		Containers:     []corev1.Container{{Name: "main"}},
 	}
 	var names []string
-	for _, container := range LongRunning(spec) {
+	for _, container := range LongRunningContainers(spec) {
 		names = append(names, container.Name)
 	}
 	if len(names) != 2 || names[0] != "sidecar" || names[1] != "main" {

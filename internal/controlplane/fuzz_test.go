@@ -14,8 +14,8 @@ func FuzzOf(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, script, variable string) {
 		begun := time.Now()
-		for _, c := range Of(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Command: []string{"sh", "-c", script, "$(A)"}, Env: []corev1.EnvVar{{Name: "A", Value: variable}}}}}}) {
-			if !IsName(c.Name) {
+		for _, c := range Detect(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Command: []string{"sh", "-c", script, "$(A)"}, Env: []corev1.EnvVar{{Name: "A", Value: variable}}}}}}) {
+			if !IsComponentName(c.Name) {
 				t.Errorf("found %q", c.Name)
 			}
 		}

@@ -16,7 +16,7 @@ func HostFile(pod *corev1.Pod, c corev1.Container, file string) (string, error) 
 	switch {
 	case file == "":
 		return "", errors.New("path is not set")
-	case !IsKnown(file):
+	case !IsResolved(file):
 		return "", fmt.Errorf("%s contains a variable that only the kubelet can resolve", file)
 	case !path.IsAbs(file):
 		return "", fmt.Errorf("%s is not an absolute path", file)

@@ -43,7 +43,7 @@ func TestAFileOfTheContainerIsFoundOnTheHost(t *testing.T) {
 // What is no part of a control plane has flags, too.
 func TestSettingsOfAnyProgram(t *testing.T) {
 	p := pod(t, "", `{name: a, image: x, command: [/proxy-server], args: [--server_cert=/a.crt], env: [{name: KUBECONFIG, value: /admin.conf}]}`)
-	all := SettingsOf(p.Spec.Containers[0]).All()
+	all := ParseSettings(p.Spec.Containers[0]).All()
 	if all["server-cert"] != "/a.crt" || all["kubeconfig"] != "/admin.conf" {
 		t.Errorf("got %q", all)
 	}

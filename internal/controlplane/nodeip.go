@@ -13,7 +13,7 @@ const NodeIP = "$(status.hostIP)"
 // ResolveHost replaces a host that contains NodeIP with the node's address. The kubelet selects that address based on
 // its flags, the node name and the cloud provider, so ResolveHost instead picks the address that accepts connections on
 // port.
-func Resolve(host, port string) string {
+func ResolveHost(host, port string) string {
 	if !strings.Contains(host, NodeIP) {
 		return host
 	}

@@ -130,7 +130,7 @@ func (r *commandParser) unwrapCommand(w wrapper, words []string) []string {
 func (p program) settings() Settings {
 	s := newSettings(p.arguments, p.env)
 	if p.isOpaque && p.name != "" && len(s.flags) == 0 {
-		s.Hidden = "it runs " + p.name + ", whose flags cannot be determined"
+		s.IncompleteReason = "it runs " + p.name + ", whose flags cannot be determined"
 	}
 	return s
 }

@@ -13,7 +13,7 @@ import (
 // contain a variable; see IsResolved.
 type Settings struct {
 	// IncompleteReason explains why some flags may be missing. It is empty if all flags could be determined.
-	Hidden string
+	IncompleteReason string
 
 	flags, env map[string]string
 	values     map[string][]string // values holds every value of each flag, in order.
@@ -50,7 +50,7 @@ func (s Settings) All() map[string]string {
 }
 
 // ParseSettings returns the settings of a container's program, whether or not it is a control-plane component.
-func SettingsOf(c corev1.Container) Settings { return detectProgram(c).settings() }
+func ParseSettings(c corev1.Container) Settings { return detectProgram(c).settings() }
 
 // newSettings parses flags in every form that the components accept: --flag=value, --flag value, and a bare --flag for
 // true. The components take no positional arguments, so a non-flag word after a flag is that flag's value.
@@ -59,8 +59,8 @@ func newSettings(words []string, env map[string]string) Settings {
 	for i := 0; i < len(words); i++ {
 		flag, isFlag := strings.CutPrefix(words[i], "-")
 		if !isFlag {
-			if !IsKnown(words[i]) {
-				s.Hidden = "it takes flags from " + words[i] + ", which can only be resolved on the node"
+			if !IsResolved(words[i]) {
+				s.IncompleteReason = "it takes flags from " + words[i] + ", which can only be resolved on the node"
 			}
 			continue
 		}
@@ -100,7 +100,7 @@ func containerEnv(c corev1.Container) map[string]string {
 func placeholder(name string) string { return "$(" + name + ")" }
 
 // IsResolved reports whether a value is free of variables that can only be resolved on the node.
-func IsKnown(value string) bool { return !strings.Contains(value, "$(") }
+func IsResolved(value string) bool { return !strings.Contains(value, "$(") }
 
 var variablePattern = regexp.MustCompile(`\$\$|\$\([^)]*\)`)
 

@@ -16,13 +16,13 @@ import (
 
 // FaultHook injects faults in tests. If set, it is called before each modification, which is aborted if it returns an
 // error.
-var Fault func(path string) error
+var FaultHook func(path string) error
 
 func injectFault(path string) error {
-	if Fault == nil {
+	if FaultHook == nil {
 		return nil
 	}
-	return Fault(path)
+	return FaultHook(path)
 }
 
 // filePerm makes manifests and state accessible only to their owner, as kubeadm does for its manifests.
@@ -92,7 +92,7 @@ func WriteJSON(path string, value any) error {
 
 // WriteJSONNoSync atomically replaces path with value encoded as JSON, without syncing. Use it for data that may be
 // lost in a power failure.
-func WriteAdvisory(path string, value any) error {
+func WriteJSONNoSync(path string, value any) error {
 	data, err := json.Marshal(value)
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", filepath.Base(path), err)
@@ -121,9 +121,9 @@ func Remove(path string) error {
 // SyncDir flushes the entries of a directory to disk. Without it, rename(2) and unlink(2) survive a process crash but
 // not a machine crash. renameio leaves this step to its caller.
 func SyncDir(dir string) error {
-	if Fault != nil {
+	if FaultHook != nil {
 		// In-process tests cannot simulate a power failure, so the sync is skipped.
-		return Fault(dir)
+		return FaultHook(dir)
 	}
 	handle, err := os.Open(dir)
 	if err != nil {
@@ -137,7 +137,7 @@ func SyncDir(dir string) error {
 }
 
 // RemoveTempFiles removes the temporary files that interrupted calls to WriteFile left in dir for the given file names.
-func Sweep(dir string, names ...string) error {
+func RemoveTempFiles(dir string, names ...string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@ func TestSweepRemovesOnlyOurTemporaryFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := durable.Sweep(dir, "etcd.yaml"); err != nil {
+	if err := durable.RemoveTempFiles(dir, "etcd.yaml"); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{".etcd.yaml", ".etcd.yaml.swp", ".other.yaml123", "etcd.yaml1"}
@@ -97,7 +97,7 @@ func list(t *testing.T, dir string) []string {
 }
 
 func TestAnErrorIsNotFollowedByThatOfTidyingUp(t *testing.T) {
-	err := durable.WriteAdvisory(filepath.Join(t.TempDir(), "gone", "progress.json"), 1)
+	err := durable.WriteJSONNoSync(filepath.Join(t.TempDir(), "gone", "progress.json"), 1)
 	if err == nil || strings.Contains(err.Error(), "\n") {
 		t.Errorf("%v", err)
 	}

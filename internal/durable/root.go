@@ -29,8 +29,8 @@ func CreateIn(root *os.Root, name string, data []byte, setPermissions func(*os.F
 // SyncDirIn is like SyncDir for a directory below root.
 func SyncDirIn(root *os.Root, name string) error {
 	path := filepath.Join(root.Name(), name)
-	if Fault != nil {
-		return Fault(path)
+	if FaultHook != nil {
+		return FaultHook(path)
 	}
 	dir, err := root.Open(name)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // ParseAddress parses a listen address. A port without a host, such as "9435" or ":9435", means 127.0.0.1, and port 0
 // means any free port. Host names other than localhost are rejected because their resolution is controlled externally.
 // Error messages are phrased to follow `is "<value>", ` and use examplePort in examples.
-func Address(listen string, examplePort int) (netip.AddrPort, error) {
+func ParseAddress(listen string, examplePort int) (netip.AddrPort, error) {
 	host, port, err := net.SplitHostPort(listen)
 	isBarePort := listen != "" && strings.Trim(listen, "0123456789") == ""
 	if err != nil && isBarePort {
@@ -41,8 +41,8 @@ func Address(listen string, examplePort int) (netip.AddrPort, error) {
 // ParseLoopbackAddress is like ParseAddress but accepts only loopback addresses. It is meant for servers without
 // authentication. The alternative is appended to the error to suggest another means of access, with PORT replaced by
 // the port.
-func Loopback(listen string, examplePort int, alternative string) (netip.AddrPort, error) {
-	addr, err := Address(listen, examplePort)
+func ParseLoopbackAddress(listen string, examplePort int, alternative string) (netip.AddrPort, error) {
+	addr, err := ParseAddress(listen, examplePort)
 	if err == nil && !addr.Addr().IsLoopback() {
 		message := "which other machines can reach without authentication: listen on 127.0.0.1:PORT, " + alternative
 		err = errors.New(strings.ReplaceAll(message, "PORT", fmt.Sprint(addr.Port())))

@@ -15,13 +15,13 @@ import (
 
 // These limits restrict the resources that a client can consume.
 const (
-	HeaderWait     = 5 * time.Second
-	AnswerWait     = 10 * time.Second
-	IdleWait       = 30 * time.Second
-	maxHeaderBytes = 16 << 10
+	ReadHeaderTimeout = 5 * time.Second
+	WriteTimeout      = 10 * time.Second
+	IdleTimeout       = 30 * time.Second
+	maxHeaderBytes    = 16 << 10
 
 	// ShutdownTimeout is how long in-flight requests may continue during shutdown before their connections are closed.
-	ShutdownWait = 2 * time.Second
+	ShutdownTimeout = 2 * time.Second
 )
 
 // Listener serves HTTP/1 on one socket. It cannot be reused after Serve returns.
@@ -34,7 +34,7 @@ type Listener struct {
 	Background func(context.Context)
 	// CancelRequestsOnShutdown cancels request contexts as soon as shutdown starts. Otherwise requests may run until
 	// ShutdownTimeout expires.
-	CancelsRequests bool
+	CancelRequestsOnShutdown bool
 }
 
 // New returns a Listener with timeouts suited to requests without a body. Servers that accept a body need longer
@@ -42,10 +42,10 @@ type Listener struct {
 func New(name string, socket net.Listener, handler http.Handler) *Listener {
 	return &Listener{Name: name, Socket: socket, Server: &http.Server{
 		Handler:           handler,
-		ReadHeaderTimeout: HeaderWait,
-		ReadTimeout:       HeaderWait,
-		WriteTimeout:      AnswerWait,
-		IdleTimeout:       IdleWait,
+		ReadHeaderTimeout: ReadHeaderTimeout,
+		ReadTimeout:       ReadHeaderTimeout,
+		WriteTimeout:      WriteTimeout,
+		IdleTimeout:       IdleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		// Discard errors so that clients cannot flood the log.
 		ErrorLog: log.New(io.Discard, "", 0),
@@ -60,7 +60,7 @@ func (l *Listener) Addr() net.Addr { return l.Socket.Addr() }
 func (l *Listener) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var connections, running sync.WaitGroup
-	if l.CancelsRequests {
+	if l.CancelRequestsOnShutdown {
 		l.Server.BaseContext = func(net.Listener) context.Context { return ctx }
 	}
 	// Track connections because Server.Close does not wait for their goroutines.
@@ -77,7 +77,7 @@ func (l *Listener) Serve(ctx context.Context) error {
 	l.Server.Protocols.SetHTTP1(true)
 	running.Go(func() {
 		<-ctx.Done()
-		shutdownCtx, cancelShutdown := context.WithTimeout(context.WithoutCancel(ctx), ShutdownWait)
+		shutdownCtx, cancelShutdown := context.WithTimeout(context.WithoutCancel(ctx), ShutdownTimeout)
 		defer cancelShutdown()
 		// Shutdown waits for in-flight requests until the timeout expires.
 		if l.Server.Shutdown(shutdownCtx) != nil {
@@ -105,9 +105,9 @@ func ReadOnly(next http.Handler) http.Handler {
 		switch {
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
 			w.Header().Set("Allow", "GET, HEAD")
-			Refuse(w, http.StatusMethodNotAllowed, "method not allowed: this endpoint is read-only, use GET")
+			Reject(w, http.StatusMethodNotAllowed, "method not allowed: this endpoint is read-only, use GET")
 		case r.ContentLength != 0:
-			Refuse(w, http.StatusBadRequest, "request must not have a body")
+			Reject(w, http.StatusBadRequest, "request must not have a body")
 		default:
 			next.ServeHTTP(w, r)
 		}
@@ -115,7 +115,7 @@ func ReadOnly(next http.Handler) http.Handler {
 }
 
 // Reject responds with an error and closes the connection without reading the rest of the request.
-func Refuse(w http.ResponseWriter, status int, message string) {
+func Reject(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Connection", "close")
 	http.Error(w, message, status)
 }

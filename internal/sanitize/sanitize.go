@@ -18,11 +18,11 @@ func Text(text string, maxBytes int) string {
 }
 
 // Message is like Text but truncates the middle, so that the end of an error message is preserved.
-func Message(text string, maxBytes int) string { return Middle(stripInvisible(text), maxBytes) }
+func Message(text string, maxBytes int) string { return TruncateMiddle(stripInvisible(text), maxBytes) }
 
 // TruncateMiddle shortens text to maxBytes by removing its middle. It suits error messages, which start with the
 // operation and end with the cause.
-func Middle(text string, maxBytes int) string {
+func TruncateMiddle(text string, maxBytes int) string {
 	const gap = " … "
 	if len(text) <= maxBytes {
 		return text
@@ -35,7 +35,7 @@ func Middle(text string, maxBytes int) string {
 func OneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // ShortHash abbreviates a commit hash or digest for display. It returns "none" for an empty string.
-func Hash(hash string) string {
+func ShortHash(hash string) string {
 	if hash == "" {
 		return "none"
 	}

@@ -105,7 +105,7 @@ func openFile(name string, p policy) (*os.File, error) {
 	if privateKeyPattern.MatchString(name) {
 		return nil, fmt.Errorf("%s name %w", p.label, errKeyAsName)
 	}
-	path, err := Locate(name)
+	path, err := ResolvePath(name)
 	if err != nil {
 		return nil, fmt.Errorf("%s %q: %w", p.label, name, err)
 	}
@@ -156,11 +156,11 @@ func (p policy) newTooLargeError() error {
 }
 
 // ResolvePath returns the path of a file that is given as an absolute path or as the name of a systemd credential.
-func Locate(name string) (string, error) {
+func ResolvePath(name string) (string, error) {
 	if filepath.IsAbs(name) {
 		return name, nil
 	}
-	if !IsBare(name) {
+	if !IsCredentialName(name) {
 		return "", errors.New("must be an absolute path or the name of a systemd credential (LoadCredential=) of the perch service")
 	}
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
@@ -183,7 +183,7 @@ var errKeyAsName = errors.New("is a private key, not a path: write the key to a 
 func Validate(name string) error {
 	hasControl := strings.ContainsFunc(name, sanitize.IsControl)
 	switch {
-	case !hasControl && (filepath.IsAbs(name) || IsBare(name)):
+	case !hasControl && (filepath.IsAbs(name) || IsCredentialName(name)):
 		return nil
 	case privateKeyPattern.MatchString(name):
 		return errKeyAsName
@@ -194,16 +194,16 @@ func Validate(name string) error {
 }
 
 // IsCredentialName reports whether name is a bare file name, which refers to a systemd credential.
-func IsBare(name string) bool {
+func IsCredentialName(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.ContainsRune(name, filepath.Separator)
 }
 
 // WithRotationHint annotates an authentication error with a RotationHint for each of the names that refers to a systemd
 // credential.
-func Refused(err error, names ...string) error {
+func WithRotationHint(err error, names ...string) error {
 	for _, name := range names {
-		if IsBare(name) {
-			err = fmt.Errorf("%w; %s", err, Renewal(name))
+		if IsCredentialName(name) {
+			err = fmt.Errorf("%w; %s", err, RotationHint(name))
 		}
 	}
 	return err
@@ -211,7 +211,7 @@ func Refused(err error, names ...string) error {
 
 // RotationHint explains that a rotated systemd credential takes effect only after a restart, because systemd loads
 // credentials when it starts the service.
-func Renewal(name string) string {
+func RotationHint(name string) string {
 	return "systemd loads credential " + name + " only when perch starts: run systemctl restart perch after updating it"
 }
 

@@ -26,7 +26,7 @@ const maxTypeErrors = 50
 //
 // The error is of type Problems and lists every problem. On error, into is not modified.
 func Decode(data []byte, into any) error {
-	doc, err := Single(data)
+	doc, err := ParseSingle(data)
 	if err != nil {
 		return err
 	}
@@ -43,8 +43,8 @@ func (d Document) decode(data []byte, into any) error {
 
 // DecodePartial is like Decode, but decodes the valid fields even if there are problems, so that the caller can
 // validate them further.
-func DecodeRest(data []byte, into any) (problems Problems) {
-	doc, err := Single(data)
+func DecodePartial(data []byte, into any) (problems Problems) {
+	doc, err := ParseSingle(data)
 	if err != nil {
 		errors.As(err, &problems)
 		return problems
@@ -66,7 +66,7 @@ func unmarshal(text []byte, into any) Problems {
 // validate returns the problems of the document, whose source is data, and its valid part as JSON. The JSON is nil if
 // no part is valid.
 func (d Document) validate(data []byte, into any) (problems Problems, text []byte) {
-	problems = d.Duplicates()
+	problems = d.DuplicateKeys()
 	text, err := toJSON(data)
 	if err != nil {
 		// Duplicate keys, if there are any, are the cause of this error.
@@ -74,7 +74,7 @@ func (d Document) validate(data []byte, into any) (problems Problems, text []byt
 	}
 	found, rest := checkFields(text, reflect.TypeOf(into).Elem())
 	for _, p := range found {
-		p.Line = d.Near(p.Field)
+		p.Line = d.NearestLine(p.Field)
 		problems = append(problems, p)
 	}
 	problems.Sort()
@@ -82,7 +82,7 @@ func (d Document) validate(data []byte, into any) (problems Problems, text []byt
 }
 
 // ParseSingle returns the only document in data. It accepts the same streams as Decode.
-func Single(data []byte) (Document, error) {
+func ParseSingle(data []byte) (Document, error) {
 	all, err := parse(data)
 	if err != nil {
 		return Document{}, err
@@ -92,10 +92,10 @@ func Single(data []byte) (Document, error) {
 	case len(docs) == 0:
 		return Document{}, Problems{{Message: "contains no YAML document"}}
 	case len(docs) > 1:
-		return Document{}, Problems{{Line: docs[1].Start(), Message: "found a second document: only one is allowed"}}
+		return Document{}, Problems{{Line: docs[1].StartLine(), Message: "found a second document: only one is allowed"}}
 	case all[0].isEmpty():
 		// Readers of a single document, including the kubelet, would use the empty one.
-		return Document{}, Problems{{Line: docs[0].Start(), Message: "document must not be preceded by an empty document"}}
+		return Document{}, Problems{{Line: docs[0].StartLine(), Message: "document must not be preceded by an empty document"}}
 	}
 	return docs[0], nil
 }

@@ -116,7 +116,7 @@ func TestDecodeKeepsDefaultsThatTheDocumentDoesNotSet(t *testing.T) {
 
 func TestWhatIsRightIsDecodedBesideWhatIsWrong(t *testing.T) {
 	c := config{APIVersion: "default"}
-	problems := DecodeRest([]byte("source: {url: x, every: soon, urll: y}\nitems: [{name: a, tags: [1, b]}]\n"), &c)
+	problems := DecodePartial([]byte("source: {url: x, every: soon, urll: y}\nitems: [{name: a, tags: [1, b]}]\n"), &c)
 	if len(problems) != 3 || c.APIVersion != "default" || c.Source.URL != "x" || len(c.Items) != 1 || c.Items[0].Name != "a" {
 		t.Errorf("%v: %+v", problems, c)
 	}
@@ -134,7 +134,7 @@ func TestAliasBombsAreRefusedWithoutExpandingThem(t *testing.T) {
 	}
 	for name, read := range map[string]func([]byte) error{
 		"Decode":    func(d []byte) error { return Decode(d, &config{}) },
-		"Documents": func(d []byte) error { _, err := Documents(d); return err },
+		"Documents": func(d []byte) error { _, err := ParseDocuments(d); return err },
 	} {
 		if err := read([]byte(b.String())); err == nil || !strings.Contains(err.Error(), "aliases expand to too many nodes") {
 			t.Errorf("%s: got %v", name, err)
@@ -179,7 +179,7 @@ spec:
 		"spec.containers[2]":               0,
 		"spec.nope":                        0,
 	} {
-		if got := Line([]byte(in), field); got != want {
+		if got := FindLine([]byte(in), field); got != want {
 			t.Errorf("Line(%q) = %d, want %d", field, got, want)
 		}
 	}
@@ -187,7 +187,7 @@ spec:
 
 func TestAZeroDocumentHasNothing(t *testing.T) {
 	var d Document
-	if d.Line("a.b") != 0 || d.Near("a") != 0 || d.Start() != 0 || d.IsMapping() || d.Keys("") != nil || d.Len("") != 0 || d.Duplicates() != nil {
+	if d.Line("a.b") != 0 || d.NearestLine("a") != 0 || d.StartLine() != 0 || d.IsMapping() || d.Keys("") != nil || d.Len("") != 0 || d.DuplicateKeys() != nil {
 		t.Error("it has something")
 	}
 }

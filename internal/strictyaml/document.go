@@ -29,7 +29,7 @@ type Document struct {
 // ParseDocuments parses a YAML or JSON stream and returns its non-empty documents. The error is of type Problems and
 // reports a syntax error, input of MaxBytes or more, excessive nesting, or aliases that are recursive or expand too
 // far. The documents that precede a syntax error are returned with it.
-func Documents(data []byte) ([]Document, error) {
+func ParseDocuments(data []byte) ([]Document, error) {
 	all, err := parse(data)
 	return slices.DeleteFunc(all, Document.isEmpty), err
 }
@@ -71,7 +71,7 @@ func (d Document) isEmpty() bool {
 }
 
 // StartLine returns the line on which the document's content starts.
-func (d Document) Start() int { return d.node().Line }
+func (d Document) StartLine() int { return d.node().Line }
 
 func (d Document) node() *yaml.Node { return resolveAlias(d.root) }
 
@@ -85,7 +85,7 @@ func (d Document) Line(field string) int {
 }
 
 // NearestLine returns the line of a field or, if the field does not exist, the line of its closest existing ancestor.
-func (d Document) Near(field string) int {
+func (d Document) NearestLine(field string) int {
 	_, line, _ := locate(d.node(), field, d.node().Line, 0)
 	return line
 }
@@ -160,7 +160,7 @@ func (d Document) Len(field string) int {
 func (d Document) IsMapping() bool { return d.node().Kind == yaml.MappingNode }
 
 // FindLine returns the line of a field in the first document of data that contains it, or 0 if none does.
-func Line(data []byte, field string) int {
+func FindLine(data []byte, field string) int {
 	docs, _ := parse(data)
 	for _, d := range docs {
 		if line := d.Line(field); line > 0 {

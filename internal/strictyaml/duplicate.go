@@ -10,7 +10,7 @@ import (
 
 // DuplicateKeys returns a problem for each key that is repeated within a mapping or is not a scalar. The kubelet and
 // kustomize would silently use one of the duplicates.
-func (d Document) Duplicates() Problems {
+func (d Document) DuplicateKeys() Problems {
 	var ps Problems
 	collectDuplicateKeys(d.node(), "", &ps)
 	return ps

@@ -82,17 +82,17 @@ func FuzzDocuments(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		docs, err := Documents(data)
+		docs, err := ParseDocuments(data)
 		if err != nil {
 			problemsOf(t, data, err)
 		}
 		for _, d := range docs {
-			d.Duplicates()
+			d.DuplicateKeys()
 			for _, field := range append(d.Keys(""), "a.b[0].c", "a[*].b", "[1]", "labels[a]") {
 				d.Line(field)
 				d.Scalar(field)
 				d.Len(field)
-				if d.Near(field) == 0 {
+				if d.NearestLine(field) == 0 {
 					t.Errorf("nothing is near %q", field)
 				}
 			}
@@ -101,7 +101,7 @@ func FuzzDocuments(f *testing.F) {
 		if Decode(data, &value) != nil {
 			return
 		}
-		doc, err := Single(data)
+		doc, err := ParseSingle(data)
 		if err != nil || len(docs) != 1 {
 			t.Fatalf("decoded, of %d documents, but: %v", len(docs), err)
 		}

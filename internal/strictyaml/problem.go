@@ -60,7 +60,7 @@ const maxListedProblems = 50
 func JoinLines[P any](problems []P, format func(P) string) string {
 	lines := make([]string, len(problems))
 	for i, p := range problems {
-		lines[i] = sanitize.Middle(format(p), MaxLine)
+		lines[i] = sanitize.TruncateMiddle(format(p), MaxLineBytes)
 	}
 	if more := len(lines) - maxListedProblems; more > 1 {
 		lines = append(lines[:maxListedProblems], fmt.Sprintf("and %d more problems", more))
@@ -69,10 +69,10 @@ func JoinLines[P any](problems []P, format func(P) string) string {
 }
 
 // MaxLineBytes limits the length of one formatted problem, because a field name can be as long as the file.
-const MaxLine = 4000
+const MaxLineBytes = 4000
 
 // HasProblemAt reports whether there is a problem with field, one of its ancestors or one of its descendants.
-func (ps Problems) About(field string) bool {
+func (ps Problems) HasProblemAt(field string) bool {
 	return slices.ContainsFunc(ps, func(p Problem) bool {
 		return p.Field != "" && (strings.HasPrefix(field+".", p.Field+".") || strings.HasPrefix(p.Field+".", field+"."))
 	})
@@ -84,7 +84,7 @@ func (ps *Problems) Add(field, format string, args ...any) {
 }
 
 // AddError records err as a problem with field. It does nothing if err is nil.
-func (ps *Problems) Note(field string, err error) {
+func (ps *Problems) AddError(field string, err error) {
 	if err != nil {
 		ps.Add(field, "%v", err)
 	}
@@ -104,7 +104,7 @@ func (ps Problems) Sort() {
 }
 
 // StringWithFile is like String, but adds the file name: "base/etcd.yaml line 7: spec.nope: unknown field".
-func (p Problem) In(file string) string {
+func (p Problem) StringWithFile(file string) string {
 	if p.Line > 0 {
 		return escapeNonPrintable(file) + " " + p.String()
 	}
@@ -112,15 +112,15 @@ func (p Problem) In(file string) string {
 }
 
 // FileError lists all problems in one file.
-type FileProblems struct {
+type FileError struct {
 	File string
 	Problems
 }
 
 // Error returns one line per problem, each prefixed with the file name.
-func (fp FileProblems) Error() string {
-	return JoinLines(fp.Problems, func(p Problem) string { return p.In(fp.File) })
+func (fp FileError) Error() string {
+	return JoinLines(fp.Problems, func(p Problem) string { return p.StringWithFile(fp.File) })
 }
 
 // Unwrap returns the underlying Problems.
-func (fp FileProblems) Unwrap() error { return fp.Problems }
+func (fp FileError) Unwrap() error { return fp.Problems }

@@ -8,10 +8,10 @@ import (
 )
 
 // Sleep pauses for the duration d. It returns false if ctx is done first.
-func For(ctx context.Context, d time.Duration) bool { return Until(ctx, d, nil) }
+func Sleep(ctx context.Context, d time.Duration) bool { return SleepOrWake(ctx, d, nil) }
 
 // SleepOrWake is like Sleep, but also returns true as soon as it receives from wake.
-func Until(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+func SleepOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
 	}
@@ -26,7 +26,7 @@ func Until(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 
 // Wake wakes the goroutine that is waiting on wake, which must have a capacity of one. It never blocks, because a
 // pending value has the same effect.
-func End(wake chan<- struct{}) {
+func Wake(wake chan<- struct{}) {
 	select {
 	case wake <- struct{}{}:
 	default:

@@ -12,14 +12,14 @@ func TestAPauseEndsWithItsTimeOrWithItsContext(t *testing.T) {
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if !For(ctx, time.Minute) || time.Since(began) != time.Minute {
+		if !Sleep(ctx, time.Minute) || time.Since(began) != time.Minute {
 			t.Errorf("it took %s", time.Since(began))
 		}
-		if For(ctx, 2*time.Hour) || time.Since(began) != time.Hour {
+		if Sleep(ctx, 2*time.Hour) || time.Since(began) != time.Hour {
 			t.Errorf("it went on for %s", time.Since(began))
 		}
 		for range 100 {
-			if For(ctx, 0) || For(ctx, -time.Second) {
+			if Sleep(ctx, 0) || Sleep(ctx, -time.Second) {
 				t.Fatal("who has no more time goes on, since the pause was short")
 			}
 		}
@@ -28,8 +28,8 @@ func TestAPauseEndsWithItsTimeOrWithItsContext(t *testing.T) {
 
 func TestSeveralWakesEndOnePause(t *testing.T) {
 	bell := make(chan struct{}, 1)
-	End(bell)
-	End(bell)
+	Wake(bell)
+	Wake(bell)
 	<-bell
 	if len(bell) > 0 {
 		t.Error("twice")

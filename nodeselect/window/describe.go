@@ -14,24 +14,24 @@ func (ws Windows) Describe(at time.Time) string {
 	if !ws.HasWindows() {
 		return "no maintenance window is configured: changes are allowed at any time"
 	}
-	until, open := ws.Open(at)
+	until, open := ws.OpenUntil(at)
 	switch {
 	case open && until.Sub(at) >= Horizon:
-		return "the maintenance window is open for at least " + Span(until.Sub(at))
+		return "the maintenance window is open for at least " + FormatDuration(until.Sub(at))
 	case open:
-		return fmt.Sprintf("the maintenance window is open until %s, for %s", formatTime(until), Span(until.Sub(at)))
+		return fmt.Sprintf("the maintenance window is open until %s, for %s", formatTime(until), FormatDuration(until.Sub(at)))
 	}
-	next := ws.Next(at)
+	next := ws.NextOpening(at)
 	if next.IsZero() {
 		return fmt.Sprintf("no maintenance window will open: the current time on this node is %s", formatTime(at))
 	}
-	return fmt.Sprintf("the maintenance window opens at %s, in %s", formatTime(next), Span(next.Sub(at)))
+	return fmt.Sprintf("the maintenance window opens at %s, in %s", formatTime(next), FormatDuration(next.Sub(at)))
 }
 
 func formatTime(at time.Time) string { return at.Format("2006-01-02 15:04 MST") }
 
 // FormatDuration formats d with at most two units and rounds the smaller one up, such as 3d12h, 4h10m, 12m or 40s.
-func Span(d time.Duration) string {
+func FormatDuration(d time.Duration) string {
 	seconds := divideRoundingUp(d, time.Second)
 	minutes := divideRoundingUp(d, time.Minute)
 	hours := divideRoundingUp(d, time.Hour)

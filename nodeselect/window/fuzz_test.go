@@ -51,8 +51,8 @@ func FuzzWindow(f *testing.F) {
 // consistent holds what is said at one moment against what is said at the moments that it names.
 func consistent(t *testing.T, ws window.Windows, now time.Time) {
 	t.Helper()
-	until, open := ws.Open(now)
-	next := ws.Next(now)
+	until, open := ws.OpenUntil(now)
+	next := ws.NextOpening(now)
 	if open == until.IsZero() || open && !until.After(now) || !next.IsZero() && !next.After(now) {
 		t.Fatalf("at %s it is open: %v, until %s; next %s", now, open, until, next)
 	}
@@ -65,19 +65,19 @@ func consistent(t *testing.T, ws window.Windows, now time.Time) {
 		}
 		return
 	}
-	if _, opened := ws.Open(next); !opened && next.Year() <= 9999 {
+	if _, opened := ws.OpenUntil(next); !opened && next.Year() <= 9999 {
 		t.Errorf("at %s, when it opens, it is closed", next)
 	}
-	if _, before := ws.Open(next.Add(-1)); before != (open && !until.Before(next)) {
+	if _, before := ws.OpenUntil(next.Add(-1)); before != (open && !until.Before(next)) {
 		t.Errorf("from %s it is open: %v, until %s; just before %s, when it opens next, it is open: %v", now, open, until, next, before)
 	}
-	if again := ws.Next(next.Add(-1)); !again.Equal(next) {
+	if again := ws.NextOpening(next.Add(-1)); !again.Equal(next) {
 		t.Errorf("just before %s it opens next at %s", next, again)
 	}
-	if _, still := ws.Open(until.Add(-1)); open && until.Year() <= 9999 && !still {
+	if _, still := ws.OpenUntil(until.Add(-1)); open && until.Year() <= 9999 && !still {
 		t.Errorf("it is open until %s, and closed just before", until)
 	}
-	if _, still := ws.Open(until); open && until.Sub(now) < window.Horizon && until.Year() <= 9999 && still {
+	if _, still := ws.OpenUntil(until); open && until.Sub(now) < window.Horizon && until.Year() <= 9999 && still {
 		t.Errorf("it is open until %s, and open then", until)
 	}
 }
@@ -92,12 +92,12 @@ func BenchmarkWindows(b *testing.B) {
 		ws := windows(b, w)
 		b.Run(fmt.Sprint("Open ", w), func(b *testing.B) {
 			for b.Loop() {
-				ws.Open(now)
+				ws.OpenUntil(now)
 			}
 		})
 		b.Run(fmt.Sprint("Next ", w), func(b *testing.B) {
 			for b.Loop() {
-				ws.Next(now)
+				ws.NextOpening(now)
 			}
 		})
 	}

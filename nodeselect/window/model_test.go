@@ -83,7 +83,7 @@ func (m *model) at(minute int) time.Time { return m.from.Add(time.Duration(minut
 // agree compares at one minute, some seconds after it began.
 func (m *model) agree(ws window.Windows, minute int, past time.Duration) error {
 	moment := m.at(minute).Add(past)
-	until, open := ws.Open(moment)
+	until, open := ws.OpenUntil(moment)
 	if open != m.open[minute] || open == until.IsZero() {
 		return fmt.Errorf("at %s it is open: %v, until %s; the model: %v", moment, open, until, m.open[minute])
 	}
@@ -96,7 +96,7 @@ func (m *model) agree(ws window.Windows, minute int, past time.Duration) error {
 		return fmt.Errorf("at %s it is open until %s; the model: %s", moment, until, end)
 	}
 	i, _ := slices.BinarySearch(m.starts, minute+1)
-	if next := ws.Next(moment); i < len(m.starts) && !next.Equal(m.at(m.starts[i])) {
+	if next := ws.NextOpening(moment); i < len(m.starts) && !next.Equal(m.at(m.starts[i])) {
 		return fmt.Errorf("after %s it opens at %s; the model: %s", moment, next, m.at(m.starts[i]))
 	}
 	return nil

@@ -17,11 +17,11 @@ import (
 func (w Window) parse() (parsed parsedWindow, problems strictyaml.Problems) {
 	var err error
 	parsed.schedule, err = parseSchedule(w.Schedule)
-	problems.Note("schedule", err)
+	problems.AddError("schedule", err)
 	parsed.duration, err = parseDuration(w.Duration)
-	problems.Note("duration", err)
+	problems.AddError("duration", err)
 	parsed.zone, err = parseZone(w.TimeZone)
-	problems.Note("timeZone", err)
+	problems.AddError("timeZone", err)
 	return parsed, problems
 }
 
@@ -41,7 +41,7 @@ func parseSchedule(text string) (schedule, error) {
 	parsed, err := cron.ParseStandard(text)
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if err != nil {
-		return schedule{}, fmt.Errorf("invalid schedule %s: %s; %s", quoteTruncated(text), sanitize.Middle(err.Error(), 200), scheduleHint)
+		return schedule{}, fmt.Errorf("invalid schedule %s: %s; %s", quoteTruncated(text), sanitize.TruncateMiddle(err.Error(), 200), scheduleHint)
 	} else if !ok {
 		return schedule{}, fmt.Errorf("invalid schedule %s; %s", quoteTruncated(text), scheduleHint)
 	}
@@ -91,4 +91,4 @@ func parseZone(name string) (*time.Location, error) {
 }
 
 // quoteTruncated quotes user input for an error message. It truncates the input, which can be as long as the file.
-func quoteTruncated(text string) string { return fmt.Sprintf("%q", sanitize.Middle(text, 100)) }
+func quoteTruncated(text string) string { return fmt.Sprintf("%q", sanitize.TruncateMiddle(text, 100)) }

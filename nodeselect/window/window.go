@@ -71,7 +71,7 @@ const Horizon = 7 * 24 * time.Hour
 // OpenUntil reports whether the node may change at the given time, and until when. For overlapping or adjacent windows,
 // until is the end of the last one, in that window's time zone. If until is at least Horizon away, the actual end may
 // be later. Without windows, open is always true and until is zero.
-func (ws Windows) Open(at time.Time) (until time.Time, open bool) {
+func (ws Windows) OpenUntil(at time.Time) (until time.Time, open bool) {
 	if !ws.HasWindows() {
 		return time.Time{}, true
 	}
@@ -103,7 +103,7 @@ func (ws Windows) latestClose(at time.Time) (until time.Time, open bool) {
 
 // NextOpening returns the first time after at when a window opens, in that window's time zone, even if another window
 // is already open. It returns the zero time if no window will open.
-func (ws Windows) Next(at time.Time) time.Time {
+func (ws Windows) NextOpening(at time.Time) time.Time {
 	var next time.Time
 	if !isSupportedTime(at) {
 		return next

@@ -76,19 +76,19 @@ func TestAWindowIsOpenFromItsTimeForItsDuration(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ws, opens, ends := windows(t, tt.windows...), at(t, tt.opens), at(t, tt.ends)
 			for _, moment := range []time.Time{opens, opens.Add(1), opens.Add(ends.Sub(opens) / 2), ends.Add(-1)} {
-				if until, open := ws.Open(moment); !open || !until.Equal(ends) {
+				if until, open := ws.OpenUntil(moment); !open || !until.Equal(ends) {
 					t.Errorf("at %s: %v until %s", moment, open, until)
 				}
 			}
 			for _, moment := range []time.Time{opens.Add(-1), ends} {
-				if until, open := ws.Open(moment); open || !until.IsZero() {
+				if until, open := ws.OpenUntil(moment); open || !until.IsZero() {
 					t.Errorf("at %s: %v until %s", moment, open, until)
 				}
 			}
-			if next := ws.Next(opens.Add(-1)); !next.Equal(opens) {
+			if next := ws.NextOpening(opens.Add(-1)); !next.Equal(opens) {
 				t.Errorf("before, the next is %s", next)
 			}
-			if next := ws.Next(opens); !next.After(opens) {
+			if next := ws.NextOpening(opens); !next.After(opens) {
 				t.Errorf("once open, the next is %s", next)
 			}
 		})
@@ -97,8 +97,8 @@ func TestAWindowIsOpenFromItsTimeForItsDuration(t *testing.T) {
 
 func TestWithoutWindowsANodeMayAlwaysChange(t *testing.T) {
 	for _, ws := range []window.Windows{{}, windows(t)} {
-		until, open := ws.Open(at(t, "2026-11-24T12:00:00Z"))
-		if next := ws.Next(at(t, "2026-11-24T12:00:00Z")); !open || !until.IsZero() || !next.IsZero() || ws.HasWindows() {
+		until, open := ws.OpenUntil(at(t, "2026-11-24T12:00:00Z"))
+		if next := ws.NextOpening(at(t, "2026-11-24T12:00:00Z")); !open || !until.IsZero() || !next.IsZero() || ws.HasWindows() {
 			t.Errorf("%v until %s, next %s", open, until, next)
 		}
 	}
@@ -107,7 +107,7 @@ func TestWithoutWindowsANodeMayAlwaysChange(t *testing.T) {
 // Eight years lie between two 29 Februaries where a century is no leap year.
 func TestARareWindowIsFound(t *testing.T) {
 	ws := windows(t, window.Window{Schedule: "0 0 29 2 *", Duration: "1h"})
-	if next := ws.Next(at(t, "2096-02-29T00:00:00Z")); !next.Equal(at(t, "2104-02-29T00:00:00Z")) {
+	if next := ws.NextOpening(at(t, "2096-02-29T00:00:00Z")); !next.Equal(at(t, "2104-02-29T00:00:00Z")) {
 		t.Errorf("it is %s", next)
 	}
 }
@@ -115,7 +115,7 @@ func TestARareWindowIsFound(t *testing.T) {
 func TestWindowsThatNeverCloseAreFollowedToTheHorizon(t *testing.T) {
 	now := at(t, "2026-11-24T12:00:30Z")
 	for _, w := range []window.Window{{"* * * * *", "1m", ""}, {"* * * * *", "168h", berlin}, {"0 * * * *", "1h", newYork}} {
-		until, open := windows(t, w).Open(now)
+		until, open := windows(t, w).OpenUntil(now)
 		if ahead := until.Sub(now); !open || ahead < window.Horizon || ahead > window.Horizon+window.MaxDuration {
 			t.Errorf("%s: %v until %s", w, open, until)
 		}
@@ -133,8 +133,8 @@ func TestTheLastDayOfALeapYearEnds(t *testing.T) {
 		for year := 2028; year < 2100; year += 4 {
 			newYear := time.Date(year+1, time.January, 1, 0, 0, 0, 0, place)
 			for before := time.Hour; before < 48*time.Hour; before += time.Hour {
-				if _, open := ws.Open(newYear.Add(-before)); open || !ws.Next(newYear.Add(-before)).Equal(newYear) {
-					t.Fatalf("%s before %s it is open: %v, and opens at %s", before, newYear, open, ws.Next(newYear.Add(-before)))
+				if _, open := ws.OpenUntil(newYear.Add(-before)); open || !ws.NextOpening(newYear.Add(-before)).Equal(newYear) {
+					t.Fatalf("%s before %s it is open: %v, and opens at %s", before, newYear, open, ws.NextOpening(newYear.Add(-before)))
 				}
 			}
 		}
@@ -145,7 +145,7 @@ func TestTheLastDayOfALeapYearEnds(t *testing.T) {
 func TestAnInvalidTimeOpensNothing(t *testing.T) {
 	ws := windows(t, window.Window{Schedule: "* * * * *", Duration: "168h"})
 	for _, now := range []time.Time{{}, time.Unix(-1<<62, 0), time.Unix(1<<62, 0), at(t, "1969-12-31T23:59:59Z"), at(t, "9999-12-31T23:59:59Z").Add(time.Second)} {
-		if until, open := ws.Open(now); open || !until.IsZero() || !ws.Next(now).IsZero() {
+		if until, open := ws.OpenUntil(now); open || !until.IsZero() || !ws.NextOpening(now).IsZero() {
 			t.Errorf("at %s: %v until %s", now, open, until)
 		}
 		if text := ws.Describe(now); !strings.HasPrefix(text, "no maintenance window will open: the current time on this node is ") {

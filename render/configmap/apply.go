@@ -22,7 +22,7 @@ type ObjectSource interface {
 	// Get returns the named object, or nil if it does not exist.
 	Get(kind, namespace, name string) *Object
 	// DescribeAlternatives lists the existing objects of a kind, for use in the error about a missing one.
-	Others(kind, namespace, name string) string
+	DescribeAlternatives(kind, namespace, name string) string
 	// SkipOptional is called when a Pod field refers to an optional object that does not exist.
 	SkipOptional(field, kind, namespace, name string)
 }
@@ -31,7 +31,7 @@ type ObjectSource interface {
 type Object struct {
 	*corev1.ConfigMap
 	// Encrypted holds the sops-encrypted values of a Secret by key.
-	Encrypted map[string]Encrypted
+	Encrypted map[string]EncryptedFile
 	// Unusable maps each key that Pods must not use to the reason.
 	Unusable map[string]string
 }
@@ -104,7 +104,7 @@ func listElement(parent map[string]any, list string, i int) map[string]any {
 func (a *applier) getObject(field, kind, name string, optional *bool) *Object {
 	found := a.objects.Get(kind, a.pod.Namespace, name)
 	if found == nil && !isTrue(optional) {
-		a.addProblem(field, "%s %s/%s not found in the overlay%s", kind, a.pod.Namespace, name, a.objects.Others(kind, a.pod.Namespace, name))
+		a.addProblem(field, "%s %s/%s not found in the overlay%s", kind, a.pod.Namespace, name, a.objects.DescribeAlternatives(kind, a.pod.Namespace, name))
 	} else if found == nil {
 		a.objects.SkipOptional(field, kind, a.pod.Namespace, name)
 	}

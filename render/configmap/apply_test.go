@@ -22,8 +22,10 @@ func (o overlay) Get(kind, namespace, name string) *Object {
 	}
 	return nil
 }
-func (o overlay) SkipOptional(_, _, _, _ string)  {}
-func (o overlay) Others(kind, _, _ string) string { return "; there are other " + kind + "s" }
+func (o overlay) SkipOptional(_, _, _, _ string) {}
+func (o overlay) DescribeAlternatives(kind, _, _ string) string {
+	return "; there are other " + kind + "s"
+}
 
 var rendered = overlay{
 	"kube-system/audit": {Data: map[string]string{"policy.yaml": "rules: []\n", "LEVEL": "cost$$ $(HOME) $"}, BinaryData: map[string][]byte{"blob": {0, 0xff}}},
@@ -50,7 +52,7 @@ func apply(t *testing.T, spec string) (string, string, error) {
 		if f.Group != nil {
 			group = fmt.Sprintf(" group %d", *f.Group)
 		}
-		for _, dir := range f.Folders {
+		for _, dir := range f.MountPoints {
 			fmt.Fprintf(&all, "%d %s/\n", i, dir)
 		}
 		for _, file := range f.Files {
@@ -194,7 +196,7 @@ func TestWhatCannotBeInPlaceOfConfigMaps(t *testing.T) {
 // The digest of what runs somewhere must stay: another one restarts its Pods.
 func TestTheDigestOfAFolderStays(t *testing.T) {
 	group := int64(1000)
-	f := Folder{Group: &group, Folders: []string{"certs"}, Files: []File{{Path: "a/b", Mode: 0o644, Data: []byte("text\n")}, {Path: "empty", Mode: 0o400}}}
+	f := Folder{Group: &group, MountPoints: []string{"certs"}, Files: []File{{Path: "a/b", Mode: 0o644, Data: []byte("text\n")}, {Path: "empty", Mode: 0o400}}}
 	const text = `{"group":1000,"folders":["certs"],"files":[{"path":"a/b","mode":420,"data":"dGV4dAo="},{"path":"empty","mode":256}]}`
 	if got := string(f.Encode()); got != text {
 		t.Errorf("it is stored as %s", got)
@@ -209,7 +211,7 @@ func TestTheDigestOfAFolderStays(t *testing.T) {
 	if _, err := Decode(f.Digest(), []byte(text+" ")); err == nil {
 		t.Error("a damaged one is taken")
 	}
-	if got := Named([]byte("path: " + f.Path() + "/a\npath: \"" + f.Path() + "\"\nother: " + Root + "/abc")); len(got) != 1 || got[0] != f.Digest() {
+	if got := ReferencedDigests([]byte("path: " + f.Path() + "/a\npath: \"" + f.Path() + "\"\nother: " + Root + "/abc")); len(got) != 1 || got[0] != f.Digest() {
 		t.Errorf("a manifest names %q", got)
 	}
 }

@@ -33,8 +33,8 @@ type Folder struct {
 	// Group is the group that owns the files, taken from the Pod's fsGroup. If it is nil, root's group owns them.
 	Group *int64 `json:"group,omitempty"`
 	// MountPoints lists the empty subdirectories on which the Pod mounts other volumes.
-	Folders []string `json:"folders,omitempty"`
-	Files   []File   `json:"files,omitempty"`
+	MountPoints []string `json:"folders,omitempty"`
+	Files       []File   `json:"files,omitempty"`
 }
 
 // File is a file in a Directory.
@@ -48,11 +48,11 @@ type File struct {
 	// Secret is true if the content must never be displayed.
 	Secret bool `json:"secret,omitempty"`
 	// Encrypted replaces Data if the content is encrypted.
-	Encrypted *Encrypted `json:"encrypted,omitempty"`
+	Encrypted *EncryptedFile `json:"encrypted,omitempty"`
 }
 
 // EncryptedFile is a file as written by sops. It is decrypted only on the node that mounts it.
-type Encrypted struct {
+type EncryptedFile struct {
 	// Digest is the result of sops.Digest.
 	Digest string `json:"digest"`
 	// Name is the file's path in the repository, which determines how it is decrypted.
@@ -89,7 +89,7 @@ func (d Directory) Digest() string {
 	d.Files = slices.Clone(d.Files)
 	for i, file := range d.Files {
 		if file.Encrypted != nil {
-			d.Files[i].Encrypted = &Encrypted{Digest: file.Encrypted.Digest}
+			d.Files[i].Encrypted = &EncryptedFile{Digest: file.Encrypted.Digest}
 		}
 	}
 	sum := sha256.Sum256(d.Encode())
@@ -110,7 +110,7 @@ func (d Directory) Directories() []string {
 			all[dir] = true
 		}
 	}
-	for _, dir := range d.Folders {
+	for _, dir := range d.MountPoints {
 		if !isInside(dir) {
 			continue // Earlier releases stored such mount points.
 		}
@@ -152,7 +152,7 @@ func (d Directory) Paths() map[string]bool {
 var directoryPathPattern = regexp.MustCompile(regexp.QuoteMeta(Root) + `/([0-9a-f]{64})`)
 
 // ReferencedDigests returns the digests of the directories that a manifest refers to, regardless of its format.
-func Named(manifest []byte) (digests []string) {
+func ReferencedDigests(manifest []byte) (digests []string) {
 	for _, found := range directoryPathPattern.FindAllSubmatch(manifest, -1) {
 		digests = append(digests, string(found[1]))
 	}

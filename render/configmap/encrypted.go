@@ -3,7 +3,7 @@ package configmap
 import "github.com/perch-gitops/perch/internal/sops"
 
 // Decrypt returns the content of the file that a Pod mounts.
-func (e Encrypted) Decrypt(identities []sops.Identity) ([]byte, error) {
+func (e EncryptedFile) Decrypt(identities []sops.Identity) ([]byte, error) {
 	if e.SecretKey != nil {
 		return sops.DecryptSecretKey(e.Name, e.Text, *e.SecretKey, identities)
 	}

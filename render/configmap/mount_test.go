@@ -37,7 +37,7 @@ func TestApply_KeepsEntriesInsideTheVolume(t *testing.T) {
 }
 
 func TestFolder_IgnoresStoredMountPointsOutsideOfIt(t *testing.T) {
-	stored := Folder{Folders: []string{"..", "../../x", "a/b"}}
+	stored := Folder{MountPoints: []string{"..", "../../x", "a/b"}}
 	loaded, err := Decode(stored.Digest(), stored.Encode())
 	if err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 // secrets are those of a test.
 var secrets = map[string]*Object{
 	"kube-system/encryption": {ConfigMap: &corev1.ConfigMap{BinaryData: map[string][]byte{"config.yaml": []byte("ENC[1]"), "plain": []byte("text")}},
-		Encrypted: map[string]Encrypted{"config.yaml": {Digest: "abc", Name: "o/encryption.sops.yaml", Text: []byte("ENC[1]")}}},
+		Encrypted: map[string]EncryptedFile{"config.yaml": {Digest: "abc", Name: "o/encryption.sops.yaml", Text: []byte("ENC[1]")}}},
 }
 
 func secretIn(file File) string {
@@ -59,8 +59,8 @@ func TestSecretsBecomeFilesThatStayEncrypted(t *testing.T) {
 }
 
 func TestTheDigestIsNotOverWhoCanOpenAFile(t *testing.T) {
-	f := Folder{Files: []File{{Path: "a", Mode: 0o644, Secret: true, Encrypted: &Encrypted{Digest: "abc", Name: "one.yaml", Text: []byte("for one")}}}}
-	other := Folder{Files: []File{{Path: "a", Mode: 0o644, Secret: true, Encrypted: &Encrypted{Digest: "abc", Name: "two.yaml", Text: []byte("for two")}}}}
+	f := Folder{Files: []File{{Path: "a", Mode: 0o644, Secret: true, Encrypted: &EncryptedFile{Digest: "abc", Name: "one.yaml", Text: []byte("for one")}}}}
+	other := Folder{Files: []File{{Path: "a", Mode: 0o644, Secret: true, Encrypted: &EncryptedFile{Digest: "abc", Name: "two.yaml", Text: []byte("for two")}}}}
 	if f.Digest() != other.Digest() {
 		t.Error("another recipient makes another folder")
 	}

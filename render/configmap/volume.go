@@ -49,7 +49,7 @@ func (a *applier) replaceVolume(field string, v corev1.Volume, doc map[string]an
 		}
 		dir.Files = append(dir.Files, file)
 	}
-	dir.Folders = a.findMountPoints(v.Name, dir)
+	dir.MountPoints = a.findMountPoints(v.Name, dir)
 	a.checkPaths(field, dir)
 	a.updateMounts(v.Name, dir)
 	delete(doc, "configMap")

@@ -14,7 +14,7 @@ import (
 //
 // When a node boots without an API server, the kubelet admits static Pods based on the labels that it sets itself
 // (pkg/kubelet/kubelet_node_status.go, initialNode). It does not retry a Pod that it has rejected.
-func NeedsAPI(pod *corev1.Pod, nodeName string, labels map[string]string) string {
+func FindAPIDependentField(pod *corev1.Pod, nodeName string, labels map[string]string) string {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: nodeName, Labels: map[string]string{
 		corev1.LabelHostname: nodeName, corev1.LabelOSStable: runtime.GOOS, corev1.LabelArchStable: runtime.GOARCH,
 		"beta.kubernetes.io/os": runtime.GOOS, "beta.kubernetes.io/arch": runtime.GOARCH,

@@ -48,7 +48,7 @@ func check(data []byte, nodeName string, withConfigMaps bool) (*corev1.Pod, erro
 		return nil, err
 	}
 	pod := new(corev1.Pod)
-	problems := strictyaml.DecodeRest(data, pod)
+	problems := strictyaml.DecodePartial(data, pod)
 	text, err := ToJSON(data)
 	if err != nil {
 		return nil, strictyaml.Problems{{Message: err.Error()}}
@@ -64,7 +64,7 @@ func check(data []byte, nodeName string, withConfigMaps bool) (*corev1.Pod, erro
 	}
 	for i, p := range problems {
 		if p.Line == 0 {
-			problems[i].Line = doc.Near(p.Field)
+			problems[i].Line = doc.NearestLine(p.Field)
 		}
 	}
 	if len(problems) > 0 {
@@ -77,12 +77,12 @@ func check(data []byte, nodeName string, withConfigMaps bool) (*corev1.Pod, erro
 // parsePodDocument rejects input that is not exactly one Pod. The kubelet would use the first document and silently
 // ignore the rest.
 func parsePodDocument(data []byte) (strictyaml.Document, error) {
-	docs, err := strictyaml.Documents(data)
+	docs, err := strictyaml.ParseDocuments(data)
 	if err == nil && len(docs) > 1 {
-		return strictyaml.Document{}, strictyaml.Problems{{Line: docs[1].Start(),
+		return strictyaml.Document{}, strictyaml.Problems{{Line: docs[1].StartLine(),
 			Message: "found a second document, which the kubelet would silently ignore: use one file per Pod"}}
 	}
-	doc, err := strictyaml.Single(data)
+	doc, err := strictyaml.ParseSingle(data)
 	if err != nil {
 		return strictyaml.Document{}, err
 	}
@@ -91,7 +91,7 @@ func parsePodDocument(data []byte) (strictyaml.Document, error) {
 	if apiVersion == "v1" && kind == "Pod" {
 		return doc, nil
 	}
-	p := strictyaml.Problem{Field: "kind", Line: doc.Near("kind")}
+	p := strictyaml.Problem{Field: "kind", Line: doc.NearestLine("kind")}
 	switch {
 	case !doc.IsMapping():
 		p.Field = ""

@@ -62,7 +62,7 @@ func decodeAndValidate(text []byte, obj metav1.Object, internal any, validate fu
 // explainDecodeError reports each field that cannot be decoded, and decodes the others. The decoder's own error
 // mentions Go types but not the key.
 func explainDecodeError(text []byte, into any, err error) strictyaml.Problems {
-	problems := strictyaml.DecodeRest(strictyaml.FromJSON(text), into)
+	problems := strictyaml.DecodePartial(strictyaml.FromJSON(text), into)
 	if len(problems) == 0 {
 		return strictyaml.Problems{{Message: err.Error()}}
 	}

@@ -21,7 +21,7 @@ type Conflict struct {
 // FindConflicts returns every pair of Pods that cannot run on the same node, ordered by Second and then First. Two Pods
 // conflict if they have the same name, because the kubelet would run whichever it read last, or if they use the same
 // host port, because the kubelet would admit one and permanently reject the other.
-func Set(pods ...*corev1.Pod) (conflicts []Conflict) {
+func FindConflicts(pods ...*corev1.Pod) (conflicts []Conflict) {
 	ports := make([][]HostPort, len(pods))
 	for i, p := range pods {
 		ports[i] = HostPorts(p)
@@ -60,7 +60,7 @@ func (p HostPort) String() string {
 // HostPorts returns the host ports that kubelet admission considers (pkg/scheduler/util.GetHostPorts): those of regular
 // and sidecar containers, after defaulting. Defaulting turns each containerPort of a host-network Pod into a hostPort.
 func HostPorts(pod *corev1.Pod) (ports []HostPort) {
-	if !slices.ContainsFunc(controlplane.LongRunning(pod.Spec), func(c corev1.Container) bool { return len(c.Ports) > 0 }) {
+	if !slices.ContainsFunc(controlplane.LongRunningContainers(pod.Spec), func(c corev1.Container) bool { return len(c.Ports) > 0 }) {
 		// Defaulting would add no ports, so avoid the copy.
 		return nil
 	}
@@ -68,7 +68,7 @@ func HostPorts(pod *corev1.Pod) (ports []HostPort) {
 	defer featureGatesMu.RUnlock()
 	defaulted := pod.DeepCopy()
 	legacyscheme.Scheme.Default(defaulted)
-	for _, c := range controlplane.LongRunning(defaulted.Spec) {
+	for _, c := range controlplane.LongRunningContainers(defaulted.Spec) {
 		for _, p := range c.Ports {
 			if p.HostPort <= 0 {
 				continue
@@ -85,14 +85,14 @@ func HostPorts(pod *corev1.Pod) (ports []HostPort) {
 
 // ConflictsWith reports whether two ports have the same number and protocol and overlapping addresses. As in
 // HostPortInfo.CheckConflict (k8s.io/kube-scheduler/framework), "::" is not treated as a wildcard.
-func (p HostPort) Clashes(other HostPort) bool {
+func (p HostPort) ConflictsWith(other HostPort) bool {
 	addressesOverlap := p.ip == other.ip || p.ip == "" || other.ip == ""
 	return p.port == other.port && p.protocol == other.protocol && addressesOverlap
 }
 
 func firstConflictingPort(first, second []HostPort) (HostPort, bool) {
 	for _, port := range first {
-		if i := slices.IndexFunc(second, port.Clashes); i >= 0 {
+		if i := slices.IndexFunc(second, port.ConflictsWith); i >= 0 {
 			return second[i], true
 		}
 	}

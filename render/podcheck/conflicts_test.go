@@ -29,7 +29,7 @@ func TestSetRefusesPodsThatOneNodeCannotRunTogether(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b := podOf(t, "a", tt.a), podOf(t, "b", tt.b)
 			before := a.DeepCopy().String()
-			cs := Set(a, podOf(t, "between", "{}"), b)
+			cs := FindConflicts(a, podOf(t, "between", "{}"), b)
 			switch {
 			case tt.want == "" && cs != nil:
 				t.Errorf("got %v", cs)
@@ -44,12 +44,12 @@ func TestSetRefusesPodsThatOneNodeCannotRunTogether(t *testing.T) {
 }
 
 func TestSetRefusesAPodThatIsThereTwice(t *testing.T) {
-	if cs := Set(podOf(t, "a", "{}"), podOf(t, "b", "{}"), podOf(t, "a", "{}")); len(cs) != 1 || cs[0] != (Conflict{0, 2, "Pod n/a is defined twice"}) {
+	if cs := FindConflicts(podOf(t, "a", "{}"), podOf(t, "b", "{}"), podOf(t, "a", "{}")); len(cs) != 1 || cs[0] != (Conflict{0, 2, "Pod n/a is defined twice"}) {
 		t.Errorf("got %v", cs)
 	}
 	other := podOf(t, "a", "{}")
 	other.Namespace = "m"
-	if cs := Set(podOf(t, "a", "{}"), other); cs != nil {
+	if cs := FindConflicts(podOf(t, "a", "{}"), other); cs != nil {
 		t.Errorf("two namespaces: %v", cs)
 	}
 }

@@ -15,9 +15,9 @@ import (
 // cannot. See package sync/standin.
 const (
 	// StandsInForAnnotation holds a label selector for the normal Pods, which must be in the same namespace.
-	StandsInFor = "perch/stands-in-for"
+	StandsInForAnnotation = "perch/stands-in-for"
 	// StandsInUntilAnnotation, set to "ready", keeps the stand-in running until the normal Pod is ready.
-	StandsInUntil = "perch/stands-in-until"
+	StandsInUntilAnnotation = "perch/stands-in-until"
 )
 
 // A stand-in must set both StandInPriorityClass and StandInPriority. The priority is the value of that class, which the
@@ -31,21 +31,21 @@ const (
 // the normal Pod afterward. pod has defaults applied; original is the same Pod as written in the manifest.
 func validateStandIn(pod *core.Pod, original *corev1.Pod) (problems strictyaml.Problems) {
 	add := problems.Add
-	standsInFor, isStandIn := pod.Annotations[StandsInFor]
-	until, hasUntil := pod.Annotations[StandsInUntil]
+	standsInFor, isStandIn := pod.Annotations[StandsInForAnnotation]
+	until, hasUntil := pod.Annotations[StandsInUntilAnnotation]
 	if hasUntil && until != "ready" {
-		add(annotationField(StandsInUntil), "must be \"ready\", got %q; without the annotation, a stand-in stops as soon as the normal Pod has a container", until)
+		add(annotationField(StandsInUntilAnnotation), "must be \"ready\", got %q; without the annotation, a stand-in stops as soon as the normal Pod has a container", until)
 	}
 	if !isStandIn {
 		if hasUntil {
-			add(annotationField(StandsInUntil), "is valid only on a stand-in: %s is missing", StandsInFor)
+			add(annotationField(StandsInUntilAnnotation), "is valid only on a stand-in: %s is missing", StandsInForAnnotation)
 		}
 		return problems
 	}
 	if selector, err := labels.Parse(standsInFor); err != nil {
-		add(annotationField(StandsInFor), "must be a label selector: %v", err)
+		add(annotationField(StandsInForAnnotation), "must be a label selector: %v", err)
 	} else if selector.Empty() {
-		add(annotationField(StandsInFor), "must select the normal Pods by a label: an empty selector selects all Pods")
+		add(annotationField(StandsInForAnnotation), "must select the normal Pods by a label: an empty selector selects all Pods")
 	}
 	validateStandInComponents(original, add)
 	if len(pod.Spec.NodeSelector) > 0 {
@@ -79,11 +79,11 @@ const (
 
 // validateStandInComponents rejects control plane components that cannot run alongside the normal Pod.
 func validateStandInComponents(pod *corev1.Pod, add func(field, format string, args ...any)) {
-	if controlplane.Runs(pod, controlplane.Etcd) {
-		add(annotationField(StandsInFor), "etcd cannot have a stand-in: it would be an additional member or a second instance with the same data; keep etcd as a static Pod")
+	if controlplane.HasComponent(pod, controlplane.Etcd) {
+		add(annotationField(StandsInForAnnotation), "etcd cannot have a stand-in: it would be an additional member or a second instance with the same data; keep etcd as a static Pod")
 	}
 	server, runs := controlplane.Find(pod, controlplane.APIServer)
-	if runs && server.Hidden == "" && server.Get("permit-port-sharing") != "true" {
+	if runs && server.IncompleteReason == "" && server.Get("permit-port-sharing") != "true" {
 		add("spec.containers", "a stand-in API server requires --permit-port-sharing=true, as does the normal one: "+
 			"the stand-in stops only after the normal Pod is ready, which cannot happen unless they share the port")
 	}

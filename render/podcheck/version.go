@@ -33,7 +33,7 @@ type Kubelet struct {
 //
 // It applies the rules of the latest kubelet with the feature gates of this version. Kubernetes puts new fields behind
 // feature gates and records the versions in which each gate is enabled (pkg/features/kube_features.go).
-func (k Kubelet) Refuses(data []byte) (problems strictyaml.Problems) {
+func (k Kubelet) Validate(data []byte) (problems strictyaml.Problems) {
 	v, err := version.ParseMajorMinor(k.Version)
 	if err != nil {
 		return nil

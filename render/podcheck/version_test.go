@@ -31,7 +31,7 @@ func TestAnOlderKubeletHasItsOwnRules(t *testing.T) {
 				t.Fatalf("the newest: %v", err)
 			}
 			for version, want := range tt.refuses {
-				got := Kubelet{version, tt.features}.Refuses([]byte(tt.pod))
+				got := Kubelet{version, tt.features}.Validate([]byte(tt.pod))
 				if (len(got) > 0) != (want != "") || want != "" && !strings.Contains(got.Error(), want) {
 					t.Errorf("%s: %v", version, got)
 				}
@@ -48,12 +48,12 @@ func TestKubeletsOfDifferentVersionsAreAskedAtOnce(t *testing.T) {
 	var all sync.WaitGroup
 	for range 50 {
 		all.Go(func() {
-			if got := (Kubelet{Version: "v1.34.3"}).Refuses(pod); len(got) == 0 {
+			if got := (Kubelet{Version: "v1.34.3"}).Validate(pod); len(got) == 0 {
 				t.Error("1.34 takes it")
 			}
 		})
 		all.Go(func() {
-			if got := (Kubelet{Version: "v1.35.3"}).Refuses(pod); len(got) != 0 {
+			if got := (Kubelet{Version: "v1.35.3"}).Validate(pod); len(got) != 0 {
 				t.Errorf("1.35: %v", got)
 			}
 		})

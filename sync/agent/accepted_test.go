@@ -47,11 +47,11 @@ func TestAPreparedCommitIsAcceptedBeforeItIsApplied(t *testing.T) {
 	if outcome, err := requeue(); outcome != lifecycle.Confirmed {
 		t.Fatal(outcome, err)
 	}
-	if accepted, err := a.Store.Accepted(a.Poller.Source.Follows()); err != nil || accepted.Commit != next.Commit || a.record.last.Polled != "new" {
-		t.Errorf("accepted %q after the poll %q, %v", accepted.Commit, a.record.last.Polled, err)
+	if accepted, err := a.Store.LoadAccepted(a.Poller.Source.Follows()); err != nil || accepted.Commit != next.Commit || a.record.last.PollResult != "new" {
+		t.Errorf("accepted %q after the poll %q, %v", accepted.Commit, a.record.last.PollResult, err)
 	}
-	if outcome, err := requeue(); outcome != lifecycle.Unchanged || a.record.last.Polled != "" {
-		t.Errorf("an accepted commit: %s after the poll %q, %v", outcome, a.record.last.Polled, err)
+	if outcome, err := requeue(); outcome != lifecycle.Unchanged || a.record.last.PollResult != "" {
+		t.Errorf("an accepted commit: %s after the poll %q, %v", outcome, a.record.last.PollResult, err)
 	}
 }
 
@@ -70,5 +70,5 @@ func following(t *testing.T, url string) *Agent {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
 	return &Agent{Poller: &Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log}, Store: store, Log: log,
-		Rollout: &rollout.Rollout{Dir: manifestdir.New(t.TempDir()), History: store, Log: log, Node: rollout.Unchecked{}}}
+		Rollout: &rollout.Rollout{Dir: manifestdir.New(t.TempDir()), Store: store, Log: log, Node: rollout.UncheckedNode{}}}
 }

@@ -50,26 +50,28 @@ type site struct {
 	tree  string
 	bare  string
 	log   logBuffer
-	judge func(health.Want) error
+	judge func(health.DesiredState) error
 	node  node
 	*agent.Agent
 }
 
 // node answers a rollout as a test wants it.
 type node struct {
-	rollout.Unchecked
+	rollout.UncheckedNode
 	answers, pull func(context.Context, render.Manifests) error
-	wait          func(context.Context, health.Want) error
+	wait          func(context.Context, health.DesiredState) error
 }
 
-func (n *node) Answers(ctx context.Context, set render.Manifests) error { return n.answers(ctx, set) }
-func (n *node) Pull(ctx context.Context, set render.Manifests) error    { return n.pull(ctx, set) }
-func (n *node) Wait(ctx context.Context, want health.Want) error        { return n.wait(ctx, want) }
+func (n *node) CheckReachable(ctx context.Context, set render.Manifests) error {
+	return n.answers(ctx, set)
+}
+func (n *node) Pull(ctx context.Context, set render.Manifests) error     { return n.pull(ctx, set) }
+func (n *node) Wait(ctx context.Context, want health.DesiredState) error { return n.wait(ctx, want) }
 
 func newSite(t *testing.T) *site {
 	t.Helper()
 	dir := t.TempDir()
-	s := &site{t: t, tree: filepath.Join(dir, "tree"), bare: filepath.Join(dir, "fleet.git"), judge: func(health.Want) error { return nil }}
+	s := &site{t: t, tree: filepath.Join(dir, "tree"), bare: filepath.Join(dir, "fleet.git"), judge: func(health.DesiredState) error { return nil }}
 	s.git(dir, "init", "-q", "--bare", "-b", "main", s.bare)
 	s.git(dir, "clone", "-q", s.bare, s.tree)
 	s.put("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: pods, nodeSelector: {}}]\n")
@@ -91,9 +93,9 @@ func newSite(t *testing.T) *site {
 	log.SetOutput(&s.log)
 	s.dir = manifests
 	fine := func(context.Context, render.Manifests) error { return nil }
-	s.node = node{answers: fine, pull: fine, wait: func(_ context.Context, want health.Want) error { return s.judge(want) }}
+	s.node = node{answers: fine, pull: fine, wait: func(_ context.Context, want health.DesiredState) error { return s.judge(want) }}
 	s.Agent = &agent.Agent{Poller: &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: manifests}, Store: store, Log: log,
-		Rollout: &rollout.Rollout{Dir: manifestdir.New(manifests), History: store, Log: log, Node: &s.node}}
+		Rollout: &rollout.Rollout{Dir: manifestdir.New(manifests), Store: store, Log: log, Node: &s.node}}
 	return s
 }
 
@@ -137,8 +139,8 @@ func (s *site) sync(want lifecycle.Outcome) string {
 	return s.log.String()
 }
 
-func unhealthyWith(image string) func(health.Want) error {
-	return func(want health.Want) error {
+func unhealthyWith(image string) func(health.DesiredState) error {
+	return func(want health.DesiredState) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image == image {
 			return &health.UnhealthyError{Reason: image + " does not start"}
 		}
@@ -186,13 +188,13 @@ func TestANodeThatGetsHealthyAgainIsNotBrokenAgainAtOnce(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
+	s.judge = func(health.DesiredState) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
 	if log := s.sync(lifecycle.Degraded); log != "" {
 		t.Errorf("logged again: %s", log)
 	}
-	s.judge = func(want health.Want) error { // a person has mended the node; etcd:2 would break it
+	s.judge = func(want health.DesiredState) error { // a person has mended the node; etcd:2 would break it
 		return unhealthyWith("etcd:2")(want)
 	}
 	s.sync(lifecycle.RolledBack)
@@ -204,10 +206,10 @@ func TestARevertIsWhatANodeComesToThatGetsHealthyWithIt(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
+	s.judge = func(health.DesiredState) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	if last := s.Store.LastSync(); last.Error != "" {
@@ -219,7 +221,7 @@ func TestAFixThatDoesNotRenderIsSaidAlsoOnADegradedNode(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
+	s.judge = func(health.DesiredState) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
 	s.pushTypo()
@@ -234,7 +236,7 @@ func TestWithoutGitTheNodeStaysAsItIsAndAChangeIsFinished(t *testing.T) {
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	ctx, cancel := context.WithCancel(t.Context())
-	s.judge = func(health.Want) error { cancel(); return context.Cause(ctx) }
+	s.judge = func(health.DesiredState) error { cancel(); return context.Cause(ctx) }
 	if outcome, _ := s.Sync(ctx); outcome != lifecycle.Interrupted {
 		t.Fatalf("outcome %s", outcome)
 	}

@@ -19,7 +19,7 @@ func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 		a.record.fetch = commit.fetch
 	}
 	if commit.Revision.Commit != "" {
-		a.Rollout.Names(commit.Revision)
+		a.Rollout.SetDesired(commit.Revision)
 	}
 	a.recordCommit(ctx, commit)
 	commit.Err = errors.Join(commit.Err, a.Poller.accept(commit.fetch))

@@ -26,5 +26,5 @@ func contentID(commit *gitsrc.Commit, fleet nodeselect.Fleet) (string, error) {
 		return "", fmt.Errorf("encode the overlays of %s: %w", nodeselect.File, err)
 	}
 	sum := sha256.Sum256(append([]byte(files), overlays...))
-	return sanitize.Hash(hex.EncodeToString(sum[:])), nil
+	return sanitize.ShortHash(hex.EncodeToString(sum[:])), nil
 }

@@ -18,7 +18,7 @@ func TestAgent_PrintedOverrideAllowsOneChange(t *testing.T) {
 	last := s.published()
 	s.push("etcd:3.6.1")
 	s.sync(lifecycle.Confirmed)
-	s.node.answers = func(context.Context, render.Manifests) error { return health.ErrInitialising }
+	s.node.answers = func(context.Context, render.Manifests) error { return health.ErrKubeletInitializing }
 
 	s.push("etcd:3.6.2")
 	s.sync(lifecycle.Refused)

@@ -67,7 +67,7 @@ func (a *Agent) repairManifests(ctx context.Context, req *request) Result {
 	if len(a.drift.manifests) == 0 || a.shouldLeaveDrift(req) {
 		return unchanged
 	}
-	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Heal(ctx, a.rolloutOptions(req)) })
+	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.RepairDrift(ctx, a.rolloutOptions(req)) })
 	a.logged.repair.logResult(ctx, a.Log, result)
 	a.recordRepairAttempt(ctx, result)
 	return result
@@ -75,16 +75,16 @@ func (a *Agent) repairManifests(ctx context.Context, req *request) Result {
 
 // detectDrift scans the manifest directory, and logs edits that were not there at the last scan.
 func (a *Agent) detectDrift(ctx context.Context) {
-	found, err := a.Rollout.Drift(ctx)
+	found, err := a.Rollout.DetectDrift(ctx)
 	if err != nil {
 		return // The next change reports the error.
 	}
-	a.logUnmanagedFiles(found.Foreign)
+	a.logUnmanagedFiles(found.Unmanaged)
 	for _, change := range found.Changes {
 		switch {
 		case slices.Contains(a.drift.manifests, change):
 		case slices.Contains(found.Versions, change):
-			a.Log.WithField("drift", change).Warn("a control-plane version was changed outside of perch and is left in place; " + rollout.HowToGoOn)
+			a.Log.WithField("drift", change).Warn("a control-plane version was changed outside of perch and is left in place; " + rollout.ManualUpgradeAdvice)
 		default:
 			a.Log.WithField("drift", change).Warn("detected drift in a manifest")
 		}
@@ -107,7 +107,7 @@ func (a *Agent) recordRepairAttempt(ctx context.Context, result Result) {
 		return
 	}
 	d.manifests = nil
-	if remaining, err := a.Rollout.Drift(ctx); err == nil {
+	if remaining, err := a.Rollout.DetectDrift(ctx); err == nil {
 		d.manifests = remaining.Versions
 	}
 	if d.backoff == nil || time.Since(d.nextRepair) > repairBackoffResetDelay {

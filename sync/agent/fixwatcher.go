@@ -47,7 +47,7 @@ func (w *fixWatcher) start(ctx context.Context, supersede context.CancelCauseFun
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		for wait.For(ctx, w.interval) {
+		for wait.Sleep(ctx, w.interval) {
 			if fix, ok := w.findFix(ctx); ok {
 				w.attempt.isUsed = true
 				w.attempt.isPending = true
@@ -65,24 +65,24 @@ func (w *fixWatcher) start(ctx context.Context, supersede context.CancelCauseFun
 
 // findFix returns a revision that is ready to replace the rollback in progress, if there is one.
 func (w *fixWatcher) findFix(ctx context.Context) (state.Revision, bool) {
-	failing := w.rollout.Failing()
+	failing := w.rollout.ActiveRollback()
 	if failing == nil {
 		return state.Revision{}, false
 	}
 	fix, err := w.loadCandidate(ctx, failing)
-	if err != nil || !failing.MayReplace(fix) || !w.attempt.tryStart(failing, fix) {
+	if err != nil || !failing.CanBeReplacedBy(fix) || !w.attempt.tryStart(failing, fix) {
 		return state.Revision{}, false
 	}
 	// The images are pulled while the rollback continues, so that a slow pull does not prolong the outage.
-	if w.rollout.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(fix.Manifests), failing.Knows)) != nil {
+	if w.rollout.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(fix.Manifests), failing.HasManifest)) != nil {
 		return state.Revision{}, false
 	}
 	return fix, !w.isOpposedByFleet(ctx, fix)
 }
 
 // loadCandidate returns the pinned revision, unless the rollback leads there anyway, or else the newest commit.
-func (w *fixWatcher) loadCandidate(ctx context.Context, failing *rollout.Failing) (state.Revision, error) {
-	if digest := pinnedDigest(w.store.Holds()); digest != "" && !failing.State.ReturnsTo(digest) {
+func (w *fixWatcher) loadCandidate(ctx context.Context, failing *rollout.RollbackInfo) (state.Revision, error) {
+	if digest := pinnedDigest(w.store.Holds()); digest != "" && !failing.State.IsRollbackTarget(digest) {
 		return loadPinnedRevision(w.store, digest)
 	}
 	commit := w.poller.Poll(ctx)
@@ -95,7 +95,7 @@ func (w *fixWatcher) isOpposedByFleet(ctx context.Context, fix state.Revision) b
 	if w.fleet == nil || fix.Source != state.SourceGit {
 		return false
 	}
-	return w.fleet.Against(ctx, status.Node{Wanted: &fix.Origin, Place: &fix.Place}) != nil
+	return w.fleet.CheckFix(ctx, status.Node{Desired: &fix.Origin, Place: &fix.Place}) != nil
 }
 
 // fixAttempt records the last revision that was considered as a fix for a failing change.
@@ -109,7 +109,7 @@ type fixAttempt struct {
 
 // tryStart reports whether a revision should be considered now. A rollback is aborted only once for each revision,
 // because some preflight checks fail only when the revision is applied.
-func (f *fixAttempt) tryStart(failing *rollout.Failing, fix state.Revision) bool {
+func (f *fixAttempt) tryStart(failing *rollout.RollbackInfo, fix state.Revision) bool {
 	change := failing.Change.To.Digest + failing.Change.Started.String()
 	if f.change != change || f.digest != fix.Digest {
 		*f = fixAttempt{change: change, digest: fix.Digest}

@@ -18,7 +18,7 @@ func TestANewerCommitReplacesABadOneThatIsBeingRolledBack(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.node.pull = func(context.Context, render.Manifests) error { return nil }
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		switch want.Running[0].Pod.Spec.Containers[0].Image {
 		case "etcd:bad":
 			return &health.UnhealthyError{Reason: "it crashes"}
@@ -44,7 +44,7 @@ func TestAChangeThatIsNotFailingIsFinishedBeforeANewerCommit(t *testing.T) {
 	s.RollbackPollInterval = 20 * time.Millisecond
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image == "etcd:2" {
 			s.push("etcd:3")
 			select {
@@ -73,7 +73,7 @@ func TestAWayBackIsNotLeftForACommitThatCannotBeTried(t *testing.T) {
 		"a guard refuses it":                func(s *site) { s.push("registry.k8s.io/etcd:3.6.16-0") },
 		"it is the one that is rolled back": func(s *site) { s.push("etcd:bad") },
 		"another node has blocked it": func(s *site) {
-			s.Fleet.(*others).objects(&rule.Refused{Reason: "node b has blocked it"})
+			s.Fleet.(*others).objects(&rule.RefusedError{Reason: "node b has blocked it"})
 			s.push("etcd:bad-too")
 		},
 	} {
@@ -83,7 +83,7 @@ func TestAWayBackIsNotLeftForACommitThatCannotBeTried(t *testing.T) {
 			s.RollbackPollInterval = 20 * time.Millisecond
 			s.push("registry.k8s.io/etcd:3.7.3-0")
 			s.sync(lifecycle.Confirmed)
-			s.node.wait = func(ctx context.Context, want health.Want) error {
+			s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 				if want.Running[0].Pod.Spec.Containers[0].Image == "etcd:bad" {
 					return &health.UnhealthyError{Reason: "it crashes"}
 				}

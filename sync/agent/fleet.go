@@ -17,15 +17,15 @@ import (
 // Fleet grants rollout slots and publishes the node's status to other nodes. It is implemented by fleet.Cluster.
 type Fleet interface {
 	Acquire(ctx context.Context, current status.Node, changesEtcd bool) error
-	Against(ctx context.Context, current status.Node) error
-	Settle(ctx context.Context, current status.Node) (retryAfter time.Duration)
+	CheckFix(ctx context.Context, current status.Node) error
+	SyncStatus(ctx context.Context, current status.Node) (retryAfter time.Duration)
 	MayHoldSlot() bool
 }
 
 // statusWithDesired returns the node's status with a desired revision that may not be recorded yet.
 func (a *Agent) statusWithDesired(desired state.Revision) status.Node {
 	current := a.Status()
-	current.Wanted = &desired.Origin
+	current.Desired = &desired.Origin
 	current.Place = &desired.Place
 	return current
 }
@@ -33,10 +33,10 @@ func (a *Agent) statusWithDesired(desired state.Revision) status.Node {
 // acquireSlot requests a rollout slot for a revision.
 func (a *Agent) acquireSlot(ctx context.Context, desired state.Revision, changesEtcd bool) error {
 	current := a.statusWithDesired(desired)
-	current.Waits = &state.Waits{For: rollout.ForSlot}
+	current.Wait = &state.Wait{Check: rollout.CheckSlot}
 	err := a.Fleet.Acquire(ctx, current, changesEtcd)
-	if retry, ok := errors.AsType[*rule.NotNow](err); ok {
-		return &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: retry.Reason, Again: time.Now().Add(retry.After)}}
+	if retry, ok := errors.AsType[*rule.RetryAfterError](err); ok {
+		return &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckSlot, Reason: retry.Reason, RetryAt: time.Now().Add(retry.After)}}
 	}
 	return err
 }
@@ -44,11 +44,11 @@ func (a *Agent) acquireSlot(ctx context.Context, desired state.Revision, changes
 // checkBlockedByFleet returns an error if another node has blocked a revision that is meant to fix this node. A
 // backoff on another node does not count, because this node is already down.
 func (a *Agent) checkBlockedByFleet(ctx context.Context, desired state.Revision) error {
-	err := a.Fleet.Against(ctx, a.statusWithDesired(desired))
+	err := a.Fleet.CheckFix(ctx, a.statusWithDesired(desired))
 	if !a.nextFleetReport.IsZero() { // The fix takes minutes, and later groups wait only for nodes that have reported.
 		a.reportToFleet(ctx)
 	}
-	if errors.As(err, new(*rule.NotNow)) {
+	if errors.As(err, new(*rule.RetryAfterError)) {
 		return nil
 	}
 	return err
@@ -60,7 +60,7 @@ func (a *Agent) reportToFleet(ctx context.Context) {
 		return
 	}
 	a.nextFleetReport = time.Time{}
-	if retryAfter := a.Fleet.Settle(ctx, a.Status()); retryAfter > 0 {
+	if retryAfter := a.Fleet.SyncStatus(ctx, a.Status()); retryAfter > 0 {
 		a.nextFleetReport = time.Now().Add(retryAfter)
 	}
 }
@@ -72,8 +72,8 @@ func (a *Agent) publishRollback(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		for retryAfter := fleet.Settle(ctx, current); retryAfter > 0 && wait.For(ctx, retryAfter); {
-			retryAfter = fleet.Settle(ctx, current)
+		for retryAfter := fleet.SyncStatus(ctx, current); retryAfter > 0 && wait.Sleep(ctx, retryAfter); {
+			retryAfter = fleet.SyncStatus(ctx, current)
 		}
 	})
 	return func() {
@@ -93,7 +93,7 @@ func (a *Agent) FlushStatus(ctx context.Context, outcome lifecycle.Outcome) bool
 	}
 	a.Log.Info("reporting the result to the cluster before exiting")
 	for !a.nextFleetReport.IsZero() {
-		if !wait.For(ctx, time.Until(a.nextFleetReport)) {
+		if !wait.Sleep(ctx, time.Until(a.nextFleetReport)) {
 			return false
 		}
 		a.reportToFleet(ctx)

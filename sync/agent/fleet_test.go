@@ -45,7 +45,7 @@ func (o *others) Acquire(context.Context, status.Node, bool) error {
 	return o.answer
 }
 
-func (o *others) Against(context.Context, status.Node) error {
+func (o *others) CheckFix(context.Context, status.Node) error {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
 	return o.object
@@ -57,7 +57,7 @@ func (o *others) objects(err error) {
 	o.object = err
 }
 
-func (o *others) Settle(_ context.Context, now status.Node) time.Duration {
+func (o *others) SyncStatus(_ context.Context, now status.Node) time.Duration {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
 	o.told = append(o.told, now)
@@ -78,7 +78,7 @@ func (o *others) times() (asked, told int) {
 
 // waitFor is that another node holds the slot, and is asked again after a time.
 func waitFor(d time.Duration) error {
-	return &rule.NotNow{Reason: "node b holds a rollout slot", After: d}
+	return &rule.RetryAfterError{Reason: "node b holds a rollout slot", After: d}
 }
 
 func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
@@ -89,44 +89,44 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	first := s.Store.State().Confirmed.Commit
-	if got := last(); !got.AtRest() || !wants(got.Wanted, first) || got.Place == nil || got.Place.Group.Name != "default" || got.Waits != nil || got.NeedsFix() {
+	if got := last(); !got.IsIdle() || !wants(got.Desired, first) || got.Place == nil || got.Place.Group.Name != "default" || got.Wait != nil || got.NeedsFix() {
 		t.Errorf("it runs what it wants: %+v", got)
 	}
 	s.push("etcd:2")
 	o.answer = waitFor(time.Hour)
 	s.sync(lifecycle.Held)
-	if got := last(); !got.AtRest() || wants(got.Wanted, first) || got.Waits == nil || got.Waits.For != rollout.ForSlot || got.NeedsFix() {
+	if got := last(); !got.IsIdle() || wants(got.Desired, first) || got.Wait == nil || got.Wait.Check != rollout.CheckSlot || got.NeedsFix() {
 		t.Errorf("it waits: %+v", got)
 	}
 	o.answer = errors.New("node b has blocked it")
 	s.sync(lifecycle.Refused)
-	if got := last(); !got.AtRest() || got.Waits != nil || !got.NeedsFix() || !strings.Contains(got.LastSync.Error, "node b has blocked it") {
+	if got := last(); !got.IsIdle() || got.Wait != nil || !got.NeedsFix() || !strings.Contains(got.LastSync.Error, "node b has blocked it") {
 		t.Errorf("others have blocked it: %+v", got)
 	}
 	o.answer = nil
 	s.Requests.RetryImages()
 	s.judge = unhealthy
 	s.sync(lifecycle.Degraded)
-	if got := last(); got.AtRest() {
+	if got := last(); got.IsIdle() {
 		t.Errorf("it is not healthy: %+v", got)
 	}
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	s.sync(lifecycle.RolledBack)
-	if got := last(); !got.AtRest() {
+	if got := last(); !got.IsIdle() {
 		t.Errorf("it is healthy again: %+v", got)
 	}
 	s.push("etcd:3")
 	s.judge = unhealthyWith("etcd:3")
 	s.sync(lifecycle.RolledBack)
-	if got := last(); !got.AtRest() || s.Store.State().Rejection(got.Wanted.Digest) == nil {
+	if got := last(); !got.IsIdle() || s.Store.State().Rejection(got.Desired.Digest) == nil {
 		t.Errorf("it has taken it back: %+v", got)
 	}
-	want := last().Wanted
+	want := last().Desired
 	if err := os.Rename(s.bare, s.bare+".away"); err != nil {
 		t.Fatal(err)
 	}
 	s.sync(lifecycle.Failed)
-	if got := last(); !got.AtRest() || got.Wanted == nil || *got.Wanted != *want {
+	if got := last(); !got.IsIdle() || got.Desired == nil || *got.Desired != *want {
 		t.Errorf("without Git it wants what it has wanted: %+v", got)
 	}
 	told := len(o.told)
@@ -184,7 +184,7 @@ func TestWhatAnOperatorOfTheFleetWantsIsTriedWithoutAPoll(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(want health.Want) error {
+	s.judge = func(want health.DesiredState) error {
 		if image(want) == "etcd:2" {
 			return &health.UnhealthyError{Reason: "it crashes"}
 		}
@@ -192,11 +192,11 @@ func TestWhatAnOperatorOfTheFleetWantsIsTriedWithoutAPoll(t *testing.T) {
 	}
 	s.push("etcd:2")
 	s.sync(lifecycle.RolledBack)
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	o, looks := s.others(), 0
 	o.again = func() time.Duration {
 		if looks++; looks == 3 { // after the first sync
-			if err := state.AskRetry(s.state(), []string{s.Store.State().Rejected[0].Digest}); err != nil {
+			if err := state.RequestRetry(s.state(), []string{s.Store.State().Rejected[0].Digest}); err != nil {
 				t.Error(err)
 			}
 		}
@@ -255,7 +255,7 @@ func TestADegradedNodeDoesNotBeginWhatAnotherOneHasBlocked(t *testing.T) {
 			s.push("etcd:2")
 			s.sync(lifecycle.Degraded)
 			s.judge = unhealthyWith("etcd:1")
-			o.objects(&rule.Refused{Reason: "node b has blocked it"})
+			o.objects(&rule.RefusedError{Reason: "node b has blocked it"})
 			s.push("etcd:3")
 			s.sync(lifecycle.Degraded)
 			if last := s.Store.LastSync(); s.image() != "etcd:1" || !strings.Contains(last.Error, "node b has blocked it") {
@@ -299,7 +299,7 @@ func TestAChangeByHandIsPutRightWhileTheNodeWaitsForItsSlot(t *testing.T) {
 		t.Errorf("it runs %s", s.image())
 	}
 	s.sync(lifecycle.Held)
-	if got := o.told[len(o.told)-1]; got.Waits == nil {
+	if got := o.told[len(o.told)-1]; got.Wait == nil {
 		t.Errorf("it does not say that it waits: %+v", got)
 	}
 }
@@ -335,13 +335,13 @@ func TestWhatOthersCouldNotBeToldIsToldBeforeARepair(t *testing.T) {
 	s.sync(lifecycle.Degraded)
 	_, before := o.times()
 	s.push("etcd:3")
-	s.judge = func(want health.Want) error {
+	s.judge = func(want health.DesiredState) error {
 		if image(want) != "etcd:3" {
 			return unhealthy(want)
 		}
 		o.mutex.Lock()
 		defer o.mutex.Unlock()
-		if last := o.told[len(o.told)-1]; len(o.told) == before || last.Wanted.Commit != s.Store.State().InProgress.To.Commit || last.AtRest() {
+		if last := o.told[len(o.told)-1]; len(o.told) == before || last.Desired.Commit != s.Store.State().InProgress.To.Commit || last.IsIdle() {
 			t.Errorf("when the repair began, others had last been told %+v", last)
 		}
 		return nil

@@ -31,22 +31,22 @@ func (a *Agent) updateFreshness() {
 	if a.freshness.newest != nil {
 		fallback = a.freshness.newest.fallback
 	}
-	last.Verified = a.record.verifiedAt
+	last.VerifiedAt = a.record.verifiedAt
 	if fetch.commit != nil {
 		a.logFallback(fallback, fetch.commit.fallback)
 		fallback = fetch.commit.fallback
 		if fallback == nil {
-			last.Verified = now()
+			last.VerifiedAt = now()
 		}
 		a.freshness.newest = fetch.commit
 	}
 	if newest := a.freshness.newest; newest != nil && newest.hash == last.Commit {
 		last.Signer = newest.signer
 	}
-	last.Missed = countMissedPolls(a.Store.LastSync().Missed, fetch)
+	last.MissedPolls = countMissedPolls(a.Store.LastSync().MissedPolls, fetch)
 	if fetch.commit != nil || !fetch.isComplete { // Otherwise the mirrors failed too, and the sync's error reports that.
 		last.Fallback = errorText(fallback)
-		last.FallbackRefused = refusalOfError(fallback)
+		last.FallbackRefusal = refusalOfError(fallback)
 	}
 	last.Alarm = a.alarmMessage()
 	switch {
@@ -86,9 +86,9 @@ func countMissedPolls(previous int, fetch fetchResult) int {
 // alarmMessage returns the message of the active alarm, or an empty string. The message is the same at each poll.
 func (a *Agent) alarmMessage() string {
 	last, newest := a.record.last, a.freshness.newest
-	isUnverified := a.Alarms.Unverified > 0 && !last.Verified.IsZero() && time.Since(last.Verified) > a.Alarms.Unverified
+	isUnverified := a.Alarms.Unverified > 0 && !last.VerifiedAt.IsZero() && time.Since(last.VerifiedAt) > a.Alarms.Unverified
 	// A node that was powered off for days gets a second poll, because its network may not be up for the first.
-	if isUnverified && last.Missed > 1 {
+	if isUnverified && last.MissedPolls > 1 {
 		problem := "no acceptable commit has been fetched"
 		details := "the last error"
 		if last.Fallback != "" {
@@ -96,7 +96,7 @@ func (a *Agent) alarmMessage() string {
 			details = "the reason for using the mirror"
 		}
 		return fmt.Sprintf("%s since %s, more than %s ago (source.alarms.unverified); this node may be missing fixes; see %s in `perch status`",
-			problem, last.Verified.Format(time.RFC3339), a.Alarms.Unverified, details)
+			problem, last.VerifiedAt.Format(time.RFC3339), a.Alarms.Unverified, details)
 	}
 	switch {
 	case a.Alarms.Age == 0:
@@ -116,7 +116,7 @@ func (a *Agent) alarmMessage() string {
 // the stored one. Without a record it returns the current time, so that a node that never fetches a commit also raises
 // the alarm. A time in the future is ignored, because it would silence the alarm until then.
 func lastVerifiedAt(own, stored state.LastSync) time.Time {
-	for _, verified := range []time.Time{own.Verified, stored.Verified} {
+	for _, verified := range []time.Time{own.VerifiedAt, stored.VerifiedAt} {
 		if !verified.IsZero() && !verified.After(now()) {
 			return verified
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-func unhealthy(health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+func unhealthy(health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 
 // A first revision that does not get healthy has nothing to return to. An operator who wants another one must not wait for it.
 func TestARollbackReplacesAChangeThatCannotRollBack(t *testing.T) {
@@ -26,7 +26,7 @@ func TestARollbackReplacesAChangeThatCannotRollBack(t *testing.T) {
 	first := s.Store.State().InProgress.To.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	s.hold(at(first))
 	s.sync(lifecycle.Confirmed)
 	if got := s.Store.State().Confirmed.Digest; got != first {
@@ -45,7 +45,7 @@ func TestANodeThatIsHeldAtARevisionIsSeenToGetHealthyWithIt(t *testing.T) {
 	s.sync(lifecycle.Degraded)
 	s.hold(at(first))
 	s.sync(lifecycle.Degraded)
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	s.sync(lifecycle.RolledBack)
 	if stored := s.Store.State(); stored.Phase() != "Confirmed" || stored.Confirmed.Digest != first {
 		t.Errorf("the node is %s", stored.Phase())
@@ -91,15 +91,15 @@ func TestARollbackThatEndsAChangeDoesNotWaitForGit(t *testing.T) {
 	s.judge = unhealthy
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	s.hold(at(first))
 	seen := s.published()
 	s.sync(lifecycle.RolledBack)
-	if seen.Polled != "" {
+	if seen.PollResult != "" {
 		t.Error("Git was asked first")
 	}
 	s.sync(lifecycle.Refused)
-	if seen.Polled == "" {
+	if seen.PollResult == "" {
 		t.Error("Git is not asked any more")
 	}
 }
@@ -110,7 +110,7 @@ func TestAWayBackIsNotLeftWhileAPodIsHeld(t *testing.T) {
 	s.RollbackPollInterval = 20 * time.Millisecond
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		switch want.Running[0].Pod.Spec.Containers[0].Image {
 		case "etcd:bad":
 			return &health.UnhealthyError{Reason: "it crashes"}
@@ -139,7 +139,7 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(want health.Want) error {
+	s.judge = func(want health.DesiredState) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image == "etcd:1" {
 			return errors.New("nothing can be learnt") // which blames nobody
 		}
@@ -166,7 +166,7 @@ func TestARollbackThatWasRolledBackAsTheNodeWasUnhealthyIsNotTriedAgainByItself(
 	}
 	due(false)
 	s.sync(lifecycle.RolledBack)
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	due(true)
 	s.sync(lifecycle.Unchanged)
 	order(time.Now().Add(2 * time.Second)) // it is ordered once more
@@ -188,7 +188,7 @@ func TestANodeWhoseRollbackCannotBeginStillListensToGit(t *testing.T) {
 	s.hold(at(first))
 	s.push("etcd:3")
 	s.sync(lifecycle.Refused)
-	if last := s.Store.LastSync(); last.Wanted.Subject != "etcd:3" || !strings.Contains(last.Error, "the kubelet does not answer") {
+	if last := s.Store.LastSync(); last.Desired.Subject != "etcd:3" || !strings.Contains(last.Error, "the kubelet does not answer") {
 		t.Errorf("%+v", last)
 	}
 	if log := s.sync(lifecycle.Refused); log != "" {

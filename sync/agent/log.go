@@ -82,15 +82,15 @@ func (l *resultLogger) logResult(ctx context.Context, log logrus.FieldLogger, re
 
 // shouldSuppressWait reports whether the same wait for other nodes was logged recently. If not, it records the wait as
 // logged.
-func (l *resultLogger) shouldSuppressWait(waits *state.Waits) bool {
+func (l *resultLogger) shouldSuppressWait(waits *state.Wait) bool {
 	if waits == nil || !rollout.DependsOnOtherNodes(*waits) {
 		l.waitFor = ""
 		return false
 	}
-	if l.waitFor == waits.For && time.Since(l.waitLoggedAt) < waitLogInterval {
+	if l.waitFor == waits.Check && time.Since(l.waitLoggedAt) < waitLogInterval {
 		return true
 	}
-	l.waitFor = waits.For
+	l.waitFor = waits.Check
 	l.waitLoggedAt = time.Now()
 	return false
 }

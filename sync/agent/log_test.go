@@ -23,7 +23,7 @@ func TestANodeThatWaitsForOthersSaysSoSeldom(t *testing.T) {
 		log.SetOutput(&out)
 		var r resultLogger
 		waits := func(reason, what string) {
-			r.logResult(t.Context(), log, Result{Outcome: lifecycle.Held, Err: &rollout.No{Waits: state.Waits{For: what, Reason: reason}}})
+			r.logResult(t.Context(), log, Result{Outcome: lifecycle.Held, Err: &rollout.PreflightError{Wait: state.Wait{Check: what, Reason: reason}}})
 			time.Sleep(20 * time.Second)
 		}
 		said := func(want ...string) {
@@ -38,23 +38,23 @@ func TestANodeThatWaitsForOthersSaysSoSeldom(t *testing.T) {
 			}
 			out.Reset()
 		}
-		waits("node a holds the slot", rollout.ForSlot)
-		waits("node b holds the slot", rollout.ForSlot)
+		waits("node a holds the slot", rollout.CheckSlot)
+		waits("node b holds the slot", rollout.CheckSlot)
 		said("node a holds the slot")
 		r.forCommit("c2")
-		waits("the cluster cannot be asked", rollout.ForSlot)
+		waits("the cluster cannot be asked", rollout.CheckSlot)
 		r.forCommit("c2")
-		waits("node b holds the slot", rollout.ForSlot)
+		waits("node b holds the slot", rollout.CheckSlot)
 		said("the cluster cannot be asked")
-		waits("member c is down", rollout.ForEtcd)
+		waits("member c is down", rollout.CheckEtcd)
 		said("member c is down")
 		time.Sleep(waitLogInterval)
-		waits("member d is down", rollout.ForEtcd)
+		waits("member d is down", rollout.CheckEtcd)
 		said("member d is down")
-		waits("held by ann", rollout.ForHold)
-		waits("held by bob", rollout.ForHold)
+		waits("held by ann", rollout.CheckHold)
+		waits("held by bob", rollout.CheckHold)
 		said("held by ann", "held by bob")
-		waits("node a holds the slot", rollout.ForSlot)
+		waits("node a holds the slot", rollout.CheckSlot)
 		said("node a holds the slot")
 	})
 }

@@ -42,7 +42,7 @@ func TestAnUrgentCommitPassesAWindowIfItsFleetFileAllowsIt(t *testing.T) {
 			s.git(s.tree, "push", "-q", "origin", "HEAD:main")
 			s.sync(c.want)
 			last := s.Store.LastSync()
-			if waits := last.Waits; (waits != nil) != (c.want == lifecycle.Held) || waits != nil && (waits.For != rollout.ForWindow || time.Until(waits.Until) < 4*time.Hour) {
+			if waits := last.Wait; (waits != nil) != (c.want == lifecycle.Held) || waits != nil && (waits.Check != rollout.CheckWindow || time.Until(waits.Until) < 4*time.Hour) {
 				t.Errorf("it waits for %+v", waits)
 			}
 			if log := s.sync(map[lifecycle.Outcome]lifecycle.Outcome{lifecycle.Confirmed: lifecycle.Unchanged, lifecycle.Held: lifecycle.Held}[c.want]); log != "" {

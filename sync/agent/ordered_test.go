@@ -31,13 +31,13 @@ func TestARollbackDoesNotWaitForAHealthCheck(t *testing.T) {
 			s.push("etcd:2")
 			s.sync(lifecycle.Confirmed)
 			var ordered time.Time
-			s.node.wait = func(ctx context.Context, want health.Want) error {
+			s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 				switch {
 				case image(want) == "etcd:1":
 					return nil
 				case image(want) == "etcd:bad":
 					return &health.UnhealthyError{Reason: "it crashes"}
-				case s.Rollout.Failing() != nil && ordered.IsZero():
+				case s.Rollout.ActiveRollback() != nil && ordered.IsZero():
 					s.push("etcd:fixed")
 				case ordered.IsZero():
 					ordered = time.Now()
@@ -69,7 +69,7 @@ func TestARollbackIsDoneWhateverClockPutItsRevisionOff(t *testing.T) {
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
 	second := s.Store.State().InProgress.To.Digest
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	s.sync(lifecycle.RolledBack)
 	s.push("etcd:1")
 	s.sync(lifecycle.Unchanged)
@@ -96,8 +96,8 @@ func TestARollbackFurtherBackLeavesABadRevisionBlocked(t *testing.T) {
 	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(want health.Want) error {
-		if s.Rollout.Failing() != nil && image(want) == "etcd:2" {
+	s.judge = func(want health.DesiredState) error {
+		if s.Rollout.ActiveRollback() != nil && image(want) == "etcd:2" {
 			s.hold(at(first))
 			s.Requests.RecheckHolds()
 		}
@@ -120,7 +120,7 @@ func TestARollbackFurtherBackDoesNotWaitForTheOneInProgress(t *testing.T) {
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	ordered := false
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		switch {
 		case image(want) == "etcd:bad":
 			return &health.UnhealthyError{Reason: "it crashes"}
@@ -154,7 +154,7 @@ func TestARollbackToWhatTheNodeBacksOffFromReplacesAChange(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	var seen []string
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		seen = append(seen, image(want))
 		switch {
 		case image(want) == "etcd:2" && len(seen) == 1:
@@ -194,7 +194,7 @@ func TestARollbackThatIsOrderedTwiceTakesNoDetour(t *testing.T) {
 	orders := 0
 	order := func() { orders++; s.hold(at(first)); s.Requests.RecheckHolds() }
 	var seen []string
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		seen = append(seen, image(want))
 		if orders == 0 {
 			order()
@@ -227,7 +227,7 @@ func TestARollbackThatIsReleasedMeanwhileIsNotBegun(t *testing.T) {
 	s.sync(lifecycle.Unchanged)
 	s.push("etcd:3")
 	orders := 0
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		if orders++; orders == 1 { // while the change to it is in progress
 			s.hold(at(first))
 			s.Requests.RecheckHolds()
@@ -266,7 +266,7 @@ func TestWhatARollbackHasWaitedForIsForgottenOnceItIsReleased(t *testing.T) {
 	s.push("etcd:3")
 	s.Poller.Source = asked{s.Poller.Source, func() { s.hold(release) }}
 	s.sync(lifecycle.Confirmed)
-	if last := s.Store.LastSync(); last.Error != "" || last.Waits != nil {
+	if last := s.Store.LastSync(); last.Error != "" || last.Wait != nil {
 		t.Errorf("it says %+v", last)
 	}
 }
@@ -284,8 +284,8 @@ func TestARefusedRollbackDoesNotWaitForGit(t *testing.T) {
 	s.Requests.RecheckHolds()
 	for _, polled := range []string{"", "unchanged"} { // the next sync polls as ever
 		s.sync(lifecycle.Refused)
-		if last := s.Store.LastSync(); last.Polled != polled || !strings.Contains(last.Error, "the registry is down") {
-			t.Errorf("polled %q, want %q: %s", last.Polled, polled, last.Error)
+		if last := s.Store.LastSync(); last.PollResult != polled || !strings.Contains(last.Error, "the registry is down") {
+			t.Errorf("polled %q, want %q: %s", last.PollResult, polled, last.Error)
 		}
 	}
 }

@@ -10,15 +10,15 @@ import (
 // A schedule of once a day must not make a node miss its window: the loop looks again when it opens.
 func TestWhatWaitsForATimeIsOverdueThen(t *testing.T) {
 	for name, c := range map[string]struct {
-		waits *state.Waits
+		waits *state.Wait
 		want  bool
 	}{
 		"nothing waits":         {nil, false},
-		"it waits for somebody": {&state.Waits{For: "hold"}, false},
-		"its time is to come":   {&state.Waits{Until: time.Now().Add(time.Minute)}, false},
-		"its time has come":     {&state.Waits{Until: time.Now().Add(-time.Second)}, true},
+		"it waits for somebody": {&state.Wait{Check: "hold"}, false},
+		"its time is to come":   {&state.Wait{Until: time.Now().Add(time.Minute)}, false},
+		"its time has come":     {&state.Wait{Until: time.Now().Add(-time.Second)}, true},
 	} {
-		a := &Agent{record: syncRecord{last: state.LastSync{Waits: c.waits}}}
+		a := &Agent{record: syncRecord{last: state.LastSync{Wait: c.waits}}}
 		if got := a.hasWaitExpired(); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
@@ -47,7 +47,7 @@ func TestABackOffIsOverOnceItsTimeHasCome(t *testing.T) {
 		if err := store.Save(state.State{Deferred: state.Rejections{{Origin: state.Origin{Digest: c.digest}, RejectedAt: synced, Until: c.until}}}); err != nil {
 			t.Fatal(err)
 		}
-		a := &Agent{Store: store, record: syncRecord{last: state.LastSync{Time: synced, Wanted: &wanted}}}
+		a := &Agent{Store: store, record: syncRecord{last: state.LastSync{Time: synced, Desired: &wanted}}}
 		if got := a.hasWaitExpired(); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
@@ -56,7 +56,7 @@ func TestABackOffIsOverOnceItsTimeHasCome(t *testing.T) {
 
 // A node whose clock was years ahead when it last saw a commit notices all the same that no more come.
 func TestAClockThatWasAheadDoesNotKeepTheAlarmQuiet(t *testing.T) {
-	ahead := state.LastSync{Verified: time.Now().AddDate(4, 0, 0)}
+	ahead := state.LastSync{VerifiedAt: time.Now().AddDate(4, 0, 0)}
 	if at := lastVerifiedAt(ahead, ahead); time.Until(at) > 0 {
 		t.Errorf("a commit was last seen in the future, at %s", at)
 	}

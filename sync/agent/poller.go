@@ -170,7 +170,7 @@ func (p *Poller) fetchAndRender(ctx context.Context) PollResult {
 
 // fetch requests the newest commit, and verifies that it may follow the one that was accepted last.
 func (p *Poller) fetch(ctx context.Context) (*gitsrc.Commit, fetchResult, error) {
-	previous, err := p.Store.Accepted(p.Source.Follows())
+	previous, err := p.Store.LoadAccepted(p.Source.Follows())
 	if err != nil {
 		return nil, fetchResult{}, err
 	}
@@ -228,7 +228,7 @@ func renderErrorHint(err error) string {
 	case isContentError(err), errors.As(err, new(*fs.PathError)):
 		return "; push a fix"
 	default:
-		return "; rendering is retried after " + window.Span(renderRetryInterval) + ", or immediately by `perch sync`"
+		return "; rendering is retried after " + window.FormatDuration(renderRetryInterval) + ", or immediately by `perch sync`"
 	}
 }
 

@@ -115,7 +115,7 @@ func TestSilenceRaisesTheAlarmOnce(t *testing.T) {
 		t.Errorf("it is said again: %s", log)
 	}
 	stateDir := filepath.Join(filepath.Dir(s.dir), "state")
-	if last, err := state.ReadLastSync(stateDir); err != nil || last.Alarm == "" || last.Verified.IsZero() {
+	if last, err := state.ReadLastSync(stateDir); err != nil || last.Alarm == "" || last.VerifiedAt.IsZero() {
 		t.Errorf("recorded is %+v, %v", last, err)
 	}
 	s.Alarms = agent.Alarms{Unverified: time.Hour, Age: time.Hour}
@@ -134,7 +134,7 @@ func TestEachSyncIsObserved(t *testing.T) {
 	var polled []string
 	s.Publish = func(now status.Node, synced bool) {
 		if synced {
-			polled = append(polled, string(now.LastSync.Outcome)+" "+now.LastSync.Polled)
+			polled = append(polled, string(now.LastSync.Outcome)+" "+now.LastSync.PollResult)
 		}
 	}
 	s.push("etcd:1")
@@ -157,8 +157,8 @@ func TestWhatCameOfAPollIsKnownAlsoOnADegradedNode(t *testing.T) {
 	s.sync(lifecycle.Degraded)
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
 	s.sync(lifecycle.Degraded)
-	if last := s.Store.LastSync(); last.Polled != "failed" {
-		t.Errorf("nothing is there to be refused, and the poll is called %q", last.Polled)
+	if last := s.Store.LastSync(); last.PollResult != "failed" {
+		t.Errorf("nothing is there to be refused, and the poll is called %q", last.PollResult)
 	}
 }
 
@@ -199,14 +199,14 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 	s.Poller.Source = source
 	seen := s.published()
 	s.sync(lifecycle.Confirmed)
-	verified := seen.Verified
+	verified := seen.VerifiedAt
 
 	s.git(s.tree, "commit", "-q", "--amend", "-m", "rewritten")
 	s.git(s.tree, "push", "-q", "--force", "origin", "HEAD:main")
 	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "level=error") || !strings.Contains(log, "the commit from source.url was refused") {
 		t.Errorf("log: %s", log)
 	}
-	if seen.FallbackRefused == nil || seen.FallbackRefused.Reason != gitsrc.ReasonDiverged || seen.Refused != nil || seen.Polled != "unchanged" {
+	if seen.FallbackRefusal == nil || seen.FallbackRefusal.Reason != gitsrc.ReasonDiverged || seen.Refusal != nil || seen.PollResult != "unchanged" {
 		t.Errorf("published: %+v", seen)
 	}
 	if log := s.sync(lifecycle.Unchanged); log != "" {
@@ -222,7 +222,7 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 		t.Errorf("log: %s", log)
 	}
 	last, err := state.ReadLastSync(filepath.Join(filepath.Dir(s.dir), "state"))
-	if err != nil || !last.Verified.Equal(verified) || !strings.Contains(last.Fallback, s.bare) || last.Error != "" {
+	if err != nil || !last.VerifiedAt.Equal(verified) || !strings.Contains(last.Fallback, s.bare) || last.Error != "" {
 		t.Errorf("recorded is %+v, %v; the first place last named a good commit at %s", last, err, verified)
 	}
 
@@ -376,18 +376,18 @@ func TestWhatGitNamesIsKnownAlsoWhereItCannotBeUsed(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	good := s.Store.LastSync()
-	if n := good.Newest; n.Commit != good.Wanted.Commit || n.Subject != "etcd:1" || n.Unusable != "" {
+	if n := good.Newest; n.Commit != good.Desired.Commit || n.Subject != "etcd:1" || n.UnusableReason != "" {
 		t.Errorf("after a good push Git names %+v", n)
 	}
 	named := func(outcome lifecycle.Outcome, commit, reason string) {
 		t.Helper()
 		s.sync(outcome)
 		last := s.Store.LastSync()
-		if n := last.Newest; n.Commit != commit || n.Unusable == "" || !strings.Contains(n.Unusable, reason) {
+		if n := last.Newest; n.Commit != commit || n.UnusableReason == "" || !strings.Contains(n.UnusableReason, reason) {
 			t.Errorf("Git names %+v, and not %s, which is %s", n, commit, reason)
 		}
-		if last.Wanted.Commit != good.Wanted.Commit {
-			t.Errorf("the node wants %+v", last.Wanted)
+		if last.Desired.Commit != good.Desired.Commit {
+			t.Errorf("the node wants %+v", last.Desired)
 		}
 	}
 	s.pushTypo()
@@ -419,7 +419,7 @@ func TestAFetchThatAStopEndedIsNoFailedPoll(t *testing.T) {
 	s.Poller.Source = source
 	seen := s.published()
 	s.Sync(ctx) //nolint:errcheck // it was stopped
-	if seen.Outcome != lifecycle.Interrupted || seen.Polled != "" {
+	if seen.Outcome != lifecycle.Interrupted || seen.PollResult != "" {
 		t.Errorf("published: %+v", seen)
 	}
 }
@@ -440,7 +440,7 @@ func TestACommitWhoseRenderingWasBrokenOffIsNotCalledUnusable(t *testing.T) {
 		return nil, context.Cause(ctx)
 	}
 	s.sync(lifecycle.Confirmed)
-	if n := s.Store.LastSync().Newest; n.Unusable != "" {
+	if n := s.Store.LastSync().Newest; n.UnusableReason != "" {
 		t.Errorf("Git names %+v", n)
 	}
 }

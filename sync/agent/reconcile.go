@@ -133,7 +133,7 @@ func (a *Agent) finishAttempt(ctx context.Context, req *request, result Result) 
 // edits a manifest and then pushes the same fix does not see the edit reverted first.
 func (a *Agent) applyCommit(ctx context.Context, req *request, revision state.Revision) Result {
 	options := a.rolloutOptions(req)
-	options.Current = a.verifyCommitIsCurrent
+	options.CheckCurrent = a.verifyCommitIsCurrent
 	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Apply(ctx, revision, options) })
 	a.recordRepairAttempt(ctx, result)
 	return result
@@ -150,16 +150,16 @@ func (a *Agent) runChange(ctx context.Context, req *request, change func() (life
 // rolloutOptions translates a request into the options of a change.
 func (a *Agent) rolloutOptions(req *request) rollout.Options {
 	options := rollout.Options{
-		PutsBack:      req.forceRepair,
+		ForceRepair:   req.forceRepair,
 		LeaveDrift:    a.shouldLeaveDrift(req),
 		IsAlone:       func() bool { return req.skipSlot || a.Requests.isSkipSlotPending() },
 		CheckStandIns: a.checkStandIns,
 	}
 	if a.Fleet != nil {
-		options.RollsBack = a.publishRollback
+		options.OnRollback = a.publishRollback
 		if !req.skipSlot {
-			options.Acquire = a.acquireSlot
-			options.Against = a.checkBlockedByFleet
+			options.AcquireSlot = a.acquireSlot
+			options.CheckFix = a.checkBlockedByFleet
 		}
 	}
 	return options

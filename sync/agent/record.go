@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// These are the values of state.LastSync.Polled.
+// These are the values of state.LastSync.PollResult.
 const (
 	polledNew       = "new"
 	polledUnchanged = "unchanged"
@@ -33,7 +33,7 @@ type syncRecord struct {
 func (a *Agent) startRecord() {
 	previous := a.Store.LastSync()
 	a.record.verifiedAt = lastVerifiedAt(a.record.last, previous)
-	a.record.last = state.LastSync{Newest: previous.Newest, Wanted: previous.Wanted, Warnings: previous.Warnings}
+	a.record.last = state.LastSync{Newest: previous.Newest, Desired: previous.Desired, Warnings: previous.Warnings}
 	a.record.fetch = fetchResult{}
 }
 
@@ -42,7 +42,7 @@ func (a *Agent) startRecord() {
 func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 	last := &a.record.last
 	last.Commit = commit.Revision.Commit
-	newest := state.Newest{Commit: commit.Revision.Commit, Subject: commit.Revision.Subject, Unusable: errorText(commit.Err)}
+	newest := state.NewestCommit{Commit: commit.Revision.Commit, Subject: commit.Revision.Subject, UnusableReason: errorText(commit.Err)}
 	if refusal, ok := errors.AsType[*gitsrc.Refusal](primaryError(commit.Err)); ok {
 		newest.Commit = refusal.Commit
 	}
@@ -50,16 +50,16 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 		last.Newest = &newest
 	}
 	if commit.Err == nil {
-		last.Wanted = new(commit.Revision.Origin)
+		last.Desired = new(commit.Revision.Origin)
 		a.record.place = new(commit.Revision.Place)
 	}
 
 	stored := a.Store.LastSync()
 	updated := stored
 	updated.Newest = last.Newest
-	updated.Wanted = last.Wanted
-	if !reflect.DeepEqual(updated.Wanted, stored.Wanted) {
-		updated.Waits = nil // The recorded wait belongs to the previous revision.
+	updated.Desired = last.Desired
+	if !reflect.DeepEqual(updated.Desired, stored.Desired) {
+		updated.Wait = nil // The recorded wait belongs to the previous revision.
 	}
 	if !reflect.DeepEqual(updated, stored) {
 		a.Store.SaveLastSync(updated) //nolint:errcheck // saveRecord reports the error at the end of the sync.
@@ -85,9 +85,9 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	last.Outcome = result.Outcome
 	last.Error = errorText(result.Err)
 	last.Drift = a.drift.all()
-	last.Waits = result.waitReason()
-	last.Polled = a.record.fetch.summary()
-	last.Refused = refusalOfSync(result, *last)
+	last.Wait = result.waitReason()
+	last.PollResult = a.record.fetch.summary()
+	last.Refusal = refusalOfSync(result, *last)
 	a.updateWarnings(ctx)
 
 	published := *last
@@ -116,12 +116,12 @@ func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 	if result.Outcome != lifecycle.Unchanged && result.Outcome != lifecycle.Interrupted {
 		a.logDegraded(result)
 		repairHasProblem := result.Outcome != lifecycle.Confirmed && result.Outcome != lifecycle.Held
-		syncHasProblem := last.Polled == polledFailed || last.Refused != nil || last.Waits != nil
+		syncHasProblem := last.PollResult == polledFailed || last.Refusal != nil || last.Wait != nil
 		if repairHasProblem || !syncHasProblem {
 			last.Time = now()
 			last.Outcome = result.Outcome
 			last.Error = errorText(result.Err)
-			last.Polled = ""
+			last.PollResult = ""
 			published = new(*last)
 		}
 	}
@@ -147,7 +147,7 @@ func (a *Agent) clearProgress() {
 	a.Store.SaveProgress(state.Progress{}) //nolint:errcheck // The record is advisory, and saveRecord reports a lasting error.
 }
 
-// summary returns the value of state.LastSync.Polled.
+// summary returns the value of state.LastSync.PollResult.
 func (f fetchResult) summary() string {
 	switch {
 	case !f.isComplete:

@@ -46,7 +46,7 @@ func refusalOfSync(result Result, last state.LastSync) *state.Refusal {
 		return nil
 	}
 	refusal := refusalOfError(result.Err)
-	isUnusable := last.Newest != nil && last.Newest.Commit == last.Commit && last.Newest.Unusable != ""
+	isUnusable := last.Newest != nil && last.Newest.Commit == last.Commit && last.Newest.UnusableReason != ""
 	switch {
 	case refusal != nil:
 	case isUnusable:
@@ -67,7 +67,7 @@ func refusalOfError(err error) *state.Refusal {
 	var (
 		sourceErr *gitsrc.Refusal
 		guardErr  *guard.Error
-		preflight *rollout.No
+		preflight *rollout.PreflightError
 		reason    string
 	)
 	switch primary := primaryError(err); {
@@ -79,19 +79,19 @@ func refusalOfError(err error) *state.Refusal {
 		reason = state.ReasonCorrupt
 	case errors.Is(primary, gitsrc.ErrNoRef):
 		reason = state.ReasonNoRef
-	case errors.As(err, new(*rule.Refused)):
-		reason = state.ReasonElsewhere
+	case errors.As(err, new(*rule.RefusedError)):
+		reason = state.ReasonBlockedElsewhere
 	case errors.As(err, &guardErr):
 		reason = state.ReasonGuard + string(guardErr.Objections[0].Guard)
 	case errors.As(err, new(*images.UnavailableError)):
 		reason = state.ReasonImage
 	case !errors.As(err, &preflight):
 		return nil
-	case preflight.For == rollout.ForImages:
+	case preflight.Check == rollout.CheckImages:
 		reason = state.ReasonImage
-	case preflight.For == rollout.ForSecrets:
+	case preflight.Check == rollout.CheckSecrets:
 		reason = state.ReasonSecret
-	case preflight.For == rollout.ForStandIn && preflight.Refuses != nil:
+	case preflight.Check == rollout.CheckStandIn && preflight.Refusal != nil:
 		reason = state.ReasonContent
 	default:
 		return nil

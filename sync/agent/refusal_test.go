@@ -16,7 +16,7 @@ import (
 )
 
 func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
-	objection := guard.Refusal([]guard.Objection{{Guard: nodeselect.EtcdVersion, Of: "x", Reason: "y"}})
+	objection := guard.NewError([]guard.Objection{{Guard: nodeselect.EtcdVersion, Of: "x", Reason: "y"}})
 	for _, c := range []struct {
 		name     string
 		reason   string
@@ -35,15 +35,15 @@ func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
 		{"a guard", "guard:EtcdVersion", "c", lifecycle.Refused, fmt.Errorf("x: %w", objection), "c", ""},
 		{"a guard, while something was put right", "guard:EtcdVersion", "c", lifecycle.Confirmed, errors.Join(objection, nil), "c", ""},
 		{"an image", "image", "c", lifecycle.Refused, fmt.Errorf("x: %w", &images.UnavailableError{Image: "i"}), "c", ""},
-		{"an image that nobody can tell of", "image", "c", lifecycle.Refused, &rollout.No{Waits: state.Waits{For: rollout.ForImages}, Refuses: errors.New("the container runtime does not answer")}, "c", ""},
-		{"a stand-in", "content", "c", lifecycle.Refused, &rollout.No{Waits: state.Waits{For: rollout.ForStandIn}, Refuses: errors.New("health.mode is none")}, "c", ""},
-		{"a stand-in waits", "", "", lifecycle.Held, &rollout.No{Waits: state.Waits{For: rollout.ForStandIn}}, "c", ""},
-		{"another node has rolled it back", "elsewhere", "c", lifecycle.Refused, errors.Join(&rule.Refused{Reason: "was rolled back on node cp-2"}, nil), "c", ""},
+		{"an image that nobody can tell of", "image", "c", lifecycle.Refused, &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckImages}, Refusal: errors.New("the container runtime does not answer")}, "c", ""},
+		{"a stand-in", "content", "c", lifecycle.Refused, &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckStandIn}, Refusal: errors.New("health.mode is none")}, "c", ""},
+		{"a stand-in waits", "", "", lifecycle.Held, &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckStandIn}}, "c", ""},
+		{"another node has rolled it back", "elsewhere", "c", lifecycle.Refused, errors.Join(&rule.RefusedError{Reason: "was rolled back on node cp-2"}, nil), "c", ""},
 		{"it was rolled back", "taken-back", "c", lifecycle.Refused, errors.New("was blocked"), "c", ""},
 		{"it is being rolled back", "", "", lifecycle.RolledBack, errors.New("was rolled back"), "c", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			last := state.LastSync{Commit: c.named, Newest: &state.Newest{Commit: "c", Unusable: c.unusable}}
+			last := state.LastSync{Commit: c.named, Newest: &state.NewestCommit{Commit: "c", UnusableReason: c.unusable}}
 			got := refusalOfSync(Result{Outcome: c.outcome, Err: c.err}, last)
 			if got == nil && c.reason == "" {
 				return

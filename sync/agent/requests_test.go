@@ -19,7 +19,7 @@ import (
 
 func (s *site) hold(change func(*state.Holds)) {
 	s.t.Helper()
-	if err := state.ChangeHolds(s.state(), change); err != nil {
+	if err := state.UpdateHolds(s.state(), change); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -29,7 +29,7 @@ func (s *site) state() string { return strings.TrimSuffix(s.dir, "manifests") + 
 // retry is what an operator's retry comes to.
 func (s *site) retry(digests ...string) {
 	s.t.Helper()
-	if err := state.AskRetry(s.state(), digests); err != nil {
+	if err := state.RequestRetry(s.state(), digests); err != nil {
 		s.t.Fatal(err)
 	}
 	s.Requests.RetryImages()
@@ -61,7 +61,7 @@ func TestARollbackHoldsUntilItIsReleased(t *testing.T) {
 	}
 	s.push("etcd:3") // what is pushed meanwhile is known, and waits
 	s.sync(lifecycle.Held)
-	if last := s.Store.LastSync(); last.Wanted == nil || last.Wanted.Subject != "etcd:3" || last.Waits == nil || last.Waits.For != rollout.ForHold {
+	if last := s.Store.LastSync(); last.Desired == nil || last.Desired.Subject != "etcd:3" || last.Wait == nil || last.Wait.Check != rollout.CheckHold {
 		t.Errorf("the last sync is %+v", last)
 	}
 	s.hold(release)
@@ -78,7 +78,7 @@ func TestARollbackEndsTheWaitForAChangeThatGoesForward(t *testing.T) {
 	s.sync(lifecycle.Confirmed)
 	first := s.Store.State().Confirmed.Digest
 	waiting := make(chan struct{}, 10)
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image != "etcd:2" {
 			return nil
 		}
@@ -118,7 +118,7 @@ func TestAnOperatorIsHeardAtAnyMoment(t *testing.T) {
 	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	steered := false
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image != "etcd:2" {
 			return nil
 		}
@@ -156,7 +156,7 @@ func TestABlockedRevisionIsTriedAgainWhenAnOperatorAsks(t *testing.T) {
 	s.retry(s.Store.State().Rejected[0].Digest)
 	s.sync(lifecycle.RolledBack)
 	s.sync(lifecycle.Refused) // it was tried once
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	s.retry(s.Store.State().Rejected[0].Digest)
 	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "unblocked revision for a retry") {
 		t.Error(log)
@@ -168,8 +168,8 @@ func TestARetryIsNotAboutWhatIsRolledBackAfterIt(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(want health.Want) error {
-		if s.Rollout.Failing() != nil {
+	s.judge = func(want health.DesiredState) error {
+		if s.Rollout.ActiveRollback() != nil {
 			s.retry()
 		}
 		return unhealthyWith("etcd:2")(want)
@@ -206,7 +206,7 @@ func TestADegradedNodeThatIsHeldSaysThatItIsLeftAlone(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+	s.judge = func(health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
 	s.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "at work"} })
@@ -216,7 +216,7 @@ func TestADegradedNodeThatIsHeldSaysThatItIsLeftAlone(t *testing.T) {
 	}
 	s.push("etcd:3")
 	s.sync(lifecycle.Degraded)
-	if last := s.Store.LastSync(); !strings.Contains(last.Error, "perch will not modify it") || last.Wanted.Subject != "etcd:3" {
+	if last := s.Store.LastSync(); !strings.Contains(last.Error, "perch will not modify it") || last.Desired.Subject != "etcd:3" {
 		t.Errorf("%+v", last)
 	}
 }
@@ -225,17 +225,17 @@ func TestADegradedNodeTriesAgainWhenAnOperatorAsks(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+	s.judge = func(health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 	s.push("etcd:2")
 	s.sync(lifecycle.Degraded)
-	s.judge = func(want health.Want) error {
+	s.judge = func(want health.DesiredState) error {
 		if want.Running[0].Pod.Spec.Containers[0].Image == "etcd:1" {
 			return &health.UnhealthyError{Reason: "no disk"}
 		}
 		return nil
 	}
 	s.sync(lifecycle.Degraded)
-	s.retry(s.Store.LastSync().Wanted.Digest)
+	s.retry(s.Store.LastSync().Desired.Digest)
 	s.sync(lifecycle.Confirmed)
 }
 
@@ -250,14 +250,14 @@ func TestARetryThatCannotBeRecordedDoesNotStopAWayBack(t *testing.T) {
 	blocked := s.Store.State().Rejected[0].Digest
 	s.push("etcd:3")
 	ctx, stop := context.WithCancel(t.Context())
-	s.node.wait = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
+	s.node.wait = func(ctx context.Context, _ health.DesiredState) error { stop(); return ctx.Err() }
 	if outcome, err := s.Sync(ctx); outcome != lifecycle.Interrupted {
 		t.Fatal(outcome, err)
 	}
-	s.node.wait = func(_ context.Context, want health.Want) error { return unhealthyWith("etcd:3")(want) }
+	s.node.wait = func(_ context.Context, want health.DesiredState) error { return unhealthyWith("etcd:3")(want) }
 	s.retry(blocked)
-	defer func() { durable.Fault = nil }()
-	durable.Fault = func(path string) error {
+	defer func() { durable.FaultHook = nil }()
+	durable.FaultHook = func(path string) error {
 		if strings.Contains(path, "state.json") {
 			return errors.New("no space left on device")
 		}

@@ -62,7 +62,7 @@ func TestARollbackThatFailsIsNotTriedAtEachSyncSinceAClockWasAhead(t *testing.T)
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	tries := 0
-	s.judge = func(want health.Want) error {
+	s.judge = func(want health.DesiredState) error {
 		if image(want) == "etcd:1" {
 			tries++
 			return errors.New("nothing can be learnt") // which blames nobody
@@ -86,7 +86,7 @@ func TestARetryIsAlsoAboutTheRevisionThatANodeIsHeldAt(t *testing.T) {
 	first := s.Store.State().Confirmed.Digest
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
-	s.judge = func(want health.Want) error {
+	s.judge = func(want health.DesiredState) error {
 		if image(want) == "etcd:1" {
 			return errors.New("nothing can be learnt")
 		}
@@ -99,7 +99,7 @@ func TestARetryIsAlsoAboutTheRevisionThatANodeIsHeldAt(t *testing.T) {
 	if err := s.Store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 	s.sync(lifecycle.Unchanged)
 	s.retry(first)
 	s.sync(lifecycle.Confirmed)
@@ -114,9 +114,9 @@ func (s *site) stopInAChange() {
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
 	ctx, stop := context.WithCancel(context.Background())
-	s.judge = func(health.Want) error { stop(); return context.Cause(ctx) }
+	s.judge = func(health.DesiredState) error { stop(); return context.Cause(ctx) }
 	s.Sync(ctx) //nolint:errcheck // it is stopped
-	s.judge = func(health.Want) error { return nil }
+	s.judge = func(health.DesiredState) error { return nil }
 }
 
 // One message is enough for somebody who is tired.

@@ -45,9 +45,9 @@ func (r Result) isCommitUnusable() bool {
 }
 
 // waitReason returns what the revision is waiting for, or nil if it is not waiting.
-func (r Result) waitReason() *state.Waits {
-	if preflight, ok := errors.AsType[*rollout.No](r.Err); ok && preflight.Refuses == nil {
-		return &preflight.Waits
+func (r Result) waitReason() *state.Wait {
+	if preflight, ok := errors.AsType[*rollout.PreflightError](r.Err); ok && preflight.Refusal == nil {
+		return &preflight.Wait
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func (a *Agent) handleRetries(retryImages bool) error {
 	for _, origin := range unblocked {
 		a.Log.WithField("digest", origin.Short()).WithField("commit", origin.ShortCommit()).Info("unblocked revision for a retry")
 	}
-	if err := a.Store.ForgetRetries(digests); err != nil {
+	if err := a.Store.RemoveRetries(digests); err != nil {
 		a.handledRetries = append(a.handledRetries, digests...)
 		a.Log.WithError(err).Error("failed to remove the retry request; until it is removed, retrying the same revision has no effect")
 	}

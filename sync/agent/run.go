@@ -115,7 +115,7 @@ func (a *Agent) nextTrigger(ctx context.Context, events *eventQueue) (Trigger, b
 
 // runHousekeeping does the periodic tasks, and returns a trigger if one of them needs a reconciliation.
 func (a *Agent) runHousekeeping(ctx context.Context, events *eventQueue) (Trigger, bool) {
-	if a.Rollout.Due() || len(a.pendingRetries()) > 0 {
+	if a.Rollout.HasPendingWork() || len(a.pendingRetries()) > 0 {
 		return TriggerPoll, true // These must not wait for the schedule, which may poll only once a day.
 	}
 	a.Rollout.ObservePeers(ctx)
@@ -134,8 +134,8 @@ func (a *Agent) requeueAfter() time.Duration {
 	if a.fix.isPending {
 		return minRequeueDelay
 	}
-	if waits := a.record.last.Waits; waits != nil && !waits.Again.IsZero() {
-		return max(time.Until(waits.Again), minRequeueDelay)
+	if waits := a.record.last.Wait; waits != nil && !waits.RetryAt.IsZero() {
+		return max(time.Until(waits.RetryAt), minRequeueDelay)
 	}
 	return 0
 }
@@ -144,11 +144,11 @@ func (a *Agent) requeueAfter() time.Duration {
 // since the last sync.
 func (a *Agent) hasWaitExpired() bool {
 	last := a.record.last
-	if last.Waits != nil && !last.Waits.Until.IsZero() && time.Now().After(last.Waits.Until) {
+	if last.Wait != nil && !last.Wait.Until.IsZero() && time.Now().After(last.Wait.Until) {
 		return true
 	}
-	return last.Wanted != nil && slices.ContainsFunc(a.Store.State().Deferred, func(r state.Rejection) bool {
-		return r.Digest == last.Wanted.Digest && last.Time.Before(r.Until) && isDue(r.Until)
+	return last.Desired != nil && slices.ContainsFunc(a.Store.State().Deferred, func(r state.Rejection) bool {
+		return r.Digest == last.Desired.Digest && last.Time.Before(r.Until) && isDue(r.Until)
 	})
 }
 

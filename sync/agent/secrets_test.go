@@ -67,8 +67,8 @@ func (s *sealed) refused() string {
 		s.t.Error("the Pod was changed all the same")
 	}
 	last := s.Store.LastSync()
-	if last.Refused == nil || last.Refused.Reason != state.ReasonSecret {
-		s.t.Errorf("it is refused for %+v", last.Refused)
+	if last.Refusal == nil || last.Refusal.Reason != state.ReasonSecret {
+		s.t.Errorf("it is refused for %+v", last.Refusal)
 	}
 	return last.Error
 }

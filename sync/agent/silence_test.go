@@ -41,7 +41,7 @@ func TestHealingAtTheStartKeepsWhenACommitWasVerified(t *testing.T) {
 	s.sync(lifecycle.Confirmed)
 	stateDir := filepath.Join(filepath.Dir(s.dir), "state")
 	before, err := state.ReadLastSync(stateDir)
-	if err != nil || before.Verified.IsZero() {
+	if err != nil || before.VerifiedAt.IsZero() {
 		t.Fatal(before, err)
 	}
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
@@ -67,7 +67,7 @@ func TestHealingAtTheStartKeepsWhenACommitWasVerified(t *testing.T) {
 	cancel()
 	<-ended
 	after, err := state.ReadLastSync(stateDir)
-	if err != nil || !after.Verified.Equal(before.Verified) || after.Commit != before.Commit {
+	if err != nil || !after.VerifiedAt.Equal(before.VerifiedAt) || after.Commit != before.Commit {
 		t.Errorf("recorded before: %+v\nand after it was healed: %+v, %v", before, after, err)
 	}
 }
@@ -90,7 +90,7 @@ func TestALaggingMirrorIsNoAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Sync(t.Context()) //nolint:errcheck // it has reported its error
-	if seen.Polled != "failed" {
+	if seen.PollResult != "failed" {
 		t.Errorf("there is no back-off: %+v", seen)
 	}
 }

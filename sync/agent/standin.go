@@ -17,7 +17,7 @@ func (a *Agent) checkStandIns(ctx context.Context) time.Time {
 	if time.Now().Before(a.nextStandInCheck) || ctx.Err() != nil {
 		return a.nextStandInCheck
 	}
-	standIns := a.Rollout.StandIn(ctx)
+	standIns := a.Rollout.SyncStandIns(ctx)
 	a.nextStandInCheck = time.Time{}
 	if len(standIns) > 0 {
 		a.nextStandInCheck = time.Now().Add(standInInterval)

@@ -26,7 +26,7 @@ import (
 
 // balancedNode is a node that reaches its API server through a load balancer, for which it has a stand-in. Its app is ready only while a balancer runs.
 type balancedNode struct {
-	rollout.Unchecked
+	rollout.UncheckedNode
 	dir string
 	// normalPodAt is when the normal balancer starts to run; zero: never.
 	normalPodAt time.Time
@@ -43,17 +43,17 @@ func (n balancedNode) hasNormalPod() bool {
 	return !n.normalPodAt.IsZero() && !time.Now().Before(n.normalPodAt)
 }
 
-func (n balancedNode) normalPods(context.Context, standin.Rule, bool) (standin.Facts, error) {
-	return standin.Facts{Kept: n.hasNormalPod(), Away: !n.hasNormalPod()}, nil
+func (n balancedNode) normalPods(context.Context, standin.Rule, bool) (standin.Observation, error) {
+	return standin.Observation{Active: n.hasNormalPod(), APIServerDown: !n.hasNormalPod()}, nil
 }
 
-func (n balancedNode) isHealthy(want health.Want) bool {
+func (n balancedNode) isHealthy(want health.DesiredState) bool {
 	for _, m := range want.Running {
 		if !n.has(m.File) || m.Pod.Spec.Containers[0].Image == "app:bad" || m.Name == "balancer" && n.isStandInBroken {
 			return false
 		}
 	}
-	for _, m := range want.Gone {
+	for _, m := range want.Removed {
 		if n.has(m.File) {
 			return false
 		}
@@ -61,11 +61,11 @@ func (n balancedNode) isHealthy(want health.Want) bool {
 	return n.hasNormalPod() || n.has("balancer.yaml")
 }
 
-func (n balancedNode) Wait(ctx context.Context, want health.Want) error {
+func (n balancedNode) Wait(ctx context.Context, want health.DesiredState) error {
 	const deadline, soakSeconds = 5 * time.Minute, 30
 	healthySeconds := 0
 	for end := time.Now().Add(deadline); healthySeconds < soakSeconds; healthySeconds++ {
-		if !wait.For(ctx, time.Second) {
+		if !wait.Sleep(ctx, time.Second) {
 			return context.Cause(ctx)
 		}
 		if n.isHealthy(want) {
@@ -81,11 +81,11 @@ func (n balancedNode) Wait(ctx context.Context, want health.Want) error {
 
 // interruptedNode ends the agent during the first health check, as a power cut does.
 type interruptedNode struct {
-	rollout.Unchecked
+	rollout.UncheckedNode
 	cut func()
 }
 
-func (n interruptedNode) Wait(ctx context.Context, _ health.Want) error {
+func (n interruptedNode) Wait(ctx context.Context, _ health.DesiredState) error {
 	n.cut()
 	return context.Cause(ctx)
 }
@@ -133,9 +133,9 @@ func TestStandIn_StartsAndStopsDuringAChange(t *testing.T) {
 				log := logrus.New()
 				log.SetOutput(io.Discard)
 				newRollout := func(n rollout.Node) *rollout.Rollout {
-					return &rollout.Rollout{Dir: manifestdir.New(node.dir), History: store, Log: log, Node: n, NormalPods: node.normalPods}
+					return &rollout.Rollout{Dir: manifestdir.New(node.dir), Store: store, Log: log, Node: n, NormalPods: node.normalPods}
 				}
-				if outcome, err := newRollout(rollout.Unchecked{}).Apply(t.Context(), revisionWithStandIn(t, "a", "app:1"), rollout.Options{}); outcome != lifecycle.Confirmed {
+				if outcome, err := newRollout(rollout.UncheckedNode{}).Apply(t.Context(), revisionWithStandIn(t, "a", "app:1"), rollout.Options{}); outcome != lifecycle.Confirmed {
 					t.Fatal(outcome, err)
 				}
 				ctx, cut := context.WithCancel(t.Context())
@@ -146,7 +146,7 @@ func TestStandIn_StartsAndStopsDuringAChange(t *testing.T) {
 				a := &agent.Agent{Poller: &agent.Poller{Source: silentGit{}, Store: store, Log: log}, Rollout: newRollout(node), Store: store, Log: log, Hooks: agent.Hooks{Watch: func(ctx context.Context, _ chan<- struct{}) { <-ctx.Done() }}}
 				ctx, stop := context.WithCancel(t.Context())
 				go a.Run(ctx, agent.PollSchedule{Schedule: cron.Every(30 * time.Second)}, nil)
-				time.Sleep(standin.Patience + 11*time.Second)
+				time.Sleep(standin.StartDelay + 11*time.Second)
 				if !node.has("balancer.yaml") {
 					t.Error("the stand-in has not started")
 				}

@@ -52,10 +52,10 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 				defer store.Close() //nolint:errcheck // the test is over
 				log, looks := logrus.New(), 0
 				log.SetOutput(io.Discard)
-				r := &rollout.Rollout{Dir: manifestdir.New(dir), History: store, Log: log, Node: rollout.Unchecked{}}
-				r.NormalPods = func(context.Context, standin.Rule, bool) (standin.Facts, error) {
+				r := &rollout.Rollout{Dir: manifestdir.New(dir), Store: store, Log: log, Node: rollout.UncheckedNode{}}
+				r.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) {
 					looks++
-					return standin.Facts{Away: true}, nil
+					return standin.Observation{APIServerDown: true}, nil
 				}
 				manifest, err := render.Parse("dns.yaml", []byte("apiVersion: v1\nkind: Pod\nmetadata: {"+c.annotations+"name: dns, namespace: kube-system}\nspec: {containers: [{name: c, image: \"dns:1\"}]}\n"))
 				if err != nil {
@@ -80,7 +80,7 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 					t.Errorf("in place %v, %v, after %d looks", files, err, looks)
 				}
 				last, err := state.ReadLastSync(stateDir)
-				if err != nil || slices.ContainsFunc(last.StandIns, func(s state.StandIn) bool { return s.Runs }) != c.looks {
+				if err != nil || slices.ContainsFunc(last.StandIns, func(s state.StandIn) bool { return s.Running }) != c.looks {
 					t.Errorf("%+v, %v", last, err)
 				}
 			})

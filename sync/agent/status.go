@@ -7,11 +7,11 @@ import (
 
 // Status returns the current status of the node.
 func (a *Agent) Status() status.Node {
-	current := status.Of(a.Store.State(), a.Store.Holds(), new(a.Store.LastSync()))
+	current := status.New(a.Store.State(), a.Store.Holds(), new(a.Store.LastSync()))
 	current.Name = a.Poller.Node.Name
-	current.Agent = true
+	current.AgentRunning = true
 	current.Place = a.record.place
-	current.Judge(a.ChecksHealth)
+	current.UpdateHealth(a.ChecksHealth)
 	return current
 }
 

@@ -20,8 +20,8 @@ func TestWhatGitNamesIsKnownWhileTheNodeChanges(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
-	s.judge = func(health.Want) error {
-		if last := s.lastSync(); last.Newest.Subject != "etcd:2" || last.Wanted.Subject != "etcd:2" || last.Outcome != "Confirmed" {
+	s.judge = func(health.DesiredState) error {
+		if last := s.lastSync(); last.Newest.Subject != "etcd:2" || last.Desired.Subject != "etcd:2" || last.Outcome != "Confirmed" {
 			t.Errorf("on record is %+v, and Git names %+v", last, last.Newest)
 		}
 		return nil
@@ -78,7 +78,7 @@ func TestAManifestThatIsPutRightHidesNothingAboutGit(t *testing.T) {
 		records := published.get().Records
 		return len(records) > 0 && records[len(records)-1].Outcome == lifecycle.Healed
 	})
-	if last := published.get().LastSync; last.Outcome != "Failed" || last.Refused == nil || last.Error == "" {
+	if last := published.get().LastSync; last.Outcome != "Failed" || last.Refusal == nil || last.Error == "" {
 		t.Errorf("published is %+v", last)
 	}
 }
@@ -111,8 +111,8 @@ func TestWhatTheCommitBeforeHasWaitedForIsNotSaidOfTheNextOne(t *testing.T) {
 	s.sync(lifecycle.Held)
 	s.push("etcd:3")
 	s.node.pull = func(context.Context, render.Manifests) error {
-		if now := s.Status(); now.Wanted.Subject != "etcd:3" || now.Waits != nil {
-			t.Errorf("while images of %s are pulled, it waits for %+v", now.Wanted.Subject, now.Waits)
+		if now := s.Status(); now.Desired.Subject != "etcd:3" || now.Wait != nil {
+			t.Errorf("while images of %s are pulled, it waits for %+v", now.Desired.Subject, now.Wait)
 		}
 		return nil
 	}

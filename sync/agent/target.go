@@ -81,5 +81,5 @@ func canPinReplaceChange(stored state.State, holds state.Holds) bool {
 	if !isChangeUnwanted(stored, holds) || holds.Node.File != "" {
 		return false
 	}
-	return !stored.InProgress.RolledBack() && !stored.ReturnsTo(holds.Node.Revision)
+	return !stored.InProgress.IsRollingBack() && !stored.IsRollbackTarget(holds.Node.Revision)
 }

@@ -51,7 +51,7 @@ func TestDesiredTarget_PrefersPinThenCommitThenConfirmed(t *testing.T) {
 
 func TestCanPinReplaceChange_OnlyAForwardChangeToAThirdRevision(t *testing.T) {
 	rollingBack := changeTo("new")
-	rollingBack.Back = &state.Rollback{}
+	rollingBack.Rollback = &state.Rollback{}
 	withFile := pinnedAt("old")
 	withFile.Node.File = "/etc/perch/hold"
 	for _, tc := range []struct {

@@ -14,7 +14,7 @@ var controlPlaneLabels = []string{"node-role.kubernetes.io/control-plane", "node
 // warnIfUnrecognized warns if the node appears to run a control plane, but no Pod is recognized as one of its
 // components. Guards, the order of changes, and the health checks of etcd and the API server depend on that.
 func (p *Poller) warnIfUnrecognized(desired render.Manifests) {
-	isRecognized := func(m render.Manifest) bool { return len(controlplane.Of(m.Pod)) > 0 }
+	isRecognized := func(m render.Manifest) bool { return len(controlplane.Detect(m.Pod)) > 0 }
 	if slices.ContainsFunc(desired, isRecognized) {
 		return
 	}
@@ -27,7 +27,7 @@ func (p *Poller) warnIfUnrecognized(desired render.Manifests) {
 		_, ok := p.Node.Labels[label]
 		return ok
 	})
-	hasComponentName := slices.ContainsFunc(slices.Concat(desired, existing), func(m render.Manifest) bool { return controlplane.IsName(m.Name) })
+	hasComponentName := slices.ContainsFunc(slices.Concat(desired, existing), func(m render.Manifest) bool { return controlplane.IsComponentName(m.Name) })
 	if !hasLabel && !hasComponentName || slices.ContainsFunc(existing, isRecognized) {
 		return
 	}

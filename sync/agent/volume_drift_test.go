@@ -45,7 +45,7 @@ func (s twoPodSite) pushReadme() {
 }
 
 func (s twoPodSite) pathOf(pod string) string {
-	return filepath.Join(s.root, configmap.Named([]byte(s.file(pod + ".yaml")))[0], "policy")
+	return filepath.Join(s.root, configmap.ReferencedDigests([]byte(s.file(pod + ".yaml")))[0], "policy")
 }
 
 func (s twoPodSite) edit(pod string) {
@@ -90,7 +90,7 @@ func (s twoPodSite) release() { s.hold(func(h *state.Holds) { *h = state.Holds{}
 
 // failImage makes the node unhealthy while it is to run an image.
 func (s twoPodSite) failImage(image string) {
-	s.judge = func(want health.Want) error {
+	s.judge = func(want health.DesiredState) error {
 		for _, m := range want.Running {
 			if m.Pod.Spec.Containers[0].Image == image {
 				return &health.UnhealthyError{Reason: image + " does not start"}

@@ -28,10 +28,10 @@ func (a *Agent) repairVolumes(force bool) error {
 	for _, drift := range a.Rollout.RepairVolumes(force) {
 		kept = append(kept, drift.String())
 		if !slices.Contains(a.drift.volumes, drift.String()) {
-			a.Log.WithField("drift", drift.String()).Warn("drift in mounted files is left in place because " + drift.KeptBecause)
+			a.Log.WithField("drift", drift.String()).Warn("drift in mounted files is left in place because " + drift.KeepReason)
 		}
 		if force && err == nil {
-			err = fmt.Errorf("%s; the edit is left in place because %s", drift, drift.KeptBecause)
+			err = fmt.Errorf("%s; the edit is left in place because %s", drift, drift.KeepReason)
 		}
 	}
 	a.drift.volumes = kept

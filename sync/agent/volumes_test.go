@@ -50,7 +50,7 @@ func (s *audited) push(policy string) {
 // mounted is the folder that the manifest in place names.
 func (s *audited) mounted() string {
 	s.t.Helper()
-	named := configmap.Named([]byte(s.file("etcd.yaml")))
+	named := configmap.ReferencedDigests([]byte(s.file("etcd.yaml")))
 	if len(named) != 1 {
 		s.t.Fatalf("the manifest names %q", named)
 	}
@@ -71,7 +71,7 @@ func TestFilesChangeAndReturnWithTheirPod(t *testing.T) {
 		t.Errorf("etcd reads %q", got)
 	}
 	good := s.mounted()
-	s.judge = func(want health.Want) error {
+	s.judge = func(want health.DesiredState) error {
 		if s.policy() == "bad" {
 			return &health.UnhealthyError{Reason: "etcd does not start"}
 		}
@@ -95,17 +95,17 @@ func TestNoPodIsChangedBeforeItsFilesAreOnTheDisk(t *testing.T) {
 	s.sync(lifecycle.Confirmed)
 	before := s.file("etcd.yaml")
 	s.push("two")
-	durable.Fault = func(path string) error {
+	durable.FaultHook = func(path string) error {
 		if strings.HasPrefix(path, s.root) {
 			return syscall.ENOSPC
 		}
 		return nil
 	}
-	defer func() { durable.Fault = nil }()
+	defer func() { durable.FaultHook = nil }()
 	if s.sync(lifecycle.Failed); s.file("etcd.yaml") != before {
 		t.Error("the Pod was changed all the same")
 	}
-	durable.Fault = nil
+	durable.FaultHook = nil
 	if s.sync(lifecycle.Confirmed); s.policy() != "two" {
 		t.Errorf("once there is room etcd reads %q", s.policy())
 	}
@@ -171,7 +171,7 @@ func TestFilesComeBackWithTheirCommitWhereTheStateIsLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { store.Close() }) //nolint:errcheck // the test is over
-	s.Store, s.Rollout.History = store, store
+	s.Store, s.Rollout.Store = store, store
 	s.forget()
 	if s.sync(lifecycle.Unchanged); s.policy() != "one" {
 		t.Errorf("etcd reads %q", s.policy())

@@ -22,7 +22,7 @@ func TestWhatHasWaitedIsNotBegunIfGitNamesAnotherCommit(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	var bad atomic.Bool
-	s.judge = func(want health.Want) error {
+	s.judge = func(want health.DesiredState) error {
 		if image(want) == "etcd:bad" {
 			bad.Store(true)
 		}
@@ -95,7 +95,7 @@ func TestEachFixIsSeenWhileABadCommitIsRolledBack(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	fixes := []string{"etcd:bad-too", "etcd:fixed"}
-	s.node.wait = func(ctx context.Context, want health.Want) error {
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
 		switch image(want) {
 		case "etcd:bad", "etcd:bad-too":
 			return &health.UnhealthyError{Reason: "it crashes"}
@@ -128,13 +128,13 @@ func TestOthersAreToldAtOnceThatACommitIsRolledBack(t *testing.T) {
 		told <- o.told[len(o.told)-1]
 		return 0
 	}
-	s.node.wait = func(_ context.Context, want health.Want) error {
+	s.node.wait = func(_ context.Context, want health.DesiredState) error {
 		if image(want) == "etcd:bad" {
 			return &health.UnhealthyError{Reason: "it crashes"}
 		}
 		select {
 		case now := <-told:
-			if back := now.InProgress; now.AtRest() || back == nil || !back.RolledBack() || back.To.Subject != "etcd:bad" || now.Wanted.Subject != "etcd:bad" {
+			if back := now.InProgress; now.IsIdle() || back == nil || !back.IsRollingBack() || back.To.Subject != "etcd:bad" || now.Desired.Subject != "etcd:bad" {
 				t.Errorf("they are told %+v", now)
 			}
 		case <-time.After(10 * time.Second):
@@ -146,7 +146,7 @@ func TestOthersAreToldAtOnceThatACommitIsRolledBack(t *testing.T) {
 	s.sync(lifecycle.RolledBack)
 }
 
-func image(want health.Want) string { return want.Running[0].Pod.Spec.Containers[0].Image }
+func image(want health.DesiredState) string { return want.Running[0].Pod.Spec.Containers[0].Image }
 
 // Images that nobody wants any more are not asked for: that would be a poll of Git each minute.
 func TestNothingIsDueOnceTheCommitWithAMissingImageIsGone(t *testing.T) {
@@ -161,12 +161,12 @@ func TestNothingIsDueOnceTheCommitWithAMissingImageIsGone(t *testing.T) {
 			s.node.pull = func(context.Context, render.Manifests) error { return errors.New("no such image") }
 			s.push("etcd:absent")
 			s.sync(lifecycle.Refused)
-			if wanted := s.Rollout.Wants(); wanted == "" {
+			if wanted := s.Rollout.PendingPullDigest(); wanted == "" {
 				t.Error("a missing image is not asked for again")
 			}
 			push(s)
 			s.Sync(t.Context()) //nolint:errcheck // one of them is an error
-			if wanted := s.Rollout.Wants(); wanted != "" {
+			if wanted := s.Rollout.PendingPullDigest(); wanted != "" {
 				t.Errorf("images of revision %.12s are asked for still", wanted)
 			}
 		})

@@ -84,7 +84,7 @@ func (w *dirWatcher) forwardEvents(ctx context.Context) {
 			debounce = time.After(debounceDelay)
 		case <-debounce:
 			debounce = nil
-			wait.End(w.changed)
+			wait.Wake(w.changed)
 		}
 	}
 }

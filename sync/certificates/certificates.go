@@ -25,27 +25,27 @@ type Certificate struct {
 	// UsedBy is the first component that references the file: a Pod such as kube-system/etcd, the kubelet, or perch.
 	UsedBy string `json:"usedBy"`
 	// NotAfter is the expiration time. It is zero if Problem is set.
-	Ends time.Time `json:"ends,omitzero"`
+	NotAfter time.Time `json:"ends,omitzero"`
 	// RenewBy is the time from which perch warns about the expiration.
 	RenewBy time.Time `json:"renewBy,omitzero"`
 	// IsCA is true for the certificate of a certificate authority.
-	Authority bool `json:"authority,omitempty"`
+	IsCA bool `json:"authority,omitempty"`
 	// Problem explains why the expiration time could not be determined.
 	Problem string `json:"problem,omitempty"`
 }
 
 // ExtraFile is a certificate file that is used by a component other than a Pod.
-type Use struct{ By, File string }
+type ExtraFile struct{ UsedBy, File string }
 
 // Find returns the certificates that are referenced by the given Pods and extra files, sorted by urgency, with
 // unreadable ones last. Missing files are omitted, because the program that needs them reports the error itself.
-func Of(manifests render.Manifests, extraFiles ...Use) []Certificate {
+func Find(manifests render.Manifests, extraFiles ...ExtraFile) []Certificate {
 	c := collector{seen: map[string]bool{}}
 	for _, manifest := range manifests {
 		c.collectFromFlags(manifest)
 	}
 	for _, extra := range extraFiles {
-		c.collectFile(reference{usedBy: extra.By, resolveHostPath: cleanHostPath, expectsCertificate: true}, extra.File)
+		c.collectFile(reference{usedBy: extra.UsedBy, resolveHostPath: cleanHostPath, expectsCertificate: true}, extra.File)
 	}
 	for _, manifest := range manifests {
 		c.collectFromMounts(manifest)
@@ -65,7 +65,7 @@ var certificateFlagPattern = regexp.MustCompile(`cert|ca-?file|kubeconfig|webhoo
 func (c *collector) collectFromFlags(m render.Manifest) {
 	for _, container := range slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers) {
 		ref := reference{usedBy: m.String(), expectsCertificate: true, resolveHostPath: func(file string) (string, error) { return controlplane.HostFile(m.Pod, container, file) }}
-		values := controlplane.SettingsOf(container).All()
+		values := controlplane.ParseSettings(container).All()
 		for _, name := range slices.Sorted(maps.Keys(values)) {
 			if certificateFlagPattern.MatchString(name) {
 				// The value of --tls-sni-cert-key has the key file after a comma.

@@ -104,8 +104,8 @@ func (n node) pod(arguments string, mounts ...string) render.Manifests {
 // lines are what was found: file, who uses it, and days until it ends, or the problem.
 func (n node) lines(found []Certificate) (all []string) {
 	for _, c := range found {
-		what := fmt.Sprintf("%d days", c.Ends.Sub(now)/day)
-		if c.Authority {
+		what := fmt.Sprintf("%d days", c.NotAfter.Sub(now)/day)
+		if c.IsCA {
 			what += ", an authority"
 		}
 		if c.Problem != "" {
@@ -149,7 +149,7 @@ func TestWhatAControlPlaneOfKubeadmNeedsIsFound(t *testing.T) {
 	n.write("/etc/ssl/certs/ssl-cert-snakeoil.pem", n.certificate(day, false))
 	n.write("/etc/ssl/certs/ca-certificates.crt", n.certificate(day, true)+n.certificate(2*day, true))
 
-	n.wants(Of(n.parse(manifests...), Use{"kubelet", n.root + "/var/lib/kubelet/pki/kubelet-client-current.pem"}, Use{"perch", ""}),
+	n.wants(Find(n.parse(manifests...), ExtraFile{"kubelet", n.root + "/var/lib/kubelet/pki/kubelet-client-current.pem"}, ExtraFile{"perch", ""}),
 		"/var/lib/kubelet/pki/kubelet-client-current.pem of kubelet: 200 days",
 		"/etc/kubernetes/controller-manager.conf of kube-system/kube-controller-manager: 300 days",
 		"/etc/kubernetes/scheduler.conf of kube-system/kube-scheduler: 301 days",
@@ -196,7 +196,7 @@ func TestACertificateCountsIfSomebodyNamesIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			of := n
 			of.T = t
-			of.wants(Of(of.pod(tt.arguments, tt.mounts...)), tt.want...)
+			of.wants(Find(of.pod(tt.arguments, tt.mounts...)), tt.want...)
 		})
 	}
 }
@@ -208,7 +208,7 @@ func TestABrokenFileIsANote(t *testing.T) {
 	n.write("/pki/c.crt", "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"+n.certificate(3650*day, true))
 	n.write("/pki/d.crt", strings.Repeat("a", maxFileBytes+1))
 	n.write("/pki/e.conf", "clusters: {\n  client-key-data: a-secret")
-	found := Of(n.pod("--a-cert=/pki/a.crt, --b-cert=/pki/b.crt, --c-cert=/pki/c.crt, --d-cert=/pki/d.crt, --kubeconfig=/pki/e.conf", "/pki"))
+	found := Find(n.pod("--a-cert=/pki/a.crt, --b-cert=/pki/b.crt, --c-cert=/pki/c.crt, --d-cert=/pki/d.crt, --kubeconfig=/pki/e.conf", "/pki"))
 	all := strings.Join(n.lines(found), "\n")
 	for _, want := range []string{"a.crt of kube-system/a: 100 days", "b.crt of kube-system/a: file contains no certificate", "c.crt of kube-system/a: parse the first certificate", "d.crt of kube-system/a: file exceeds", "e.conf of kube-system/a: file is not a valid kubeconfig"} {
 		if !strings.Contains(all, want) {
@@ -228,13 +228,13 @@ func TestLittleIsRead(t *testing.T) {
 		mounts = append(mounts, fmt.Sprintf("/pki/%d.crt", i))
 		n.write(mounts[i], leaf)
 	}
-	if found := Of(n.pod("", mounts...)); len(found) != maxFiles {
+	if found := Find(n.pod("", mounts...)); len(found) != maxFiles {
 		t.Errorf("%d were found", len(found))
 	}
 	if err := syscall.Mkfifo(n.root+"/fifo", 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.wants(Of(n.pod("--a-cert=/fifo", "/fifo")))
+	n.wants(Find(n.pod("--a-cert=/fifo", "/fifo")))
 }
 
 // A year's certificate is told of 30 days before, and none that its program is about to renew.
@@ -242,14 +242,14 @@ func TestWhenACertificateIsToBeRenewed(t *testing.T) {
 	n := newNode(t)
 	for lasts, early := range map[time.Duration]time.Duration{3650 * day: 30 * day, 365 * day: 30 * day, 30 * day: 3 * day, 10 * time.Hour: time.Hour} {
 		n.write("/a.crt", n.certificate(lasts, false))
-		found := Of(nil, Use{"a", n.root + "/a.crt"})
-		if len(found) != 1 || found[0].Ends.Sub(found[0].RenewBy) != early {
+		found := Find(nil, ExtraFile{"a", n.root + "/a.crt"})
+		if len(found) != 1 || found[0].NotAfter.Sub(found[0].RenewBy) != early {
 			t.Errorf("of %v: got %+v", lasts, found)
 		}
 	}
 	n.write("/renewed-daily.crt", n.certificate(day, false))
 	n.write("/forgotten.crt", n.between(now.Add(-350*day), now.Add(15*day), false))
-	if found := Of(nil, Use{"a", n.root + "/renewed-daily.crt"}, Use{"b", n.root + "/forgotten.crt"}); found[0].UsedBy != "b" {
+	if found := Find(nil, ExtraFile{"a", n.root + "/renewed-daily.crt"}, ExtraFile{"b", n.root + "/forgotten.crt"}); found[0].UsedBy != "b" {
 		t.Errorf("got %+v", found)
 	}
 }

@@ -72,7 +72,7 @@ func (c *collector) collectFile(ref reference, file string) {
 		err = certificate.decodePEM(data)
 	}
 	// A file that is merely mounted may be unrelated, such as a log or an unused CA bundle.
-	isLeaf := err == nil && !certificate.Authority
+	isLeaf := err == nil && !certificate.IsCA
 	if !ref.expectsCertificate && !isLeaf {
 		return
 	}
@@ -112,23 +112,23 @@ func (c *Certificate) decodePEM(data []byte) error {
 			continue
 		}
 		parsed, err := x509.ParseCertificate(block.Bytes)
-		isFirst := c.Ends.IsZero()
+		isFirst := c.NotAfter.IsZero()
 		switch {
 		case err != nil && isFirst:
 			return fmt.Errorf("parse the first certificate: %w", err)
 		case err != nil:
 			// A bundle may contain certificates that Go cannot parse.
 			continue
-		case isFirst || parsed.NotAfter.After(c.Ends):
-			c.Ends = parsed.NotAfter
+		case isFirst || parsed.NotAfter.After(c.NotAfter):
+			c.NotAfter = parsed.NotAfter
 			c.RenewBy = renewalDeadline(parsed)
 		}
-		c.Authority = c.Authority || parsed.IsCA
-		if !c.Authority {
+		c.IsCA = c.IsCA || parsed.IsCA
+		if !c.IsCA {
 			return nil
 		}
 	}
-	if c.Ends.IsZero() {
+	if c.NotAfter.IsZero() {
 		return errors.New("file contains no certificate")
 	}
 	return nil

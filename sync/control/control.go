@@ -24,11 +24,11 @@ import (
 type Node struct {
 	Dir      string // Dir is the state directory (state.dir).
 	HoldFile string // HoldFile is the path of a file that holds the node while it exists.
-	By       string // Operator is the name of the user who runs the commands.
+	Operator string // Operator is the name of the user who runs the commands.
 }
 
 // CurrentUser returns the name of the user who runs this program. Under sudo, it returns the invoking user.
-func Operator() string {
+func CurrentUser() string {
 	if name := os.Getenv("SUDO_USER"); name != "" {
 		return name
 	}
@@ -40,7 +40,7 @@ func Operator() string {
 }
 
 // CommandResult is the result of a command.
-type Done struct {
+type CommandResult struct {
 	Message string        `json:"message"`
 	Holds   state.Holds   `json:"holds"`
 	Target  *state.Origin `json:"target,omitempty"` // Target is the revision that the node should now run.
@@ -57,14 +57,14 @@ const maxReasonBytes = 200
 
 // Hold blocks new changes on the node or, if pod is set, the changes that affect that Pod. pod has the form
 // namespace/name, and the namespace defaults to kube-system.
-func (n Node) Hold(pod, reason string) (Done, error) {
+func (n Node) Hold(pod, reason string) (CommandResult, error) {
 	reason = sanitize.Text(reason, maxReasonBytes)
 	if pod == "" {
 		return n.holdNode(reason)
 	}
 	pod, err := n.resolvePod(pod)
 	if err != nil {
-		return Done{}, err
+		return CommandResult{}, err
 	}
 	return n.updateHolds(func(h *state.Holds) {
 		if h.Pods == nil {
@@ -76,7 +76,7 @@ func (n Node) Hold(pod, reason string) (Done, error) {
 
 // holdNode holds the node. It also cancels a rollback that has not started or has failed, which would otherwise start
 // later.
-func (n Node) holdNode(reason string) (Done, error) {
+func (n Node) holdNode(reason string) (CommandResult, error) {
 	// The error is ignored because it must be possible to hold a node whose state is corrupt.
 	stored, _ := state.Read(n.Dir)
 	canceled := ""
@@ -85,7 +85,7 @@ func (n Node) holdNode(reason string) (Done, error) {
 		if h.Node != nil {
 			previous = *h.Node
 		}
-		if previous.Revision != "" && !stored.Reaches(previous.Revision) {
+		if previous.Revision != "" && !stored.IsConvergingTo(previous.Revision) {
 			canceled = state.Origin{Digest: previous.Revision}.Short()
 			previous = state.Hold{}
 		}
@@ -103,30 +103,30 @@ func (n Node) holdNode(reason string) (Done, error) {
 // newHold returns a new hold. If reason is empty, it keeps the reason, operator and time of the previous hold.
 func (n Node) newHold(previous state.Hold, reason string) state.Hold {
 	if reason == "" && !previous.Since.IsZero() {
-		return state.Hold{Reason: previous.Reason, By: previous.By, Since: previous.Since}
+		return state.Hold{Reason: previous.Reason, Operator: previous.Operator, Since: previous.Since}
 	}
-	return state.Hold{Reason: reason, By: n.By, Since: currentTime()}
+	return state.Hold{Reason: reason, Operator: n.Operator, Since: currentTime()}
 }
 
 // Release removes the hold on the node or on a Pod. It returns an error if there is no such hold, or if a hold file
 // exists, which only its owner should remove.
-func (n Node) Release(pod string) (Done, error) {
+func (n Node) Release(pod string) (CommandResult, error) {
 	holds := state.ReadHolds(n.Dir, n.HoldFile)
 	if pod != "" {
 		name := qualifyPodName(pod)
 		hold := holds.Node
 		isUnreadable := hold != nil && hold.File != "" && hold.File != n.HoldFile
 		if isUnreadable {
-			return Done{}, &ConflictError{fmt.Sprintf("cannot determine whether Pod %s is held: %s", name, hold.Reason)}
+			return CommandResult{}, &ConflictError{fmt.Sprintf("cannot determine whether Pod %s is held: %s", name, hold.Reason)}
 		}
 		if _, held := holds.Pods[name]; !held {
 			others := strings.Join(slices.Sorted(maps.Keys(holds.Pods)), ", ")
-			return Done{}, &ConflictError{fmt.Sprintf("Pod %s is not held; held Pods: %s", name, cmp.Or(others, "none"))}
+			return CommandResult{}, &ConflictError{fmt.Sprintf("Pod %s is not held; held Pods: %s", name, cmp.Or(others, "none"))}
 		}
 		return n.updateHolds(func(h *state.Holds) { delete(h.Pods, name) }, fmt.Sprintf("released Pod %s", name))
 	}
 	if holds.Node == nil {
-		return Done{}, &ConflictError{"this node is not held"}
+		return CommandResult{}, &ConflictError{"this node is not held"}
 	}
 	result, err := n.updateHolds(func(h *state.Holds) { h.Node = nil }, "released: the node will follow Git again from the next sync")
 	if err != nil {
@@ -141,10 +141,10 @@ func (n Node) Release(pod string) (Done, error) {
 // Rollback holds the node at a stored revision, identified by a prefix of its digest or commit. If to is empty, it
 // selects the revision of the current hold or, failing that, the previous revision. The request is durable when
 // Rollback returns, and the agent then applies it.
-func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Done, error) {
+func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (CommandResult, error) {
 	stored, err := state.Read(n.Dir)
 	if err != nil {
-		return Done{}, err
+		return CommandResult{}, err
 	}
 	held := state.ReadHolds(n.Dir, n.HoldFile).Node
 	if to == "" && held != nil {
@@ -152,35 +152,35 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Done
 	}
 	isExplicit := to != ""
 	if !isExplicit {
-		if to = stored.Before(); to == "" {
-			return Done{}, &ConflictError{"nothing was changed: the previous revision is unknown, or the last commit only adopted Pods that were " +
+		if to = stored.PreviousDigest(); to == "" {
+			return CommandResult{}, &ConflictError{"nothing was changed: the previous revision is unknown, or the last commit only adopted Pods that were " +
 				"already running; specify one of the revisions from `perch history`"}
 		}
 	}
-	target, err := state.Find(n.Dir, to)
+	target, err := state.FindRevision(n.Dir, to)
 	switch isNotFound := errors.As(err, new(*state.NotFoundError)); {
 	case isNotFound && isExplicit:
-		return Done{}, &ConflictError{err.Error()}
+		return CommandResult{}, &ConflictError{err.Error()}
 	case isNotFound:
-		return Done{}, &ConflictError{"no revision to roll back to: the previous Pods were not managed by perch, or their revision is no longer " +
+		return CommandResult{}, &ConflictError{"no revision to roll back to: the previous Pods were not managed by perch, or their revision is no longer " +
 			"stored; specify one of the revisions from `perch history`"}
 	case err != nil:
-		return Done{}, err
+		return CommandResult{}, err
 	}
 	isHeldByFile := held != nil && held.File == n.HoldFile && n.HoldFile != ""
 	if isHeldByFile {
-		return Done{}, &ConflictError{fmt.Sprintf("the node is %s, which also prevents rollbacks; remove the file first", held)}
+		return CommandResult{}, &ConflictError{fmt.Sprintf("the node is %s, which also prevents rollbacks; remove the file first", held)}
 	}
 	if err := verifyStoredRevision(n.Dir, target); err != nil {
-		return Done{}, &ConflictError{fmt.Sprintf("revision %s cannot be restored: %v; run `perch history` to list the other stored revisions", target.Short(), err)}
+		return CommandResult{}, &ConflictError{fmt.Sprintf("revision %s cannot be restored: %v; run `perch history` to list the other stored revisions", target.Short(), err)}
 	}
 	if rejection := stored.Rejection(target.Digest); rejection != nil {
-		return Done{}, &ConflictError{fmt.Sprintf("revision %s is blocked on this node; to use it anyway, run `perch retry %s`. Rollback reason: %s", target.Short(), target.Short(), rejection.Reason)}
+		return CommandResult{}, &ConflictError{fmt.Sprintf("revision %s is blocked on this node; to use it anyway, run `perch retry %s`. Rollback reason: %s", target.Short(), target.Short(), rejection.Reason)}
 	}
 	change := stored.InProgress
-	isAutoRollback := change != nil && change.RolledBack() && !change.Back.Asked
+	isAutoRollback := change != nil && change.IsRollingBack() && !change.Rollback.Blameless
 	if isAutoRollback && change.To.Digest == target.Digest {
-		return Done{}, &ConflictError{fmt.Sprintf("the node is currently rolling back revision %s: %s; to use it anyway, wait for the rollback to finish, then run `perch retry %s`", target.Short(), change.Back.Reason, target.Short())}
+		return CommandResult{}, &ConflictError{fmt.Sprintf("the node is currently rolling back revision %s: %s; to use it anyway, wait for the rollback to finish, then run `perch retry %s`", target.Short(), change.Rollback.Reason, target.Short())}
 	}
 	reason = sanitize.Text(reason, maxReasonBytes)
 	result, err := n.updateHolds(func(h *state.Holds) {
@@ -205,7 +205,7 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Done
 
 // verifyStoredRevision returns an error if a stored revision is corrupt, in which case a rollback to it must not start.
 func verifyStoredRevision(dir string, target state.Origin) error {
-	store, err := state.View(dir)
+	store, err := state.OpenReadOnly(dir)
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func verifyStoredRevision(dir string, target state.Origin) error {
 }
 
 // FindRetriable returns the rolled-back revisions whose digest starts with prefix. An empty prefix selects all of them.
-func (n Node) Retriable(prefix string) (digest string, result Done, err error) {
+func (n Node) FindRetriable(prefix string) (digest string, result CommandResult, err error) {
 	stored, err := state.Read(n.Dir)
 	if err != nil {
 		return "", result, err
@@ -243,29 +243,29 @@ func (n Node) Retriable(prefix string) (digest string, result Done, err error) {
 
 // Retry requests a retry of the revisions that FindRetriable returns. The request is durable when Retry returns, and
 // the agent then retries them.
-func (n Node) Retry(prefix string) (Done, error) {
-	_, result, err := n.Retriable(prefix)
+func (n Node) Retry(prefix string) (CommandResult, error) {
+	_, result, err := n.FindRetriable(prefix)
 	if err != nil || len(result.Retried) == 0 {
 		return result, err
 	}
-	if err := state.AskRetry(n.Dir, result.Retried); err != nil {
-		return Done{}, fmt.Errorf("%w; nothing was changed", err)
+	if err := state.RequestRetry(n.Dir, result.Retried); err != nil {
+		return CommandResult{}, fmt.Errorf("%w; nothing was changed", err)
 	}
 	return result, nil
 }
 
-func (n Node) updateHolds(update func(*state.Holds), message string) (Done, error) {
-	if err := state.ChangeHolds(n.Dir, update); err != nil {
-		return Done{}, fmt.Errorf("%w; nothing was changed; to hold the node anyway, run: touch %s", err, n.HoldFile)
+func (n Node) updateHolds(update func(*state.Holds), message string) (CommandResult, error) {
+	if err := state.UpdateHolds(n.Dir, update); err != nil {
+		return CommandResult{}, fmt.Errorf("%w; nothing was changed; to hold the node anyway, run: touch %s", err, n.HoldFile)
 	}
-	return Done{Message: message, Holds: state.ReadHolds(n.Dir, n.HoldFile)}, nil
+	return CommandResult{Message: message, Holds: state.ReadHolds(n.Dir, n.HoldFile)}, nil
 }
 
 // resolvePod qualifies a Pod name and checks it against the Pods that this node has run, because a mistyped name would
 // hold nothing.
 func (n Node) resolvePod(name string) (string, error) {
 	name = qualifyPodName(name)
-	pods, err := state.Pods(n.Dir)
+	pods, err := state.ListPods(n.Dir)
 	// Unreadable state must not prevent holding a Pod.
 	canValidate := err == nil && len(pods) > 0
 	if canValidate && !slices.Contains(pods, name) {

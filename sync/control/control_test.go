@@ -37,7 +37,7 @@ func site(t *testing.T) (control.Node, []state.Revision) {
 	}
 	stored := store.State()
 	stored.Confirmed = &revisions[1].Origin
-	stored.Add(state.Record{Origin: revisions[1].Origin, From: revisions[0].Digest, Outcome: "Confirmed"})
+	stored.AddRecord(state.Record{Origin: revisions[1].Origin, From: revisions[0].Digest, Outcome: "Confirmed"})
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
@@ -64,11 +64,11 @@ func TestAHoldInTheMiddleOfARollback(t *testing.T) {
 	}{
 		"it goes there": {func(f state.Transaction) state.Transaction { return f }, true},
 		"it returns there": {func(f state.Transaction) state.Transaction {
-			f.From, f.To, f.Back = f.To, f.From, &state.Rollback{}
+			f.From, f.To, f.Rollback = f.To, f.From, &state.Rollback{}
 			return f
 		}, true},
 		"it goes elsewhere":             {func(f state.Transaction) state.Transaction { f.To = f.From; return f }, false},
-		"the node is not healthy there": {func(f state.Transaction) state.Transaction { f.Stuck = "no disk"; return f }, false},
+		"the node is not healthy there": {func(f state.Transaction) state.Transaction { f.StuckReason = "no disk"; return f }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, revisions := site(t)
@@ -179,12 +179,12 @@ func TestABlockedRevisionHasToBeRetriedFirst(t *testing.T) {
 	if state.ReadHolds(n.Dir, n.HoldFile).Node != nil {
 		t.Error("it is held all the same")
 	}
-	_, _, err = n.Retriable("other")
+	_, _, err = n.FindRetriable("other")
 	refused(t, err, "no revision")
-	if digest, done, err := n.Retriable(revisions[0].Digest[:8]); err != nil || digest != revisions[0].Digest || len(done.Retried) != 1 {
+	if digest, done, err := n.FindRetriable(revisions[0].Digest[:8]); err != nil || digest != revisions[0].Digest || len(done.Retried) != 1 {
 		t.Errorf("%s, %+v, %v", digest, done, err)
 	}
-	if digest, done, err := n.Retriable(""); err != nil || digest != "" || len(done.Retried) != 1 {
+	if digest, done, err := n.FindRetriable(""); err != nil || digest != "" || len(done.Retried) != 1 {
 		t.Errorf("%s, %+v, %v", digest, done, err)
 	}
 	_, err = n.Retry("other")
@@ -206,7 +206,7 @@ func TestRollbackWithoutHistoryIsRefused(t *testing.T) {
 	n := control.Node{Dir: filepath.Join(t.TempDir(), "state")}
 	_, err := n.Rollback("", "", nil)
 	refused(t, err, "previous revision is unknown")
-	if _, done, err := n.Retriable(""); err != nil || done.Message == "" {
+	if _, done, err := n.FindRetriable(""); err != nil || done.Message == "" {
 		t.Errorf("%+v, %v", done, err)
 	}
 }

@@ -38,7 +38,7 @@ func TestARepeatedRollbackKeepsItsTarget(t *testing.T) {
 		"rolled back": func(s *state.State, r []state.Revision) { s.Defer(state.Rejection{Origin: r[0].Origin}) },
 		"done": func(s *state.State, r []state.Revision) {
 			s.Confirmed = &r[0].Origin
-			s.Add(state.Record{Origin: r[0].Origin, From: r[1].Digest, Outcome: "Confirmed"})
+			s.AddRecord(state.Record{Origin: r[0].Origin, From: r[1].Digest, Outcome: "Confirmed"})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -110,7 +110,7 @@ func TestARollbackToADamagedRevisionIsRefused(t *testing.T) {
 func TestARollbackToWhatIsBeingRolledBackIsRefused(t *testing.T) {
 	n, revisions := site(t)
 	change(t, n, func(s *state.State) {
-		s.InProgress = &state.Transaction{From: revisions[1].Origin, To: revisions[0].Origin, Back: &state.Rollback{Reason: "it crashes", Blame: true}}
+		s.InProgress = &state.Transaction{From: revisions[1].Origin, To: revisions[0].Origin, Rollback: &state.Rollback{Reason: "it crashes", Blamed: true}}
 	})
 	_, err := n.Rollback(revisions[0].Digest, "", nil)
 	refused(t, err, "it crashes", "perch retry")
@@ -157,7 +157,7 @@ func TestANodeWithADamagedStateCanBeHeld(t *testing.T) {
 // Two operators: the second one does not know of the first, or only makes sure, and gives no reason.
 func TestWhoHoldsANodeOnceMoreLosesNoReason(t *testing.T) {
 	n, revisions := site(t)
-	n.By = "ada"
+	n.Operator = "ada"
 	overrides := []nodeselect.Override{{Guard: nodeselect.EtcdVersion, Of: "kube-system/etcd 3.7.3 -> 3.6.16"}}
 	if _, err := n.Rollback("", "API server slow", overrides); err != nil {
 		t.Fatal(err)
@@ -165,22 +165,22 @@ func TestWhoHoldsANodeOnceMoreLosesNoReason(t *testing.T) {
 	if _, err := n.Hold("etcd", "backup runs"); err != nil {
 		t.Fatal(err)
 	}
-	n.By = "ben"
+	n.Operator = "ben"
 	done, err := n.Rollback("", "", nil)
-	if hold := done.Holds.Node; err != nil || hold.Reason != "API server slow" || hold.By != "ada" || len(hold.Overrides) != 1 {
+	if hold := done.Holds.Node; err != nil || hold.Reason != "API server slow" || hold.Operator != "ada" || len(hold.Overrides) != 1 {
 		t.Errorf("rolled back again: %+v, %v", hold, err)
 	}
 	change(t, n, func(s *state.State) { s.Confirmed = &revisions[0].Origin })
 	done, err = n.Hold("", "")
-	if hold := done.Holds.Node; err != nil || hold.Reason != "API server slow" || hold.By != "ada" {
+	if hold := done.Holds.Node; err != nil || hold.Reason != "API server slow" || hold.Operator != "ada" {
 		t.Errorf("held again: %+v, %v", hold, err)
 	}
 	done, err = n.Hold("etcd", "")
-	if hold := done.Holds.Pods["kube-system/etcd"]; err != nil || hold.Reason != "backup runs" || hold.By != "ada" {
+	if hold := done.Holds.Pods["kube-system/etcd"]; err != nil || hold.Reason != "backup runs" || hold.Operator != "ada" {
 		t.Errorf("the Pod: %+v, %v", hold, err)
 	}
 	done, err = n.Rollback(revisions[1].Digest, "", nil)
-	if hold := done.Holds.Node; err != nil || hold.Reason != "rollback requested" || hold.By != "ben" || len(hold.Overrides) != 0 {
+	if hold := done.Holds.Node; err != nil || hold.Reason != "rollback requested" || hold.Operator != "ben" || len(hold.Overrides) != 0 {
 		t.Errorf("to another revision: %+v, %v", hold, err)
 	}
 }

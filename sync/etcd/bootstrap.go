@@ -14,9 +14,9 @@ import (
 // WouldBootstrapCluster reports whether a new etcd Pod would bootstrap a new cluster: it has no data on this node, and
 // its flags refer to neither other members nor an existing cluster. That is correct only on the first node, whose
 // manifest kubeadm never updates in this respect. If in doubt, it returns false.
-func Founds(pod *corev1.Pod) bool {
+func WouldBootstrapCluster(pod *corev1.Pod) bool {
 	member, found := controlplane.Find(pod, controlplane.Etcd)
-	if !found || member.Hidden != "" {
+	if !found || member.IncompleteReason != "" {
 		return false
 	}
 	if member.Get("initial-cluster-state") == "existing" || len(member.List("initial-cluster")) > 1 {

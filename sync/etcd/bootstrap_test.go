@@ -40,12 +40,12 @@ func TestWhichEtcdFoundsAClusterOfItsOwn(t *testing.T) {
 				pod.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/var/lib/etcd"}}
 				pod.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: tt.data}}}}
 			}
-			if got := Founds(pod); got != tt.want {
+			if got := WouldBootstrapCluster(pod); got != tt.want {
 				t.Errorf("got %t", got)
 			}
 		})
 	}
-	if Founds(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "web:1"}}}}) {
+	if WouldBootstrapCluster(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "web:1"}}}}) {
 		t.Error("a Pod without etcd does")
 	}
 }

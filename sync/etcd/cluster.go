@@ -32,7 +32,7 @@ func (m member) String() string { return m.name }
 
 // inspectCluster gets the member list from the local member and then requests the status of all members concurrently.
 // It takes at most two request timeouts.
-func (e *Etcd) inspectCluster(ctx context.Context, a localMember) (cluster, error) {
+func (e *Client) inspectCluster(ctx context.Context, a localMember) (cluster, error) {
 	status, members, quorumErr, err := e.queryLocalMember(ctx, a)
 	if err != nil {
 		return cluster{}, fmt.Errorf("query etcd: %w", err)
@@ -61,7 +61,7 @@ func (e *Etcd) inspectCluster(ctx context.Context, a localMember) (cluster, erro
 
 // queryLocalMember requests the local member's status and the member list. It prefers the list confirmed by a quorum,
 // and falls back to the member's local list, which still identifies the missing members.
-func (e *Etcd) queryLocalMember(ctx context.Context, a localMember) (status *etcdserverpb.StatusResponse, members []*etcdserverpb.Member, quorumErr, err error) {
+func (e *Client) queryLocalMember(ctx context.Context, a localMember) (status *etcdserverpb.StatusResponse, members []*etcdserverpb.Member, quorumErr, err error) {
 	timeoutCtx, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
 	var confirmed, unconfirmed []*etcdserverpb.Member
@@ -81,7 +81,7 @@ func (e *Etcd) queryLocalMember(ctx context.Context, a localMember) (status *etc
 }
 
 // inspectMember requests the status of one member. For the local member, it reuses localStatus.
-func (e *Etcd) inspectMember(ctx context.Context, a localMember, m *etcdserverpb.Member, localStatus *etcdserverpb.StatusResponse) member {
+func (e *Client) inspectMember(ctx context.Context, a localMember, m *etcdserverpb.Member, localStatus *etcdserverpb.StatusResponse) member {
 	result := member{id: m.ID, name: m.Name, isLearner: m.IsLearner, hasStarted: m.Name != "" && len(m.ClientURLs) > 0}
 	if result.name == "" {
 		result.name = fmt.Sprintf("%x (%s)", m.ID, strings.Join(m.PeerURLs, ", "))

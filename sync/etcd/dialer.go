@@ -30,7 +30,7 @@ func (k dialer) tlsConfig(host string) *tls.Config {
 
 // newDialer loads the certificates. Unless one is configured, the client certificate is kubeadm's healthcheck-client
 // certificate or, failing that, the server certificate, which kubeadm also issues for client authentication.
-func (e *Etcd) newDialer(pod *corev1.Pod, member controlplane.Component, location string, usesTLS bool) (dialer, error) {
+func (e *Client) newDialer(pod *corev1.Pod, member controlplane.Component, location string, usesTLS bool) (dialer, error) {
 	k := dialer{dial: e.config.Dial, connect: e.config.Connect}
 	if !usesTLS && e.config.CertificateAuthority == "" {
 		return k, nil

@@ -29,7 +29,7 @@ type localMember struct {
 
 // locateMember returns the member's endpoint and certificates. Configured values take precedence over those in the Pod.
 // Files are read on every call because certificates are renewed.
-func (e *Etcd) locateMember(pod *corev1.Pod) (localMember, error) {
+func (e *Client) locateMember(pod *corev1.Pod) (localMember, error) {
 	if pod == nil {
 		return localMember{}, errors.New("query etcd: no etcd Pod found")
 	}
@@ -47,7 +47,7 @@ func (e *Etcd) locateMember(pod *corev1.Pod) (localMember, error) {
 		return localMember{}, err
 	}
 	a := localMember{endpoint: endpoint, dialer: memberDialer, quotaBytes: parseQuota(member.Get("quota-backend-bytes"))}
-	if name := member.Get("name"); controlplane.IsKnown(name) {
+	if name := member.Get("name"); controlplane.IsResolved(name) {
 		a.name = name
 	}
 	for _, peer := range member.List("listen-peer-urls") {
@@ -64,7 +64,7 @@ func (e *Etcd) locateMember(pod *corev1.Pod) (localMember, error) {
 }
 
 // clientEndpoint returns the member's client URL, preferring a loopback address.
-func (e *Etcd) clientEndpoint(pod *corev1.Pod, member controlplane.Component, location string) (string, error) {
+func (e *Client) clientEndpoint(pod *corev1.Pod, member controlplane.Component, location string) (string, error) {
 	const remedy = "set etcd.endpoint in the agent configuration"
 	if e.config.Endpoint != "" {
 		u, err := toDialableURL(e.config.Endpoint)
@@ -80,8 +80,8 @@ func (e *Etcd) clientEndpoint(pod *corev1.Pod, member controlplane.Component, lo
 		return "", fmt.Errorf("query etcd: %s uses --config-file, which perch does not read; %s, along with the certificates", location, remedy)
 	}
 	urls := append(member.List("listen-client-urls"), member.List("advertise-client-urls")...)
-	if len(urls) == 0 && member.Hidden != "" {
-		return "", fmt.Errorf("query etcd: cannot determine the client URLs of %s: %s; %s, along with the certificates", location, member.Hidden, remedy)
+	if len(urls) == 0 && member.IncompleteReason != "" {
+		return "", fmt.Errorf("query etcd: cannot determine the client URLs of %s: %s; %s, along with the certificates", location, member.IncompleteReason, remedy)
 	}
 	if len(urls) == 0 {
 		// This is etcd's default (https://etcd.io/docs/v3.6/op-guide/configuration/).
@@ -108,7 +108,7 @@ func (e *Etcd) clientEndpoint(pod *corev1.Pod, member controlplane.Component, lo
 
 // toDialableURL converts one of etcd's listen URLs into a URL that this node can connect to.
 func toDialableURL(text string) (*url.URL, error) {
-	if !controlplane.IsKnown(strings.ReplaceAll(text, controlplane.NodeIP, "")) {
+	if !controlplane.IsResolved(strings.ReplaceAll(text, controlplane.NodeIP, "")) {
 		return nil, fmt.Errorf("%s contains a variable that only the kubelet can resolve", text)
 	}
 	u, err := url.Parse(text)
@@ -120,7 +120,7 @@ func toDialableURL(text string) (*url.URL, error) {
 	case u.Hostname() == "" || u.Port() == "":
 		return nil, fmt.Errorf("URL %q must include a host and a port", text)
 	}
-	host := controlplane.Resolve(u.Hostname(), u.Port())
+	host := controlplane.ResolveHost(u.Hostname(), u.Port())
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 		if ip.To4() == nil {

@@ -213,7 +213,7 @@ func listenOnTheNode(t *testing.T) (net.Listener, string) {
 func TestAMemberThatSpeaksTLSIsNotSaidToHang(t *testing.T) {
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()
-	_, err := New(Config{Endpoint: "http" + strings.TrimPrefix(server.URL, "https")}).MayChange(t.Context(), etcdPod("/none", "etcd"), nil)
+	_, err := New(Config{Endpoint: "http" + strings.TrimPrefix(server.URL, "https")}).CheckRestart(t.Context(), etcdPod("/none", "etcd"), nil)
 	if err == nil || !strings.Contains(err.Error(), "uses TLS") || strings.Contains(err.Error(), "stop it") {
 		t.Errorf("got %v", err)
 	}

@@ -29,7 +29,7 @@ type Config struct {
 	// Dir is the snapshot directory.
 	Dir string
 	// MaxSnapshots is the number of snapshots to keep for each Pod. It defaults to 3.
-	Keep int
+	MaxSnapshots int
 
 	// Endpoint is the local member's client URL, such as https://127.0.0.1:2379. If empty, it is derived from the Pod.
 	Endpoint string
@@ -49,14 +49,14 @@ type Config struct {
 }
 
 // Client inspects and snapshots the etcd members that run on this node.
-type Etcd struct{ config Config }
+type Client struct{ config Config }
 
 // pollInterval is the time between two status checks.
 const pollInterval = 500 * time.Millisecond
 
 // New returns a Client. It does not connect to etcd.
-func New(c Config) *Etcd {
-	c.Keep = cmp.Or(c.Keep, 3)
+func New(c Config) *Client {
+	c.MaxSnapshots = cmp.Or(c.MaxSnapshots, 3)
 	c.Timeout = cmp.Or(c.Timeout, 5*time.Second)
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{}).DialContext
@@ -64,7 +64,7 @@ func New(c Config) *Etcd {
 	if c.Log == nil {
 		c.Log = new(logrus.Logger) // The zero log level discards all messages.
 	}
-	return &Etcd{c}
+	return &Client{c}
 }
 
 // CheckRestart returns the objections to stopping the member of Pod old now, in a stable order. There are none if all
@@ -74,7 +74,7 @@ func New(c Config) *Etcd {
 // No quorum depends on a member that is down, or on any member while there is no leader. Such a member may be changed,
 // since the change may repair it. However, that state must last for Config.Timeout, so that it is not confused with an
 // election or a restart. The call takes at most a few such timeouts.
-func (e *Etcd) MayChange(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
+func (e *Client) CheckRestart(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
 	a, err := e.locateMember(old)
 	if err != nil {
 		return nil, err

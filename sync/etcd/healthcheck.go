@@ -14,8 +14,8 @@ import (
 // WrapHealthCheck extends a health check so that, after it passes, the etcd member must also catch up with its cluster.
 // This also applies to rollbacks. A member whose endpoint cannot be determined does not fail the revision: a change to
 // etcd has already waited until the member could be queried, and the Pod's own probes still apply.
-func (e *Etcd) SeenBack(probe func(context.Context, health.Want) error, timeout time.Duration, heartbeat func()) func(context.Context, health.Want) error {
-	return func(ctx context.Context, want health.Want) error {
+func (e *Client) WrapHealthCheck(probe func(context.Context, health.DesiredState) error, timeout time.Duration, heartbeat func()) func(context.Context, health.DesiredState) error {
+	return func(ctx context.Context, want health.DesiredState) error {
 		if err := probe(ctx, want); err != nil {
 			return err
 		}
@@ -24,12 +24,12 @@ func (e *Etcd) SeenBack(probe func(context.Context, health.Want) error, timeout 
 			return nil
 		}
 		limit := timeout
-		if want.Patience > 0 {
-			limit = min(limit, want.Patience)
+		if want.Timeout > 0 {
+			limit = min(limit, want.Timeout)
 		}
 		timeoutCtx, cancel := context.WithTimeout(ctx, max(limit, time.Second))
 		defer cancel()
-		err := e.Back(timeoutCtx, member.Pod, heartbeat)
+		err := e.WaitForRejoin(timeoutCtx, member.Pod, heartbeat)
 		switch {
 		case err == nil:
 			return nil
@@ -49,7 +49,7 @@ func findMemberManifest(set render.Manifests) *render.Manifest {
 	var scripted *render.Manifest
 	for i := range set {
 		switch c, runs := controlplane.Find(set[i].Pod, controlplane.Etcd); {
-		case runs && c.Hidden == "":
+		case runs && c.IncompleteReason == "":
 			return &set[i]
 		case runs && scripted == nil:
 			scripted = &set[i]

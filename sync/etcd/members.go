@@ -28,7 +28,7 @@ type Member struct {
 
 // Membership requests the member list from the member of a Pod. It does not require a quorum. The error wraps
 // ErrNoEndpoint if neither the Pod nor the configuration specifies how to reach the member.
-func (e *Etcd) Membership(ctx context.Context, pod *corev1.Pod) (Membership, error) {
+func (e *Client) Membership(ctx context.Context, pod *corev1.Pod) (Membership, error) {
 	a, err := e.locateMember(pod)
 	if err != nil {
 		return Membership{}, fmt.Errorf("%w: %w", ErrNoEndpoint, err)
@@ -52,7 +52,7 @@ func (e *Etcd) Membership(ctx context.Context, pod *corev1.Pod) (Membership, err
 }
 
 // RemoteMembers returns the members on other nodes that have started at least once.
-func (m Membership) Others() []Member {
+func (m Membership) RemoteMembers() []Member {
 	return slices.DeleteFunc(slices.Clone(m.Members), func(member Member) bool { return member.ID == m.Local || member.Name == "" })
 }
 
@@ -64,13 +64,13 @@ func (m Membership) TimeSliceDelay(now time.Time) time.Duration {
 
 // HasLeader reports whether another member responds and follows a leader. The certificates are taken from the local
 // member's Pod.
-func (e *Etcd) HasLeader(ctx context.Context, pod *corev1.Pod, other Member) bool {
+func (e *Client) HasLeader(ctx context.Context, pod *corev1.Pod, other Member) bool {
 	a, err := e.locateMember(pod)
 	return err == nil && e.memberStatus(ctx, a, other).GetLeader() != 0
 }
 
 // memberStatus returns the status of another member, or nil if it does not respond at any of its URLs.
-func (e *Etcd) memberStatus(ctx context.Context, a localMember, other Member) *etcdserverpb.StatusResponse {
+func (e *Client) memberStatus(ctx context.Context, a localMember, other Member) *etcdserverpb.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
 	responses := make(chan *etcdserverpb.StatusResponse, len(other.ClientURLs))

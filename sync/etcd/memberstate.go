@@ -30,7 +30,7 @@ const (
 
 // waitForStableState returns the state of the local member. Any state other than stateHasLeader must last for
 // Config.Timeout.
-func (e *Etcd) waitForStableState(ctx context.Context, a localMember) (memberState, error) {
+func (e *Client) waitForStableState(ctx context.Context, a localMember) (memberState, error) {
 	deadline := time.Now().Add(3 * e.config.Timeout)
 	previous := stateUnknown
 	since := time.Now()
@@ -51,7 +51,7 @@ func (e *Etcd) waitForStableState(ctx context.Context, a localMember) (memberSta
 		if time.Now().After(deadline) {
 			return stateUnknown, fmt.Errorf("query etcd: the state of the member at %s did not stabilize within %s; the member will not be changed until it does", a.endpoint, 3*e.config.Timeout)
 		}
-		if !wait.For(ctx, pollInterval) {
+		if !wait.Sleep(ctx, pollInterval) {
 			return stateUnknown, fmt.Errorf("query etcd at %s: %w", a.endpoint, ctx.Err())
 		}
 	}
@@ -59,7 +59,7 @@ func (e *Etcd) waitForStableState(ctx context.Context, a localMember) (memberSta
 
 // probeState checks the local member once. An ambiguous result is an error, because a member that does not respond may
 // be busy but still part of the quorum.
-func (e *Etcd) probeState(ctx context.Context, a localMember) (memberState, error) {
+func (e *Client) probeState(ctx context.Context, a localMember) (memberState, error) {
 	timeoutCtx, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
 	response, err := a.dialer.getStatus(timeoutCtx, a.endpoint)

@@ -36,7 +36,7 @@ type Migration struct {
 
 // Baseline records the state of a Pod's member before its image changes. Fields that cannot be determined are left
 // empty.
-func (e *Etcd) Baseline(ctx context.Context, pod *corev1.Pod) state.EtcdBaseline {
+func (e *Client) Baseline(ctx context.Context, pod *corev1.Pod) state.EtcdBaseline {
 	member, _ := controlplane.Find(pod, controlplane.Etcd)
 	baseline := state.EtcdBaseline{Image: member.Container.Image, Version: e.localStatus(ctx, pod).GetVersion()}
 	if baseline.Version != "" {
@@ -50,7 +50,7 @@ func (e *Etcd) Baseline(ctx context.Context, pod *corev1.Pod) state.EtcdBaseline
 // CheckMigration reports whether the cluster has migrated beyond the minor version of Pod old, after Pod next may have
 // run in its place. others lists the remote members, if known. CheckMigration queries all members, and reads the data
 // directory if the local member does not respond.
-func (e *Etcd) CheckMigration(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []state.EtcdMember) Migration {
+func (e *Client) CheckMigration(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []state.EtcdMember) Migration {
 	local := e.localStatus(ctx, next, old)
 	if local != nil && len(others) == 0 {
 		others = e.remoteMembers(ctx, next)
@@ -109,7 +109,7 @@ func IsNewerMinor(a, b *version.Version) bool {
 }
 
 // localStatus returns the status of the member on this node, or nil. It tries the endpoint and certificates of each Pod.
-func (e *Etcd) localStatus(ctx context.Context, pods ...*corev1.Pod) *etcdserverpb.StatusResponse {
+func (e *Client) localStatus(ctx context.Context, pods ...*corev1.Pod) *etcdserverpb.StatusResponse {
 	return e.firstStatus(ctx, pods, func(ctx context.Context, a localMember) *etcdserverpb.StatusResponse {
 		status, err := a.dialer.getStatus(ctx, a.endpoint)
 		if err != nil {
@@ -120,7 +120,7 @@ func (e *Etcd) localStatus(ctx context.Context, pods ...*corev1.Pod) *etcdserver
 }
 
 // remoteStatuses returns the status of each member, with nil for members that do not respond.
-func (e *Etcd) remoteStatuses(ctx context.Context, others []state.EtcdMember, pods ...*corev1.Pod) []*etcdserverpb.StatusResponse {
+func (e *Client) remoteStatuses(ctx context.Context, others []state.EtcdMember, pods ...*corev1.Pod) []*etcdserverpb.StatusResponse {
 	statuses := make([]*etcdserverpb.StatusResponse, len(others))
 	var requests sync.WaitGroup
 	for i, other := range others {
@@ -136,7 +136,7 @@ func (e *Etcd) remoteStatuses(ctx context.Context, others []state.EtcdMember, po
 
 // firstStatus sends a request with the endpoint and certificates of each Pod in turn, and returns the first response.
 // All attempts share one timeout.
-func (e *Etcd) firstStatus(ctx context.Context, pods []*corev1.Pod, request func(context.Context, localMember) *etcdserverpb.StatusResponse) *etcdserverpb.StatusResponse {
+func (e *Client) firstStatus(ctx context.Context, pods []*corev1.Pod, request func(context.Context, localMember) *etcdserverpb.StatusResponse) *etcdserverpb.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
 	for _, pod := range pods {
@@ -152,13 +152,13 @@ func (e *Etcd) firstStatus(ctx context.Context, pods []*corev1.Pod, request func
 }
 
 // remoteMembers returns the members on other nodes, or nil if the member of the Pod does not respond.
-func (e *Etcd) remoteMembers(ctx context.Context, pod *corev1.Pod) []state.EtcdMember {
+func (e *Client) remoteMembers(ctx context.Context, pod *corev1.Pod) []state.EtcdMember {
 	membership, err := e.Membership(ctx, pod)
 	if err != nil {
 		return nil
 	}
 	var others []state.EtcdMember
-	for _, m := range membership.Others() {
+	for _, m := range membership.RemoteMembers() {
 		others = append(others, state.EtcdMember{ID: m.ID, Name: m.Name, ClientURLs: m.ClientURLs})
 	}
 	return others

@@ -111,7 +111,7 @@ func TestAMemberThatHasToCatchUpKeepsOthersFromChanging(t *testing.T) {
 				m.status.RaftIndex, m.status.RaftAppliedIndex = 9000, 9000
 			}
 			c.members[1].status.RaftAppliedIndex = 9000 - tt.behind
-			err := guard.Refusal(c.checkRestart(nil))
+			err := guard.NewError(c.checkRestart(nil))
 			if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("%v", err)
 			}

@@ -17,7 +17,7 @@ var ErrNoEndpoint = errors.New("cannot determine how to connect to etcd")
 // reports no errors, and has applied all entries that were committed when those conditions first held. It calls
 // heartbeat before each poll. If ctx is done first, it returns the last unmet condition. If neither the Pod nor the
 // configuration specifies how to reach the member, it returns ErrNoEndpoint immediately.
-func (e *Etcd) Back(ctx context.Context, pod *corev1.Pod, heartbeat func()) error {
+func (e *Client) WaitForRejoin(ctx context.Context, pod *corev1.Pod, heartbeat func()) error {
 	if _, err := e.locateMember(pod); err != nil {
 		return fmt.Errorf("%w: %w", ErrNoEndpoint, err)
 	}
@@ -33,7 +33,7 @@ func (e *Etcd) Back(ctx context.Context, pod *corev1.Pod, heartbeat func()) erro
 		if ctx.Err() == nil {
 			lastErr = err
 		}
-		if !wait.For(ctx, pollInterval) {
+		if !wait.Sleep(ctx, pollInterval) {
 			return fmt.Errorf("the etcd member of Pod %s has not rejoined the cluster: %w", podName(pod), lastErr)
 		}
 	}
@@ -41,7 +41,7 @@ func (e *Etcd) Back(ctx context.Context, pod *corev1.Pod, heartbeat func()) erro
 
 // checkRejoined returns an error unless the member has rejoined and applied targetIndex. If targetIndex is zero, it is
 // set to the cluster's commit index once the member is part of a quorum.
-func (e *Etcd) checkRejoined(ctx context.Context, pod *corev1.Pod, targetIndex *uint64) error {
+func (e *Client) checkRejoined(ctx context.Context, pod *corev1.Pod, targetIndex *uint64) error {
 	a, err := e.locateMember(pod)
 	if err != nil {
 		return err

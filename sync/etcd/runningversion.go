@@ -8,7 +8,7 @@ import (
 )
 
 // RunningVersion returns the binary version that the member of a Pod reports, such as "3.6.11".
-func (e *Etcd) RunningVersion(ctx context.Context, pod *corev1.Pod) (string, error) {
+func (e *Client) RunningVersion(ctx context.Context, pod *corev1.Pod) (string, error) {
 	a, err := e.locateMember(pod)
 	if err != nil {
 		return "", err

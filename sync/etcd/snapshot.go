@@ -32,7 +32,7 @@ const stallTimeout = 30 * time.Second
 //
 // The file is input for `etcdutl snapshot restore`. Restoring is left to the operator, because a member that rejoins
 // with old data harms the cluster.
-func (e *Etcd) Snapshot(ctx context.Context, old *corev1.Pod, progress func(string)) (string, error) {
+func (e *Client) Snapshot(ctx context.Context, old *corev1.Pod, progress func(string)) (string, error) {
 	if progress == nil {
 		progress = func(string) {}
 	}
@@ -76,7 +76,7 @@ func (e *Etcd) Snapshot(ctx context.Context, old *corev1.Pod, progress func(stri
 
 // checkFreeSpace returns an error if a snapshot could fill the file system, which may also hold etcd's data. It
 // reserves 5% of the file system and allows for the database to grow by 20% in the meantime.
-func (e *Etcd) checkFreeSpace(size int64) error {
+func (e *Client) checkFreeSpace(size int64) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(e.config.Dir, &fs); err != nil {
 		return fmt.Errorf("check free space in %s: %w", e.config.Dir, err)
@@ -91,7 +91,7 @@ func (e *Etcd) checkFreeSpace(size int64) error {
 }
 
 // saveSnapshot downloads and verifies a snapshot, and moves it to path. It leaves no partial file behind.
-func (e *Etcd) saveSnapshot(ctx context.Context, a localMember, path string, size int64, progress func(string)) error {
+func (e *Client) saveSnapshot(ctx context.Context, a localMember, path string, size int64, progress func(string)) error {
 	tempPath := filepath.Join(filepath.Dir(path), "."+filepath.Base(path))
 	err := durable.Create(tempPath, nil, func(file *os.File) error {
 		return a.dialer.call(ctx, a.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {

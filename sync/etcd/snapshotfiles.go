@@ -46,7 +46,7 @@ func snapshotPrefix(pod *corev1.Pod) string {
 
 // prepareSnapshotDir creates the snapshot directory and removes the leftovers of interrupted snapshots. The directory
 // is private because a snapshot contains all of the cluster's secrets.
-func (e *Etcd) prepareSnapshotDir() error {
+func (e *Client) prepareSnapshotDir() error {
 	if err := os.MkdirAll(e.config.Dir, 0o700); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (e *Etcd) prepareSnapshotDir() error {
 }
 
 // LastSnapshotTime returns the time of the latest snapshot of a Pod's member, or the zero time if there is none.
-func (e *Etcd) Saved(pod *corev1.Pod) (last time.Time) {
+func (e *Client) LastSnapshotTime(pod *corev1.Pod) (last time.Time) {
 	names, _ := e.listSnapshots(pod)
 	if len(names) > 0 {
 		last, _ = time.Parse(snapshotTimeLayout, snapshotNamePattern.FindStringSubmatch(names[len(names)-1])[2])
@@ -80,7 +80,7 @@ func (e *Etcd) Saved(pod *corev1.Pod) (last time.Time) {
 }
 
 // listSnapshots returns the file names of a Pod's snapshots, oldest first.
-func (e *Etcd) listSnapshots(pod *corev1.Pod) (names []string, err error) {
+func (e *Client) listSnapshots(pod *corev1.Pod) (names []string, err error) {
 	entries, err := os.ReadDir(e.config.Dir) // ReadDir sorts the entries by name.
 	if err != nil {
 		return nil, err
@@ -97,13 +97,13 @@ func (e *Etcd) listSnapshots(pod *corev1.Pod) (names []string, err error) {
 
 // pruneSnapshots removes all but the newest snapshots of a Pod. It never removes the current snapshot, even if the
 // clock has moved backward.
-func (e *Etcd) pruneSnapshots(pod *corev1.Pod, current string) error {
+func (e *Client) pruneSnapshots(pod *corev1.Pod, current string) error {
 	names, err := e.listSnapshots(pod)
 	if err != nil {
 		return err
 	}
 	older := slices.DeleteFunc(names, func(name string) bool { return name == current })
-	for _, name := range older[:max(0, len(older)-(e.config.Keep-1))] {
+	for _, name := range older[:max(0, len(older)-(e.config.MaxSnapshots-1))] {
 		if err := durable.Remove(filepath.Join(e.config.Dir, name)); err != nil {
 			return err
 		}

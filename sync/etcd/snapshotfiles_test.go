@@ -62,7 +62,7 @@ func TestASnapshotIsNamedByItsPodTimeAndMember(t *testing.T) {
 }
 
 func TestTheSnapshotThatWasJustMadeStays(t *testing.T) {
-	e := New(Config{Dir: t.TempDir(), Keep: 1})
+	e := New(Config{Dir: t.TempDir(), MaxSnapshots: 1})
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "etcd"}}
 	const made, newer, other, foreign = "etcd-20200101T000000Z-a.db", "etcd-20300101T000000Z-a.db", "etcd-b-20200101T000000Z-a.db", "etcd-20200101.db"
 	for _, name := range []string{made, newer, other, foreign} {

@@ -20,7 +20,7 @@ const (
 // same command at once would all pass the quorum check and break the quorum together. The delay is less than 15 seconds
 // per member. It is 0 for a single member, and for a member that does not respond and is therefore not part of a
 // quorum.
-func (e *Etcd) Stagger(ctx context.Context, old *corev1.Pod) time.Duration {
+func (e *Client) TimeSliceDelay(ctx context.Context, old *corev1.Pod) time.Duration {
 	a, err := e.locateMember(old)
 	if err != nil {
 		return 0

@@ -13,9 +13,9 @@ import (
 // avoid the commit even if it is not known to be the cause.
 func newestBlock(node status.Node) *rule.Block {
 	var target *rule.Block
-	if node.Wanted != nil {
-		if r := node.Rejection(node.Wanted.Digest); r != nil {
-			target = blockForRejection(node.Wanted.Commit, *r)
+	if node.Desired != nil {
+		if r := node.FindRejection(node.Desired.Digest); r != nil {
+			target = blockForRejection(node.Desired.Commit, *r)
 		}
 	}
 	if change := node.InProgress; change != nil {
@@ -35,10 +35,10 @@ func newestBlock(node status.Node) *rule.Block {
 		if change.Tick <= newest || change.Outcome == lifecycle.Confirmed {
 			continue
 		}
-		if r := node.Rejection(revision.Digest); r != nil {
+		if r := node.FindRejection(revision.Digest); r != nil {
 			newest = change.Tick
 			block = blockForRejection(change.Commit, *r)
-			block.Replaced = node.Facts.LastConfirmed.Tick > change.Tick || isReverted(change, node.Confirmed, node.Wanted)
+			block.Replaced = node.Facts.LastConfirmed.Tick > change.Tick || isReverted(change, node.Confirmed, node.Desired)
 		}
 	}
 	return block
@@ -58,14 +58,14 @@ func isReverted(change state.Change, confirmed, desired *state.Origin) bool {
 // returns nil if the rollback was caused by an operator or by etcd's quorum.
 func blockForTransaction(change state.Transaction) *rule.Block {
 	block := &rule.Block{Commit: change.To.Commit, Digest: change.To.Digest, Reason: change.Problem(), Time: change.Started}
-	if change.Back != nil {
-		block.Time = change.Back.Time
+	if change.Rollback != nil {
+		block.Time = change.Rollback.Time
 	}
 	switch {
 	case block.Reason != "":
 		return block
-	case change.Back != nil && !change.Back.Asked:
-		block.Reason = change.Back.Reason
+	case change.Rollback != nil && !change.Rollback.Blameless:
+		block.Reason = change.Rollback.Reason
 		return block
 	}
 	return nil

@@ -21,7 +21,7 @@ func rejectionOf(commit, digest string) state.Rejection {
 }
 
 func condemnedIn(stored state.State, wanted *state.Origin) *rule.Block {
-	return newestBlock(status.Of(stored, state.Holds{}, &state.LastSync{Wanted: wanted}))
+	return newestBlock(status.New(stored, state.Holds{}, &state.LastSync{Desired: wanted}))
 }
 
 func recordOf(outcome, commit, digest string) state.Record {
@@ -32,7 +32,7 @@ func recordOf(outcome, commit, digest string) state.Record {
 func factsOf(records ...state.Record) state.Facts {
 	var stored state.State
 	for _, record := range records {
-		stored.Add(record)
+		stored.AddRecord(record)
 	}
 	return stored.Facts
 }
@@ -88,7 +88,7 @@ func TestACommitThatFailedWithoutBlameIsKeptFromOthersToo(t *testing.T) {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}
-	backsOff.Add(recordOf("Confirmed", "c3", "d3"))
+	backsOff.AddRecord(recordOf("Confirmed", "c3", "d3"))
 	if v := condemnedIn(backsOff, new(originOf("c3", "d3"))); v == nil || v.Commit != "c2" || !v.Replaced {
 		t.Errorf("after a newer change: %+v", v)
 	}
@@ -101,16 +101,16 @@ func TestOthersAreToldThatAChangeRollsBack(t *testing.T) {
 	if v := condemnedIn(stored, nil); v != nil {
 		t.Errorf("while it goes forward: %+v", v)
 	}
-	change.Back = &state.Rollback{Reason: "etcd does not start", Blame: true, Time: noon}
+	change.Rollback = &state.Rollback{Reason: "etcd does not start", Blamed: true, Time: noon}
 	want := rule.Block{Commit: "c2", Digest: "d2", Reason: "etcd does not start", Time: noon}
 	if got := condemnedIn(stored, nil); got == nil || *got != want {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
-	change.Back.Degraded = "the old one does not start either"
+	change.Rollback.DegradedReason = "the old one does not start either"
 	if v := condemnedIn(stored, nil); v == nil || v.Commit != "c2" || v.Reason != "the old one does not start either" {
 		t.Errorf("on a node that is degraded by it: %+v", v)
 	}
-	change.Back = &state.Rollback{Reason: "an operator wants it", Asked: true, Time: noon}
+	change.Rollback = &state.Rollback{Reason: "an operator wants it", Blameless: true, Time: noon}
 	if v := condemnedIn(stored, nil); v != nil {
 		t.Errorf("as an operator wants: %+v", v)
 	}
@@ -141,9 +141,9 @@ func TestACommitIsReplacedByOneThatUndoesIt(t *testing.T) {
 
 func TestBlockedBy_OutlivesTheHistory(t *testing.T) {
 	stored := state.State{Rejected: []state.Rejection{rejectionOf("c2", "d2")}}
-	stored.Add(recordOf("RolledBack", "c2", "d2"))
+	stored.AddRecord(recordOf("RolledBack", "c2", "d2"))
 	for range 100 {
-		stored.Add(recordOf(string(lifecycle.Healed), "c1", "d1"))
+		stored.AddRecord(recordOf(string(lifecycle.Healed), "c1", "d1"))
 	}
 	if block := condemnedIn(stored, new(originOf("c3", "d3"))); block == nil || block.Commit != "c2" || block.Replaced {
 		t.Errorf("after 100 drift repairs the block is %+v, want commit c2", block)

@@ -17,7 +17,7 @@ func number(n int32) *intstr.IntOrString { return new(intstr.FromInt32(n)) }
 
 func refuses(t *testing.T, err error) {
 	t.Helper()
-	var refused *rule.Refused
+	var refused *rule.RefusedError
 	if !errors.As(err, &refused) {
 		t.Fatalf("it is not refused: %v", err)
 	}
@@ -25,7 +25,7 @@ func refuses(t *testing.T, err error) {
 
 // failed is where a node stands on which its commit did not run.
 func (s self) failed() self {
-	s.Blocked, s.Waits = &rule.Block{Commit: s.Wanted, Digest: "d", Reason: "etcd does not start", Time: time.Now().Truncate(time.Second)}, rule.ForFix
+	s.Blocked, s.Waits = &rule.Block{Commit: s.Wanted, Digest: "d", Reason: "etcd does not start", Time: time.Now().Truncate(time.Second)}, rule.WaitingForFix
 	return s
 }
 
@@ -46,9 +46,9 @@ func TestABlockOutlivesItsNode(t *testing.T) {
 			c.agent("a", t.TempDir()).Settle(t.Context(), in(cp, ""), true) // on a machine that was installed anew under the same name
 			refuses(t, b.Acquire(t.Context(), in(cp, c1)))
 			c.remove(nodesPath + "/a")
-			seen, err := Look(t.Context(), b.config)
-			if err != nil || len(seen.Broken) != 1 || seen.Broken[0].Name != "a" || seen.Broken[0].Blocked.Commit != c1 {
-				t.Errorf("an operator does not see it: %+v, %v", seen.Broken, err)
+			seen, err := Inspect(t.Context(), b.config)
+			if err != nil || len(seen.Departed) != 1 || seen.Departed[0].Name != "a" || seen.Departed[0].Blocked.Commit != c1 {
+				t.Errorf("an operator does not see it: %+v, %v", seen.Departed, err)
 			}
 			goes(t, b.Acquire(t.Context(), in(cp, c2))) // a newer one
 			b.Settle(t.Context(), in(cp, c2).failed(), true)
@@ -67,7 +67,7 @@ func TestABlockOutlivesItsNode(t *testing.T) {
 		a.Settle(t.Context(), in(cp, c2).failed(), true)
 		c.remove(nodesPath + "/a")
 		refuses(t, b.Acquire(t.Context(), in(canary, c2)))
-		refuses(t, x.Against(t.Context(), in(nodeselect.Group{Name: "later"}, c2, canary, cp).node(false)))
+		refuses(t, x.CheckFix(t.Context(), in(nodeselect.Group{Name: "later"}, c2, canary, cp).node(false)))
 		goes(t, b.Acquire(t.Context(), in(canary, c3)))
 	})
 	t.Run("that was degraded when its agent started anew, after a try to say so that failed", func(t *testing.T) {
@@ -139,7 +139,7 @@ func TestWhatARefusalCosts(t *testing.T) {
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
 	a.Settle(t.Context(), in(cp, c1).failed(), true)
 	waiting := in(cp, c1)
-	waiting.Waits = rule.ForFix
+	waiting.Waits = rule.WaitingForFix
 	for i := range 5 {
 		c.requests()
 		refuses(t, b.Acquire(t.Context(), in(cp, c1)))
@@ -190,9 +190,9 @@ func TestWhoWasTakenOutOfItsGroupKeepsNobodyWaiting(t *testing.T) {
 	c.patch(nodesPath+"/a", `{"metadata": {"labels": {"perch/group": null}}}`)
 	refuses(t, b.Acquire(t.Context(), in(cp, c1)))
 	b.Settle(t.Context(), in(cp, c1), true)
-	seen, err := Look(t.Context(), b.config)
-	if err != nil || len(seen.Broken) != 1 || seen.Broken[0].Name != "a" || seen.Broken[0].Blocked.Commit != c1 {
-		t.Errorf("an operator does not see why: %+v, %v", seen.Broken, err)
+	seen, err := Inspect(t.Context(), b.config)
+	if err != nil || len(seen.Departed) != 1 || seen.Departed[0].Name != "a" || seen.Departed[0].Blocked.Commit != c1 {
+		t.Errorf("an operator does not see why: %+v, %v", seen.Departed, err)
 	}
 	goes(t, later(b).Acquire(t.Context(), in(cp, c2)))
 }
@@ -204,11 +204,11 @@ func TestARetryHoldsWhenTheRollbackThatItWasAboutHasEnded(t *testing.T) {
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
 	began := time.Now().Add(-10 * time.Minute).UTC().Truncate(time.Second)
 	a.Settle(t.Context(), self{Running: old, Blocked: &rule.Block{Commit: c1, Reason: "etcd does not start", Time: began}}, false)
-	seen, err := Look(t.Context(), b.config)
+	seen, err := Inspect(t.Context(), b.config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	wanted := rule.Retry{Commit: c1, Mark: rule.Mark{By: "olga", Time: seen.Time}, Seen: map[string]time.Time{"a": seen.Members[0].Blocked.Time}}
+	wanted := rule.Retry{Commit: c1, OperatorAction: rule.OperatorAction{By: "olga", Time: seen.Time}, Seen: map[string]time.Time{"a": seen.Members[0].Blocked.Time}}
 	if err := Retry(t.Context(), b.config, wanted); err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestARetryHoldsWhenTheRollbackThatItWasAboutHasEnded(t *testing.T) {
 		now := in(cp, c1).failed().node(true)
 		now.Records[0].Started = began.Add(-time.Minute)
 		now.Facts = factsOf(now.Records...)
-		a.Cluster.Settle(t.Context(), now)
+		a.Cluster.SyncStatus(t.Context(), now)
 	}
 	ended(began)
 	goes(t, b.Acquire(t.Context(), in(cp, c1)))
@@ -231,11 +231,11 @@ func TestADegradedNodeHoldsUpANewerCommitWithTheSameRevision(t *testing.T) {
 	a, b := c.agent("a", t.TempDir()), c.agent("b", t.TempDir())
 	goes(t, a.Acquire(t.Context(), in(pair, c1)))
 	now := in(pair, c1).failed().node(false)
-	now.Deferred = []status.Rejection{{Digest: now.Wanted.Digest, Commit: c1, Reason: "etcd does not start", Time: time.Now(), Until: time.Now().Add(time.Hour)}}
-	a.Cluster.Settle(t.Context(), now)
-	now.Wanted.Commit = c2
-	a.Cluster.Settle(t.Context(), now)
+	now.Deferred = []status.Rejection{{Digest: now.Desired.Digest, Commit: c1, Reason: "etcd does not start", Time: time.Now(), Until: time.Now().Add(time.Hour)}}
+	a.Cluster.SyncStatus(t.Context(), now)
+	now.Desired.Commit = c2
+	a.Cluster.SyncStatus(t.Context(), now)
 	waits(t, b.Acquire(t.Context(), in(pair, c2)), "it was rolled back on node a")
-	waits(t, b.Against(t.Context(), in(pair, c2).node(false)), "is not known to be the cause") // which stops no repair
+	waits(t, b.CheckFix(t.Context(), in(pair, c2).node(false)), "is not known to be the cause") // which stops no repair
 	refuses(t, b.Acquire(t.Context(), in(pair, c1)))
 }

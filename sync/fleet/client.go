@@ -43,7 +43,7 @@ func newAPIClient(c Config, timeout time.Duration) (*apiClient, error) {
 			http: &http.Client{Transport: c.Transport, Timeout: timeout}}, nil
 	}
 	load := readKubeconfig
-	if c.Operator {
+	if c.IsOperator {
 		load = readOperatorKubeconfig
 	}
 	config, err := load(c.Kubeconfig)
@@ -61,12 +61,12 @@ func newAPIClient(c Config, timeout time.Duration) (*apiClient, error) {
 	transport := &http.Transport{Proxy: config.Proxy, DialContext: (&net.Dialer{Timeout: timeout}).DialContext, TLSClientConfig: tlsConfig,
 		TLSHandshakeTimeout: timeout, IdleConnTimeout: 2 * idleTimeout, MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}
 	if transport.Proxy == nil {
-		proxyForURL, err := access.Proxy()
+		proxyForURL, err := access.ProxyFromEnvironment()
 		if err != nil {
 			return nil, &permanentError{err}
 		}
 		transport.Proxy = func(r *http.Request) (*url.URL, error) { return proxyForURL(r.URL) }
-		transport.OnProxyConnectResponse = access.ProxyAnswered
+		transport.OnProxyConnectResponse = access.CheckProxyResponse
 	}
 	authenticated, err := rest.HTTPWrappersForConfig(config, transport)
 	if err != nil {

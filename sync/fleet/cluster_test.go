@@ -230,7 +230,7 @@ type outcome struct {
 
 // Settle says where a node stands that is healthy, or has something to finish.
 func (a agent) Settle(ctx context.Context, s self, well bool) outcome {
-	again := a.Cluster.Settle(ctx, s.node(well))
+	again := a.Cluster.SyncStatus(ctx, s.node(well))
 	return outcome{again, os.Remove(filepath.Join(a.stateDir, "retries.json")) == nil}
 }
 
@@ -262,11 +262,11 @@ func (s self) node(well bool) status.Node {
 		}
 		return &state.Origin{Commit: commit, Digest: "d-" + commit}
 	}
-	now := status.Node{Place: s.Place, Wanted: origin(s.Wanted), Confirmed: origin(s.Running)}
-	if s.Waits == rule.ForFix {
+	now := status.Node{Place: s.Place, Desired: origin(s.Wanted), Confirmed: origin(s.Running)}
+	if s.Waits == rule.WaitingForFix {
 		now.LastSync = &state.LastSync{Outcome: "Refused"}
 	} else if s.Waits != "" {
-		now.Waits = &state.Waits{For: s.Waits}
+		now.Wait = &state.Wait{Check: s.Waits}
 	}
 	if !well {
 		now.InProgress = &state.Transaction{}
@@ -274,7 +274,7 @@ func (s self) node(well bool) status.Node {
 	switch v := s.Blocked; {
 	case v == nil:
 	case !well:
-		now.InProgress = &state.Transaction{To: *origin(v.Commit), Back: &state.Rollback{Reason: v.Reason, Degraded: v.Reason, Time: v.Time}}
+		now.InProgress = &state.Transaction{To: *origin(v.Commit), Rollback: &state.Rollback{Reason: v.Reason, DegradedReason: v.Reason, Time: v.Time}}
 	default:
 		now.Rejected = []status.Rejection{{Digest: "d-" + v.Commit, Commit: v.Commit, Reason: v.Reason, Time: v.Time, Until: v.Until}}
 		now.Records = []state.Record{{Origin: *origin(v.Commit), Outcome: "RolledBack", Started: v.Time}}
@@ -288,7 +288,7 @@ func (s self) node(well bool) status.Node {
 
 // in is where a node stands that wants a commit.
 func in(group nodeselect.Group, commit string, before ...nodeselect.Group) self {
-	return self{Place: &nodeselect.Place{Group: group, Before: before}, Wanted: commit, Running: old, Waits: rule.ForSlot}
+	return self{Place: &nodeselect.Place{Group: group, Before: before}, Wanted: commit, Running: old, Waits: rule.WaitingForSlot}
 }
 
 var (

@@ -12,7 +12,7 @@ import (
 // CheckFix checks a commit that is meant to fix this node against other nodes' blocks. It returns a *rule.RefusedError
 // if a node has blocked the commit, and a *rule.RetryAfterError if a node is backing off from it. It returns nil if the
 // cluster does not respond within seconds, because the API server may be what needs the fix.
-func (c *Cluster) Against(ctx context.Context, node status.Node) error {
+func (c *Cluster) CheckFix(ctx context.Context, node status.Node) error {
 	timeoutCtx, cancel := context.WithTimeout(ctx, c.timeouts.request)
 	defer cancel()
 	if c.lock(timeoutCtx) != nil {
@@ -24,7 +24,7 @@ func (c *Cluster) Against(ctx context.Context, node status.Node) error {
 	}
 	err := c.checkFix(timeoutCtx, node)
 	switch {
-	case err == nil, errors.As(err, new(*rule.NotNow)), errors.As(err, new(*rule.Refused)):
+	case err == nil, errors.As(err, new(*rule.RetryAfterError)), errors.As(err, new(*rule.RefusedError)):
 		c.connection.recordSuccess(0)
 		return err
 	// Cancellation is not a failure of the cluster.
@@ -42,10 +42,10 @@ func (c *Cluster) checkFix(ctx context.Context, node status.Node) error {
 	if err != nil {
 		return err
 	}
-	want := rule.Want{Node: c.config.Node, Commit: node.Wanted.Commit, Digest: node.Wanted.Digest, Place: *node.Place, Again: isDesiredBlocked(node, newestBlock(node)), IsFix: true}
+	want := rule.Request{Node: c.config.Node, Commit: node.Desired.Commit, Digest: node.Desired.Digest, Place: *node.Place, IsRetry: isDesiredBlocked(node, newestBlock(node)), IsFix: true}
 	decision, err := c.decide(ctx, client, want, nil)
 	if err != nil {
 		return err
 	}
-	return decision.No
+	return decision.Err
 }

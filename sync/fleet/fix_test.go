@@ -14,18 +14,18 @@ func TestWhoRepairsItselfHearsWhatOthersHaveAgainstThat(t *testing.T) {
 	goes(t, a.Acquire(t.Context(), in(pair, c1)))
 	a.Settle(t.Context(), in(pair, c1).failed(), true)
 	c.requests()
-	refuses(t, b.Against(t.Context(), in(pair, c1).node(false)))
-	goes(t, b.Against(t.Context(), in(pair, c2).node(false)))
+	refuses(t, b.CheckFix(t.Context(), in(pair, c1).node(false)))
+	goes(t, b.CheckFix(t.Context(), in(pair, c2).node(false)))
 	for _, asked := range c.requests() {
 		if !strings.HasPrefix(asked, http.MethodGet) {
 			t.Errorf("it does more than to ask: %s", asked)
 		}
 	}
 	a.Settle(t.Context(), in(pair, c1).backsOff(), true)
-	waits(t, b.Against(t.Context(), in(pair, c1).node(false)), "is not known to be the cause")
+	waits(t, b.CheckFix(t.Context(), in(pair, c1).node(false)), "is not known to be the cause")
 	a.Settle(t.Context(), in(pair, c1).failed(), true)
 	c.remove(nodesPath + "/a") // and its slot says so still
-	refuses(t, b.Against(t.Context(), in(pair, c1).node(false)))
+	refuses(t, b.CheckFix(t.Context(), in(pair, c1).node(false)))
 }
 
 // What is to be repaired may be the API server.
@@ -39,7 +39,7 @@ func TestAClusterThatDoesNotAnswerHasNothingAgainstARepair(t *testing.T) {
 	})
 	c.requests()
 	for range 2 {
-		goes(t, b.Against(t.Context(), in(pair, c1).node(false)))
+		goes(t, b.CheckFix(t.Context(), in(pair, c1).node(false)))
 	}
 	if asked := c.requests(); len(asked) != 1 {
 		t.Errorf("a cluster that fails is asked %v", asked)
@@ -49,12 +49,12 @@ func TestAClusterThatDoesNotAnswerHasNothingAgainstARepair(t *testing.T) {
 	b = later(b)
 	b.timeouts.request = 50 * time.Millisecond
 	began := time.Now()
-	goes(t, b.Against(t.Context(), in(pair, c1).node(false)))
+	goes(t, b.CheckFix(t.Context(), in(pair, c1).node(false)))
 	if took := time.Since(began); took > 10*time.Second {
 		t.Errorf("an unhealthy node waits for %s", took)
 	}
 	close(answer)
 	c.fails(nil)
 	b.timeouts.request = defaultTimeouts.request // a busy machine takes longer
-	refuses(t, later(b).Against(t.Context(), in(pair, c1).node(false)))
+	refuses(t, later(b).CheckFix(t.Context(), in(pair, c1).node(false)))
 }

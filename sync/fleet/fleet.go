@@ -30,7 +30,7 @@ type Config struct {
 	Kubeconfig string
 	// IsOperator is true if Kubeconfig belongs to an operator. It is then a path list like $KUBECONFIG, and is loaded
 	// the way kubectl loads it.
-	Operator bool
+	IsOperator bool
 	// Node is the name of this node's Node object.
 	Node string
 	// Namespace is the namespace of the fleet's Leases.
@@ -61,7 +61,7 @@ type Cluster struct {
 
 	// mutex guards standing and events.
 	mutex    sync.Mutex
-	standing status.Standing
+	standing status.Summary
 	events   []Event
 
 	// semaphore is a cancelable lock that guards the remaining fields.

@@ -22,16 +22,16 @@ type Fleet struct {
 	Slots   []rule.Slot
 	Control rule.Control
 	// DeletedHolders is the set of slot holders whose Nodes have been deleted.
-	Gone map[string]bool
+	DeletedHolders map[string]bool
 	// Departed lists the nodes outside any group that have blocked a commit that other nodes want to apply, as recorded
 	// on their Nodes or in slots.
-	Broken []rule.Node
+	Departed []rule.Node
 	// Uncoordinated lists the control-plane nodes on which no agent has joined a group.
-	Silent []string
+	Uncoordinated []string
 }
 
 // Inspect reads the state of a fleet. It requires only read access to Nodes and Leases.
-func Look(ctx context.Context, c Config) (Fleet, error) {
+func Inspect(ctx context.Context, c Config) (Fleet, error) {
 	f := Fleet{Time: time.Now()}
 	client, err := newAPIClient(c, defaultTimeouts.request)
 	if err != nil {
@@ -55,13 +55,13 @@ func Look(ctx context.Context, c Config) (Fleet, error) {
 	if f.Control, err = client.getControl(ctx); err != nil {
 		return f, err
 	}
-	if f.Gone, err = client.findDeletedHolders(ctx, f.Slots, f.Members); err != nil {
+	if f.DeletedHolders, err = client.findDeletedHolders(ctx, f.Slots, f.Members); err != nil {
 		return f, err
 	}
 	isDesired := func(commit string) bool {
-		return slices.ContainsFunc(f.Members, func(m Member) bool { return m.Wanted == commit })
+		return slices.ContainsFunc(f.Members, func(m Member) bool { return m.DesiredCommit == commit })
 	}
-	if f.Broken, err = client.findDepartedNodes(ctx, f.Slots, isDesired); err != nil {
+	if f.Departed, err = client.findDepartedNodes(ctx, f.Slots, isDesired); err != nil {
 		return f, err
 	}
 	// Agents also refuse commits that were rolled back on nodes outside any group.
@@ -71,14 +71,14 @@ func Look(ctx context.Context, c Config) (Fleet, error) {
 			return f, err
 		}
 		for _, node := range ungrouped {
-			if slices.ContainsFunc(node.AllBlocked(), func(b rule.Block) bool { return isDesired(b.Commit) }) {
-				f.Broken = append(f.Broken, node.Node)
+			if slices.ContainsFunc(node.ActiveBlocks(), func(b rule.Block) bool { return isDesired(b.Commit) }) {
+				f.Departed = append(f.Departed, node.Node)
 			}
 		}
 	}
 	uncoordinated, err := client.listNodes(ctx, labelControlPlane+",!"+LabelGroup)
 	for _, node := range uncoordinated {
-		f.Silent = append(f.Silent, node.Name)
+		f.Uncoordinated = append(f.Uncoordinated, node.Name)
 	}
 	return f, err
 }

@@ -72,9 +72,9 @@ func parseSlot(l *coordinationv1.Lease) (rule.Slot, bool) {
 	if !hasGroupPrefix || !isValidIndex {
 		return rule.Slot{}, false
 	}
-	slot := rule.Slot{Index: index, Name: l.Name, Group: l.Labels[LabelGroup], Commit: l.Annotations[AnnotationSlotCommit], Blocked: readSlotBlocks(l), Version: l.ResourceVersion}
-	_, slot.Etcd = l.Annotations[AnnotationEtcd]
-	_, slot.Again = l.Annotations[AnnotationSlotRetry]
+	slot := rule.Slot{Index: index, Name: l.Name, Group: l.Labels[LabelGroup], Commit: l.Annotations[AnnotationSlotCommit], Blocked: readSlotBlocks(l), ResourceVersion: l.ResourceVersion}
+	_, slot.ChangesEtcd = l.Annotations[AnnotationEtcd]
+	_, slot.IsRetry = l.Annotations[AnnotationSlotRetry]
 	if l.Spec.HolderIdentity != nil {
 		slot.Holder = *l.Spec.HolderIdentity
 	}
@@ -103,10 +103,10 @@ const LabelTakeover = "perch/takeover"
 
 // claimLease makes this node the holder of a slot, provided that the slot has not changed since it was listed. It
 // returns the updated Lease.
-func (c *apiClient) claimLease(ctx context.Context, slot rule.Slot, want rule.Want) (*coordinationv1.Lease, error) {
+func (c *apiClient) claimLease(ctx context.Context, slot rule.Slot, want rule.Request) (*coordinationv1.Lease, error) {
 	now := metav1.NowMicro()
 	group := want.Place.Group.Name
-	if slot.Version == "" {
+	if slot.ResourceVersion == "" {
 		l := &coordinationv1.Lease{TypeMeta: leaseType, ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("%s-%d", group, slot.Index), Namespace: c.Namespace,
 			Labels: map[string]string{LabelGroup: group}}, Spec: coordinationv1.LeaseSpec{HolderIdentity: &c.Node, AcquireTime: &now, RenewTime: &now}}
 		annotateSlot(l, want)
@@ -114,7 +114,7 @@ func (c *apiClient) claimLease(ctx context.Context, slot rule.Slot, want rule.Wa
 		return created, c.doRequest(ctx, http.MethodPost, c.leasesPath(), l, created)
 	}
 	l := c.leaseCache[slot.Name]
-	if l == nil || l.ResourceVersion != slot.Version {
+	if l == nil || l.ResourceVersion != slot.ResourceVersion {
 		return nil, errLeaseConflict
 	}
 	delete(l.Labels, LabelTakeover)
@@ -139,11 +139,11 @@ func (c *apiClient) claimLease(ctx context.Context, slot rule.Slot, want rule.Wa
 // annotateSlot annotates a slot with the change for which it is acquired. It removes any block of the same commit,
 // because rule.Decide has already considered it. Blocks of other commits are kept, since other nodes may still request
 // those.
-func annotateSlot(l *coordinationv1.Lease, want rule.Want) {
+func annotateSlot(l *coordinationv1.Lease, want rule.Request) {
 	writeSlotBlocks(l, removeBlocks(readSlotBlocks(l), want.Commit))
 	setAnnotation(l, AnnotationSlotCommit, want.Commit)
-	setAnnotation(l, AnnotationEtcd, formatFlag(want.Etcd))
-	setAnnotation(l, AnnotationSlotRetry, formatFlag(want.Again))
+	setAnnotation(l, AnnotationEtcd, formatFlag(want.ChangesEtcd))
+	setAnnotation(l, AnnotationSlotRetry, formatFlag(want.IsRetry))
 }
 
 // formatFlag returns the annotation value for a boolean. The empty string removes the annotation.
@@ -157,7 +157,7 @@ func formatFlag(isSet bool) string {
 // releaseLease frees a slot that this node holds, provided that the Lease has not changed since it was read. It removes
 // this node's block of the commit that the node now runs.
 func (c *apiClient) releaseLease(ctx context.Context, l *coordinationv1.Lease, runningCommit string, block *rule.Block) error {
-	writeSlotBlocks(l, slices.DeleteFunc(readSlotBlocks(l), func(b rule.BlockedBy) bool { return b.Node == c.Node && b.Commit == runningCommit }))
+	writeSlotBlocks(l, slices.DeleteFunc(readSlotBlocks(l), func(b rule.NodeBlock) bool { return b.Node == c.Node && b.Commit == runningCommit }))
 	c.addBlock(l, block)
 	now := metav1.NowMicro()
 	l.Spec.HolderIdentity = nil
@@ -204,7 +204,7 @@ func (c *apiClient) getControl(ctx context.Context) (rule.Control, error) {
 }
 
 func parseControl(l *coordinationv1.Lease) rule.Control {
-	control := rule.Control{Groups: map[string]rule.Mark{}}
+	control := rule.Control{Groups: map[string]rule.OperatorAction{}}
 	for key, value := range l.Annotations {
 		group, isGroupPause := strings.CutPrefix(key, AnnotationPaused+".")
 		switch {
@@ -222,10 +222,10 @@ func parseControl(l *coordinationv1.Lease) rule.Control {
 	return control
 }
 
-func parseOperatorAction(value string) rule.Mark {
-	var mark rule.Mark
+func parseOperatorAction(value string) rule.OperatorAction {
+	var mark rule.OperatorAction
 	if json.Unmarshal([]byte(value), &mark) != nil {
-		return rule.Mark{By: "unknown", Reason: value}
+		return rule.OperatorAction{By: "unknown", Reason: value}
 	}
 	return mark
 }

@@ -23,8 +23,8 @@ type Mirrors struct {
 // mirrorTimeout limits each request, because the agent blocks on it.
 const mirrorTimeout = 3 * time.Second
 
-// Renewable returns an error if the kubelet's credential cannot be loaded.
-func (m Mirrors) Renewable() error {
+// CheckRenewable returns an error if the kubelet's credential cannot be loaded.
+func (m Mirrors) CheckRenewable() error {
 	client, err := m.newClient()
 	if err == nil {
 		client.close()

@@ -53,11 +53,11 @@ func TestWhatAnAPIServerSaysOfAMirrorPod(t *testing.T) {
 
 func TestMirrorPodsAreRenewableIfTheKubeletsCredentialCanBeUsed(t *testing.T) {
 	server := newServer(t)
-	if err := (Mirrors{Kubeconfig: server.kubeconfig(t, "token: t")}).Renewable(); err != nil {
+	if err := (Mirrors{Kubeconfig: server.kubeconfig(t, "token: t")}).CheckRenewable(); err != nil {
 		t.Error(err)
 	}
 	for _, path := range []string{t.TempDir() + "/none", write(t, "half")} {
-		if (Mirrors{Kubeconfig: path}).Renewable() == nil {
+		if (Mirrors{Kubeconfig: path}).CheckRenewable() == nil {
 			t.Errorf("%s can be used", path)
 		}
 	}

@@ -30,9 +30,9 @@ const (
 	LabelRolledBack = "perch/rolled-back"
 
 	// AnnotationDesired holds the newest commit that the node has evaluated.
-	AnnotationWanted = "perch/wanted"
+	AnnotationDesired = "perch/wanted"
 	// AnnotationWaitingFor holds the reason that commit has not been applied.
-	AnnotationWaits = "perch/waits"
+	AnnotationWaitingFor = "perch/waits"
 	// AnnotationRunningSince holds the time at which the node started running its commit.
 	AnnotationRunningSince = "perch/running-since"
 	// AnnotationBlocked holds a rule.Block.
@@ -75,12 +75,12 @@ type Place struct {
 
 // Change is the result of one change on a node.
 type Change struct {
-	Commit  string            `json:"commit"`
-	Outcome lifecycle.Outcome `json:"outcome"`
-	Started time.Time         `json:"started"`
-	Ended   time.Time         `json:"ended"`
-	Away    float64           `json:"away,omitempty"` // DowntimeSeconds is the API server's downtime.
-	Reason  string            `json:"reason,omitempty"`
+	Commit          string            `json:"commit"`
+	Outcome         lifecycle.Outcome `json:"outcome"`
+	Started         time.Time         `json:"started"`
+	Ended           time.Time         `json:"ended"`
+	DowntimeSeconds float64           `json:"away,omitempty"` // DowntimeSeconds is the API server's downtime.
+	Reason          string            `json:"reason,omitempty"`
 }
 
 // Member is a Node on which an agent has published its status.
@@ -134,8 +134,8 @@ func (c *apiClient) listRolledBackNodes(ctx context.Context) ([]rule.Node, error
 	return nodes, nil
 }
 
-func parseRollbacks(node metav1.ObjectMeta) []rule.RolledBack {
-	var rollbacks []rule.RolledBack
+func parseRollbacks(node metav1.ObjectMeta) []rule.Rollback {
+	var rollbacks []rule.Rollback
 	if json.Unmarshal([]byte(node.Annotations[AnnotationRolledBack]), &rollbacks) != nil {
 		return nil
 	}
@@ -146,8 +146,8 @@ func parseRollbacks(node metav1.ObjectMeta) []rule.RolledBack {
 // may have written them.
 func parseMember(n *corev1.Node) Member {
 	annotations := n.Annotations
-	m := Member{Node: rule.Node{Name: n.Name, Group: n.Labels[LabelGroup], Commit: n.Labels[LabelCommit], Wanted: annotations[AnnotationWanted],
-		Waits: annotations[AnnotationWaits], Outcome: lifecycle.Outcome(annotations[AnnotationOutcome]), APIServer: annotations[AnnotationAPIServer]}, Message: annotations[AnnotationMessage]}
+	m := Member{Node: rule.Node{Name: n.Name, Group: n.Labels[LabelGroup], Commit: n.Labels[LabelCommit], DesiredCommit: annotations[AnnotationDesired],
+		WaitingFor: annotations[AnnotationWaitingFor], Outcome: lifecycle.Outcome(annotations[AnnotationOutcome]), APIServer: annotations[AnnotationAPIServer]}, Message: annotations[AnnotationMessage]}
 	m.RunningSince, _ = time.Parse(time.RFC3339, annotations[AnnotationRunningSince])
 	m.Since, _ = time.Parse(time.RFC3339, annotations[AnnotationSince])
 	_ = json.Unmarshal([]byte(annotations[AnnotationPlace]), &m.Place)

@@ -25,9 +25,9 @@ const maxConflictAttempts = 10
 var ErrNotPaused = errors.New("is not paused")
 
 // SlotChangedError reports that a slot was released or reacquired after the operator read it.
-type ChangedError struct{ Slot, Holder string }
+type SlotChangedError struct{ Slot, Holder string }
 
-func (e *ChangedError) Error() string {
+func (e *SlotChangedError) Error() string {
 	if e.Holder == "" {
 		return fmt.Sprintf("slot %s has already been released", e.Slot)
 	}
@@ -35,7 +35,7 @@ func (e *ChangedError) Error() string {
 }
 
 // LookupUser returns the user name that the API server reports for the kubeconfig, or "" on failure.
-func Who(ctx context.Context, c Config) string {
+func LookupUser(ctx context.Context, c Config) string {
 	client, err := newAPIClient(c, defaultTimeouts.request)
 	if err != nil {
 		return ""
@@ -51,8 +51,8 @@ func Who(ctx context.Context, c Config) string {
 
 // Pause prevents a group from starting new changes. If group is empty, it pauses all groups. It returns the pause that
 // it replaced, or nil.
-func Pause(ctx context.Context, c Config, group string, mark rule.Mark) (*rule.Mark, error) {
-	var previous *rule.Mark
+func Pause(ctx context.Context, c Config, group string, mark rule.OperatorAction) (*rule.OperatorAction, error) {
+	var previous *rule.OperatorAction
 	err := editControlLease(ctx, c, func(l *coordinationv1.Lease) error {
 		previous = nil // Discard the result of any earlier attempt.
 		if value, paused := l.Annotations[pauseKey(group)]; paused {
@@ -66,7 +66,7 @@ func Pause(ctx context.Context, c Config, group string, mark rule.Mark) (*rule.M
 
 // Resume removes a pause, and returns it along with the remaining pauses. It returns ErrNotPaused if there is no such
 // pause.
-func Resume(ctx context.Context, c Config, group string) (removed rule.Mark, remaining rule.Control, err error) {
+func Resume(ctx context.Context, c Config, group string) (removed rule.OperatorAction, remaining rule.Control, err error) {
 	err = editControlLease(ctx, c, func(l *coordinationv1.Lease) error {
 		value, paused := l.Annotations[pauseKey(group)]
 		if paused {
@@ -91,7 +91,7 @@ func pauseKey(group string) string {
 
 // Retry allows a commit that nodes have blocked to be retried.
 func Retry(ctx context.Context, c Config, retry rule.Retry) error {
-	retry.Mark = sanitizeAction(retry.Mark)
+	retry.OperatorAction = sanitizeAction(retry.OperatorAction)
 	return editControlLease(ctx, c, func(l *coordinationv1.Lease) error {
 		setAnnotation(l, AnnotationRetry, toJSON(retry))
 		return nil
@@ -102,7 +102,7 @@ func Retry(ctx context.Context, c Config, retry rule.Retry) error {
 // released it and why until it is acquired again. The same is recorded in an Event on the Node, and eventCreated
 // reports whether that succeeded. Unlock returns a *SlotChangedError if the slot has been released or reacquired since
 // it was read.
-func Unlock(ctx context.Context, c Config, slot rule.Slot, mark rule.Mark) (eventCreated bool, err error) {
+func Unlock(ctx context.Context, c Config, slot rule.Slot, mark rule.OperatorAction) (eventCreated bool, err error) {
 	mark = sanitizeAction(mark)
 	c.Node = slot.Holder
 	client, err := newAPIClient(c, defaultTimeouts.request)
@@ -116,11 +116,11 @@ func Unlock(ctx context.Context, c Config, slot rule.Slot, mark rule.Mark) (even
 			return err
 		}
 		if l == nil {
-			return &ChangedError{Slot: slot.Name}
+			return &SlotChangedError{Slot: slot.Name}
 		}
 		current, _ := parseSlot(l)
 		if current.Holder != slot.Holder || !current.Since.Equal(slot.Since) {
-			return &ChangedError{Slot: slot.Name, Holder: current.Holder}
+			return &SlotChangedError{Slot: slot.Name, Holder: current.Holder}
 		}
 		renewTime := metav1.NewMicroTime(mark.Time)
 		l.Spec.HolderIdentity = nil
@@ -194,7 +194,7 @@ func retryOnConflict(update func() error) error {
 }
 
 // sanitizeAction limits the text that an operator stores in a Lease annotation to one short line.
-func sanitizeAction(m rule.Mark) rule.Mark {
+func sanitizeAction(m rule.OperatorAction) rule.OperatorAction {
 	m.By = sanitize.Text(m.By, maxMessageBytes)
 	m.Reason = sanitize.Text(m.Reason, maxMessageBytes)
 	m.Time = m.Time.UTC()

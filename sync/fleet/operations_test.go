@@ -13,7 +13,7 @@ import (
 func TestPauseReportsTheMarkThatItReplaces(t *testing.T) {
 	c := newCluster(t, "a")
 	config, lease := c.agent("a", t.TempDir()).config, leasesPath+"/"+ControlLease
-	if _, err := Pause(t.Context(), config, "", rule.Mark{By: "olga", Time: time.Now()}); err != nil {
+	if _, err := Pause(t.Context(), config, "", rule.OperatorAction{By: "olga", Time: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
 	c.fails(func(w http.ResponseWriter, r *http.Request, _ func()) bool {
@@ -25,7 +25,7 @@ func TestPauseReportsTheMarkThatItReplaces(t *testing.T) {
 		respond(http.StatusConflict, "it was changed")(w, r)
 		return true
 	})
-	if before, err := Pause(t.Context(), config, "", rule.Mark{By: "ida", Time: time.Now()}); before != nil || err != nil {
+	if before, err := Pause(t.Context(), config, "", rule.OperatorAction{By: "ida", Time: time.Now()}); before != nil || err != nil {
 		t.Errorf("it was paused before %v, %v", before, err)
 	}
 }
@@ -35,15 +35,15 @@ func TestAWriteWithoutAnAnswerMayHaveBeenDone(t *testing.T) {
 	c := newCluster(t, "a")
 	a := c.agent("a", t.TempDir())
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
-	seen, err := Look(t.Context(), a.config)
+	seen, err := Inspect(t.Context(), a.config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	mark := rule.Mark{By: "olga", Time: time.Now()}
+	mark := rule.OperatorAction{By: "olga", Time: time.Now()}
 	for _, method := range []string{http.MethodPost, http.MethodPut} {
 		c.fails(lost(method))
 		_, err := Pause(t.Context(), a.config, "", mark)
-		if seen, lookErr := Look(t.Context(), a.config); lookErr != nil || seen.Control.Paused == nil || err == nil || !strings.Contains(err.Error(), "may still have been applied") {
+		if seen, lookErr := Inspect(t.Context(), a.config); lookErr != nil || seen.Control.Paused == nil || err == nil || !strings.Contains(err.Error(), "may still have been applied") {
 			t.Errorf("%s: %+v, %v, %v", method, seen.Control, lookErr, err)
 		}
 	}

@@ -28,10 +28,10 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations := statusAnnotations(c.standing)
 	c.mutex.Unlock()
 	labels := map[string]string{LabelCommit: running, LabelBlocked: "", LabelRolledBack: ""}
-	maps.Copy(annotations, map[string]string{AnnotationWaits: waitReason(node), AnnotationRunningSince: "", AnnotationBlocked: "", AnnotationRolledBack: "",
+	maps.Copy(annotations, map[string]string{AnnotationWaitingFor: waitReason(node), AnnotationRunningSince: "", AnnotationBlocked: "", AnnotationRolledBack: "",
 		AnnotationAPIServer: c.apiServerAddress(), AnnotationHistory: toJSON(recentChanges(node.Records))})
-	if desired := commitOrEmpty(node.Wanted); desired != "" {
-		annotations[AnnotationWanted] = desired
+	if desired := commitOrEmpty(node.Desired); desired != "" {
+		annotations[AnnotationDesired] = desired
 	}
 	if running != "" {
 		annotations[AnnotationRunningSince] = c.trackRunningSince(running, node.Facts.LastConfirmed, time.Now()).Format(time.RFC3339)
@@ -39,7 +39,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	rollbacks := c.updateRollbacks(running, block, time.Now())
 	if block != nil && !block.Replaced {
 		current := truncateReason(*block)
-		rollbacks = slices.DeleteFunc(slices.Clone(rollbacks), func(r rule.RolledBack) bool {
+		rollbacks = slices.DeleteFunc(slices.Clone(rollbacks), func(r rule.Rollback) bool {
 			if r.Commit == current.Commit {
 				current.Since = r.Since
 			}
@@ -66,7 +66,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 
 // statusAnnotations returns the annotations that show a node's status to operators. They are visible to anyone who can
 // read Nodes.
-func statusAnnotations(s status.Standing) map[string]string {
+func statusAnnotations(s status.Summary) map[string]string {
 	if s.Outcome == "" {
 		return map[string]string{}
 	}
@@ -84,10 +84,10 @@ func commitOrEmpty(revision *state.Origin) string {
 // waitReason returns the reason the desired revision has not been applied. Other nodes base their decisions on it.
 func waitReason(node status.Node) string {
 	switch {
-	case node.Waits != nil:
-		return node.Waits.For
+	case node.Wait != nil:
+		return node.Wait.Check
 	case node.NeedsFix():
-		return rule.ForFix
+		return rule.WaitingForFix
 	}
 	return ""
 }
@@ -107,8 +107,8 @@ func recentChanges(records []state.Record) []Change {
 	changes := []Change{}
 	for _, r := range records[max(0, len(records)-maxChanges):] {
 		change := Change{Commit: r.Commit, Outcome: r.Outcome, Started: r.Started, Ended: r.Ended, Reason: sanitize.Message(r.Reason, maxReasonBytes)}
-		if r.Away != nil {
-			change.Away = float64(r.Away.Total)
+		if r.Downtime != nil {
+			change.DowntimeSeconds = float64(r.Downtime.Total)
 		}
 		changes = append(changes, change)
 	}

@@ -19,14 +19,14 @@ import (
 func TestWhatANodeSaysOfItself(t *testing.T) {
 	place := &nodeselect.Place{Index: 2, Group: nodeselect.Group{Name: "cp"}}
 	stored := state.State{Confirmed: new(originOf("c1", "d1")), Rejected: []state.Rejection{rejectionOf("c2", "d2")}, Records: []state.Record{
-		{Origin: originOf("c1", "d1"), Outcome: "Confirmed", Started: noon, Ended: noon.Add(time.Minute), Away: &state.Away{Total: 3.5}},
+		{Origin: originOf("c1", "d1"), Outcome: "Confirmed", Started: noon, Ended: noon.Add(time.Minute), Downtime: &state.Downtime{Total: 3.5}},
 		{Origin: originOf("c2", "d2"), Outcome: "RolledBack", Reason: "etcd does not start"}}}
 	stored.Facts = factsOf(stored.Records...)
 	wants := func(commit, digest string) *state.LastSync {
-		return &state.LastSync{Time: noon, Wanted: new(originOf(commit, digest))}
+		return &state.LastSync{Time: noon, Desired: new(originOf(commit, digest))}
 	}
 	waits, refused := wants("c1", "d1"), wants("c2", "d2")
-	waits.Waits, refused.Outcome = &state.Waits{For: "etcd"}, "Refused"
+	waits.Wait, refused.Outcome = &state.Wait{Check: "etcd"}, "Refused"
 	for name, c := range map[string]struct {
 		state state.State
 		last  *state.LastSync
@@ -43,12 +43,12 @@ func TestWhatANodeSaysOfItself(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			log := logrus.New()
 			log.SetOutput(io.Discard)
-			now := status.Of(c.state, state.Holds{}, c.last)
+			now := status.New(c.state, state.Holds{}, c.last)
 			now.Place = c.place
 			says := New(Config{Log: log}, t.TempDir()).buildMetadata(now, newestBlock(now))
 			labels, annotations := says["labels"], says["annotations"]
 			var got []string
-			for _, text := range []string{labels[LabelGroup], labels[LabelCommit], labels[LabelBlocked], annotations[AnnotationWanted], annotations[AnnotationWaits]} {
+			for _, text := range []string{labels[LabelGroup], labels[LabelCommit], labels[LabelBlocked], annotations[AnnotationDesired], annotations[AnnotationWaitingFor]} {
 				if text == "" {
 					text = "-"
 				}

@@ -7,7 +7,7 @@ import (
 )
 
 // IsReachable reports whether the cluster's API server responds, even if it rejects the credential.
-func Answers(ctx context.Context, c Config) bool {
+func IsReachable(ctx context.Context, c Config) bool {
 	client, err := newAPIClient(c, defaultTimeouts.request)
 	if err != nil {
 		return false

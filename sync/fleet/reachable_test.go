@@ -14,15 +14,15 @@ func TestAClusterIsThereIfItsAPIServerAnswers(t *testing.T) {
 			w.WriteHeader(code)
 			_, _ = w.Write([]byte("{}"))
 		})
-		if got := Answers(t.Context(), c); got != want {
+		if got := IsReachable(t.Context(), c); got != want {
 			t.Errorf("after %d: %t", code, got)
 		}
 	}
 	server.Close()
-	if Answers(t.Context(), c) {
+	if IsReachable(t.Context(), c) {
 		t.Error("a server that is off answers")
 	}
-	if Answers(t.Context(), Config{Kubeconfig: "/none", Node: "cp-1"}) {
+	if IsReachable(t.Context(), Config{Kubeconfig: "/none", Node: "cp-1"}) {
 		t.Error("without a kubeconfig somebody answers")
 	}
 }

@@ -12,9 +12,9 @@ import (
 )
 
 // readPart reads one part of the fleet's state into the view.
-func (c *Cluster) readPart(ctx context.Context, client *apiClient, want rule.Want, part rule.Part) (err error) {
+func (c *Cluster) readPart(ctx context.Context, client *apiClient, want rule.Request, part rule.Part) (err error) {
 	v := &c.view
-	v.Read &^= part
+	v.Loaded &^= part
 	switch part {
 	case rule.PartControl:
 		v.Control, err = client.getControl(ctx)
@@ -41,7 +41,7 @@ func (c *Cluster) readPart(ctx context.Context, client *apiClient, want rule.Wan
 		}
 	}
 	if err == nil {
-		v.Read |= part
+		v.Loaded |= part
 	}
 	return err
 }
@@ -53,8 +53,8 @@ func (v *view) readBlocked(ctx context.Context, c *apiClient) error {
 	members, err := c.listNodes(ctx, LabelBlocked)
 	v.Blocked = toRuleNodes(members)
 	// The commit may have succeeded in the meantime on another node that had rolled it back.
-	if slices.ContainsFunc(v.Blocked, func(n rule.Node) bool { return n.BacksOff(v.commit) }) {
-		v.Read &^= rule.PartRollbacks
+	if slices.ContainsFunc(v.Blocked, func(n rule.Node) bool { return n.IsBackingOff(v.commit) }) {
+		v.Loaded &^= rule.PartRollbacks
 	}
 	return err
 }
@@ -68,13 +68,13 @@ const (
 )
 
 // listLaggingNodes returns a sample of the nodes in earlier groups that do not run the commit.
-func (c *apiClient) listLaggingNodes(ctx context.Context, want rule.Want) ([]rule.Node, error) {
+func (c *apiClient) listLaggingNodes(ctx context.Context, want rule.Request) ([]rule.Node, error) {
 	query := url.Values{"labelSelector": {setSelector(LabelGroup, groupNames(want.Place.Before)...) + "," + LabelCommit + " notin (" + want.Commit + ")"}, "limit": {strconv.Itoa(laggingSampleSize)}}
 	var lagging []rule.Node
 	for {
 		members, continueToken, err := c.listNodesPage(ctx, query)
 		lagging = append(lagging, toRuleNodes(members)...)
-		hasEnough := !want.Again && slices.ContainsFunc(members, func(m Member) bool { return m.Ready })
+		hasEnough := !want.IsRetry && slices.ContainsFunc(members, func(m Member) bool { return m.Ready })
 		if err != nil || continueToken == "" || hasEnough {
 			return lagging, err
 		}
@@ -86,7 +86,7 @@ func (c *apiClient) listLaggingNodes(ctx context.Context, want rule.Want) ([]rul
 // nearestGroups returns the earlier groups to read in full before this node requests a slot: the immediately preceding
 // group, groups with an unready node that does not run the commit, and the group that the node last waited for. Only
 // the next node in the queue reads all groups. Otherwise, a thousand nodes would each read a thousand Nodes at once.
-func (v *view) nearestGroups(want rule.Want) []string {
+func (v *view) nearestGroups(want rule.Request) []string {
 	names := groupNames(want.Place.Before)
 	last := names[len(names)-1]
 	return slices.DeleteFunc(names, func(name string) bool {
@@ -97,7 +97,7 @@ func (v *view) nearestGroups(want rule.Want) []string {
 
 // readEarlierGroups reads the nodes of the named groups and then the slots, because an unready node may hold a slot and
 // may have failed on this commit. It reads the slots of slotGroups, or of all groups if none is given.
-func (v *view) readEarlierGroups(ctx context.Context, c *apiClient, want rule.Want, names []string, slotGroups ...string) (err error) {
+func (v *view) readEarlierGroups(ctx context.Context, c *apiClient, want rule.Request, names []string, slotGroups ...string) (err error) {
 	var members []Member
 	if len(names) > 0 {
 		if members, err = c.listNodes(ctx, setSelector(LabelGroup, names...)); err != nil {
@@ -107,16 +107,16 @@ func (v *view) readEarlierGroups(ctx context.Context, c *apiClient, want rule.Wa
 	if v.Slots, err = c.listSlots(ctx, slotGroups...); err != nil {
 		return err
 	}
-	earlier := rule.Groups(toRuleNodes(members), v.Slots)
+	earlier := rule.IndexByGroup(toRuleNodes(members), v.Slots)
 	maps.DeleteFunc(v.Groups, func(name string, _ rule.Group) bool { return name != v.group })
 	for _, name := range names {
 		v.Groups[name] = earlier[name]
 	}
-	if v.Broken, err = c.findDepartedNodes(ctx, v.Slots, v.isRequested); err != nil {
+	if v.Departed, err = c.findDepartedNodes(ctx, v.Slots, v.isRequested); err != nil {
 		return err
 	}
 	relevant := slices.DeleteFunc(slices.Clone(v.Slots), func(s rule.Slot) bool {
-		isExclusive := (want.Etcd && s.Etcd) || (want.Again && s.Again)
+		isExclusive := (want.ChangesEtcd && s.ChangesEtcd) || (want.IsRetry && s.IsRetry)
 		return !slices.Contains(names, s.Group) && !isExclusive
 	})
 	return v.readDeletedHolders(ctx, c, relevant, members)
@@ -124,17 +124,17 @@ func (v *view) readEarlierGroups(ctx context.Context, c *apiClient, want rule.Wa
 
 // readSlots reads the slots of the node's own group. A deleted Node in any group may have blocked the commit, so a node
 // that will not read all slots later reads them here, in the same request.
-func (v *view) readSlots(ctx context.Context, c *apiClient, want rule.Want) error {
+func (v *view) readSlots(ctx context.Context, c *apiClient, want rule.Request) error {
 	var groups []string
 	if len(want.Place.Before) > 0 && !want.IsFix {
 		groups = []string{v.group}
 	}
 	slots, err := c.listSlots(ctx, groups...)
 	own := v.Groups[v.group]
-	own.Slots = rule.Groups(nil, slots)[v.group].Slots
+	own.Slots = rule.IndexByGroup(nil, slots)[v.group].Slots
 	v.Groups[v.group] = own
 	if err == nil {
-		v.Broken, err = c.findDepartedNodes(ctx, slots, v.isRequested)
+		v.Departed, err = c.findDepartedNodes(ctx, slots, v.isRequested)
 	}
 	return err
 }
@@ -159,7 +159,7 @@ func (c *Cluster) readMembers(ctx context.Context, client *apiClient) error {
 // readDeletedHolders records which slot holders no longer have a Node.
 func (v *view) readDeletedHolders(ctx context.Context, c *apiClient, slots []rule.Slot, members []Member) error {
 	deleted, err := c.findDeletedHolders(ctx, slots, members)
-	maps.Copy(v.Gone, deleted)
+	maps.Copy(v.DeletedHolders, deleted)
 	return err
 }
 

@@ -24,7 +24,7 @@ type record struct {
 	RunningSince time.Time `json:"since"`
 
 	// RolledBack lists the rollbacks on this node, newest first.
-	RolledBack []rule.RolledBack `json:"rolledBack,omitempty"`
+	RolledBack []rule.Rollback `json:"rolledBack,omitempty"`
 }
 
 const recordFile = "turn.json"

@@ -32,13 +32,13 @@ const (
 // Report queues the node's status summary and events, and returns immediately. A newer summary replaces a queued one,
 // and a full queue drops its oldest event. With rollout slots, the next SyncStatus publishes the summary in the same
 // request as the rest of the status.
-func (c *Cluster) Report(standing status.Standing, events ...Event) {
+func (c *Cluster) Report(standing status.Summary, events ...Event) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	c.standing = standing
 	c.events = append(c.events, events...)
 	c.events = slices.Clone(c.events[max(0, len(c.events)-cmp.Or(c.config.Limits.QueuedEvents, maxQueuedEvents)):])
-	wait.End(c.wake)
+	wait.Wake(c.wake)
 }
 
 // Serve sends the reports that Report has queued until ctx is done. It then spends up to one more second on reports that
@@ -81,7 +81,7 @@ func (c *Cluster) Serve(ctx context.Context) {
 			c.config.Log.WithError(err).Debug("failed to publish the node status to the cluster; retrying")
 		}
 		delay := retryBackoff.NextBackOff()
-		if !wait.For(ctx, max(delay/2+wait.Jitter(c.config.Random, delay), retryAfter(err))) {
+		if !wait.Sleep(ctx, max(delay/2+wait.Jitter(c.config.Random, delay), retryAfter(err))) {
 			return
 		}
 	}

@@ -107,11 +107,11 @@ func (c *apiClient) send(request *http.Request, path string, out any) error {
 	case response.StatusCode == http.StatusUnauthorized:
 		err = fmt.Errorf("%w; the credential in %s is invalid or has expired; renew it (see examples/cluster/README.md)", failure, c.Kubeconfig)
 		// An operator's kubeconfig may have a relative path.
-		if !c.Operator {
-			err = secretfile.Refused(err, c.Kubeconfig)
+		if !c.IsOperator {
+			err = secretfile.WithRotationHint(err, c.Kubeconfig)
 		}
 		return &permanentError{err}
-	case response.StatusCode == http.StatusForbidden && c.Operator:
+	case response.StatusCode == http.StatusForbidden && c.IsOperator:
 		return &permanentError{fmt.Errorf("%w; this requires membership in the group perch:operators and the RBAC rules from `kubectl apply -k examples/cluster`", failure)}
 	case response.StatusCode == http.StatusForbidden:
 		return &permanentError{fmt.Errorf("%w; %s must use this agent's own identity, and examples/cluster must be applied", failure, c.Kubeconfig)}

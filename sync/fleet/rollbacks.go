@@ -30,7 +30,7 @@ func (c *Cluster) currentBlock(node status.Node) *rule.Block {
 		return block
 	}
 	change := node.Facts.Revision(block.Digest).LastChange
-	i := slices.IndexFunc(c.record.RolledBack, func(r rule.RolledBack) bool { return r.Commit == block.Commit })
+	i := slices.IndexFunc(c.record.RolledBack, func(r rule.Rollback) bool { return r.Commit == block.Commit })
 	if change.Tick == 0 || i < 0 {
 		return block
 	}
@@ -42,13 +42,13 @@ func (c *Cluster) currentBlock(node status.Node) *rule.Block {
 
 // updateRollbacks updates the stored rollbacks and returns them. The node's state is not sufficient, because it names
 // only the first of several commits with the same digest and does not record that a commit eventually succeeded.
-func (c *Cluster) updateRollbacks(running string, block *rule.Block, now time.Time) []rule.RolledBack {
+func (c *Cluster) updateRollbacks(running string, block *rule.Block, now time.Time) []rule.Rollback {
 	next := slices.Clone(c.record.RolledBack)
 	if block != nil {
-		i := slices.IndexFunc(next, func(r rule.RolledBack) bool { return r.Commit == block.Commit })
+		i := slices.IndexFunc(next, func(r rule.Rollback) bool { return r.Commit == block.Commit })
 		isRecorded := i >= 0 && block.Time.Equal(next[i].Time) && block.Until.Equal(next[i].Until)
 		if !isRecorded {
-			last := rule.RolledBack{Block: *block}
+			last := rule.Rollback{Block: *block}
 			last.Reason = sanitize.Message(block.Reason, maxRollbackReasonBytes)
 			last.Replaced = false
 			last.Since = block.Time
@@ -61,11 +61,11 @@ func (c *Cluster) updateRollbacks(running string, block *rule.Block, now time.Ti
 	}
 	for i := range next {
 		hasSucceeded := next[i].Commit == running && (block == nil || block.Commit != running)
-		if hasSucceeded && next[i].Ran.IsZero() {
-			next[i].Ran = now.UTC().Truncate(time.Second)
+		if hasSucceeded && next[i].SucceededAt.IsZero() {
+			next[i].SucceededAt = now.UTC().Truncate(time.Second)
 		}
 	}
-	next = slices.DeleteFunc(next, func(r rule.RolledBack) bool { return now.Sub(r.Time) > maxRollbackAge })
+	next = slices.DeleteFunc(next, func(r rule.Rollback) bool { return now.Sub(r.Time) > maxRollbackAge })
 	next = next[:min(len(next), cmp.Or(c.config.Limits.Rollbacks, maxRollbacks))]
 	if toJSON(next) != toJSON(c.record.RolledBack) {
 		c.record.RolledBack = next

@@ -21,7 +21,7 @@ func (s self) backsOff() self {
 
 // again is where it stands once it may try it again.
 func (s self) again() self {
-	s.Waits = rule.ForSlot
+	s.Waits = rule.WaitingForSlot
 	return s
 }
 

@@ -153,8 +153,8 @@ func eventually(t *testing.T, what string, is func() bool) {
 
 var at = time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC)
 
-func standing(outcome lifecycle.Outcome) status.Standing {
-	return status.Standing{Outcome: outcome, Confirmed: state.Origin{Commit: "c-" + string(outcome), Digest: "d"}, Since: at}
+func standing(outcome lifecycle.Outcome) status.Summary {
+	return status.Summary{Outcome: outcome, Confirmed: state.Origin{Commit: "c-" + string(outcome), Digest: "d"}, Since: at}
 }
 
 func event(reason string) Event {

@@ -28,7 +28,7 @@ func (c *apiClient) addBlock(l *coordinationv1.Lease, block *rule.Block) bool {
 	if limit := c.Limits.SlotBlocks; limit > 0 {
 		others = others[:min(len(others), limit-1)]
 	}
-	writeSlotBlocks(l, slices.Insert(others, 0, rule.BlockedBy{Node: c.Node, Block: truncateReason(*block)}))
+	writeSlotBlocks(l, slices.Insert(others, 0, rule.NodeBlock{Node: c.Node, Block: truncateReason(*block)}))
 	if l.Annotations[AnnotationBlocked] == previous {
 		return false
 	}
@@ -37,19 +37,19 @@ func (c *apiClient) addBlock(l *coordinationv1.Lease, block *rule.Block) bool {
 }
 
 // readSlotBlocks returns the blocks in a slot, newest first.
-func readSlotBlocks(l *coordinationv1.Lease) []rule.BlockedBy {
-	var newest rule.BlockedBy
+func readSlotBlocks(l *coordinationv1.Lease) []rule.NodeBlock {
+	var newest rule.NodeBlock
 	if json.Unmarshal([]byte(l.Annotations[AnnotationBlocked]), &newest) != nil {
 		return nil
 	}
-	blocks := append([]rule.BlockedBy{newest}, newest.Before...)
-	blocks[0].Before = nil
+	blocks := append([]rule.NodeBlock{newest}, newest.Earlier...)
+	blocks[0].Earlier = nil
 	return blocks
 }
 
 // writeSlotBlocks stores blocks in a slot. Older blocks are nested in the newest, because agents of the first release
 // read only that one.
-func writeSlotBlocks(l *coordinationv1.Lease, blocks []rule.BlockedBy) {
+func writeSlotBlocks(l *coordinationv1.Lease, blocks []rule.NodeBlock) {
 	if len(blocks) == 0 {
 		setAnnotation(l, AnnotationBlocked, "")
 		return
@@ -57,13 +57,13 @@ func writeSlotBlocks(l *coordinationv1.Lease, blocks []rule.BlockedBy) {
 	newest := blocks[0]
 	for _, block := range blocks[1:min(len(blocks), maxSlotBlocks)] {
 		block.Reason = sanitize.Message(block.Reason, maxRollbackReasonBytes)
-		newest.Before = append(newest.Before, block)
+		newest.Earlier = append(newest.Earlier, block)
 	}
 	setAnnotation(l, AnnotationBlocked, toJSON(newest))
 }
 
-func removeBlocks(blocks []rule.BlockedBy, commit string) []rule.BlockedBy {
-	return slices.DeleteFunc(blocks, func(v rule.BlockedBy) bool { return v.Commit == commit })
+func removeBlocks(blocks []rule.NodeBlock, commit string) []rule.NodeBlock {
+	return slices.DeleteFunc(blocks, func(v rule.NodeBlock) bool { return v.Commit == commit })
 }
 
 // findDepartedNodes returns the nodes whose block of a relevant commit is recorded only in a slot. Their Nodes were
@@ -92,5 +92,5 @@ func (c *apiClient) findDepartedNodes(ctx context.Context, slots []rule.Slot, is
 // hasRecordOf reports whether a Node records that it runs, has blocked or has rolled back a commit.
 func hasRecordOf(node metav1.ObjectMeta, commit string) bool {
 	return node.Labels[LabelBlocked] == commit || node.Labels[LabelCommit] == commit ||
-		slices.ContainsFunc(parseRollbacks(node), func(r rule.RolledBack) bool { return r.Commit == commit })
+		slices.ContainsFunc(parseRollbacks(node), func(r rule.Rollback) bool { return r.Commit == commit })
 }

@@ -29,13 +29,13 @@ func (c *Cluster) Acquire(ctx context.Context, node status.Node, changesEtcd boo
 		return newUnreachableError(node, wait, c.connection.lastErr)
 	}
 	err := c.acquire(timeoutCtx, node, changesEtcd)
-	var wait *rule.NotNow
+	var wait *rule.RetryAfterError
 	switch {
 	// Jitter keeps nodes that received the same push from retrying in lockstep.
 	case errors.As(err, &wait):
 		c.connection.recordSuccess(wait.After)
-		return &rule.NotNow{Reason: wait.Reason, Soaks: wait.Soaks, After: wait.After + c.connection.jitter(wait.After)}
-	case err == nil, errors.As(err, new(*rule.Refused)):
+		return &rule.RetryAfterError{Reason: wait.Reason, IsSoaking: wait.IsSoaking, After: wait.After + c.connection.jitter(wait.After)}
+	case err == nil, errors.As(err, new(*rule.RefusedError)):
 		c.connection.recordSuccess(0)
 		return err
 	case ctx.Err() != nil:
@@ -75,8 +75,8 @@ const missingNodeRetryInterval = 20 * time.Second
 const callTimeout = 45 * time.Second
 
 func newUnreachableError(node status.Node, after time.Duration, err error) error {
-	return &rule.NotNow{After: after, Reason: fmt.Sprintf("commit %.12s is waiting: failed to request a rollout slot from the cluster, and no new change starts "+
-		"without one: %v; run `perch sync --alone` to proceed anyway", node.Wanted.Commit, err)}
+	return &rule.RetryAfterError{After: after, Reason: fmt.Sprintf("commit %.12s is waiting: failed to request a rollout slot from the cluster, and no new change starts "+
+		"without one: %v; run `perch sync --alone` to proceed anyway", node.Desired.Commit, err)}
 }
 
 func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd bool) error {
@@ -85,44 +85,44 @@ func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd boo
 		return err
 	}
 	block := c.currentBlock(node)
-	want := rule.Want{Node: c.config.Node, Commit: node.Wanted.Commit, Place: *node.Place, Etcd: changesEtcd, Again: isDesiredBlocked(node, block)}
+	want := rule.Request{Node: c.config.Node, Commit: node.Desired.Commit, Place: *node.Place, ChangesEtcd: changesEtcd, IsRetry: isDesiredBlocked(node, block)}
 	// A node that requests a rolled-back commit again was only backing off from it.
-	if want.Again && block.Until.IsZero() {
+	if want.IsRetry && block.Until.IsZero() {
 		block.Until = block.Time
 	}
 	decision, err := c.decide(ctx, client, want, c.buildMetadata(node, block))
 	if err != nil {
 		return err
 	}
-	if decision.No != nil {
-		return decision.No
+	if decision.Err != nil {
+		return decision.Err
 	}
 	if err := c.claimSlot(ctx, client, decision.Slot, want); err != nil {
 		return err
 	}
-	if want.Etcd || want.Again {
+	if want.ChangesEtcd || want.IsRetry {
 		// If two nodes acquired slots concurrently, at least one of them now sees the other and releases its slot.
 		if err := c.readPart(ctx, client, want, rule.PartOtherGroups); err != nil {
 			return err
 		}
-		if decision := rule.Decide(want, &c.view.Fleet); decision.No != nil {
-			return decision.No
+		if decision := rule.Decide(want, &c.view.Fleet); decision.Err != nil {
+			return decision.Err
 		}
 	}
-	c.config.Log.WithField("group", want.Place.Group.Name).WithField("commit", sanitize.Hash(want.Commit)).Info("acquired rollout slot")
+	c.config.Log.WithField("group", want.Place.Group.Name).WithField("commit", sanitize.ShortHash(want.Commit)).Info("acquired rollout slot")
 	return nil
 }
 
 // claimSlot acquires a slot, provided that it has not changed since it was read. A slot that this node already holds is
 // written again, so that any release still in flight fails with a conflict.
-func (c *Cluster) claimSlot(ctx context.Context, client *apiClient, slot rule.Slot, want rule.Want) error {
+func (c *Cluster) claimSlot(ctx context.Context, client *apiClient, slot rule.Slot, want rule.Request) error {
 	if err := c.setMayHoldSlot(true); err != nil {
 		return err
 	}
 	lease, err := client.claimLease(ctx, slot, want)
 	switch {
 	case hasStatusCode(err, http.StatusConflict):
-		return &rule.NotNow{After: time.Second, Reason: fmt.Sprintf("commit %.12s is waiting for a rollout slot: another node acquired it first", want.Commit)}
+		return &rule.RetryAfterError{After: time.Second, Reason: fmt.Sprintf("commit %.12s is waiting for a rollout slot: another node acquired it first", want.Commit)}
 	case err != nil:
 		c.unconfirmedWriteAt = time.Now()
 		return err

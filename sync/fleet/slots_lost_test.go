@@ -60,7 +60,7 @@ func TestWithoutAnAnswerThereIsNoSlot(t *testing.T) {
 				}
 				err := a.Acquire(t.Context(), in(cp, c1))
 				waits(t, err, words...)
-				var wait *rule.NotNow
+				var wait *rule.RetryAfterError
 				if errors.As(err, &wait) && name == "there are too many" && wait.After < 30*time.Second {
 					t.Errorf("it asks again after %s", wait.After)
 				}
@@ -218,7 +218,7 @@ func TestAClusterThatDoesNotAnswerIsLeftAlone(t *testing.T) {
 		return true
 	})
 	for i := range 3 {
-		var wait *rule.NotNow
+		var wait *rule.RetryAfterError
 		err := later(a).Acquire(t.Context(), in(cp, c1))
 		if waits(t, err, "500", "no etcd"); errors.As(err, &wait) && wait.After < initialBackoff<<i/2 {
 			t.Errorf("after %d failures it waits for %s", i+1, wait.After)

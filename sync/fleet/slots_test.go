@@ -14,7 +14,7 @@ import (
 // waits says why a node has to wait, or fails the test.
 func waits(t *testing.T, err error, words ...string) {
 	t.Helper()
-	var wait *rule.NotNow
+	var wait *rule.RetryAfterError
 	if !errors.As(err, &wait) || wait.After <= 0 {
 		t.Fatalf("it does not wait: %v", err)
 	}
@@ -45,7 +45,7 @@ func TestASlotIsAcquiredAndReleasedWhenTheNodeIsHealthy(t *testing.T) {
 	b.Settle(t.Context(), in(cp, c1), true)
 	waits(t, b.Acquire(t.Context(), in(cp, c1)), "queued behind node a in group \"cp\"")
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
-	if c.holder("cp-0") != "a" || c.says("a", "annotations", AnnotationWanted) != c1 || c.says("a", "labels", LabelGroup) != "cp" || c.says("a", "labels", LabelCommit) != old {
+	if c.holder("cp-0") != "a" || c.says("a", "annotations", AnnotationDesired) != c1 || c.says("a", "labels", LabelGroup) != "cp" || c.says("a", "labels", LabelCommit) != old {
 		t.Errorf("%s: %v", c.holder("cp-0"), c.objects[nodesPath+"/a"])
 	}
 	waits(t, b.Acquire(t.Context(), in(cp, c1)), "node a has held a rollout slot since")
@@ -91,7 +91,7 @@ func TestACommitThatDidNotRunGoesNoFurther(t *testing.T) {
 	if settled := later(a).Settle(t.Context(), taken, true); settled != (outcome{}) || c.holder("cp-0") != "-" || len(c.says("a", "annotations", AnnotationBlocked)) > 2000 {
 		t.Fatalf("%+v, and the slot is held by %s", settled, c.holder("cp-0"))
 	}
-	var refused *rule.Refused
+	var refused *rule.RefusedError
 	if err := b.Acquire(t.Context(), in(cp, c1)); !errors.As(err, &refused) || c.holder("cp-0") != "-" {
 		t.Fatalf("it goes on to the next node: %v", err)
 	}

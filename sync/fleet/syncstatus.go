@@ -19,7 +19,7 @@ import (
 //
 // If an operator has requested a fleet-wide retry of the blocked commit, SyncStatus records the request in the agent's
 // state directory.
-func (c *Cluster) Settle(ctx context.Context, node status.Node) (retryDelay time.Duration) {
+func (c *Cluster) SyncStatus(ctx context.Context, node status.Node) (retryDelay time.Duration) {
 	timeoutCtx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if c.lock(timeoutCtx) != nil {
@@ -28,7 +28,7 @@ func (c *Cluster) Settle(ctx context.Context, node status.Node) (retryDelay time
 	defer c.unlock()
 	block := c.currentBlock(node)
 	next := c.buildMetadata(node, block)
-	shouldRelease := node.AtRest() && (c.record.MayHoldSlot || !c.hasScannedSlots)
+	shouldRelease := node.IsIdle() && (c.record.MayHoldSlot || !c.hasScannedSlots)
 	shouldCheckRetry := isDesiredBlocked(node, block) && time.Since(c.retryCheckedAt) > retryCheckInterval
 	if c.isPublished(next) && !shouldRelease && !shouldCheckRetry {
 		return 0
@@ -50,12 +50,12 @@ func (c *Cluster) Settle(ctx context.Context, node status.Node) (retryDelay time
 		return c.connection.recordFailure(err, time.Now())
 	}
 	// A node that is waiting for a slot keeps the connection for its next request.
-	if waitReason(node) != rule.ForSlot {
+	if waitReason(node) != rule.WaitingForSlot {
 		c.connection.recordSuccess(0)
 	}
 	c.rejections = 0
 	// A write that got no response may still give this node a slot.
-	if node.AtRest() && c.record.MayHoldSlot {
+	if node.IsIdle() && c.record.MayHoldSlot {
 		return max(time.Second, time.Until(c.unconfirmedWriteAt.Add(c.inFlightTimeout)))
 	}
 	return 0
@@ -69,7 +69,7 @@ func (c *Cluster) recordBlock(ctx context.Context, client *apiClient, block rule
 		if err != nil {
 			return err
 		}
-		held := rule.Held(c.config.Node, slots)
+		held := rule.FindHeldSlot(c.config.Node, slots)
 		if held == nil {
 			return nil
 		}
@@ -121,8 +121,8 @@ func (c *Cluster) syncStatus(ctx context.Context, node status.Node, next nodeMet
 		return err
 	}
 	c.retryCheckedAt = time.Now()
-	if control.Lifted(c.config.Node, *block) {
-		if err := state.AskRetry(c.stateDir, []string{block.Digest}); err != nil {
+	if control.IsLifted(c.config.Node, *block) {
+		if err := state.RequestRetry(c.stateDir, []string{block.Digest}); err != nil {
 			c.config.Log.WithError(err).Error("failed to record the operator's fleet-wide retry request")
 		}
 	}
@@ -135,7 +135,7 @@ const retryCheckInterval = 5 * time.Minute
 // isDesiredBlocked reports whether the blocked commit is still the node's desired commit. No other commit is retried,
 // even at an operator's request.
 func isDesiredBlocked(node status.Node, block *rule.Block) bool {
-	return block != nil && block.Commit == commitOrEmpty(node.Wanted)
+	return block != nil && block.Commit == commitOrEmpty(node.Desired)
 }
 
 // releaseSlots releases every slot that this node holds, in any group. It lists the slots only if the acquired slot has

@@ -35,13 +35,13 @@ const maxMembersAge = 30 * time.Second
 
 // decide reads parts of the fleet's state until rule.Decide reaches a decision. Along the way, it publishes the commit
 // that this node is requesting.
-func (c *Cluster) decide(ctx context.Context, client *apiClient, want rule.Want, next nodeMetadata) (rule.Decision, error) {
+func (c *Cluster) decide(ctx context.Context, client *apiClient, want rule.Request, next nodeMetadata) (rule.Decision, error) {
 	v := &c.view
 	v.invalidate(want, time.Now())
 	want.Since = v.firstRequestAt
 	// If a request fails, the next call resumes from this group.
 	v.lastDecision = rule.Decision{Group: v.lastDecision.Group}
-	if v.Read&rule.PartMembers != 0 {
+	if v.Loaded&rule.PartMembers != 0 {
 		// No other part is relevant until a slot has been released.
 		if err := c.readPart(ctx, client, want, rule.PartSlots); err != nil {
 			return v.lastDecision, err
@@ -50,7 +50,7 @@ func (c *Cluster) decide(ctx context.Context, client *apiClient, want rule.Want,
 			v.lastDecision = d
 			return d, nil
 		}
-		v.Read &^= rule.PartControl | rule.PartBlocked | rule.PartMembers
+		v.Loaded &^= rule.PartControl | rule.PartBlocked | rule.PartMembers
 	}
 	for {
 		d := rule.Decide(want, &v.Fleet)
@@ -71,7 +71,7 @@ func (c *Cluster) decide(ctx context.Context, client *apiClient, want rule.Want,
 		// Publish only after the block checks have passed, so that a refused request is not published.
 		if d.Missing > rule.PartRollbacks && !want.IsFix {
 			if err := c.patchNode(ctx, client, next); hasStatusCode(err, http.StatusNotFound) {
-				return d, &rule.NotNow{After: missingNodeRetryInterval, Reason: fmt.Sprintf("commit %.12s is waiting: Node %s does not exist, so it cannot acquire a rollout slot; the kubelet "+
+				return d, &rule.RetryAfterError{After: missingNodeRetryInterval, Reason: fmt.Sprintf("commit %.12s is waiting: Node %s does not exist, so it cannot acquire a rollout slot; the kubelet "+
 					"registers the Node at startup, and node.name must match the kubelet's node name",
 					want.Commit, want.Node)}
 			} else if err != nil {
@@ -85,30 +85,30 @@ func (c *Cluster) decide(ctx context.Context, client *apiClient, want rule.Want,
 }
 
 // invalidate discards the part that last stopped the node, and the parts that must be fresh before it may proceed.
-func (v *view) invalidate(want rule.Want, now time.Time) {
+func (v *view) invalidate(want rule.Request, now time.Time) {
 	if v.commit != want.Commit || v.group != want.Place.Group.Name {
 		*v = view{commit: want.Commit, group: want.Place.Group.Name, firstRequestAt: now}
 		v.Groups = map[string]rule.Group{}
-		v.Gone = map[string]bool{}
+		v.DeletedHolders = map[string]bool{}
 		v.EligibleSince = map[string]time.Time{}
 	}
 	v.Now = now
 	// The blocks of deleted Nodes are reread from the slots, because the commit may have succeeded there since.
-	v.Broken = nil
-	var wait *rule.NotNow
+	v.Departed = nil
+	var wait *rule.RetryAfterError
 	switch {
 	case want.IsFix: // Fixes are rare, so nothing is cached.
-		v.Read = 0
+		v.Loaded = 0
 	case v.lastDecision.IsFull && now.Sub(v.membersReadAt) < maxMembersAge:
-		v.Read &^= rule.PartSlots | rule.PartOtherGroups | rule.PartRecheck
-	case v.lastDecision.Part == rule.PartMembers, v.lastDecision.No == nil: // Another node may have acquired the slot first.
-		v.Read &= rule.PartRollbacks | rule.PartLagging | rule.PartNearestGroups
-	case errors.As(v.lastDecision.No, &wait) && wait.Soaks: // Nothing can shorten a soak.
-		v.Read &= rule.PartRollbacks | rule.PartNearestGroups
+		v.Loaded &^= rule.PartSlots | rule.PartOtherGroups | rule.PartRecheck
+	case v.lastDecision.Part == rule.PartMembers, v.lastDecision.Err == nil: // Another node may have acquired the slot first.
+		v.Loaded &= rule.PartRollbacks | rule.PartLagging | rule.PartNearestGroups
+	case errors.As(v.lastDecision.Err, &wait) && wait.IsSoaking: // Nothing can shorten a soak.
+		v.Loaded &= rule.PartRollbacks | rule.PartNearestGroups
 	case v.lastDecision.Part > rule.PartRollbacks:
-		v.Read &= rule.PartRollbacks
+		v.Loaded &= rule.PartRollbacks
 	default:
-		v.Read = 0
+		v.Loaded = 0
 	}
 }
 
@@ -121,9 +121,9 @@ const (
 )
 
 // adjustRetryDelay sets the retry delay for a node that is waiting for lagging nodes in an earlier group.
-func (v *view) adjustRetryDelay(want rule.Want) {
-	var wait *rule.NotNow
-	if v.lastDecision.Part != rule.PartLagging || !errors.As(v.lastDecision.No, &wait) {
+func (v *view) adjustRetryDelay(want rule.Request) {
+	var wait *rule.RetryAfterError
+	if v.lastDecision.Part != rule.PartLagging || !errors.As(v.lastDecision.Err, &wait) {
 		return
 	}
 	wait.After = distantGroupInterval

@@ -47,7 +47,7 @@ func TestAGroupBeginsAfterTheOneBefore(t *testing.T) {
 	}
 	began := func(ago time.Duration) { a.view.Groups["canary"].Members[0].RunningSince = time.Now().Add(-ago) } // as far as it knows
 	began(59 * time.Minute)
-	var wait *rule.NotNow
+	var wait *rule.RetryAfterError
 	if err := a.Acquire(t.Context(), after); !errors.As(err, &wait) || wait.After > 80*time.Second {
 		t.Errorf("a minute is left of it, and it waits for %s", wait.After)
 	}
@@ -145,7 +145,7 @@ func TestAGroupThatACommitDoesNotChangeOpensNothing(t *testing.T) {
 
 // All nodes of ten groups are read by who is next alone: a thousand that wait would read a thousand each.
 func TestOfFarGroupsOnlyThoseAreReadThatMayNotBeDone(t *testing.T) {
-	want := rule.Want{Commit: c1, Place: nodeselect.Place{Group: cp, Before: []nodeselect.Group{{Name: "far"}, {Name: "soaks"}, {Name: "away"}, {Name: "last"}}}}
+	want := rule.Request{Commit: c1, Place: nodeselect.Place{Group: cp, Before: []nodeselect.Group{{Name: "far"}, {Name: "soaks"}, {Name: "away"}, {Name: "last"}}}}
 	v := view{lastDecision: rule.Decision{Group: "soaks"}, Fleet: rule.Fleet{Lagging: []rule.Node{{Name: "i", Group: "away"}}}}
 	if got := v.nearestGroups(want); !slices.Equal(got, []string{"soaks", "away", "last"}) {
 		t.Errorf("%v", got)

@@ -31,11 +31,11 @@ const defaultEtcdPrefix = "/registry"
 func checkAPIServerFlags(c Change) []Objection {
 	var objections []Objection
 	for _, step := range planTransitions(findInstances(c.establishedPods(), apiServer), findInstances(c.After, apiServer)) {
-		if step.added == nil || step.added.settings.Hidden != "" {
+		if step.added == nil || step.added.settings.IncompleteReason != "" {
 			continue
 		}
 		for _, old := range step.removed {
-			change := flagChange{old: old, next: *step.added, isRepair: c.Undoes}
+			change := flagChange{old: old, next: *step.added, isRepair: c.IsDriftRepair}
 			objections = slices.Concat(objections, change.checkIssuers(), change.checkAudiences(), change.checkKeyFiles(), change.checkEncryption(), change.checkEtcdPrefix())
 		}
 	}
@@ -65,7 +65,7 @@ func (f flagChange) checkIssuers() []Objection {
 // checkAudiences checks --api-audiences, which defaults to the issuers. An audience that is dropped together with its
 // issuer is not reported twice.
 func (f flagChange) checkAudiences() []Objection {
-	if f.isRepair || f.old.settings.Hidden != "" {
+	if f.isRepair || f.old.settings.IncompleteReason != "" {
 		return nil
 	}
 	lostIssuers := droppedValues(f.old.settings.Values(issuerFlag), f.next.settings.Values(issuerFlag))
@@ -118,7 +118,7 @@ func (f flagChange) checkEncryption() []Objection {
 }
 
 func (f flagChange) checkEtcdPrefix() []Objection {
-	if f.isRepair || f.old.settings.Hidden != "" {
+	if f.isRepair || f.old.settings.IncompleteReason != "" {
 		return nil
 	}
 	return f.newObjections(etcdPrefixFlag, droppedValues([]string{effectiveEtcdPrefix(f.old)}, []string{effectiveEtcdPrefix(f.next)}),
@@ -152,11 +152,11 @@ func (f flagChange) newObjection(flag, reason string) Objection {
 // value.
 func droppedValues(old, next []string) []string {
 	added := slices.DeleteFunc(slices.Clone(next), func(value string) bool { return slices.Contains(old, value) })
-	if slices.ContainsFunc(added, func(value string) bool { return !controlplane.IsKnown(value) }) {
+	if slices.ContainsFunc(added, func(value string) bool { return !controlplane.IsResolved(value) }) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(old), func(value string) bool {
-		mayBeInlined := !controlplane.IsKnown(value) && len(added) > 0
+		mayBeInlined := !controlplane.IsResolved(value) && len(added) > 0
 		return value == "" || slices.Contains(next, value) || mayBeInlined
 	})
 }

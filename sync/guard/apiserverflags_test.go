@@ -82,7 +82,7 @@ func TestObjections_APIServerFlags(t *testing.T) {
 			for flag := range strings.FieldsSeq(tt.dropped) {
 				want = append(want, "kube-system/api 1.37.2 without "+flag)
 			}
-			change := Change{Before: apiServerWithFlags(t, tt.before), After: apiServerWithFlags(t, tt.after), Undoes: tt.isRepair}
+			change := Change{Before: apiServerWithFlags(t, tt.before), After: apiServerWithFlags(t, tt.after), IsDriftRepair: tt.isRepair}
 			objects(t, change, nodeselect.VersionSkew, want...)
 		})
 	}

@@ -46,7 +46,7 @@ func (p instance) nameAndRelease() string {
 		return p.String()
 	}
 	if _, digest, isPinned := strings.Cut(p.image, "@sha256:"); isPinned {
-		return p.name + " sha256:" + sanitize.Hash(digest)
+		return p.name + " sha256:" + sanitize.ShortHash(digest)
 	}
 	return p.name
 }
@@ -59,7 +59,7 @@ func (p instance) String() string { return p.name + " " + p.version.String() }
 func findInstances(set render.Manifests, components ...string) []instance {
 	var found []instance
 	for _, m := range set {
-		for _, c := range controlplane.Of(m.Pod) {
+		for _, c := range controlplane.Detect(m.Pod) {
 			if !slices.Contains(components, c.Name) {
 				continue
 			}

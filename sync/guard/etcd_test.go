@@ -57,7 +57,7 @@ func TestARefusedEtcdIsToldItsWay(t *testing.T) {
 		"a major":      {"3.7.3", "4.0.0", "restore a snapshot"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := Objections(Change{Before: node(t, "etcd=etcd:"+tt.before), After: node(t, "etcd=etcd:"+tt.after)})
+			got := Check(Change{Before: node(t, "etcd=etcd:"+tt.before), After: node(t, "etcd=etcd:"+tt.after)})
 			if len(got) != 1 || !strings.Contains(got[0].Reason, tt.want) {
 				t.Errorf("got %v", got)
 			}

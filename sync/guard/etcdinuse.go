@@ -43,8 +43,8 @@ func checkEtcdInUse(c Change) []Objection {
 // be determined, it returns true unless another member remains on the node.
 func dependsOn(server, member instance, remaining []instance) bool {
 	endpoints := etcdEndpoints(server.settings)
-	isUnreadable := server.settings.Hidden != "" || slices.ContainsFunc(endpoints, func(endpoint string) bool {
-		return !controlplane.IsKnown(strings.ReplaceAll(endpoint, controlplane.NodeIP, ""))
+	isUnreadable := server.settings.IncompleteReason != "" || slices.ContainsFunc(endpoints, func(endpoint string) bool {
+		return !controlplane.IsResolved(strings.ReplaceAll(endpoint, controlplane.NodeIP, ""))
 	})
 	if isUnreadable && len(remaining) == 0 {
 		return true
@@ -70,7 +70,7 @@ func etcdEndpoints(server controlplane.Settings) []string {
 func servesEndpoint(member instance, endpoint string) bool {
 	host, port := splitEndpoint(endpoint)
 	urls := slices.Concat(member.settings.List("listen-client-urls"), member.settings.List("advertise-client-urls"))
-	isUnreadable := member.settings.Hidden != "" || member.settings.Get("config-file") != ""
+	isUnreadable := member.settings.IncompleteReason != "" || member.settings.Get("config-file") != ""
 	if isUnreadable && isLocalHost(host) {
 		return true
 	}
@@ -80,7 +80,7 @@ func servesEndpoint(member instance, endpoint string) bool {
 	return slices.ContainsFunc(urls, func(memberURL string) bool {
 		memberHost, memberPort := splitEndpoint(memberURL)
 		// A host with an unresolved variable may match any endpoint.
-		isSameHost := isLocalHost(host) || strings.EqualFold(host, memberHost) || !controlplane.IsKnown(memberHost)
+		isSameHost := isLocalHost(host) || strings.EqualFold(host, memberHost) || !controlplane.IsResolved(memberHost)
 		return port == memberPort && isSameHost
 	})
 }

@@ -39,7 +39,7 @@ func checkEtcdPatch(c Change, m versionChange) []Objection {
 	from, to := m.from.version, m.to.version
 	rule, hasRule := EtcdPatchRules[formatMinor(from, 0)]
 	isTooOld := hasRule && hasPatch(from) && from.Patch() < rule.MinPatch
-	if c.Undoes || m.minorDelta() != 1 || !isTooOld {
+	if c.IsDriftRepair || m.minorDelta() != 1 || !isTooOld {
 		return nil
 	}
 	reason := fmt.Sprintf("upgrading to etcd %s requires all members to run %s.%d or later (%s); %s",
@@ -73,7 +73,7 @@ func hasPatch(v *version.Version) bool { return len(v.Components()) > 2 }
 
 // UpgradeAdvice returns the action to take before another tool upgrades the installed etcd to the next minor version,
 // or "" if none is needed. `kubeadm upgrade` does not check the patch release, and it bypasses the guards.
-func BeforeUpgrade(installed render.Manifests) string {
+func UpgradeAdvice(installed render.Manifests) string {
 	for _, p := range findInstances(installed, etcd) {
 		if p.version == nil || !hasPatch(p.version) {
 			continue

@@ -42,7 +42,7 @@ func TestEtcdGoesToTheNextMinorFromAPatchThatIsMadeForIt(t *testing.T) {
 }
 
 func TestAnEtcdThatSomebodyChangedByHandGoesBack(t *testing.T) {
-	objects(t, Change{Before: node(t, "etcd=etcd:3.5.21"), After: node(t, "etcd=etcd:3.6.5"), Undoes: true}, nodeselect.VersionSkew)
+	objects(t, Change{Before: node(t, "etcd=etcd:3.5.21"), After: node(t, "etcd=etcd:3.6.5"), IsDriftRepair: true}, nodeselect.VersionSkew)
 }
 
 func TestAnEtcdIsToldTheWholeWayUp(t *testing.T) {
@@ -56,7 +56,7 @@ func TestAnEtcdIsToldTheWholeWayUp(t *testing.T) {
 		"minors without any rule": {"3.7.3", "3.9.1", "upgrade all members to 3.8, then to 3.9.1, each"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := Objections(Change{Before: node(t, "etcd=etcd:"+tt.before), After: node(t, "etcd=etcd:"+tt.after)})
+			got := Check(Change{Before: node(t, "etcd=etcd:"+tt.before), After: node(t, "etcd=etcd:"+tt.after)})
 			if len(got) != 1 || !strings.Contains(got[0].Reason, tt.want+" in a separate commit") {
 				t.Errorf("got %v", got)
 			}
@@ -74,7 +74,7 @@ func TestAnEtcdThatIsTooOldForTheNextMinorIsSaidBeforehand(t *testing.T) {
 		"etcd=etcd:latest":                   "",
 		"web=web:1.2.3":                      "",
 	} {
-		if got := BeforeUpgrade(node(t, words)); !strings.Contains(got, want) || (got == "") != (want == "") {
+		if got := UpgradeAdvice(node(t, words)); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%s: %q, want %q", words, got, want)
 		}
 	}

@@ -24,15 +24,15 @@ type Change struct {
 	// After holds all Pods on the node after the change.
 	After render.Manifests
 	// KubeletVersion is the kubelet's version, such as "v1.37.2". If it is empty, the kubelet is not checked.
-	Kubelet string
+	KubeletVersion string
 	// Node holds the other node properties that the guards check.
 	Node Node
 	// IsDriftRepair is true if the change reverts manual edits, so the existing data already matches After.
-	Undoes bool
+	IsDriftRepair bool
 
 	// RevertsUpgrade is true if an operator is reverting an upgrade that was made directly on the node. Such a change
 	// cannot be split into several commits.
-	PutsBack bool
+	RevertsUpgrade bool
 
 	// RunningVersions maps images to the versions that their running components have reported. It is used for images
 	// without a version tag.
@@ -76,20 +76,20 @@ func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 
 // Check returns the objections to a change in a stable order. The version guards skip Pods whose version is unknown;
 // see VersionWarnings.
-func Objections(c Change) []Objection {
+func Check(c Change) []Objection {
 	introduced, _ := c.checkPods()
 	return slices.Concat(checkEtcdVersionChanges(c), checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkAPIServerFlags(c))
 }
 
 // KubeletNotReadyObjection returns the objection to a change that the kubelet would not apply.
-func KubeletNotReady(reason string) Objection {
+func KubeletNotReadyObjection(reason string) Objection {
 	// The Of text is a released identifier. Do not change it.
 	return Objection{Guard: nodeselect.KubeletNotReady, Of: kubelet, Reason: reason}
 }
 
 // UnmanagedFileObjection returns the objection to a change that conflicts with an unmanaged file. The file name must
 // not include the directory, which may differ between nodes.
-func ForeignFile(file, reason string) Objection {
+func UnmanagedFileObjection(file, reason string) Objection {
 	// A fleet file cannot contain invalid UTF-8.
 	// The Of text is a released identifier. Do not change it.
 	return Objection{Guard: nodeselect.ForeignFile, Of: strings.ToValidUTF8(file, "\uFFFD"), Reason: reason}
@@ -97,7 +97,7 @@ func ForeignFile(file, reason string) Objection {
 
 // RemoveOverridden returns the objections that match none of the overrides. Overrides that are limited to a commit's
 // content match only after ResolveOverrides.
-func Standing(objections []Objection, overrides []nodeselect.Override) []Objection {
+func RemoveOverridden(objections []Objection, overrides []nodeselect.Override) []Objection {
 	return slices.DeleteFunc(slices.Clone(objections), func(o Objection) bool {
 		return slices.ContainsFunc(overrides, o.isOverriddenBy)
 	})

@@ -52,7 +52,7 @@ func node(t *testing.T, words string) render.Manifests {
 func objects(t *testing.T, c Change, guard nodeselect.Guard, want ...string) {
 	t.Helper()
 	var got []string
-	for _, o := range Objections(c) {
+	for _, o := range Check(c) {
 		if o.Guard != guard {
 			t.Errorf("%s: %s: %s", o.Guard, o.Of, o.Reason)
 		}
@@ -99,7 +99,7 @@ func nonEmpty(s string) []string {
 }
 
 func TestAnOverrideLetsPassExactlyWhatItNames(t *testing.T) {
-	objections := Objections(Change{Before: node(t, "etcd=etcd:3.7.3"), After: node(t, "etcd=etcd:3.6.16")})
+	objections := Check(Change{Before: node(t, "etcd=etcd:3.7.3"), After: node(t, "etcd=etcd:3.6.16")})
 	if len(objections) != 1 {
 		t.Fatalf("got %v", objections)
 	}
@@ -117,7 +117,7 @@ func TestAnOverrideLetsPassExactlyWhatItNames(t *testing.T) {
 		"one that is written differently": {[]nodeselect.Override{{Guard: nodeselect.EtcdVersion, Of: "kube-system/etcd v3.7.3 -> v3.6.16"}}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if left := Standing(objections, tt.overrides); (len(left) == 1) != tt.stands || len(objections) != 1 || objections[0].Of != exact {
+			if left := RemoveOverridden(objections, tt.overrides); (len(left) == 1) != tt.stands || len(objections) != 1 || objections[0].Of != exact {
 				t.Errorf("got %v of %v", left, objections)
 			}
 		})
@@ -125,13 +125,13 @@ func TestAnOverrideLetsPassExactlyWhatItNames(t *testing.T) {
 }
 
 func TestARefusalSaysEverythingAndWhatToAdd(t *testing.T) {
-	objections := Objections(Change{
-		Before:  node(t, "etcd=registry.k8s.io/etcd:3.7.3-0 kube-apiserver=a:v1.37.2 kube-controller-manager=c:v1.37.2 kube-scheduler=s:v1.37.2"),
-		After:   node(t, "etcd=registry.k8s.io/etcd:3.6.16-0 kube-apiserver=a:v1.36.5 kube-controller-manager=c:v1.36.5 kube-scheduler=s:v1.36.5"),
-		Kubelet: "v1.37.2",
+	objections := Check(Change{
+		Before:         node(t, "etcd=registry.k8s.io/etcd:3.7.3-0 kube-apiserver=a:v1.37.2 kube-controller-manager=c:v1.37.2 kube-scheduler=s:v1.37.2"),
+		After:          node(t, "etcd=registry.k8s.io/etcd:3.6.16-0 kube-apiserver=a:v1.36.5 kube-controller-manager=c:v1.36.5 kube-scheduler=s:v1.36.5"),
+		KubeletVersion: "v1.37.2",
 	})
-	objections = append(objections, KubeletNotReady("it does not answer"), ForeignFile("etcd.yaml.bak", "it defines Pod kube-system/etcd as well"))
-	objections = append(objections, Objections(Change{Before: node(t, "etcd=e")})...)
+	objections = append(objections, KubeletNotReadyObjection("it does not answer"), UnmanagedFileObjection("etcd.yaml.bak", "it defines Pod kube-system/etcd as well"))
+	objections = append(objections, Check(Change{Before: node(t, "etcd=e")})...)
 	const golden = "testdata/refusal.txt"
 	got := (&Error{Objections: objections, ContentID: contentID}).Error() + "\n"
 	if *update {
@@ -149,18 +149,18 @@ func TestARefusalSaysEverythingAndWhatToAdd(t *testing.T) {
 }
 
 func TestWhatARefusalPrintsOverridesIt(t *testing.T) {
-	objections := Objections(Change{
+	objections := Check(Change{
 		Before: node(t, "etcd=etcd:3.7.3 kube-scheduler=s:v1.37.2"),
 		After:  node(t, "etcd=etcd:3.6.16 kube-apiserver=a:v1.36.5 kube-scheduler=s:v1.38.0"),
 	})
 	if len(objections) != 2 {
 		t.Fatalf("got %v", objections)
 	}
-	objections = append(objections, KubeletNotReady("it is away"))
+	objections = append(objections, KubeletNotReadyObjection("it is away"))
 	for _, name := range []string{"etcd.yaml.bak", `a "b" \c`, "tab\tnew\nline\x01\x7f", "no\u00a0break\u2028é", "not \xff UTF-8", "# : {}"} {
-		objections = append(objections, ForeignFile(name, "it is there"))
+		objections = append(objections, UnmanagedFileObjection(name, "it is there"))
 	}
-	err := Refusal(objections)
+	err := NewError(objections)
 	var refused *Error
 	if !errors.As(err, &refused) || len(refused.Objections) != len(objections) {
 		t.Fatalf("got %v", err)
@@ -171,15 +171,15 @@ func TestWhatARefusalPrintsOverridesIt(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v in\n%s", err, lines)
 	}
-	if left := Standing(objections, ResolveOverrides(fleet.Overrides, contentID)); len(left) > 0 {
+	if left := RemoveOverridden(objections, ResolveOverrides(fleet.Overrides, contentID)); len(left) > 0 {
 		t.Errorf("still standing: %q", left)
 	}
 }
 
 func TestNothingToObjectToIsNoRefusal(t *testing.T) {
-	overridden := Standing([]Objection{KubeletNotReady("x")}, []nodeselect.Override{{Guard: nodeselect.KubeletNotReady, Of: "kubelet"}})
+	overridden := RemoveOverridden([]Objection{KubeletNotReadyObjection("x")}, []nodeselect.Override{{Guard: nodeselect.KubeletNotReady, Of: "kubelet"}})
 	for _, objections := range [][]Objection{nil, {}, overridden} {
-		if err := Refusal(objections); err != nil {
+		if err := NewError(objections); err != nil {
 			t.Errorf("got %v", err)
 		}
 	}

@@ -11,7 +11,7 @@ const contentID = "3f2a9c1d0b7e"
 
 func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 	for _, objection := range []Objection{
-		KubeletNotReady("it is starting"),
+		KubeletNotReadyObjection("it is starting"),
 		{Guard: nodeselect.EtcdQuorum, Of: "2 members"},
 		{Guard: nodeselect.EtcdQuorum, Of: "alarm NOSPACE"},
 		{Guard: nodeselect.EtcdQuorum, Of: "a new cluster of kube-system/etcd"},
@@ -19,7 +19,7 @@ func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 		t.Run(objection.Of, func(t *testing.T) {
 			objections := []Objection{objection}
 			isAllowed := func(overrides []nodeselect.Override, content string) bool {
-				return len(Standing(objections, ResolveOverrides(overrides, content))) == 0
+				return len(RemoveOverridden(objections, ResolveOverrides(overrides, content))) == 0
 			}
 			refusal := &Error{Objections: objections, ContentID: contentID}
 			if strings.Contains(refusal.Error(), "revert") {
@@ -36,7 +36,7 @@ func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 			if !isAllowed(released, contentID) || len(OverrideWarnings(released, nil)) != 1 {
 				t.Errorf("%v has to work, with a warning", released)
 			}
-			if text := Refusal(objections).Error(); strings.Contains(text, "overrides:") {
+			if text := NewError(objections).Error(); strings.Contains(text, "overrides:") {
 				t.Errorf("an unlimited override is offered: %s", text)
 			}
 		})
@@ -46,25 +46,25 @@ func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 func TestStanding_LastControlPlanePodExpiresWithAnUpgrade(t *testing.T) {
 	set := node(t, "etcd=etcd:3.6.11 kube-apiserver=a:v1.37.2")
 	upgraded := node(t, "etcd=etcd:3.6.11 kube-apiserver=a:v1.37.3")
-	printed := (&Error{Objections: Objections(Change{Before: set})}).suggestedOverrides()
+	printed := (&Error{Objections: Check(Change{Before: set})}).suggestedOverrides()
 	released := []nodeselect.Override{{Guard: nodeselect.LastControlPlanePod, Of: "kube-system/etcd, kube-system/kube-apiserver"}}
 
-	if left := Standing(Objections(Change{Before: set}), printed); len(left) > 0 || len(OverrideWarnings(printed, set)) != 1 {
+	if left := RemoveOverridden(Check(Change{Before: set}), printed); len(left) > 0 || len(OverrideWarnings(printed, set)) != 1 {
 		t.Errorf("%v has to work, with a warning; standing: %v", printed, left)
 	}
-	if len(Standing(Objections(Change{Before: upgraded}), printed)) != 1 || len(OverrideWarnings(printed, upgraded)) > 0 {
+	if len(RemoveOverridden(Check(Change{Before: upgraded}), printed)) != 1 || len(OverrideWarnings(printed, upgraded)) > 0 {
 		t.Errorf("%v is still in force after an upgrade", printed)
 	}
-	if left := Standing(Objections(Change{Before: upgraded}), released); len(left) > 0 || len(OverrideWarnings(released, upgraded)) != 1 {
+	if left := RemoveOverridden(Check(Change{Before: upgraded}), released); len(left) > 0 || len(OverrideWarnings(released, upgraded)) != 1 {
 		t.Errorf("%v has to work, with a warning; standing: %v", released, left)
 	}
 }
 
 func TestError_RollbackPrintsTheWholeCommand(t *testing.T) {
 	refusal := &Error{
-		Cause:      ByRollback,
-		Objections: []Objection{ForeignFile("ann's copy", "it is in the way"), {Guard: nodeselect.EtcdQuorum, Of: "2 members"}},
-		Given:      []nodeselect.Override{{Guard: nodeselect.EtcdVersion, Of: "a -> b"}},
+		Cause:             CauseRollback,
+		Objections:        []Objection{UnmanagedFileObjection("ann's copy", "it is in the way"), {Guard: nodeselect.EtcdQuorum, Of: "2 members"}},
+		ExistingOverrides: []nodeselect.Override{{Guard: nodeselect.EtcdVersion, Of: "a -> b"}},
 	}
 	const want = `perch rollback --override 'EtcdVersion: a -> b' --override 'ForeignFile: ann'\''s copy' --override 'EtcdQuorum: 2 members'`
 	if text := refusal.Error(); !strings.HasSuffix(text, "\n"+want) || strings.Contains(text, "perch.yaml") || strings.Contains(text, "revert") {

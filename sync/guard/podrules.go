@@ -17,14 +17,14 @@ type Node struct {
 	// Labels holds the labels from the kubelet's --node-labels flag.
 	Labels map[string]string
 	// FeatureGates holds the kubelet's feature gates.
-	Features map[string]bool
+	FeatureGates map[string]bool
 	// HasStaticPodURL is true if the kubelet also reads Pods from a staticPodURL.
-	HasURL bool
+	HasStaticPodURL bool
 }
 
 // PreexistingObjections returns the objections that already apply to the installed Pods. They are logged but do not
 // block the change.
-func AsBefore(c Change) []Objection {
+func PreexistingObjections(c Change) []Objection {
 	_, preexisting := c.checkPods()
 	return preexisting
 }
@@ -36,7 +36,7 @@ func (c Change) checkPods() (introduced, preexisting []Objection) {
 	for _, m := range c.After {
 		old := c.Before.Of(m.File)
 		isUnchanged := old != nil && old.Digest == m.Digest
-		if m.Pod == nil || c.Undoes || isUnchanged {
+		if m.Pod == nil || c.IsDriftRepair || isUnchanged {
 			continue
 		}
 		objections := c.checkPod(m)
@@ -61,11 +61,11 @@ func (c Change) checkPod(m render.Manifest) []Objection {
 
 // checkPodFields objects to fields that the kubelet rejects or ignores, given its version and feature gates.
 func checkPodFields(c Change, m render.Manifest) (objections []Objection) {
-	v, err := version.ParseMajorMinor(c.Kubelet)
+	v, err := version.ParseMajorMinor(c.KubeletVersion)
 	if err != nil {
 		return nil
 	}
-	for _, p := range (podcheck.Kubelet{Version: c.Kubelet, Features: c.Node.Features}).Refuses(m.Content()) {
+	for _, p := range (podcheck.Kubelet{Version: c.KubeletVersion, Features: c.Node.FeatureGates}).Validate(m.Content()) {
 		// The Of text is a released identifier. Do not change it.
 		objections = append(objections, Objection{
 			Guard: nodeselect.VersionSkew,
@@ -82,7 +82,7 @@ func checkNodeAffinity(c Change, m render.Manifest) []Objection {
 	if c.Node.Name == "" {
 		return nil
 	}
-	field := podcheck.NeedsAPI(m.Pod, c.Node.Name, c.Node.Labels)
+	field := podcheck.FindAPIDependentField(m.Pod, c.Node.Name, c.Node.Labels)
 	if field == "" {
 		return nil
 	}

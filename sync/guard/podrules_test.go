@@ -23,14 +23,14 @@ func TestAPodThatAnOlderKubeletRefusesIsNotWritten(t *testing.T) {
 	const mode = `"volumes": [{"name": "v", "emptyDir": {"mode": 448}}], `
 	const of = "kubelet 1.35 with kube-system/web spec.volumes[0].emptyDir.mode"
 	after := withSpec(t, "i:2", mode)
-	objects(t, Change{After: after, Kubelet: "v1.35.4"}, nodeselect.VersionSkew, of)
-	objects(t, Change{Before: withSpec(t, "i:1", ""), After: after, Kubelet: "v1.35.4"}, nodeselect.VersionSkew, of)
-	objects(t, Change{After: after, Kubelet: ""}, nodeselect.VersionSkew)
-	objects(t, Change{After: after, Kubelet: "v1.35.4", Undoes: true}, nodeselect.VersionSkew)
-	objects(t, Change{Before: after, After: after, Kubelet: "v1.35.4"}, nodeselect.VersionSkew)
-	before := Change{Before: withSpec(t, "i:1", mode), After: after, Kubelet: "v1.35.4"}
+	objects(t, Change{After: after, KubeletVersion: "v1.35.4"}, nodeselect.VersionSkew, of)
+	objects(t, Change{Before: withSpec(t, "i:1", ""), After: after, KubeletVersion: "v1.35.4"}, nodeselect.VersionSkew, of)
+	objects(t, Change{After: after, KubeletVersion: ""}, nodeselect.VersionSkew)
+	objects(t, Change{After: after, KubeletVersion: "v1.35.4", IsDriftRepair: true}, nodeselect.VersionSkew)
+	objects(t, Change{Before: after, After: after, KubeletVersion: "v1.35.4"}, nodeselect.VersionSkew)
+	before := Change{Before: withSpec(t, "i:1", mode), After: after, KubeletVersion: "v1.35.4"}
 	objects(t, before, nodeselect.VersionSkew)
-	if said := AsBefore(before); len(said) != 1 || said[0].Of != of {
+	if said := PreexistingObjections(before); len(said) != 1 || said[0].Of != of {
 		t.Errorf("what was so before: %v", said)
 	}
 }
@@ -64,7 +64,7 @@ func TestAPodThatNeedsAnAPIServerAtEachBootIsNotWritten(t *testing.T) {
 			objects(t, c, nodeselect.KubeletNotReady, want...)
 			c.Before = withSpec(t, "i:1", tt.spec) // and has run so
 			objects(t, c, nodeselect.KubeletNotReady)
-			if said := AsBefore(c); len(said) != len(want) || len(want) > 0 && !strings.Contains(said[0].Reason, "boots") {
+			if said := PreexistingObjections(c); len(said) != len(want) || len(want) > 0 && !strings.Contains(said[0].Reason, "boots") {
 				t.Errorf("what was so before: %v", said)
 			}
 		})

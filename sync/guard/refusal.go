@@ -13,9 +13,9 @@ type Cause int
 
 // These are the possible causes of a change.
 const (
-	CauseCommit   Cause = iota // The revision comes from Git.
-	ByDriftRepair              // The change reverts manual edits.
-	ByRollback                 // An operator ran `perch rollback`.
+	CauseCommit      Cause = iota // The revision comes from Git.
+	CauseDriftRepair              // The change reverts manual edits.
+	CauseRollback                 // An operator ran `perch rollback`.
 )
 
 // Error reports that a change was refused before anything was written.
@@ -28,11 +28,11 @@ type Error struct {
 	ContentID string
 	// ExistingOverrides holds the overrides that the change already has. Running `perch rollback --override` again
 	// replaces them, so the suggested command must repeat them.
-	Given []nodeselect.Override
+	ExistingOverrides []nodeselect.Override
 }
 
 // NewError combines objections into an *Error. It returns nil if there are none.
-func Refusal(objections []Objection) error {
+func NewError(objections []Objection) error {
 	if len(objections) == 0 {
 		return nil
 	}
@@ -49,9 +49,9 @@ func (e *Error) Error() string {
 	overrides := e.suggestedOverrides()
 	switch {
 	case len(overrides) == 0:
-	case e.Cause == ByRollback:
+	case e.Cause == CauseRollback:
 		command := "perch rollback"
-		for _, override := range slices.Concat(e.Given, overrides) {
+		for _, override := range slices.Concat(e.ExistingOverrides, overrides) {
 			command += " --override " + shellQuote(fmt.Sprintf("%s: %s", override.Guard, override.Of))
 		}
 		lines = append(lines, "to force this rollback, run:", command)
@@ -69,13 +69,13 @@ func (e *Error) headline() string {
 	const refused = "change refused, nothing was changed; "
 	isAboutChange := slices.ContainsFunc(e.Objections, func(o Objection) bool { return !isCondition(o.Guard, o.Of) })
 	switch {
-	case e.Cause == ByRollback && isAboutChange:
+	case e.Cause == CauseRollback && isAboutChange:
 		return refused + "run `perch release` to cancel the rollback, or use --override to force it:"
-	case e.Cause == ByRollback:
+	case e.Cause == CauseRollback:
 		return refused + "the rollback will start once this is resolved, unless you cancel it with `perch release`:"
 	case !isAboutChange:
 		return refused + "it is retried on every sync and will start once this is resolved:"
-	case e.Cause == ByDriftRepair:
+	case e.Cause == CauseDriftRepair:
 		return refused + "manual edits stay in place until this is resolved or overridden:"
 	default:
 		return refused + "push a revert or, if the change is intended, the overrides below:"
@@ -88,7 +88,7 @@ func (e *Error) suggestedOverrides() []nodeselect.Override {
 	for _, o := range e.Objections {
 		override := nodeselect.Override{Guard: o.Guard, Of: o.Of}
 		// The overrides of a rollback expire with its hold, so they need not be limited to a commit's content.
-		needsLimit := isCondition(o.Guard, o.Of) && e.Cause != ByRollback
+		needsLimit := isCondition(o.Guard, o.Of) && e.Cause != CauseRollback
 		if o.IsTransient || (needsLimit && e.ContentID == "") {
 			continue
 		}

@@ -13,14 +13,14 @@ import (
 // of the same name in sync/etcd and sync/rollout cover the objections that are built there.
 func TestObjection_ReleasedIdentifiers(t *testing.T) {
 	replace := func(before, after string) []Objection {
-		return Objections(Change{Before: node(t, before), After: node(t, after)})
+		return Check(Change{Before: node(t, before), After: node(t, after)})
 	}
 	replaceFlags := func(before, after string) []Objection {
-		return Objections(Change{Before: apiServerWithFlags(t, before), After: apiServerWithFlags(t, after)})
+		return Check(Change{Before: apiServerWithFlags(t, before), After: apiServerWithFlags(t, after)})
 	}
 	addPod := func(c Change, spec string) []Objection {
 		c.After = withSpec(t, "i:1", spec)
-		return Objections(c)
+		return Check(c)
 	}
 	const (
 		controlPlane = "etcd=etcd:3.6.16-0 kube-apiserver=a:v1.37.2"
@@ -43,25 +43,25 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 		{"EtcdVersion", "kube-system/etcd 3.7.3 -> kube-system/main 3.6.16", replace("etcd=etcd:3.7.3", "main(etcd)=etcd:3.6.16")},
 		{"VersionSkew", "kube-system/kube-apiserver 1.35.1 -> 1.37.2", replace("kube-apiserver=a:v1.35.1", "kube-apiserver=a:v1.37.2")},
 		{"VersionSkew", "kube-system/kube-scheduler 1.38.0 with kube-system/kube-apiserver 1.37.2", replace("", "kube-apiserver=a:v1.37.2 kube-scheduler=s:v1.38.0")},
-		{"VersionSkew", "kubelet 1.38 with kube-system/kube-apiserver 1.37.2", Objections(Change{After: node(t, controlPlane), Kubelet: "v1.38.4"})},
+		{"VersionSkew", "kubelet 1.38 with kube-system/kube-apiserver 1.37.2", Check(Change{After: node(t, controlPlane), KubeletVersion: "v1.38.4"})},
 		{"LastControlPlanePod", "kube-system/etcd, kube-system/kube-apiserver", replace("etcd=e kube-apiserver=a", "")},
-		{"KubeletNotReady", "kubelet", []Objection{KubeletNotReady("reason")}},
-		{"ForeignFile", "etcd.yaml.bak", []Objection{ForeignFile("etcd.yaml.bak", "reason")}},
-		{"ForeignFile", "a\uFFFD.yaml", []Objection{ForeignFile("a\xff.yaml", "reason")}},
+		{"KubeletNotReady", "kubelet", []Objection{KubeletNotReadyObjection("reason")}},
+		{"ForeignFile", "etcd.yaml.bak", []Objection{UnmanagedFileObjection("etcd.yaml.bak", "reason")}},
+		{"ForeignFile", "a\uFFFD.yaml", []Objection{UnmanagedFileObjection("a\xff.yaml", "reason")}},
 
 		// These texts were first released in 2796997.
 		{"VersionSkew", "kube-system/etcd 3.5.21 -> 3.6.16", replace("etcd=etcd:3.5.21-0", "etcd=etcd:3.6.16-0")},
-		{"VersionSkew", "kube-system/etcd 3.6.16 -> 3.7.3 with --experimental-a, --experimental-b", Objections(Change{Before: node(t, "etcd=etcd:3.6.16"), After: render.Manifests{experimentalEtcd}})},
-		{"VersionSkew", "kubelet 1.35 with kube-system/web spec.volumes[0].emptyDir.mode", addPod(Change{Kubelet: "v1.35.4"}, `"volumes": [{"name": "v", "emptyDir": {"mode": 448}}], `)},
+		{"VersionSkew", "kube-system/etcd 3.6.16 -> 3.7.3 with --experimental-a, --experimental-b", Check(Change{Before: node(t, "etcd=etcd:3.6.16"), After: render.Manifests{experimentalEtcd}})},
+		{"VersionSkew", "kubelet 1.35 with kube-system/web spec.volumes[0].emptyDir.mode", addPod(Change{KubeletVersion: "v1.35.4"}, `"volumes": [{"name": "v", "emptyDir": {"mode": 448}}], `)},
 		{"KubeletNotReady", "kube-system/web spec.nodeSelector", addPod(Change{Node: Node{Name: "cp-1"}}, `"nodeSelector": {"gpu": "yes"}, `)},
 		{"KubeletNotReady", "kube-system/web spec.affinity.nodeAffinity", addPod(Change{Node: Node{Name: "cp-1"}}, nodeAffinity)},
-		{"KubeletNotReady", "kube-system/web beside a staticPodURL", Objections(Change{After: standIn, Node: Node{HasURL: true}})},
+		{"KubeletNotReady", "kube-system/web beside a staticPodURL", Check(Change{After: standIn, Node: Node{HasStaticPodURL: true}})},
 		{"LastControlPlanePod", "kube-system/kube-apiserver", replace("etcd=e kube-apiserver=a", "etcd=e")},
 
 		// These texts were added later.
 		{"LastControlPlanePod", "kube-system/etcd 3.6.16, kube-system/kube-apiserver 1.37.2", replace(controlPlane, "")},
-		{"LastControlPlanePod", "kube-system/etcd sha256:0123456789ab", Objections(Change{Before: render.Manifests{pinnedEtcd}})},
-		{"LastControlPlanePod", "kube-system/etcd 3.6.16 used by kube-system/api", Objections(Change{Before: append(node(t, "etcd=etcd:3.6.16"), etcdClient...), After: etcdClient})},
+		{"LastControlPlanePod", "kube-system/etcd sha256:0123456789ab", Check(Change{Before: render.Manifests{pinnedEtcd}})},
+		{"LastControlPlanePod", "kube-system/etcd 3.6.16 used by kube-system/api", Check(Change{Before: append(node(t, "etcd=etcd:3.6.16"), etcdClient...), After: etcdClient})},
 		{"VersionSkew", "kube-system/api 1.37.2 without --service-account-issuer=a", replaceFlags("--service-account-issuer=a", "")},
 		{"VersionSkew", "kube-system/api 1.37.2 without --api-audiences=a", replaceFlags("--api-audiences=a,b", "--api-audiences=b")},
 		{"VersionSkew", "kube-system/api 1.37.2 without --service-account-key-file=/pki/a.pub", replaceFlags("--service-account-key-file=/pki/a.pub", "")},
@@ -81,7 +81,7 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 			"etcd=etcd:3.6.16": "kube-system/kube-apiserver",
 		} {
 			objections := replace(controlPlane, after)
-			remaining := Standing(objections, []nodeselect.Override{{Guard: "LastControlPlanePod", Of: of}})
+			remaining := RemoveOverridden(objections, []nodeselect.Override{{Guard: "LastControlPlanePod", Of: of}})
 			if len(objections) != 1 || len(remaining) != 0 {
 				t.Errorf("override %q leaves %q of %q", of, remaining, objections)
 			}

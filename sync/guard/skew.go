@@ -28,7 +28,7 @@ func checkVersionSkew(c Change) []Objection {
 			// For new components and for reverted upgrades, only the final state is checked.
 			isFinal := i == len(sequence)-1
 			existedBefore := hasComponent(before, s.client.component) && hasComponent(before, apiServer)
-			isChecked := isFinal || (existedBefore && !c.PutsBack)
+			isChecked := isFinal || (existedBefore && !c.RevertsUpgrade)
 			if isChecked && s.isWorseThan(existing) {
 				objections = appendUnique(objections, s.toObjection(skipsMinor))
 			}
@@ -62,7 +62,7 @@ func checkAPIServerVersion(steps []transition) []Objection {
 // skewPolicyInstances returns the instances that the version skew policy applies to.
 func skewPolicyInstances(c Change, set render.Manifests) []instance {
 	found := c.findVersionedInstances(set, apiServer, controllerManager, scheduler, cloudControllerManager)
-	if v, err := version.ParseMajorMinor(c.Kubelet); err == nil {
+	if v, err := version.ParseMajorMinor(c.KubeletVersion); err == nil {
 		// The patch version is dropped because it is irrelevant and may differ between nodes.
 		found = append(found, instance{name: kubelet, component: kubelet, version: v})
 	}

@@ -95,8 +95,8 @@ func TestTheKubeletIsNotNewerAndAtMostThreeMinorsOlder(t *testing.T) {
 		"not a version": "",
 	} {
 		t.Run("kubelet "+kubelet, func(t *testing.T) {
-			objects(t, Change{After: node(t, plane("1.37.2", "", "")), Kubelet: kubelet}, nodeselect.VersionSkew, nonEmpty(want)...)
-			objects(t, Change{After: node(t, plane("", "1.20.2", "")), Kubelet: kubelet}, nodeselect.VersionSkew)
+			objects(t, Change{After: node(t, plane("1.37.2", "", "")), KubeletVersion: kubelet}, nodeselect.VersionSkew, nonEmpty(want)...)
+			objects(t, Change{After: node(t, plane("", "1.20.2", "")), KubeletVersion: kubelet}, nodeselect.VersionSkew)
 		})
 	}
 }
@@ -155,7 +155,7 @@ func TestANodeThatIsOutOfStepCanBeMended(t *testing.T) {
 		"a second API server is judged like the first": {plane("1.37.2", "1.37.2", ""), "", plane("1.37.2", "1.37.2", "") + " api(kube-apiserver)=a:1.36.2", manager + "1.37.2 with kube-system/api 1.36.2"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			objects(t, Change{Before: node(t, tt.before), After: node(t, tt.after), Kubelet: tt.kubelet}, nodeselect.VersionSkew, nonEmpty(tt.want)...)
+			objects(t, Change{Before: node(t, tt.before), After: node(t, tt.after), KubeletVersion: tt.kubelet}, nodeselect.VersionSkew, nonEmpty(tt.want)...)
 		})
 	}
 }
@@ -179,7 +179,7 @@ func TestASkewIsToldItsWayOut(t *testing.T) {
 		"all go too far together": {plane("1.36.0", "1.36.0", ""), plane("1.38.0", "1.38.0", ""), "", "kube-controller-manager", "change one minor version at a time"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			objections := Objections(Change{Before: node(t, tt.before), After: node(t, tt.after), Kubelet: tt.kubelet})
+			objections := Check(Change{Before: node(t, tt.before), After: node(t, tt.after), KubeletVersion: tt.kubelet})
 			at := slices.IndexFunc(objections, func(o Objection) bool { return strings.Contains(o.Of, tt.of) })
 			if at < 0 || !strings.HasSuffix(objections[at].Reason, tt.want) {
 				t.Errorf("got %v", objections)
@@ -191,6 +191,6 @@ func TestASkewIsToldItsWayOut(t *testing.T) {
 // An upgrade that somebody has made on a node is undone as a whole, API server first. Its end is what counts.
 func TestAnUpgradeMayBeUndoneInOneStep(t *testing.T) {
 	up, down := node(t, "kube-apiserver=a:v1.37.2 kube-controller-manager=c:v1.37.2 kube-scheduler=s:v1.37.2"), node(t, "kube-apiserver=a:v1.36.3 kube-controller-manager=c:v1.36.3 kube-scheduler=s:v1.36.3")
-	objects(t, Change{Before: up, After: down, PutsBack: true, Kubelet: "v1.36.3"}, nodeselect.VersionSkew)
-	objects(t, Change{Before: up, After: down, PutsBack: true, Kubelet: "v1.37.2"}, nodeselect.VersionSkew, "kubelet 1.37 with kube-system/kube-apiserver 1.36.3")
+	objects(t, Change{Before: up, After: down, RevertsUpgrade: true, KubeletVersion: "v1.36.3"}, nodeselect.VersionSkew)
+	objects(t, Change{Before: up, After: down, RevertsUpgrade: true, KubeletVersion: "v1.37.2"}, nodeselect.VersionSkew, "kubelet 1.37 with kube-system/kube-apiserver 1.36.3")
 }

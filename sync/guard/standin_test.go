@@ -18,7 +18,7 @@ func TestAStandInNeedsAKubeletThatEndsPods(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	url := Node{HasURL: true}
+	url := Node{HasStaticPodURL: true}
 	objects(t, Change{After: render.Manifests{standIn}, Node: url}, nodeselect.KubeletNotReady, "kube-system/dns beside a staticPodURL")
 	objects(t, Change{Before: render.Manifests{standIn}, After: render.Manifests{standIn}, Node: url}, nodeselect.KubeletNotReady)
 	objects(t, Change{After: render.Manifests{static}, Node: url}, nodeselect.KubeletNotReady)

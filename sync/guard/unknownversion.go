@@ -14,7 +14,7 @@ import (
 func VersionWarnings(set render.Manifests) []string {
 	var warnings []string
 	for _, manifest := range set {
-		for _, component := range controlplane.Of(manifest.Pod) {
+		for _, component := range controlplane.Detect(manifest.Pod) {
 			if component.Version() != nil {
 				continue
 			}

@@ -77,11 +77,11 @@ func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 		does     func(*Node) error
 		lastWord string // of what has to have been asked
 	}{
-		{"answers", &fakeKubelet{}, &runtime{}, func(n *Node) error { return n.Answers(t.Context(), set) }, "ListPodSandbox"},
+		{"answers", &fakeKubelet{}, &runtime{}, func(n *Node) error { return n.CheckReachable(t.Context(), set) }, "ListPodSandbox"},
 		{"wait", &fakeKubelet{hidden: pods}, &runtime{}, func(n *Node) error {
-			return errors.Unwrap(n.Wait(t.Context(), Want{Running: set, Patience: 8 * time.Second}))
+			return errors.Unwrap(n.Wait(t.Context(), DesiredState{Running: set, Timeout: 8 * time.Second}))
 		}, "ListPods"},
-		{"wait, by the runtime", nil, &runtime{sandboxes: own, containers: running}, func(n *Node) error { return n.Wait(t.Context(), Want{Running: set}) }, "ListContainers"},
+		{"wait, by the runtime", nil, &runtime{sandboxes: own, containers: running}, func(n *Node) error { return n.Wait(t.Context(), DesiredState{Running: set}) }, "ListContainers"},
 		{"unhealthy Pods, by the runtime", nil, &runtime{sandboxes: own, containers: running}, func(n *Node) error {
 			_, err := n.UnhealthyPods(t.Context(), set)
 			return err
@@ -91,7 +91,7 @@ func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 			defer l.stop()
 			l.watch.WaitForSync(t.Context())
 			for range 2 {
-				n.handleStuckSandboxes(t.Context(), l, Want{Running: set}, stuck)
+				n.handleStuckSandboxes(t.Context(), l, DesiredState{Running: set}, stuck)
 				for id := range l.stuck.ages {
 					l.stuck.ages[id] += stuckSandboxDelay + time.Second
 				}
@@ -100,10 +100,10 @@ func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 			return nil
 		}, "StopPodSandbox"},
 		{"interrupt: many containers", nil, &runtime{sandboxes: own[:1], containers: many}, func(n *Node) error {
-			n.Interrupt(t.Context(), set[0]) //nolint:errcheck // this runtime stops no container
+			n.KillContainers(t.Context(), set[0]) //nolint:errcheck // this runtime stops no container
 			return nil
 		}, "StopContainer"},
-		{"interrupt: many sandboxes", nil, &runtime{sandboxes: slices.Repeat(own[:1], 8)}, func(n *Node) error { return n.Interrupt(t.Context(), set[0]) }, "ListContainers"},
+		{"interrupt: many sandboxes", nil, &runtime{sandboxes: slices.Repeat(own[:1], 8)}, func(n *Node) error { return n.KillContainers(t.Context(), set[0]) }, "ListContainers"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -111,7 +111,7 @@ func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 			c.runtime.asked = tr.say
 			healthz := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { tr.say("healthz") }))
 			t.Cleanup(healthz.Close)
-			n := newTestNode(t, c.kubelet, c.runtime, Config{Healthz: healthz.URL, Alive: func() { tr.say("alive") }, StopStuck: true, Deadline: long})
+			n := newTestNode(t, c.kubelet, c.runtime, Config{Healthz: healthz.URL, Heartbeat: func() { tr.say("alive") }, StopStuck: true, Deadline: long})
 			if err := c.does(n); err != nil {
 				t.Fatal(err)
 			}
@@ -128,10 +128,10 @@ func TestASignOfLifeComesBeforeItIsMissed(t *testing.T) {
 func TestAPodThatEndsSlowlyIsWaitedForWithSignsOfLife(t *testing.T) {
 	t.Parallel()
 	var signs atomic.Int32
-	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, &runtime{}, Config{Alive: func() { signs.Add(1) }})
+	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}, &runtime{}, Config{Heartbeat: func() { signs.Add(1) }})
 	ctx, cancel := context.WithTimeout(t.Context(), 8*kubelet.PollInterval) // for three of them
 	defer cancel()
-	if ended, err := n.Ending(ctx, wanted(t, "")[0], func() error { signs.Store(0); return nil }); ended || err != nil {
+	if ended, err := n.ReplaceAndAwaitTermination(ctx, wanted(t, "")[0], func() error { signs.Store(0); return nil }); ended || err != nil {
 		t.Errorf("ended %v, %v", ended, err)
 	}
 	if signs.Load() < 3 {

@@ -18,9 +18,9 @@ import (
 
 // checkAPIServer returns an error if the API server is not ready. It checks the API server among the desired Pods, or
 // the configured one if the desired state is complete or the Pod's address cannot be determined.
-func (n *Node) checkAPIServer(ctx context.Context, desired Want) error {
+func (n *Node) checkAPIServer(ctx context.Context, desired DesiredState) error {
 	url, locateErr := LocateAPIServer(desired.Running)
-	if n.config.APIServer != "" && (desired.Whole || locateErr != nil) {
+	if n.config.APIServer != "" && (desired.IsComplete || locateErr != nil) {
 		url, locateErr = n.config.APIServer, nil
 	}
 	if locateErr != nil {
@@ -87,18 +87,18 @@ func LocateAPIServer(manifests render.Manifests) (string, error) {
 		host := server.Get("bind-address")
 		port := server.Get("secure-port")
 		switch {
-		case port == "" && server.Hidden != "":
-			return "", fmt.Errorf("container %q of Pod %s: %s", server.Container.Name, manifest, server.Hidden)
+		case port == "" && server.IncompleteReason != "":
+			return "", fmt.Errorf("container %q of Pod %s: %s", server.Container.Name, manifest, server.IncompleteReason)
 		case port == "":
 			// This is the default of kube-apiserver.
 			port = "6443"
-		case !controlplane.IsKnown(port):
+		case !controlplane.IsResolved(port):
 			return "", fmt.Errorf("container %q of Pod %s has --secure-port=%s, which cannot be resolved from the manifest", server.Container.Name, manifest, port)
 		}
-		if host != controlplane.NodeIP && !controlplane.IsKnown(host) {
+		if host != controlplane.NodeIP && !controlplane.IsResolved(host) {
 			return "", fmt.Errorf("container %q of Pod %s has --bind-address=%s, which cannot be resolved from the manifest", server.Container.Name, manifest, host)
 		}
-		host = controlplane.Resolve(host, port)
+		host = controlplane.ResolveHost(host, port)
 		if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
 			host = "127.0.0.1"
 		}

@@ -41,8 +41,8 @@ type contactRecord struct {
 
 // ObserveKubelet records whether the kubelet has reached its API server since it started. It must be called on every
 // poll, because older kubelets do not report this, and it cannot be determined once the API server is down.
-func (n *Node) Notice(ctx context.Context, installed render.Manifests) {
-	n.config.Alive()
+func (n *Node) ObserveKubelet(ctx context.Context, installed render.Manifests) {
+	n.config.Heartbeat()
 	if !n.client.IsPodsAPISocketAbsent(ctx) {
 		// A kubelet with a Pods API reports this itself.
 		return
@@ -86,9 +86,9 @@ func (n *Node) recordAPIServerProbe(process kubelet.Process, isReady bool, now t
 func (n *Node) hasReachedAPIServer(process kubelet.Process) bool {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	if !n.contact.loaded && n.config.Memory != "" {
+	if !n.contact.loaded && n.config.KubeletStateFile != "" {
 		var stored contactRecord
-		data, err := os.ReadFile(n.config.Memory)
+		data, err := os.ReadFile(n.config.KubeletStateFile)
 		isValid := err == nil && json.Unmarshal(data, &stored) == nil
 		if isValid && stored.Connected {
 			n.contact.connected = stored.Process
@@ -103,10 +103,10 @@ func (n *Node) hasReachedAPIServer(process kubelet.Process) bool {
 func (n *Node) saveContact(process kubelet.Process) error {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	if n.config.Memory == "" || n.contact.saved {
+	if n.config.KubeletStateFile == "" || n.contact.saved {
 		return nil
 	}
-	err := durable.WriteAdvisory(n.config.Memory, contactRecord{Process: process, Connected: true})
+	err := durable.WriteJSONNoSync(n.config.KubeletStateFile, contactRecord{Process: process, Connected: true})
 	n.contact.saved = err == nil
 	return err
 }
@@ -121,5 +121,5 @@ func (n *Node) checkInitialized(apiServerErr error) error {
 	if process, err := n.client.FindProcess(); err == nil && n.hasReachedAPIServer(process) {
 		return nil
 	}
-	return ErrInitialising
+	return ErrKubeletInitializing
 }

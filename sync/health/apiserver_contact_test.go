@@ -26,37 +26,37 @@ func apiServerThat(t *testing.T, status int32) (string, *atomic.Int32) {
 func TestAnOlderKubeletMayWaitForItsAPIServer(t *testing.T) {
 	memory := filepath.Join(t.TempDir(), "kubelet.json")
 	url, says := apiServerThat(t, http.StatusOK)
-	node := func() *Node { return newTestNode(t, nil, &runtime{}, Config{APIServer: url, Memory: memory}) }
+	node := func() *Node { return newTestNode(t, nil, &runtime{}, Config{APIServer: url, KubeletStateFile: memory}) }
 	n := node()
-	if err := n.Answers(t.Context(), nil); err != nil {
+	if err := n.CheckReachable(t.Context(), nil); err != nil {
 		t.Errorf("its API server answers: %v", err)
 	}
 	says.Store(http.StatusInternalServerError)
-	if err := n.Answers(t.Context(), nil); !errors.Is(err, ErrInitialising) {
+	if err := n.CheckReachable(t.Context(), nil); !errors.Is(err, ErrKubeletInitializing) {
 		t.Errorf("nobody has seen it reach its API server: %v", err)
 	}
 	says.Store(http.StatusOK)
-	n.Notice(t.Context(), nil)
-	n.Notice(t.Context(), nil)
+	n.ObserveKubelet(t.Context(), nil)
+	n.ObserveKubelet(t.Context(), nil)
 	if _, err := os.Stat(memory); err == nil {
 		t.Error("a moment proves it")
 	}
 	n.contact.readySince = n.contact.readySince.Add(-minAPIServerUptime)
-	n.Notice(t.Context(), nil)
+	n.ObserveKubelet(t.Context(), nil)
 	info, err := os.Stat(memory)
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("%v, %v", info, err)
 	}
 	says.Store(http.StatusInternalServerError)
-	if err := n.Answers(t.Context(), nil); err != nil {
+	if err := n.CheckReachable(t.Context(), nil); err != nil {
 		t.Errorf("it has reached its API server before: %v", err)
 	}
 
 	n = node() // perch has been restarted
-	if err := n.Answers(t.Context(), nil); err != nil {
+	if err := n.CheckReachable(t.Context(), nil); err != nil {
 		t.Errorf("that is forgotten: %v", err)
 	}
-	n.Notice(t.Context(), nil)
+	n.ObserveKubelet(t.Context(), nil)
 	if after, err := os.Stat(memory); err != nil || !after.ModTime().Equal(info.ModTime()) {
 		t.Errorf("%v: what has not changed was written again", err)
 	}
@@ -64,17 +64,17 @@ func TestAnOlderKubeletMayWaitForItsAPIServer(t *testing.T) {
 	n = node()
 	n.hasReachedAPIServer(kubelet.Process{}) // reads the file
 	n.contact.connected.StartTime--
-	if err := n.Answers(t.Context(), nil); !errors.Is(err, ErrInitialising) {
+	if err := n.CheckReachable(t.Context(), nil); !errors.Is(err, ErrKubeletInitializing) {
 		t.Errorf("another kubelet has reached it, not this one: %v", err)
 	}
 }
 
 func TestAKubeletWithoutAnAPIServerWaitsForNone(t *testing.T) {
 	n := newTestNode(t, nil, &runtime{}, Config{})
-	if err := n.Answers(t.Context(), wanted(t, "")); err != nil {
+	if err := n.CheckReachable(t.Context(), wanted(t, "")); err != nil {
 		t.Error(err)
 	}
-	n.Notice(t.Context(), wanted(t, ""))
+	n.ObserveKubelet(t.Context(), wanted(t, ""))
 	if n.contact.candidate != (kubelet.Process{}) {
 		t.Error("that nothing answered counts for it")
 	}
@@ -85,8 +85,8 @@ func TestADamagedMemoryProvesNothing(t *testing.T) {
 	if err := os.WriteFile(path, []byte(`{"bootID": "x", "proven": tr`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n := newTestNode(t, nil, &runtime{}, Config{APIServer: "https://127.0.0.1:1", Memory: path})
-	if err := n.Answers(t.Context(), nil); !errors.Is(err, ErrInitialising) {
+	n := newTestNode(t, nil, &runtime{}, Config{APIServer: "https://127.0.0.1:1", KubeletStateFile: path})
+	if err := n.CheckReachable(t.Context(), nil); !errors.Is(err, ErrKubeletInitializing) {
 		t.Error(err)
 	}
 }

@@ -76,7 +76,7 @@ func TestAnAPIServerThatNobodyCanFindIsNotHeldAgainstARevision(t *testing.T) {
 	n := newTestNode(t, nil, &runtime{}, Config{Alert: func(message string) { told = append(told, message) }})
 	set := apiServerWith(t, "command: [sh, -c, exec kube-apiserver $FLAGS]")
 	for range 2 {
-		if err := n.checkAPIServer(t.Context(), Want{Running: set}); err != nil {
+		if err := n.checkAPIServer(t.Context(), DesiredState{Running: set}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -18,7 +18,7 @@ const (
 
 // Downtime is the measured downtime of an API server. Only outages after it was first ready are counted, so a bootstrap
 // has no downtime.
-type Away struct {
+type Downtime struct {
 	// Known is true if the API server has been ready at least once. Otherwise nothing was measured.
 	Known bool `json:"known"`
 	// Total is the sum of all outages.
@@ -26,7 +26,7 @@ type Away struct {
 	// Longest is the duration of the longest outage.
 	Longest time.Duration `json:"longest"`
 	// Ongoing is true if the API server was still down when the measurement stopped.
-	Still bool `json:"still"`
+	Ongoing bool `json:"still"`
 }
 
 // MeasureAPIServerDowntime probes the node's API server twice a second until stop is called or the context is canceled.
@@ -36,7 +36,7 @@ type Away struct {
 // another address. If there is none, nothing is measured. If wasReady is true, downtime counts from the first failed
 // request. Otherwise the call blocks until the first result, because the initial state cannot be determined once the
 // change has started.
-func (n *Node) MeterAPIServer(ctx context.Context, wasReady bool, sets ...render.Manifests) (stop func() Away) {
+func (n *Node) MeasureAPIServerDowntime(ctx context.Context, wasReady bool, sets ...render.Manifests) (stop func() Downtime) {
 	var urls []string
 	for _, set := range sets {
 		if url := n.apiServerURL(set); url != "" && !slices.Contains(urls, url) {
@@ -44,7 +44,7 @@ func (n *Node) MeterAPIServer(ctx context.Context, wasReady bool, sets ...render
 		}
 	}
 	if len(urls) == 0 {
-		return func() Away { return Away{} }
+		return func() Downtime { return Downtime{} }
 	}
 	return startMeter(ctx, wasReady, func(ctx context.Context) bool {
 		return slices.ContainsFunc(urls, func(url string) bool {
@@ -55,9 +55,9 @@ func (n *Node) MeterAPIServer(ctx context.Context, wasReady bool, sets ...render
 	})
 }
 
-func startMeter(ctx context.Context, wasReady bool, probe func(context.Context) bool) (stop func() Away) {
+func startMeter(ctx context.Context, wasReady bool, probe func(context.Context) bool) (stop func() Downtime) {
 	ctx, cancel := context.WithCancel(ctx)
-	m := &downtimeMeter{downtime: Away{Known: wasReady}}
+	m := &downtimeMeter{downtime: Downtime{Known: wasReady}}
 	firstResult := make(chan struct{})
 	onResult := sync.OnceFunc(func() { close(firstResult) })
 	var wg sync.WaitGroup
@@ -68,7 +68,7 @@ func startMeter(ctx context.Context, wasReady bool, probe func(context.Context) 
 	if !wasReady {
 		<-firstResult
 	}
-	return sync.OnceValue(func() Away {
+	return sync.OnceValue(func() Downtime {
 		cancel()
 		wg.Wait()
 		return m.downtime
@@ -77,7 +77,7 @@ func startMeter(ctx context.Context, wasReady bool, probe func(context.Context) 
 
 // downtimeMeter accumulates downtime. It is accessed only by the goroutine that runs it.
 type downtimeMeter struct {
-	downtime      Away
+	downtime      Downtime
 	currentOutage time.Duration
 	lastProbe     time.Time
 }
@@ -106,10 +106,10 @@ func (m *downtimeMeter) recordProbe(isReady bool, probedAt time.Time) {
 	m.advanceTo(probedAt)
 	if isReady || !m.downtime.Known {
 		m.downtime.Known = isReady
-		m.downtime.Still = false
+		m.downtime.Ongoing = false
 		m.currentOutage = 0
 	} else {
-		m.downtime.Still = true
+		m.downtime.Ongoing = true
 	}
 }
 
@@ -117,7 +117,7 @@ func (m *downtimeMeter) recordProbe(isReady bool, probedAt time.Time) {
 func (m *downtimeMeter) advanceTo(now time.Time) {
 	elapsed := elapsedBetween(m.lastProbe, now)
 	m.lastProbe = now
-	if m.downtime.Still {
+	if m.downtime.Ongoing {
 		m.currentOutage += elapsed
 		m.downtime.Total += elapsed
 		m.downtime.Longest = max(m.downtime.Longest, m.currentOutage)

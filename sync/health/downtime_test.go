@@ -23,17 +23,17 @@ func TestHowLongAnAPIServerWasAway(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		story string
-		want  Away
+		want  Downtime
 	}{
-		{"never", "wwww", Away{Known: true}},
-		{"a bootstrap, in which it was never there", "aaaaaa", Away{}},
-		{"before it was there nobody missed it", "aaaww", Away{Known: true}},
-		{"once", "waaawww", Away{Known: true, Total: 1500 * ms, Longest: 1500 * ms}},
-		{"twice: the sum, and the longer one", "waawaaaawaw", Away{Known: true, Total: 3500 * ms, Longest: 2000 * ms}},
-		{"it has not come back", "waaa", Away{Known: true, Total: 1500 * ms, Longest: 1500 * ms, Still: true}},
-		{"what was ready before is missed from the beginning", "+aaaw", Away{Known: true, Total: 1500 * ms, Longest: 1500 * ms}},
-		{"what was ready before, and still is", "+ww", Away{Known: true}},
-		{"one that hangs is away", "whhw", Away{Known: true, Total: 2000 * ms, Longest: 2000 * ms}},
+		{"never", "wwww", Downtime{Known: true}},
+		{"a bootstrap, in which it was never there", "aaaaaa", Downtime{}},
+		{"before it was there nobody missed it", "aaaww", Downtime{Known: true}},
+		{"once", "waaawww", Downtime{Known: true, Total: 1500 * ms, Longest: 1500 * ms}},
+		{"twice: the sum, and the longer one", "waawaaaawaw", Downtime{Known: true, Total: 3500 * ms, Longest: 2000 * ms}},
+		{"it has not come back", "waaa", Downtime{Known: true, Total: 1500 * ms, Longest: 1500 * ms, Ongoing: true}},
+		{"what was ready before is missed from the beginning", "+aaaw", Downtime{Known: true, Total: 1500 * ms, Longest: 1500 * ms}},
+		{"what was ready before, and still is", "+ww", Downtime{Known: true}},
+		{"one that hangs is away", "whhw", Downtime{Known: true, Total: 2000 * ms, Longest: 2000 * ms}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestHowLongAnAPIServerWasAway(t *testing.T) {
 					t.Errorf("the longest gap was %s", got.Longest)
 				}
 				got.Longest = c.want.Longest
-				if got != c.want || stop() == (Away{}) != (c.want == Away{}) {
+				if got != c.want || stop() == (Downtime{}) != (c.want == Downtime{}) {
 					t.Errorf("got %+v, want %+v", got, c.want)
 				}
 			})
@@ -94,7 +94,7 @@ func TestAMeterThatIsStoppedDoesNotWaitForAnAnswer(t *testing.T) {
 		})
 		time.Sleep(10 * time.Second)
 		began := time.Now()
-		if away := stop(); away != (Away{Known: true}) {
+		if away := stop(); away != (Downtime{Known: true}) {
 			t.Errorf("%+v: a question that was broken off is counted", away)
 		}
 		if took := time.Since(began); took > 0 {
@@ -109,7 +109,7 @@ func TestAMachineThatWasSuspendedHasMissedNoAPIServer(t *testing.T) {
 	m.recordProbe(true, start)
 	m.recordProbe(false, start.Add(time.Second))
 	m.recordProbe(true, start.Add(time.Hour))
-	if want := (Away{Known: true, Total: maxObservationGap, Longest: maxObservationGap}); m.downtime != want {
+	if want := (Downtime{Known: true, Total: maxObservationGap, Longest: maxObservationGap}); m.downtime != want {
 		t.Errorf("%+v", m.downtime)
 	}
 }
@@ -163,7 +163,7 @@ func TestARealAPIServerThatGoesAwayAndComesBack(t *testing.T) {
 	})
 	server := httptest.NewTLSServer(answer)
 	n := newTestNode(t, nil, &runtime{}, Config{APIServer: server.URL})
-	stop := n.MeterAPIServer(t.Context(), false, nil, nil)
+	stop := n.MeasureAPIServerDowntime(t.Context(), false, nil, nil)
 	seen.again(t, 2)
 	server.Close() // now it is refused
 	before := seen.times()
@@ -179,7 +179,7 @@ func TestARealAPIServerThatGoesAwayAndComesBack(t *testing.T) {
 	away := stop()
 	// The gap begins with a question after the last that was answered, so after the arrival of the one before that.
 	lastButOne, back := before[len(before)-2], seen.times()[len(before)]
-	if most := back.Sub(lastButOne); !away.Known || !away.Still || away.Longest < meterInterval || away.Longest > most || away.Total <= away.Longest {
+	if most := back.Sub(lastButOne); !away.Known || !away.Ongoing || away.Longest < meterInterval || away.Longest > most || away.Total <= away.Longest {
 		t.Errorf("%+v of a gap of less than %s, and a later one", away, most)
 	}
 }
@@ -195,9 +195,9 @@ func TestAnAPIServerThatHangsIsAskedAgain(t *testing.T) {
 	defer server.Close()
 	n := newTestNode(t, nil, &runtime{}, Config{APIServer: server.URL})
 	n.limits.meterTimeout = defaultMeterTimeout
-	stop := n.MeterAPIServer(t.Context(), true, nil)
+	stop := n.MeasureAPIServerDowntime(t.Context(), true, nil)
 	seen.again(t, 4)
-	if away := stop(); !away.Still {
+	if away := stop(); !away.Ongoing {
 		t.Errorf("%+v", away)
 	}
 }
@@ -218,13 +218,13 @@ func TestAnAPIServerThatMovesIsAskedAtBothPlaces(t *testing.T) {
 		return render.Manifests{m}
 	}
 	n := newTestNode(t, nil, &runtime{}, Config{})
-	stop := n.MeterAPIServer(t.Context(), false, set("1"), set(server.URL[strings.LastIndex(server.URL, ":")+1:]))
+	stop := n.MeasureAPIServerDowntime(t.Context(), false, set("1"), set(server.URL[strings.LastIndex(server.URL, ":")+1:]))
 	seen.again(t, 3)
-	if away := stop(); away != (Away{Known: true}) {
+	if away := stop(); away != (Downtime{Known: true}) {
 		t.Errorf("%+v", away)
 	}
 	unhealthy.Store(true)
-	if away := n.MeterAPIServer(t.Context(), false, wanted(t, ""))(); away != (Away{}) {
+	if away := n.MeasureAPIServerDowntime(t.Context(), false, wanted(t, ""))(); away != (Downtime{}) {
 		t.Errorf("%+v without an API server", away)
 	}
 }

@@ -49,19 +49,19 @@ func elapsedBetween(last, now time.Time) time.Duration {
 	return max(0, min(now.Sub(last), maxObservationGap))
 }
 
-func newEvaluator(config Config, desired Want, now time.Time) *evaluator {
+func newEvaluator(config Config, desired DesiredState, now time.Time) *evaluator {
 	e := &evaluator{
 		soak:              config.Soak,
-		unhealthyTimeout:  config.Deadline + desired.Ending,
+		unhealthyTimeout:  config.Deadline + desired.TerminationTimeout,
 		unobservedTimeout: defaultUnobservedTimeout,
 		missingSince:      -1,
 		lastObservation:   now,
 	}
-	if desired.Patience > 0 {
-		e.unhealthyTimeout = desired.Patience + desired.Ending
+	if desired.Timeout > 0 {
+		e.unhealthyTimeout = desired.Timeout + desired.TerminationTimeout
 		e.unobservedTimeout = e.unhealthyTimeout
 	}
-	e.relistTimeout = min(2*config.FileCheck+5*time.Second, e.unhealthyTimeout)
+	e.relistTimeout = min(2*config.FileCheckFrequency+5*time.Second, e.unhealthyTimeout)
 	return e
 }
 
@@ -119,8 +119,8 @@ func (e *evaluator) evaluateUnhealthy(problem error) (done bool, result error) {
 	case e.observedFor >= e.unhealthyTimeout:
 		var waiting *waitingError
 		return true, &UnhealthyError{
-			Reason:  fmt.Sprintf("not healthy after %s: %v", e.unhealthyTimeout, problem),
-			Outside: errors.As(problem, &waiting) && waiting.isExternal,
+			Reason:     fmt.Sprintf("not healthy after %s: %v", e.unhealthyTimeout, problem),
+			IsExternal: errors.As(problem, &waiting) && waiting.isExternal,
 		}
 	default:
 		return false, nil

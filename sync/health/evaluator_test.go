@@ -11,7 +11,7 @@ import (
 
 // A evaluator is told what each look found, one a second; a story is written as one letter a look.
 func TestTheHealthCheckResult(t *testing.T) {
-	config := Config{Deadline: 20 * time.Second, Soak: 5 * time.Second, FileCheck: 4 * time.Second}
+	config := Config{Deadline: 20 * time.Second, Soak: 5 * time.Second, FileCheckFrequency: 4 * time.Second}
 	for _, c := range []struct {
 		name  string
 		story string // w healthy, i unhealthy, h hopeless, m missing, r healthy but one more restart than before
@@ -34,7 +34,7 @@ func TestTheHealthCheckResult(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			start := time.Now()
-			v := newEvaluator(config, Want{}, start)
+			v := newEvaluator(config, DesiredState{}, start)
 			restarts, after := int32(0), -1
 			var got error
 			for i, letter := range c.story {
@@ -65,7 +65,7 @@ func TestTheHealthCheckResult(t *testing.T) {
 
 func TestAHealthCheckWithoutAnswersEndsWithoutAResult(t *testing.T) {
 	start := time.Now()
-	v := newEvaluator(Config{Deadline: time.Minute}, Want{}, start)
+	v := newEvaluator(Config{Deadline: time.Minute}, DesiredState{}, start)
 	dark := &kubelet.UnavailableError{Err: errors.New("the kubelet is unreachable")}
 	at := start
 	for ; at.Before(start.Add(defaultUnobservedTimeout - time.Second)); at = at.Add(time.Second) {
@@ -82,7 +82,7 @@ func TestAHealthCheckWithoutAnswersEndsWithoutAResult(t *testing.T) {
 
 func TestAPredecessorMayTakeItsTimeToEnd(t *testing.T) {
 	start := time.Now()
-	v := newEvaluator(Config{Deadline: time.Minute}, Want{Ending: time.Hour}, start)
+	v := newEvaluator(Config{Deadline: time.Minute}, DesiredState{TerminationTimeout: time.Hour}, start)
 	for at := start; at.Before(start.Add(50 * time.Minute)); at = at.Add(time.Second) {
 		if done, err := v.evaluate(0, errors.New("the old Pod is ending"), at); done {
 			t.Fatal(err)
@@ -92,7 +92,7 @@ func TestAPredecessorMayTakeItsTimeToEnd(t *testing.T) {
 
 func TestAMachineThatWasSuspendedHasSeenNothing(t *testing.T) {
 	start := time.Now()
-	v := newEvaluator(Config{Deadline: time.Minute}, Want{}, start)
+	v := newEvaluator(Config{Deadline: time.Minute}, DesiredState{}, start)
 	v.evaluate(0, errors.New("starting"), start) //nolint:errcheck // the first look
 	if done, err := v.evaluate(0, errors.New("starting"), start.Add(time.Hour)); done {
 		t.Error(err)
@@ -100,7 +100,7 @@ func TestAMachineThatWasSuspendedHasSeenNothing(t *testing.T) {
 }
 
 func TestOneLuckyAnswerIsNoResult(t *testing.T) {
-	v := newEvaluator(Config{Deadline: time.Minute}, Want{}, time.Now())
+	v := newEvaluator(Config{Deadline: time.Minute}, DesiredState{}, time.Now())
 	for look := 1; look <= minHealthyObservations; look++ {
 		if done, _ := v.evaluate(0, nil, time.Now()); done != (look == minHealthyObservations) {
 			t.Errorf("done after %d looks: %v", look, done)
@@ -123,7 +123,7 @@ func TestAClockThatIsTurnedProvesNothing(t *testing.T) {
 		{"back and forth", nil, []time.Duration{0, -time.Hour, -time.Hour, -time.Hour + 5*time.Second}, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			v := newEvaluator(Config{Deadline: time.Minute, Soak: 40 * time.Second}, Want{}, start)
+			v := newEvaluator(Config{Deadline: time.Minute, Soak: 40 * time.Second}, DesiredState{}, start)
 			at := -1
 			for i, turn := range c.turns {
 				if done, _ := v.evaluate(0, c.unhealthy, start.Add(turn)); done {

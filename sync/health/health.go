@@ -20,18 +20,18 @@ import (
 )
 
 // DesiredState is the state that a health check waits for.
-type Want struct {
+type DesiredState struct {
 	// Running holds the installed manifests, including their stamps, whose Pods must be healthy.
 	Running render.Manifests
 	// Removed holds previously installed manifests whose Pods must have no sandbox left.
-	Gone render.Manifests
+	Removed render.Manifests
 	// IsComplete is true if Running holds all of the node's Pods. The configured API server must then be ready too.
-	Whole bool
+	IsComplete bool
 
 	// TerminationTimeout is how long old Pods may take to terminate. It is added to the deadline.
-	Ending time.Duration
+	TerminationTimeout time.Duration
 	// Timeout is how long to wait for the Pods to become healthy. It defaults to Config.Deadline.
-	Patience time.Duration
+	Timeout time.Duration
 }
 
 // UnhealthyError is returned by Wait if the node was observed and did not reach the desired state. Other errors from
@@ -39,7 +39,7 @@ type Want struct {
 type UnhealthyError struct {
 	Reason string
 	// IsExternal is true if the cause is unrelated to the revision, such as a registry outage or a full disk.
-	Outside bool
+	IsExternal bool
 }
 
 func (e *UnhealthyError) Error() string { return e.Reason }
@@ -67,7 +67,7 @@ type Config struct {
 	// Soak is how long the Pods must stay healthy without a restart.
 	Soak time.Duration
 	// FileCheckFrequency is the interval at which the kubelet relists the manifest directory.
-	FileCheck time.Duration
+	FileCheckFrequency time.Duration
 
 	// Alert is called once for each problem that needs an operator. It may be nil.
 	Alert func(message string)
@@ -75,12 +75,12 @@ type Config struct {
 	StopStuck bool
 	// KubeletStateFile is the file that records which kubelet process has reached its API server. If it is empty, that
 	// information is not persisted.
-	Memory string
+	KubeletStateFile string
 
 	// Heartbeat feeds the watchdog, and may be nil. It is called in every loop iteration and before every step with a
 	// timeout, so calls are at most kubelet.StopSandboxTimeout plus one second apart. Background work (reports,
 	// downtime measurement, the watch and probes) must not call it, because that would mask a hung loop.
-	Alive func()
+	Heartbeat func()
 }
 
 // Node checks the health of the local node. It must be closed after use.
@@ -106,8 +106,8 @@ type Node struct {
 
 // New returns a Node. It connects lazily, so the sockets need not exist yet.
 func New(config Config) (*Node, error) {
-	if config.Alive == nil {
-		config.Alive = func() {}
+	if config.Heartbeat == nil {
+		config.Heartbeat = func() {}
 	}
 	n := &Node{config: config, limits: defaultLimits}
 	client, err := kubelet.NewClient(kubelet.Config{
@@ -130,14 +130,14 @@ func New(config Config) (*Node, error) {
 func (n *Node) Close() error { return n.client.Close() }
 
 // RuntimeConn returns the connection to the container runtime. It is valid until Close is called.
-func (n *Node) Runtime() *grpc.ClientConn { return n.client.RuntimeConn() }
+func (n *Node) RuntimeConn() *grpc.ClientConn { return n.client.RuntimeConn() }
 
 // KubeletVersion returns the version of the running kubelet, such as v1.37.2.
 func (n *Node) KubeletVersion(ctx context.Context) (string, error) { return n.client.Version(ctx) }
 
 // ErrKubeletInitializing indicates that the kubelet has not reached its API server since it started. In that state it
 // starts new Pods but does not terminate old ones.
-var ErrInitialising = kubelet.ErrInitializing
+var ErrKubeletInitializing = kubelet.ErrInitializing
 
 // CheckReachable returns an error if a health check is not possible. No change should start in that case, because
 // neither the change nor its rollback could be verified.
@@ -147,12 +147,12 @@ var ErrInitialising = kubelet.ErrInitializing
 // name, and also fails while the node is shutting down.
 //
 // If Config.APIServer is empty, the API server's address is derived from the installed manifests.
-func (n *Node) Answers(ctx context.Context, installed render.Manifests) error {
+func (n *Node) CheckReachable(ctx context.Context, installed render.Manifests) error {
 	return n.addStaticPodURLHint(n.checkReachable(ctx, installed))
 }
 
 func (n *Node) checkReachable(ctx context.Context, installed render.Manifests) error {
-	n.config.Alive()
+	n.config.Heartbeat()
 	if err := n.client.CheckHealthz(ctx); err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (n *Node) checkReachable(ctx context.Context, installed render.Manifests) e
 // Wait returns nil once the desired Pods have been healthy, without a restart, for the soak time. It returns an
 // UnhealthyError at the deadline, or earlier if waiting cannot help. Any other error means that the node could not be
 // observed for too long or that the context was canceled.
-func (n *Node) Wait(ctx context.Context, desired Want) error {
+func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 	o := n.newObserver(ctx)
 	defer o.stop()
 	evaluator := newEvaluator(n.config, desired, time.Now())
@@ -208,7 +208,7 @@ func (n *Node) Wait(ctx context.Context, desired Want) error {
 
 // observe checks the node once, starting with the most reliable source. It returns the total restart count of the
 // desired Pods and the first problem found.
-func (n *Node) observe(ctx context.Context, desired Want, o *observer) (int32, error) {
+func (n *Node) observe(ctx context.Context, desired DesiredState, o *observer) (int32, error) {
 	o.heartbeat()
 	if err := n.client.CheckHealthz(ctx); err != nil {
 		return 0, err
@@ -231,7 +231,7 @@ func (n *Node) observe(ctx context.Context, desired Want, o *observer) (int32, e
 	if err != nil {
 		return 0, err
 	}
-	if err := n.checkSandboxes(healthy, desired.Gone, sandboxes); err != nil {
+	if err := n.checkSandboxes(healthy, desired.Removed, sandboxes); err != nil {
 		return 0, err
 	}
 	var restarts int32

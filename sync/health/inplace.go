@@ -56,7 +56,7 @@ func (n *Node) checkKubeletPod(ctx context.Context, tracker *restartTracker, man
 		return err
 	}
 	var updateErr error
-	for _, spec := range controlplane.LongRunning(manifest.Pod.Spec) {
+	for _, spec := range controlplane.LongRunningContainers(manifest.Pod.Spec) {
 		container := containers[spec.Name]
 		err := tracker.checkImageUpdated(manifest, spec, container)
 		switch {
@@ -103,7 +103,7 @@ func (n *Node) runningDigest(ctx context.Context, manifest render.Manifest, sand
 		return sanitizedDigest(sandbox.Annotations)
 	}
 	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
-	for _, spec := range controlplane.LongRunning(manifest.Pod.Spec) {
+	for _, spec := range controlplane.LongRunningContainers(manifest.Pod.Spec) {
 		if err != nil || containerImage(containers[spec.Name]) != spec.Image {
 			// The containers may be from any earlier in-place update, whose digest is unknown.
 			return ""
@@ -122,7 +122,7 @@ func (n *Node) UpdatableUID(ctx context.Context, installed render.Manifest) (str
 	if err != nil {
 		return "", err
 	}
-	n.config.Alive()
+	n.config.Heartbeat()
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return "", err
@@ -133,12 +133,12 @@ func (n *Node) UpdatableUID(ctx context.Context, installed render.Manifest) (str
 	if !matchesKubelet {
 		return "", fmt.Errorf("pod %s: expected a single sandbox that matches the installed manifest, found %d sandboxes", installed, len(podSandboxes))
 	}
-	n.config.Alive()
+	n.config.Heartbeat()
 	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: podSandboxes[0].Id})
 	if err != nil {
 		return "", err
 	}
-	for _, spec := range controlplane.LongRunning(installed.Pod.Spec) {
+	for _, spec := range controlplane.LongRunningContainers(installed.Pod.Spec) {
 		container := containers[spec.Name]
 		switch image := containerImage(container); {
 		case container == nil:
@@ -157,14 +157,14 @@ func (n *Node) UpdatableUID(ctx context.Context, installed render.Manifest) (str
 func (n *Node) runningUID(ctx context.Context, installed render.Manifest) (types.UID, error) {
 	watch := n.client.WatchPods(ctx)
 	defer watch.Stop()
-	n.config.Alive()
+	n.config.Heartbeat()
 	syncCtx, cancel := context.WithTimeout(ctx, n.limits.syncTimeout)
 	defer cancel()
 	switch source := watch.WaitForSync(syncCtx); {
 	case source == 0:
 		return "", fmt.Errorf("pod %s: timed out waiting for the kubelet's list of Pods", installed)
 	case watch.IsInitializing():
-		return "", ErrInitialising
+		return "", ErrKubeletInitializing
 	case source == kubelet.SourceRuntime:
 		return "", nil
 	}

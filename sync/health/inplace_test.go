@@ -77,7 +77,7 @@ func TestOnlyANewContainerProvesAnUpdate(t *testing.T) {
 			defer l.stop()
 			l.watch.WaitForSync(t.Context())
 			for range 2 {
-				_, err := n.observe(t.Context(), Want{Running: updated(t, "")}, l)
+				_, err := n.observe(t.Context(), DesiredState{Running: updated(t, "")}, l)
 				if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 					t.Errorf("%v, want %q", err, c.want)
 				}

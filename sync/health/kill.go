@@ -12,20 +12,20 @@ import (
 
 // KillContainers kills the running containers of a Pod through the container runtime. The kubelet restarts them
 // immediately.
-func (n *Node) Interrupt(ctx context.Context, manifest render.Manifest) error {
-	n.config.Alive()
+func (n *Node) KillContainers(ctx context.Context, manifest render.Manifest) error {
+	n.config.Heartbeat()
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
-		n.config.Alive()
+		n.config.Heartbeat()
 		containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
 		errs = append(errs, err)
 		for _, container := range containers {
 			if container.State == criv1.ContainerState_CONTAINER_RUNNING {
-				n.config.Alive()
+				n.config.Heartbeat()
 				errs = append(errs, n.client.KillContainer(ctx, container.Id))
 			}
 		}

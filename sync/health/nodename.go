@@ -14,7 +14,7 @@ import (
 
 // ErrNodeNameMismatch indicates that the kubelet's node name differs from the one in the agent configuration. Pods
 // could not be found by name in that case, and the selected overlays might be those of another node.
-var ErrOtherName = errors.New("the kubelet uses a different node name")
+var ErrNodeNameMismatch = errors.New("the kubelet uses a different node name")
 
 // checkNodeName returns ErrNodeNameMismatch if the kubelet's Pods or sandboxes have a different node name. The
 // sandboxes cover kubelets that do not expose their Pods: those of static Pods carry a source annotation
@@ -24,7 +24,7 @@ func (n *Node) checkNodeName(pods []*corev1.Pod, sandboxes []*criv1.PodSandbox) 
 	for _, pod := range pods {
 		if name := pod.Spec.NodeName; name != "" && name != n.config.NodeName {
 			return fmt.Errorf("%w: %s (according to pod %s/%s) instead of %s; nothing was changed; set node.name: %s in the agent configuration and reload it",
-				ErrOtherName, name, pod.Namespace, pod.Name, n.config.NodeName, name)
+				ErrNodeNameMismatch, name, pod.Namespace, pod.Name, n.config.NodeName, name)
 		}
 	}
 	var staticPodNames []string
@@ -37,5 +37,5 @@ func (n *Node) checkNodeName(pods []*corev1.Pod, sandboxes []*criv1.PodSandbox) 
 		return nil
 	}
 	return fmt.Errorf("%w: the name of static pod %s does not end with %s; nothing was changed; set node.name in the agent configuration to the node suffix of that name and reload it",
-		ErrOtherName, staticPodNames[0], n.config.NodeName)
+		ErrNodeNameMismatch, staticPodNames[0], n.config.NodeName)
 }

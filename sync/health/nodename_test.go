@@ -42,8 +42,8 @@ func TestNothingIsBegunUnderAnotherNameThanTheKubelets(t *testing.T) {
 			if c.pods != nil {
 				config.KubeletAPI = podsServer(t, kubelettest.NewAuthority(t), kubelettest.PodList(c.pods))
 			}
-			err := newTestNode(t, c.kubelet, &runtime{sandboxes: c.sandboxes}, config).Answers(t.Context(), nil)
-			if c.want == "" && err != nil || c.want != "" && (!errors.Is(err, ErrOtherName) || !strings.Contains(err.Error(), c.want)) {
+			err := newTestNode(t, c.kubelet, &runtime{sandboxes: c.sandboxes}, config).CheckReachable(t.Context(), nil)
+			if c.want == "" && err != nil || c.want != "" && (!errors.Is(err, ErrNodeNameMismatch) || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("got %v, want %s", err, c.want)
 			}
 		})
@@ -55,8 +55,8 @@ func TestAPodIsFoundByTheKubeletsNameForTheNode(t *testing.T) {
 	t.Parallel()
 	pod, sandbox := podOf("u2", "d2", "2", true), sandboxOf("u2", "d2", "2")
 	pod.Name, pod.Spec.NodeName, sandbox.Labels[kubelet.LabelPodName] = "etcd-cp-1", "cp-1", "etcd-cp-1"
-	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, &runtime{sandboxes: []*criv1.PodSandbox{sandbox}}, Config{Deadline: 5 * time.Minute, FileCheck: time.Second})
-	if err := n.Wait(t.Context(), Want{Running: wanted(t, "")}); err != nil {
+	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, &runtime{sandboxes: []*criv1.PodSandbox{sandbox}}, Config{Deadline: 5 * time.Minute, FileCheckFrequency: time.Second})
+	if err := n.Wait(t.Context(), DesiredState{Running: wanted(t, "")}); err != nil {
 		t.Error(err)
 	}
 }

@@ -17,26 +17,26 @@ import (
 // InspectNormalPods returns the state of the normal Pods that a stand-in covers. If isReplaced is true, another Pod is
 // running in their place, and their exited containers may be removed. The kubelet and its API server are queried only
 // if the container runtime does not provide enough information.
-func (n *Node) NormalPods(ctx context.Context, rule standin.Rule, isReplaced bool) (standin.Facts, error) {
+func (n *Node) InspectNormalPods(ctx context.Context, rule standin.Rule, isReplaced bool) (standin.Observation, error) {
 	containers, err := n.listNormalContainers(ctx, rule)
 	if err != nil {
-		return standin.Facts{}, err
+		return standin.Observation{}, err
 	}
-	facts := standin.Facts{Kept: slices.ContainsFunc(containers, func(c *criv1.Container) bool { return c.State == criv1.ContainerState_CONTAINER_RUNNING })}
-	if facts.Shares, err = n.findSharedDirectory(ctx, rule, containers); err != nil {
-		return standin.Facts{}, err
+	facts := standin.Observation{Active: slices.ContainsFunc(containers, func(c *criv1.Container) bool { return c.State == criv1.ContainerState_CONTAINER_RUNNING })}
+	if facts.SharedDir, err = n.findSharedDirectory(ctx, rule, containers); err != nil {
+		return standin.Observation{}, err
 	}
 	needsReadiness := isReplaced && rule.UntilReady
-	if facts.Kept && !needsReadiness {
+	if facts.Active && !needsReadiness {
 		return facts, nil
 	}
 	pods, hasAPIPods, err := n.listKubeletPods(ctx)
 	if err != nil {
-		return standin.Facts{}, err
+		return standin.Observation{}, err
 	}
 	willRestart := len(containers) > 0 && hasAPIPods
-	facts.Kept = facts.Kept || willRestart
-	if facts.Kept {
+	facts.Active = facts.Active || willRestart
+	if facts.Active {
 		facts.Ready = slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
 			return isNormalPod(pod, rule) && isReady(pod)
 		})
@@ -47,7 +47,7 @@ func (n *Node) NormalPods(ctx context.Context, rule standin.Rule, isReplaced boo
 	}
 	// A kubelet with a staticPodURL may be waiting for that URL instead.
 	waitsForAPIServer := !hasAPIPods && n.config.StaticPodURL == ""
-	facts.Away = waitsForAPIServer || n.checkKubeletAPIServer(ctx) != nil
+	facts.APIServerDown = waitsForAPIServer || n.checkKubeletAPIServer(ctx) != nil
 	return facts, nil
 }
 
@@ -75,11 +75,11 @@ func (n *Node) listNormalContainers(ctx context.Context, rule standin.Rule) ([]*
 func isNormalPod(pod *corev1.Pod, rule standin.Rule) bool {
 	_, isMirror := pod.Annotations[kubelet.AnnotationMirror]
 	isFromAPIServer := !isMirror && pod.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceAPI
-	return isFromAPIServer && rule.Selects(pod.Namespace, pod.Labels)
+	return isFromAPIServer && rule.Matches(pod.Namespace, pod.Labels)
 }
 
 func isNormalPodSandbox(sandbox *criv1.PodSandbox, rule standin.Rule) bool {
-	return sandbox.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceAPI && rule.Selects(sandbox.Labels[kubelet.LabelPodNamespace], sandbox.Labels)
+	return sandbox.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceAPI && rule.Matches(sandbox.Labels[kubelet.LabelPodNamespace], sandbox.Labels)
 }
 
 // removeExitedContainers removes the containers of normal Pods that exited in a power failure. While such a container
@@ -93,7 +93,7 @@ func (n *Node) removeExitedContainers(ctx context.Context, rule standin.Rule) {
 // findSharedDirectory returns a host directory that both the stand-in and one of the containers write to, or an empty
 // string if there is none.
 func (n *Node) findSharedDirectory(ctx context.Context, rule standin.Rule, containers []*criv1.Container) (string, error) {
-	if len(rule.Folders) == 0 {
+	if len(rule.DataDirs) == 0 {
 		return "", nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, kubelet.RequestTimeout)
@@ -104,7 +104,7 @@ func (n *Node) findSharedDirectory(ctx context.Context, rule standin.Rule, conta
 			return "", &kubelet.UnavailableError{Err: fmt.Errorf("get the container mounts of Pods matching %s: %w", rule.Selector, err)}
 		}
 		for _, mount := range mounts {
-			if dir := path.Clean(mount.HostPath); !mount.Readonly && slices.Contains(rule.Folders, dir) {
+			if dir := path.Clean(mount.HostPath); !mount.Readonly && slices.Contains(rule.DataDirs, dir) {
 				return dir, nil
 			}
 		}

@@ -35,7 +35,7 @@ func TestWhatANodeHasOfNormalPods(t *testing.T) {
 	container := func(state criv1.ContainerState) []*criv1.Container {
 		return []*criv1.Container{{Id: "old", State: state, Labels: map[string]string{kubelet.LabelContainerName: "c"}}}
 	}
-	kept, away := standin.Facts{Kept: true}, standin.Facts{Away: true}
+	kept, away := standin.Observation{Active: true}, standin.Observation{APIServerDown: true}
 	for _, c := range []struct {
 		name       string
 		kubelet    fakeKubelet
@@ -43,7 +43,7 @@ func TestWhatANodeHasOfNormalPods(t *testing.T) {
 		untilReady bool
 		apiServer  int // what the kubelet's says; 0: it is not healthy
 		url        string
-		want       standin.Facts
+		want       standin.Observation
 		removed    bool // what has ended
 	}{
 		{name: "one that runs, whatever the kubelet knows", kubelet: fakeKubelet{shut: true}, runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running)}, want: kept},
@@ -58,11 +58,11 @@ func TestWhatANodeHasOfNormalPods(t *testing.T) {
 		{name: "none, and the API server went away later", want: away},
 		{name: "none, and the kubelet may wait for its staticPodURL", kubelet: fakeKubelet{shut: true}, apiServer: 200, url: "http://u.test/pods"},
 		{name: "one that is ready", kubelet: fakeKubelet{pods: []*corev1.Pod{pod(kubelet.ConfigSourceAPI, true)}}, runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running)},
-			untilReady: true, want: standin.Facts{Kept: true, Ready: true}},
+			untilReady: true, want: standin.Observation{Active: true, Ready: true}},
 		{name: "one that is not ready", kubelet: fakeKubelet{pods: []*corev1.Pod{pod(kubelet.ConfigSourceAPI, false), pod("file", true), mirror}},
 			runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running)}, untilReady: true, want: kept},
 		{name: "one that writes to the stand-in's folder", runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running),
-			mounts: []*criv1.Mount{{HostPath: "/etc/dns"}, {HostPath: "/var/lib/dns/"}}}, want: standin.Facts{Kept: true, Shares: "/var/lib/dns"}},
+			mounts: []*criv1.Mount{{HostPath: "/etc/dns"}, {HostPath: "/var/lib/dns/"}}}, want: standin.Observation{Active: true, SharedDir: "/var/lib/dns"}},
 		{name: "one that only reads it", runtime: runtime{sandboxes: sandbox(kubelet.ConfigSourceAPI, "a"), containers: container(running),
 			mounts: []*criv1.Mount{{HostPath: "/var/lib/dns", Readonly: true}}}, want: kept},
 	} {
@@ -76,7 +76,7 @@ func TestWhatANodeHasOfNormalPods(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err := n.NormalPods(t.Context(), standin.Rule{Namespace: "kube-system", Selector: selector, UntilReady: c.untilReady, Folders: []string{"/var/lib/dns"}}, true)
+			got, err := n.InspectNormalPods(t.Context(), standin.Rule{Namespace: "kube-system", Selector: selector, UntilReady: c.untilReady, DataDirs: []string{"/var/lib/dns"}}, true)
 			if err != nil || got != c.want {
 				t.Errorf("%+v, %v; want %+v", got, err, c.want)
 			}
@@ -94,8 +94,8 @@ func TestTheKubeletIsNotAskedWhileANormalPodRuns(t *testing.T) {
 	var asked []string
 	n := newTestNode(t, &fakeKubelet{}, &runtime{asked: func(what string) { asked = append(asked, what) }, sandboxes: []*criv1.PodSandbox{sandbox},
 		containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING}}}, Config{})
-	facts, err := n.NormalPods(t.Context(), standin.Rule{Namespace: "kube-system", Selector: labels.Everything(), UntilReady: true}, false)
-	if said := strings.Join(asked, " "); err != nil || !facts.Kept || said != "ListPodSandbox ListContainers" {
+	facts, err := n.InspectNormalPods(t.Context(), standin.Rule{Namespace: "kube-system", Selector: labels.Everything(), UntilReady: true}, false)
+	if said := strings.Join(asked, " "); err != nil || !facts.Active || said != "ListPodSandbox ListContainers" {
 		t.Errorf("%+v, %v, asked %s", facts, err, said)
 	}
 }

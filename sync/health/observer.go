@@ -35,7 +35,7 @@ func (n *Node) newObserver(ctx context.Context) *observer {
 		prober:    probe.New(ctx),
 		stuck:     newStuckTracker(time.Now()),
 		tracker:   &restartTracker{baseline: map[string]int32{}},
-		heartbeat: n.config.Alive,
+		heartbeat: n.config.Heartbeat,
 	}
 }
 
@@ -51,7 +51,7 @@ func (o *observer) beginObservation(ctx context.Context, n *Node, manifests rend
 	o.checkAPIServer = sync.OnceValue(func() error { return checkAPIServerReady(ctx, n.apiServerURL(manifests)) })
 	o.checkInitialized = sync.OnceValue(func() error {
 		if o.watch.IsInitializing() {
-			return n.addStaticPodURLHint(ErrInitialising)
+			return n.addStaticPodURLHint(ErrKubeletInitializing)
 		}
 		return n.addStaticPodURLHint(n.checkInitialized(o.checkAPIServer()))
 	})

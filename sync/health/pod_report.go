@@ -19,11 +19,11 @@ import (
 // runtime is unreachable, it uses the Pod that the kubelet reports as running.
 func (n *Node) newPodReport(ctx context.Context, o *observer, manifest render.Manifest, sandboxes []*criv1.PodSandbox, runtimeErr error) PodReport {
 	report := PodReport{
-		File:   manifest.File,
-		Pod:    manifest.String(),
-		Wave:   manifest.Wave(),
-		Wanted: manifest.Digest,
-		Owned:  manifest.Stamp != render.Stamp{},
+		File:          manifest.File,
+		Pod:           manifest.String(),
+		Wave:          manifest.Wave(),
+		DesiredDigest: manifest.Digest,
+		Owned:         manifest.Stamp != render.Stamp{},
 	}
 	// The list is empty if the kubelet does not expose its Pods.
 	pods, _ := o.watch.PodsByName(manifest.Namespace, n.staticPodName(manifest))
@@ -41,7 +41,7 @@ func (n *Node) newPodReport(ctx context.Context, o *observer, manifest render.Ma
 	}
 	sandbox := slices.MaxFunc(podSandboxes, func(a, b *criv1.PodSandbox) int { return cmp.Compare(a.CreatedAt, b.CreatedAt) })
 	report.UID = sandbox.Labels[kubelet.LabelPodUID]
-	report.Running = n.runningDigest(ctx, manifest, sandbox)
+	report.RunningDigest = n.runningDigest(ctx, manifest, sandbox)
 	report.Since = time.Unix(0, sandbox.CreatedAt)
 	for _, pod := range pods {
 		if string(pod.UID) == report.UID && !kubelet.IsStatusMissing(pod) {
@@ -59,7 +59,7 @@ func (n *Node) newPodReport(ctx context.Context, o *observer, manifest render.Ma
 
 func (p *PodReport) setRunningPod(pod *corev1.Pod) {
 	p.UID = string(pod.UID)
-	p.Running = sanitizedDigest(pod.Annotations)
+	p.RunningDigest = sanitizedDigest(pod.Annotations)
 	p.Restarts = totalRestarts(pod)
 	if pod.Status.StartTime != nil {
 		p.Since = pod.Status.StartTime.Time

@@ -85,7 +85,7 @@ func TestAnOlderKubelet(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			config := Config{Deadline: max(c.deadline, 2*time.Second), Soak: time.Second / 2, FileCheck: time.Nanosecond}
+			config := Config{Deadline: max(c.deadline, 2*time.Second), Soak: time.Second / 2, FileCheckFrequency: time.Nanosecond}
 			if c.want == "" {
 				config.Deadline = long
 			}
@@ -96,7 +96,7 @@ func TestAnOlderKubelet(t *testing.T) {
 			if c.hangs {
 				n.client.PollTimeout = kubelet.DefaultPollTimeout
 			}
-			err := n.Wait(t.Context(), Want{Running: wanted(t, c.probe)})
+			err := n.Wait(t.Context(), DesiredState{Running: wanted(t, c.probe)})
 			var unhealthy *UnhealthyError
 			if c.want == "" && err != nil || c.want != "" && (!errors.As(err, &unhealthy) || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("got %v, want %q", err, c.want)
@@ -159,7 +159,7 @@ func TestThatAPodHasEndedIsNotConcludedFromAListOfWhatShouldRun(t *testing.T) {
 		before(w, r)
 	})
 	n := newTestNode(t, nil, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, Config{KubeletAPI: api})
-	ended, err := n.Ending(t.Context(), wanted(t, "")[0], func() error { replaced.Store(true); return nil })
+	ended, err := n.ReplaceAndAwaitTermination(t.Context(), wanted(t, "")[0], func() error { replaced.Store(true); return nil })
 	if ended || err != nil || !replaced.Load() {
 		t.Errorf("ended %v, %v, written %v", ended, err, replaced.Load())
 	}

@@ -17,11 +17,11 @@ import (
 // Report is a snapshot of a node for display. It is not a health check result, which requires a soak.
 type Report struct {
 	// Kubelet is the status of the kubelet's healthz endpoint.
-	Kubelet Witness `json:"kubelet"`
+	Kubelet EndpointStatus `json:"kubelet"`
 	// Runtime is the status of the container runtime.
-	Runtime Witness `json:"runtime"`
+	Runtime EndpointStatus `json:"runtime"`
 	// APIServer is the status of the API server. It is nil if no API server is known.
-	APIServer *Witness `json:"apiServer,omitempty"`
+	APIServer *EndpointStatus `json:"apiServer,omitempty"`
 	// Evidence describes the least reliable source used for any Pod. It is empty if no source was available.
 	Evidence string `json:"evidence,omitempty"`
 	// Pods has one entry per manifest, in the order of the manifests.
@@ -31,11 +31,11 @@ type Report struct {
 }
 
 // EndpointStatus is the result of checking one endpoint.
-type Witness struct {
+type EndpointStatus struct {
 	Address string `json:"address"`
 	Healthy bool   `json:"well"`
 	// Reason explains in one line why the endpoint is not healthy.
-	Why string `json:"why,omitempty"`
+	Reason string `json:"why,omitempty"`
 }
 
 // PodReport describes the Pod that is running for one manifest.
@@ -47,10 +47,10 @@ type PodReport struct {
 	// Owned is true if perch wrote the manifest, so that its Pod carries perch's annotations.
 	Owned bool `json:"owned"`
 	// DesiredDigest is the digest of the installed manifest.
-	Wanted string `json:"wanted"`
+	DesiredDigest string `json:"wanted"`
 	// RunningDigest is the perch/digest of the running Pod. It is empty if the Pod has none, no Pod is running, or the
 	// digest is unknown.
-	Running string `json:"running,omitempty"`
+	RunningDigest string `json:"running,omitempty"`
 	// UID is the UID of the running Pod. It is empty if no Pod is running or the UID is unknown.
 	UID string `json:"uid,omitempty"`
 	// Ready is true if the installed manifest's Pod is healthy and no other version of it is running.
@@ -58,7 +58,7 @@ type PodReport struct {
 	// Known is false if readiness could not be determined.
 	Known bool `json:"known"`
 	// Reason explains in one line why the Pod is not ready, or why its readiness is unknown.
-	Why string `json:"why,omitempty"`
+	Reason string `json:"why,omitempty"`
 	// Since is when the running Pod started. Container restarts do not affect it.
 	Since time.Time `json:"since,omitzero"`
 	// Restarts is the total restart count of the Pod's containers.
@@ -114,7 +114,7 @@ func (n *Node) Report(ctx context.Context, manifests render.Manifests) (Report, 
 	o.beginObservation(stepCtx, n, manifests)
 	healthzErr := n.waitForKubelet(reportCtx, stepCtx, o)
 	current := n.takeSnapshot(reportCtx, o, manifests, healthzErr)
-	for current.hasPendingProbe && wait.For(reportCtx, n.limits.reportStepTimeout/10) {
+	for current.hasPendingProbe && wait.Sleep(reportCtx, n.limits.reportStepTimeout/10) {
 		next := n.takeSnapshot(reportCtx, o, manifests, healthzErr)
 		// Discard a snapshot that was cut short. The deadline is compared as well, because a server-side timeout may
 		// arrive just before the context expires.
@@ -203,7 +203,7 @@ func (n *Node) takeSnapshot(ctx context.Context, o *observer, manifests render.M
 func (p *PodReport) setReadiness(manifest render.Manifest, problem error, source kubelet.Source) {
 	p.Ready = problem == nil
 	p.Known = !errors.As(problem, new(*kubelet.UnavailableError)) && !errors.Is(problem, probe.ErrNoResult)
-	p.Why = summarizeError(problem)
+	p.Reason = summarizeError(problem)
 	p.Evidence = source.String()
 	switch {
 	case p.Owned && manifest.Stamp.Digest != manifest.Digest:
@@ -218,8 +218,8 @@ func (p *PodReport) setReadiness(manifest render.Manifest, problem error, source
 	}
 }
 
-func newEndpointStatus(address string, err error) Witness {
-	return Witness{Address: address, Healthy: err == nil, Why: summarizeError(err)}
+func newEndpointStatus(address string, err error) EndpointStatus {
+	return EndpointStatus{Address: address, Healthy: err == nil, Reason: summarizeError(err)}
 }
 
 // summarizeError formats an error for a table cell. Messages from Pods and servers are untrusted and may be long.

@@ -68,7 +68,7 @@ func TestWhatRunsNow(t *testing.T) {
 	before := startedAt(sandboxOf("u1", "d1", "1"), sandboxTime.Add(-time.Hour))
 	running := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "etcd"},
 		Annotations: map[string]string{kubelet.AnnotationRestartCount: "2"}}}
-	runs := PodReport{Owned: true, Wanted: "d2", Running: "d2", UID: "u2", Ready: true, Known: true, Since: sandboxTime, Restarts: 3, Evidence: kubelet.SourcePodsAPI.String()}
+	runs := PodReport{Owned: true, DesiredDigest: "d2", RunningDigest: "d2", UID: "u2", Ready: true, Known: true, Since: sandboxTime, Restarts: 3, Evidence: kubelet.SourcePodsAPI.String()}
 	with := func(change func(*PodReport)) PodReport {
 		report := runs
 		change(&report)
@@ -88,69 +88,69 @@ func TestWhatRunsNow(t *testing.T) {
 		leaves    time.Duration // to a runtime that hangs, of the time for all; 0: what one question has
 	}{
 		{name: "what is wanted", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, want: runs, prompt: true},
-		{name: "nothing", kubelet: &fakeKubelet{}, want: PodReport{Owned: true, Wanted: "d2", Known: true, Why: "is unknown to the kubelet", Evidence: kubelet.SourcePodsAPI.String()}, prompt: true},
+		{name: "nothing", kubelet: &fakeKubelet{}, want: PodReport{Owned: true, DesiredDigest: "d2", Known: true, Reason: "is unknown to the kubelet", Evidence: kubelet.SourcePodsAPI.String()}, prompt: true},
 		{name: "what was there before", kubelet: &fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
-			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "still has the previous version", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
+			want: PodReport{Owned: true, DesiredDigest: "d2", RunningDigest: "d1", UID: "u1", Known: true, Reason: "still has the previous version", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
 		{name: "what was there before, and what is wanted waits", kubelet: &fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}, hidden: []*corev1.Pod{waiting}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
-			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "is waiting for its predecessor to terminate", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
+			want: PodReport{Owned: true, DesiredDigest: "d2", RunningDigest: "d1", UID: "u1", Known: true, Reason: "is waiting for its predecessor to terminate", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourcePodsAPI.String()}},
 		{name: "both", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own, before}}, prompt: true,
-			want: with(func(p *PodReport) { p.Ready, p.Why = false, "1 from a previous version" })},
+			want: with(func(p *PodReport) { p.Ready, p.Reason = false, "1 from a previous version" })},
 		{name: "it crashes, and its words are tamed", kubelet: &fakeKubelet{pods: []*corev1.Pod{crashing}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, prompt: true,
 			want: with(func(p *PodReport) {
-				p.Ready, p.Restarts, p.Why = false, 7, "restarted 7 times: Error, exit code 1: flag[31m not known"
+				p.Ready, p.Restarts, p.Reason = false, 7, "restarted 7 times: Error, exit code 1: flag[31m not known"
 			})},
 		{name: "edited by hand", set: edited, kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, prompt: true,
-			want: with(func(p *PodReport) { p.Wanted, p.Note = "d4", "edited since perch wrote it" })},
+			want: with(func(p *PodReport) { p.DesiredDigest, p.Note = "d4", "edited since perch wrote it" })},
 		{name: "found in place", set: found, kubelet: &fakeKubelet{pods: []*corev1.Pod{named(podOf("u3", "", "", true), "found")}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("found", "u3", "", ""), sandboxTime)}}, prompt: true,
-			want: PodReport{Wanted: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Note: "by its UID"}},
+			want: PodReport{DesiredDigest: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Note: "by its UID"}},
 		{name: "found in place, and what runs has another UID", set: found, kubelet: &fakeKubelet{pods: []*corev1.Pod{named(podOf("u3", "", "", true), "found")}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("found", "u0", "", ""), sandboxTime)}}, prompt: true,
-			want: PodReport{Wanted: "f", UID: "u0", Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Why: "0 current sandboxes", Note: "no perch/digest to compare"}},
+			want: PodReport{DesiredDigest: "f", UID: "u0", Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Reason: "0 current sandboxes", Note: "no perch/digest to compare"}},
 		{name: "found in place, by the runtime", set: found, runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("found", "u3", "", ""), sandboxTime)},
 			containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "main"}}}}, prompt: true,
-			want: PodReport{Wanted: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: kubelet.SourceRuntime.String(), Note: "matched by name only"}},
+			want: PodReport{DesiredDigest: "f", UID: "u3", Ready: true, Known: true, Since: sandboxTime, Evidence: kubelet.SourceRuntime.String(), Note: "matched by name only"}},
 		{name: "by /pods", pods: kubelettest.PodList(ready), runtime: runtime{sandboxes: []*criv1.PodSandbox{own}}, want: with(func(p *PodReport) { p.Evidence = kubelet.SourcePodsEndpoint.String() }), prompt: true},
 		{name: "by the runtime", runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, prompt: true,
 			want: with(func(p *PodReport) { p.Evidence, p.Restarts = kubelet.SourceRuntime.String(), 2 })},
 		{name: "by the runtime, while the kubelet has not reached its API server", kubelet: &fakeKubelet{shut: true}, runtime: runtime{sandboxes: []*criv1.PodSandbox{before}}, prompt: true,
-			want: PodReport{Owned: true, Wanted: "d2", Running: "d1", UID: "u1", Known: true, Why: "has not reached its API server", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourceRuntime.String()}},
+			want: PodReport{Owned: true, DesiredDigest: "d2", RunningDigest: "d1", UID: "u1", Known: true, Reason: "has not reached its API server", Since: sandboxTime.Add(-time.Hour), Evidence: kubelet.SourceRuntime.String()}},
 		{name: "by the runtime, once its probe has a result", set: probed(`, "readinessProbe": {"exec": {"command": ["c"]}, "successThreshold": 5}`), prompt: true,
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running, executed: make(chan []string, 10)},
 			want:    with(func(p *PodReport) { p.Evidence, p.Restarts = kubelet.SourceRuntime.String(), 2 })},
 		{name: "by the runtime: its probe fails", set: probed(`, "readinessProbe": {"tcpSocket": {"host": "127.0.0.1", "port": 1}}`), prompt: true,
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running},
 			want: with(func(p *PodReport) {
-				p.Evidence, p.Restarts, p.Ready, p.Why = kubelet.SourceRuntime.String(), 2, false, "connection refused"
+				p.Evidence, p.Restarts, p.Ready, p.Reason = kubelet.SourceRuntime.String(), 2, false, "connection refused"
 			})},
 		{name: "by the runtime: its probe is not due yet", set: probed(`, "readinessProbe": {"initialDelaySeconds": 3600, "tcpSocket": {"port": 1}}`),
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING,
 				CreatedAt: time.Now().UnixNano(), Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}}},
 			want: with(func(p *PodReport) {
-				p.Evidence, p.Restarts, p.Ready, p.Known, p.Why = kubelet.SourceRuntime.String(), 0, false, false, "no result yet"
+				p.Evidence, p.Restarts, p.Ready, p.Known, p.Reason = kubelet.SourceRuntime.String(), 0, false, false, "no result yet"
 			})},
 		{name: "no kubelet", kubelet: &fakeKubelet{hangs: true}, healthz: "http://127.0.0.1:1/healthz", runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, witnesses: "kubelet", prompt: true,
 			want: with(func(p *PodReport) {
-				p.Ready, p.Known, p.Restarts, p.Evidence, p.Why = false, false, 2, "", "the kubelet is unreachable"
+				p.Ready, p.Known, p.Restarts, p.Evidence, p.Reason = false, false, 2, "", "the kubelet is unreachable"
 			})},
 		{name: "a kubelet that hangs, and all else", kubelet: &fakeKubelet{hangs: true}, healthz: "hung", runtime: runtime{dead: true}, apiServer: "hung", witnesses: "kubelet runtime API server",
-			leaves: slow.reportTimeout - slow.reportStepTimeout, want: PodReport{Owned: true, Wanted: "d2", Why: "the kubelet is unreachable"}},
+			leaves: slow.reportTimeout - slow.reportStepTimeout, want: PodReport{Owned: true, DesiredDigest: "d2", Reason: "the kubelet is unreachable"}},
 		{name: "a kubelet that does not send its Pods", kubelet: &fakeKubelet{hangs: true}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
 			want: with(func(p *PodReport) {
-				p.Ready, p.Known, p.Restarts, p.Evidence, p.Why = false, false, 0, "", "has not sent its Pods yet"
+				p.Ready, p.Known, p.Restarts, p.Evidence, p.Reason = false, false, 0, "", "has not sent its Pods yet"
 			})},
 		{name: "a /pods that hangs leaves the runtime its time", pods: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, want: with(func(p *PodReport) { p.Evidence, p.Restarts = kubelet.SourceRuntime.String(), 2 })},
 		{name: "a runtime that hangs", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{dead: true}, witnesses: "runtime",
 			want: with(func(p *PodReport) {
-				p.Ready, p.Known, p.Since, p.Why = false, false, podTime, "the container runtime is unreachable"
+				p.Ready, p.Known, p.Since, p.Reason = false, false, podTime, "the container runtime is unreachable"
 			})},
 		{name: "a runtime that hangs, and only it can be asked", runtime: runtime{dead: true}, witnesses: "runtime",
-			want: PodReport{Owned: true, Wanted: "d2", Why: "the container runtime is unreachable", Evidence: kubelet.SourceRuntime.String()}},
+			want: PodReport{Owned: true, DesiredDigest: "d2", Reason: "the container runtime is unreachable", Evidence: kubelet.SourceRuntime.String()}},
 		{name: "the API server's Pod, which is not ready by its own account", set: server, kubelet: &fakeKubelet{pods: []*corev1.Pod{named(podOf("u4", "", "", true), "kube-apiserver")}},
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{startedAt(sandboxNamed("kube-apiserver", "u4", "", ""), sandboxTime)}}, apiServer: unhealthy, witnesses: "API server", prompt: true,
-			want: PodReport{Wanted: "s", UID: "u4", Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Why: "API server is not ready", Note: "no perch/digest"}},
+			want: PodReport{DesiredDigest: "s", UID: "u4", Known: true, Since: sandboxTime, Evidence: kubelet.SourcePodsAPI.String(), Reason: "API server is not ready", Note: "no perch/digest"}},
 		{name: "an API server elsewhere that hangs is no Pod's fault", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
 			apiServer: "hung", want: runs, witnesses: "API server"},
 		{name: "an API server that lets nobody in is ready", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{sandboxes: []*criv1.PodSandbox{own}},
@@ -158,7 +158,7 @@ func TestWhatRunsNow(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			config := Config{Healthz: c.healthz, APIServer: c.apiServer, Alive: func() { t.Error("a report is no sign of life") }}
+			config := Config{Healthz: c.healthz, APIServer: c.apiServer, Heartbeat: func() { t.Error("a report is no sign of life") }}
 			for _, url := range []*string{&config.Healthz, &config.APIServer} {
 				if *url == "hung" {
 					*url = hung(t)
@@ -191,14 +191,14 @@ func TestWhatRunsNow(t *testing.T) {
 				t.Fatalf("%+v, %v", report, err)
 			}
 			got := report.Pods[0]
-			if part := c.want.Why; !strings.Contains(got.Why, part) || part == "" && got.Why != "" {
-				t.Errorf("why: %q, want %q", got.Why, part)
+			if part := c.want.Reason; !strings.Contains(got.Reason, part) || part == "" && got.Reason != "" {
+				t.Errorf("why: %q, want %q", got.Reason, part)
 			}
 			if part := c.want.Note; !strings.Contains(got.Note, part) || part == "" && got.Note != "" {
 				t.Errorf("note: %q, want %q", got.Note, part)
 			}
 			c.want.File, c.want.Pod, c.want.Wave = c.set[0].File, c.set[0].String(), c.set[0].Wave()
-			c.want.Why, c.want.Note = got.Why, got.Note
+			c.want.Reason, c.want.Note = got.Reason, got.Note
 			if got.Since.Equal(c.want.Since) {
 				got.Since = c.want.Since
 			}
@@ -220,14 +220,14 @@ func TestWhatRunsNow(t *testing.T) {
 
 // unwell names those who are unhealthy; each has to say why then, and only then.
 func unwell(report Report) string {
-	witnesses := map[string]*Witness{"kubelet": &report.Kubelet, "runtime": &report.Runtime, "API server": report.APIServer}
+	witnesses := map[string]*EndpointStatus{"kubelet": &report.Kubelet, "runtime": &report.Runtime, "API server": report.APIServer}
 	var names []string
 	for _, name := range []string{"kubelet", "runtime", "API server"} {
 		witness := witnesses[name]
 		if witness == nil {
 			continue
 		}
-		if witness.Healthy == (witness.Why != "") || witness.Address == "" {
+		if witness.Healthy == (witness.Reason != "") || witness.Address == "" {
 			names = append(names, "a contradiction of")
 		}
 		if !witness.Healthy {
@@ -252,7 +252,7 @@ func TestALookThatIsBrokenOffSpoilsNoReport(t *testing.T) {
 	n.limits.reportTimeout, n.limits.reportStepTimeout = slow.reportTimeout, slow.reportTimeout
 	report, err := n.Report(t.Context(), wanted(t, `, "readinessProbe": {"initialDelaySeconds": 3600, "tcpSocket": {"port": 1}}`))
 	close(over)
-	if err != nil || !strings.Contains(report.Pods[0].Why, "no result yet") || report.Pods[0].Running != "d2" {
+	if err != nil || !strings.Contains(report.Pods[0].Reason, "no result yet") || report.Pods[0].RunningDigest != "d2" {
 		t.Errorf("%+v, %v", report, err)
 	}
 	if questions.Load() <= 10 {

@@ -49,7 +49,7 @@ func (n *Node) checkSandbox(ctx context.Context, o *observer, manifest render.Ma
 		pod.restarts += kubelet.RestartCount(container)
 	}
 	var firstErr error
-	for _, spec := range controlplane.LongRunning(manifest.Pod.Spec) {
+	for _, spec := range controlplane.LongRunningContainers(manifest.Pod.Spec) {
 		container := containers[spec.Name]
 		if err := o.tracker.checkImageUpdated(manifest, spec, container); err != nil {
 			firstErr = cmp.Or(firstErr, fmt.Errorf("%w%s", err, n.describeMissingImage(ctx, manifest)))

@@ -65,7 +65,7 @@ func TestAShutdownIsHeldAgainstNobody(t *testing.T) {
 			n := newTestNode(t, k, &runtime{}, Config{Deadline: time.Nanosecond})
 			n.limits.maxCrashes = 1
 			began := time.Now()
-			err := n.Wait(t.Context(), Want{Running: c.set, Patience: 2 * time.Second})
+			err := n.Wait(t.Context(), DesiredState{Running: c.set, Timeout: 2 * time.Second})
 			var unhealthy *UnhealthyError
 			if err == nil || errors.As(err, &unhealthy) || !strings.Contains(err.Error(), "while the node is shutting down") {
 				t.Errorf("%T: %v", err, err)
@@ -73,7 +73,7 @@ func TestAShutdownIsHeldAgainstNobody(t *testing.T) {
 			if took := time.Since(began); took < 2*time.Second {
 				t.Errorf("that the machine goes down was waited for for %s", took)
 			}
-			if err := n.Answers(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "while the node is shutting down") {
+			if err := n.CheckReachable(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "while the node is shutting down") {
 				t.Errorf("a change may begin: %v", err)
 			}
 			n.limits.baselineTimeout = time.Second
@@ -90,10 +90,10 @@ func TestAnEarlierShutdownIsNone(t *testing.T) {
 	old := named(endedPod(), "job")
 	old.UID, old.Annotations[kubelet.AnnotationConfigSource] = "u9", kubelet.ConfigSourceAPI
 	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{old, podOf("u2", "d2", "2", true)}}, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, Config{Deadline: long})
-	if err := n.Wait(t.Context(), Want{Running: wanted(t, "")}); err != nil {
+	if err := n.Wait(t.Context(), DesiredState{Running: wanted(t, "")}); err != nil {
 		t.Error(err)
 	}
-	if err := n.Answers(t.Context(), nil); err != nil {
+	if err := n.CheckReachable(t.Context(), nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -39,7 +39,7 @@ type oldSandbox struct {
 }
 
 // findOldSandboxes returns the sandboxes of previous versions of the desired Pods and all sandboxes of removed Pods.
-func (n *Node) findOldSandboxes(desired Want, sandboxes []*criv1.PodSandbox) []oldSandbox {
+func (n *Node) findOldSandboxes(desired DesiredState, sandboxes []*criv1.PodSandbox) []oldSandbox {
 	var found []oldSandbox
 	for _, manifest := range desired.Running {
 		for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
@@ -48,7 +48,7 @@ func (n *Node) findOldSandboxes(desired Want, sandboxes []*criv1.PodSandbox) []o
 			}
 		}
 	}
-	for _, manifest := range desired.Gone {
+	for _, manifest := range desired.Removed {
 		if slices.ContainsFunc(desired.Running, func(m render.Manifest) bool { return m.String() == manifest.String() }) {
 			// The Pod has moved to another file and was handled by the previous loop.
 			continue
@@ -99,8 +99,8 @@ func (s oldSandbox) describe(age time.Duration, willStop bool) string {
 
 // handleStuckSandboxes reports stuck sandboxes, and stops them if Config.StopStuck is set. It retries on every
 // observation, because the obstacle may be temporary, such as a kubelet restart.
-func (n *Node) handleStuckSandboxes(ctx context.Context, o *observer, desired Want, sandboxes []*criv1.PodSandbox) {
-	for _, old := range o.stuck.update(n.findOldSandboxes(desired, sandboxes), desired.Ending+stuckSandboxDelay, time.Now()) {
+func (n *Node) handleStuckSandboxes(ctx context.Context, o *observer, desired DesiredState, sandboxes []*criv1.PodSandbox) {
+	for _, old := range o.stuck.update(n.findOldSandboxes(desired, sandboxes), desired.TerminationTimeout+stuckSandboxDelay, time.Now()) {
 		id := old.sandbox.Id
 		n.alert("%s", old.describe(o.stuck.ages[id], n.config.StopStuck))
 		if !n.config.StopStuck {

@@ -27,42 +27,42 @@ func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
 		beside  []*criv1.PodSandbox
 		source  kubelet.Source
 		kubelet []*corev1.Pod // what it lists
-		want    Want
+		want    DesiredState
 		stop    bool
 		stopped []string
 		told    []string // parts of what is told
 	}{
-		{name: "an earlier one, and nobody has said that it may be stopped", sandbox: sandboxOf("old", "d1", "1"), want: Want{Running: wanted(t, "")},
+		{name: "an earlier one, and nobody has said that it may be stopped", sandbox: sandboxOf("old", "d1", "1"), want: DesiredState{Running: wanted(t, "")},
 			told: []string{"is still running 31 s after it should have started terminating; its containers still hold their ports and files; stop it with: crictl stopp old, or set runtime.stopStuck: true"}},
-		{name: "an earlier one", sandbox: sandboxOf("old", "d1", "1"), want: Want{Running: wanted(t, "")}, stop: true,
+		{name: "an earlier one", sandbox: sandboxOf("old", "d1", "1"), want: DesiredState{Running: wanted(t, "")}, stop: true,
 			stopped: []string{"old"}, told: []string{"old sandbox old is still running", "stopped sandbox old"}},
-		{name: "an earlier attempt at the same content", sandbox: sandboxOf("old", "d2", "1"), want: Want{Running: wanted(t, "")}, stop: true,
+		{name: "an earlier attempt at the same content", sandbox: sandboxOf("old", "d2", "1"), want: DesiredState{Running: wanted(t, "")}, stop: true,
 			stopped: []string{"old"}, told: []string{"is still running", "stopped sandbox"}},
-		{name: "one from before perch", sandbox: sandboxOf("old", "", ""), want: Want{Running: wanted(t, "")}, stop: true,
+		{name: "one from before perch", sandbox: sandboxOf("old", "", ""), want: DesiredState{Running: wanted(t, "")}, stop: true,
 			stopped: []string{"old"}, told: []string{"is still running", "stopped sandbox"}},
-		{name: "the wanted one, whatever its UID", sandbox: sandboxOf("any", "d2", "2"), want: Want{Running: wanted(t, "")}, stop: true},
+		{name: "the wanted one, whatever its UID", sandbox: sandboxOf("any", "d2", "2"), want: DesiredState{Running: wanted(t, "")}, stop: true},
 		{name: "one whose Pod the kubelet still has", sandbox: sandboxOf("old", "d1", "1"), kubelet: []*corev1.Pod{podOf("old", "d1", "1", true)},
-			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"is still running", "not stopping sandbox old: the kubelet still has its Pod"}},
-		{name: "an older kubelet does not list it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourcePodsEndpoint, want: Want{Running: wanted(t, "")}, stop: true,
+			want: DesiredState{Running: wanted(t, "")}, stop: true, told: []string{"is still running", "not stopping sandbox old: the kubelet still has its Pod"}},
+		{name: "an older kubelet does not list it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourcePodsEndpoint, want: DesiredState{Running: wanted(t, "")}, stop: true,
 			stopped: []string{"old"}, told: []string{"is still running", "stopped sandbox"}},
 		{name: "an older kubelet lists it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourcePodsEndpoint, kubelet: []*corev1.Pod{podOf("old", "d1", "1", true)},
-			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"is still running", "not stopping sandbox old: the kubelet still has its Pod"}},
+			want: DesiredState{Running: wanted(t, "")}, stop: true, told: []string{"is still running", "not stopping sandbox old: the kubelet still has its Pod"}},
 		{name: "nobody knows whether the kubelet has it", sandbox: sandboxOf("old", "d1", "1"), source: kubelet.SourceRuntime,
-			want: Want{Running: wanted(t, "")}, stop: true, told: []string{"is still running", "not stopping sandbox old: cannot determine whether"}},
+			want: DesiredState{Running: wanted(t, "")}, stop: true, told: []string{"is still running", "not stopping sandbox old: cannot determine whether"}},
 		{name: "its successor runs beside it", sandbox: sandboxOf("old", "d1", "1"), beside: []*criv1.PodSandbox{sandboxOf("new", "d2", "2")}, source: kubelet.SourceRuntime,
-			want: Want{Running: wanted(t, "")}, stop: true, stopped: []string{"old"}, told: []string{"is still running", "stopped sandbox"}},
-		{name: "one that came after the change began", sandbox: late, want: Want{Running: wanted(t, "")}, stop: true,
+			want: DesiredState{Running: wanted(t, "")}, stop: true, stopped: []string{"old"}, told: []string{"is still running", "stopped sandbox"}},
+		{name: "one that came after the change began", sandbox: late, want: DesiredState{Running: wanted(t, "")}, stop: true,
 			told: []string{"is still running", "not stopping sandbox late: it was created after"}},
-		{name: "one of a Pod that was removed", sandbox: sandboxOfGone, want: Want{Gone: gone}, stop: true,
+		{name: "one of a Pod that was removed", sandbox: sandboxOfGone, want: DesiredState{Removed: gone}, stop: true,
 			stopped: []string{"gone"}, told: []string{"sandbox gone is still running 31 s after the Pod was removed", "stopped sandbox"}},
-		{name: "one of a Pod that was removed and is wanted again", sandbox: sandboxOf("any", "d2", "2"), want: Want{Running: wanted(t, ""), Gone: wanted(t, "")}, stop: true},
-		{name: "one of a Pod that nobody speaks of", sandbox: sandboxOf("any", "d1", "1"), want: Want{Gone: gone}, stop: true},
+		{name: "one of a Pod that was removed and is wanted again", sandbox: sandboxOf("any", "d2", "2"), want: DesiredState{Running: wanted(t, ""), Removed: wanted(t, "")}, stop: true},
+		{name: "one of a Pod that nobody speaks of", sandbox: sandboxOf("any", "d1", "1"), want: DesiredState{Removed: gone}, stop: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := &runtime{stopped: make(chan string, 10)}
 			var told []string
 			n := newTestNode(t, &fakeKubelet{pods: c.kubelet}, r, Config{StopStuck: c.stop, Alert: func(message string) { told = append(told, message) }})
-			l := &observer{heartbeat: n.config.Alive, stuck: newStuckTracker(began), watch: watchOf(t, max(c.source, kubelet.SourcePodsAPI), c.kubelet...)}
+			l := &observer{heartbeat: n.config.Heartbeat, stuck: newStuckTracker(began), watch: watchOf(t, max(c.source, kubelet.SourcePodsAPI), c.kubelet...)}
 			for range 3 {
 				if n.handleStuckSandboxes(t.Context(), l, c.want, append(c.beside, c.sandbox)); len(r.stopped) > 0 {
 					break // it has ended
@@ -90,9 +90,9 @@ func TestOnlyAnEarlierSandboxIsEverStopped(t *testing.T) {
 func TestASandboxIsStoppedAsSoonAsTheKubeletLetsGoOfIt(t *testing.T) {
 	r := &runtime{stopped: make(chan string, 10)}
 	n := newTestNode(t, nil, r, Config{StopStuck: true})
-	l := &observer{heartbeat: n.config.Alive, stuck: newStuckTracker(time.Now()), watch: watchOf(t, kubelet.SourcePodsEndpoint)}
+	l := &observer{heartbeat: n.config.Heartbeat, stuck: newStuckTracker(time.Now()), watch: watchOf(t, kubelet.SourcePodsEndpoint)}
 	look := func() int {
-		n.handleStuckSandboxes(t.Context(), l, Want{Running: wanted(t, "")}, []*criv1.PodSandbox{sandboxOf("old", "d1", "1")})
+		n.handleStuckSandboxes(t.Context(), l, DesiredState{Running: wanted(t, "")}, []*criv1.PodSandbox{sandboxOf("old", "d1", "1")})
 		return len(r.stopped)
 	}
 	look()

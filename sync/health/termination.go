@@ -16,18 +16,18 @@ import (
 // The kubelet retries a Pod that is waiting for its predecessor only every 10 to 15 seconds
 // (pkg/kubelet/pod_workers.go), whereas a Pod that arrives after its predecessor has terminated starts immediately. The
 // result lets the caller avoid that delay.
-func (n *Node) Ending(ctx context.Context, old render.Manifest, write func() error) (bool, error) {
+func (n *Node) ReplaceAndAwaitTermination(ctx context.Context, old render.Manifest, write func() error) (bool, error) {
 	// Start the watch before the write, because afterward the kubelet lists only the successor.
 	watch := n.client.WatchPods(ctx)
 	defer watch.Stop()
-	n.config.Alive()
+	n.config.Heartbeat()
 	uid, found := n.findPodUID(ctx, watch, old)
 	if err := write(); err != nil || !found {
 		return false, err
 	}
 	for {
 		// A graceful termination may take minutes without any event.
-		n.config.Alive()
+		n.config.Heartbeat()
 		pods, err := watch.PodsByName(old.Namespace, n.staticPodName(old))
 		switch {
 		case err != nil || watch.WasInterrupted():

@@ -44,7 +44,7 @@ func TestEnding(t *testing.T) {
 			k := &fakeKubelet{shut: c.shut, pods: c.pods, events: make(chan *podsv1alpha1.WatchPodsEvent, 1)}
 			n := newTestNode(t, k, &runtime{}, Config{})
 			writes := 0
-			ended, err := n.Ending(t.Context(), wanted(t, "")[0], func() error {
+			ended, err := n.ReplaceAndAwaitTermination(t.Context(), wanted(t, "")[0], func() error {
 				writes++
 				for _, event := range c.events {
 					k.events <- event

@@ -86,7 +86,7 @@ func (n *Node) checkSandboxAndAPIServer(o *observer, pod runningPod, sandboxes [
 	if err := n.checkSingleSandbox(pod, sandboxes); err != nil {
 		return err
 	}
-	if controlplane.Runs(pod.manifest.Pod, controlplane.APIServer) {
+	if controlplane.HasComponent(pod.manifest.Pod, controlplane.APIServer) {
 		return o.checkAPIServer()
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 // does not terminate any Pod until the URL has responded once.
 
 // FindURLConflicts returns the manifests whose Pods are also defined by the kubelet's staticPodURL.
-func (n *Node) FromURL(ctx context.Context, manifests render.Manifests) (render.Manifests, error) {
+func (n *Node) FindURLConflicts(ctx context.Context, manifests render.Manifests) (render.Manifests, error) {
 	if n.config.StaticPodURL == "" {
 		return nil, nil
 	}
@@ -62,7 +62,7 @@ func (n *Node) listURLPods(ctx context.Context) (fromURL map[string]bool, hasRes
 // URLReport describes the kubelet's staticPodURL. The endpoint counts as healthy if it has responded since the kubelet
 // started.
 type URLReport struct {
-	Witness
+	EndpointStatus
 	// Pods holds the namespace/name of each Pod from the URL, including the node name suffix.
 	Pods []string `json:"pods"`
 }
@@ -94,7 +94,7 @@ func redactURL(address string) string {
 // addStaticPodURLHint extends ErrKubeletInitializing with the staticPodURL, if there is one, because the kubelet may be
 // waiting for either source.
 func (n *Node) addStaticPodURLHint(err error) error {
-	if n.config.StaticPodURL == "" || !errors.Is(err, ErrInitialising) {
+	if n.config.StaticPodURL == "" || !errors.Is(err, ErrKubeletInitializing) {
 		return err
 	}
 	description := strings.TrimSpace("its staticPodURL " + redactURL(n.config.StaticPodURL))

@@ -35,7 +35,7 @@ func TestAPodThatTheStaticPodURLDefinesTooIsFound(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newTestNode(t, tt.kubelet, &tt.runtime, tt.config)
-			found, err := n.FromURL(t.Context(), wanted(t, ""))
+			found, err := n.FindURLConflicts(t.Context(), wanted(t, ""))
 			if err != nil || len(found) > 0 != tt.found {
 				t.Errorf("%v, %v", found, err)
 			}
@@ -45,8 +45,8 @@ func TestAPodThatTheStaticPodURLDefinesTooIsFound(t *testing.T) {
 
 func TestAStaticPodURLThatMayKeepTheKubeletWaitingIsNamed(t *testing.T) {
 	n := newTestNode(t, &fakeKubelet{shut: true}, &runtime{}, Config{StaticPodURL: "http://user:secret@u.test/pods?token=secret"})
-	err := n.Answers(t.Context(), nil)
-	if !errors.Is(err, ErrInitialising) || !strings.Contains(err.Error(), "staticPodURL http://u.test/pods ") || strings.Contains(err.Error(), "secret") {
+	err := n.CheckReachable(t.Context(), nil)
+	if !errors.Is(err, ErrKubeletInitializing) || !strings.Contains(err.Error(), "staticPodURL http://u.test/pods ") || strings.Contains(err.Error(), "secret") {
 		t.Error(err)
 	}
 }

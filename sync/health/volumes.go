@@ -10,7 +10,7 @@ import (
 
 // VolumesInUse returns the digests of the volumes that any sandbox may have mounted. It includes sandboxes in every
 // state: containers may restart in a ready sandbox, and may still be terminating in one that is not ready.
-func (n *Node) Volumes(ctx context.Context) (digests []string, err error) {
+func (n *Node) VolumesInUse(ctx context.Context) (digests []string, err error) {
 	sandboxes, err := n.client.ListAllSandboxes(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list sandboxes to find the volumes in use: %w", err)

@@ -12,7 +12,7 @@ func TestWhichFoldersSandboxesMayMount(t *testing.T) {
 	ready.Annotations["perch/volumes"] = "b c"
 	ending.Annotations["perch/volumes"], ending.State = "a", criv1.PodSandboxState_SANDBOX_NOTREADY
 	n := newTestNode(t, nil, &runtime{sandboxes: []*criv1.PodSandbox{ready, ending, sandboxOf("u3", "d3", "3")}}, Config{})
-	if got, err := n.Volumes(t.Context()); !slices.Equal(got, []string{"b", "c", "a"}) || err != nil {
+	if got, err := n.VolumesInUse(t.Context()); !slices.Equal(got, []string{"b", "c", "a"}) || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -298,11 +298,11 @@ func TestWait(t *testing.T) {
 			if c.config.Deadline = max(c.config.Deadline, 2*time.Second); c.want == "" {
 				c.config.Deadline = long
 			}
-			c.config.Soak, c.config.FileCheck = time.Second/2, time.Nanosecond
+			c.config.Soak, c.config.FileCheckFrequency = time.Second/2, time.Nanosecond
 			n := newTestNode(t, &c.kubelet, &c.runtime, c.config)
 			ctx, cancel := context.WithTimeout(t.Context(), long)
 			defer cancel()
-			err := n.Wait(ctx, Want{Running: wanted(t, c.probe), Whole: c.whole})
+			err := n.Wait(ctx, DesiredState{Running: wanted(t, c.probe), IsComplete: c.whole})
 			var unhealthy *UnhealthyError
 			if c.want == "" && err != nil || c.want != "" && (!errors.As(err, &unhealthy) || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("got %v, want %q", err, c.want)
@@ -315,12 +315,12 @@ func TestARemovedPodIsGoneOnlyWithItsSandbox(t *testing.T) {
 	t.Parallel()
 	r := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}}
 	n := newTestNode(t, &fakeKubelet{}, r, Config{Deadline: 2 * time.Second})
-	err := n.Wait(t.Context(), Want{Gone: wanted(t, "")})
+	err := n.Wait(t.Context(), DesiredState{Removed: wanted(t, "")})
 	if err == nil || !strings.Contains(err.Error(), "was removed but still has 1 sandboxes") {
 		t.Errorf("%v", err)
 	}
 	r.sandboxes, n.config.Deadline = nil, long
-	if err := n.Wait(t.Context(), Want{Gone: wanted(t, "")}); err != nil {
+	if err := n.Wait(t.Context(), DesiredState{Removed: wanted(t, "")}); err != nil {
 		t.Error(err)
 	}
 }
@@ -328,16 +328,16 @@ func TestARemovedPodIsGoneOnlyWithItsSandbox(t *testing.T) {
 func TestWithoutWitnessesNothingIsBegunAndNobodyIsBlamed(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t, &fakeKubelet{}, &runtime{}, Config{Healthz: "http://127.0.0.1:1/healthz", Deadline: time.Minute})
-	if err := n.Answers(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "the kubelet is unreachable") {
+	if err := n.CheckReachable(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "the kubelet is unreachable") {
 		t.Errorf("%v", err)
 	}
-	err := n.Wait(t.Context(), Want{Running: wanted(t, ""), Patience: 2 * time.Second})
+	err := n.Wait(t.Context(), DesiredState{Running: wanted(t, ""), Timeout: 2 * time.Second})
 	var unhealthy *UnhealthyError
 	if err == nil || errors.As(err, &unhealthy) {
 		t.Errorf("%v says something about the Pods", err)
 	}
 	n = newTestNode(t, &fakeKubelet{shut: true}, &runtime{}, Config{})
-	if err := n.Answers(t.Context(), nil); !errors.Is(err, ErrInitialising) {
+	if err := n.CheckReachable(t.Context(), nil); !errors.Is(err, ErrKubeletInitializing) {
 		t.Errorf("%v", err)
 	}
 }

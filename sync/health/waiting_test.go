@@ -31,7 +31,7 @@ func TestAPullThatFailsOnceIsWaitedFor(t *testing.T) {
 		}
 		k.events <- &podsv1alpha1.WatchPodsEvent{Type: podsv1alpha1.EventType_MODIFIED, Pod: pod}
 	})
-	if err := n.Wait(t.Context(), Want{Running: wanted(t, "")}); err != nil {
+	if err := n.Wait(t.Context(), DesiredState{Running: wanted(t, "")}); err != nil {
 		t.Error(err)
 	}
 }
@@ -43,7 +43,7 @@ func TestAContainerThatMustNotRunAsRootIsNotWaitedFor(t *testing.T) {
 		`container's runAsUser breaks non-root policy (pod: "etcd-a_kube-system(u2)", container: etcd)`,
 	} {
 		n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{waitingPod("CreateContainerConfigError", said)}}, &runtime{}, Config{Deadline: time.Hour})
-		if err := n.Wait(t.Context(), Want{Running: wanted(t, "")}); !errors.As(err, new(*UnhealthyError)) || !strings.Contains(err.Error(), said) {
+		if err := n.Wait(t.Context(), DesiredState{Running: wanted(t, "")}); !errors.As(err, new(*UnhealthyError)) || !strings.Contains(err.Error(), said) {
 			t.Error(err)
 		}
 	}
@@ -71,9 +71,9 @@ func TestWhatAContainerWaitedForInVainIsToldAndHeldAgainstWhomItConcerns(t *test
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{waitingPod(tt.reason, tt.message)}}, &runtime{}, Config{Deadline: time.Second})
-			err := n.Wait(t.Context(), Want{Running: wanted(t, "")})
+			err := n.Wait(t.Context(), DesiredState{Running: wanted(t, "")})
 			var unhealthy *UnhealthyError
-			if !errors.As(err, &unhealthy) || unhealthy.Outside != tt.outside || !strings.Contains(err.Error(), "container etcd: "+tt.reason+": "+tt.message) {
+			if !errors.As(err, &unhealthy) || unhealthy.IsExternal != tt.outside || !strings.Contains(err.Error(), "container etcd: "+tt.reason+": "+tt.message) {
 				t.Errorf("%#v", err)
 			}
 		})
@@ -92,7 +92,7 @@ func (noImages) ImageStatus(context.Context, *criv1.ImageStatusRequest) (*criv1.
 func TestAnImageThatIsMissingIsNamedWhereTheKubeletShowsNoPods(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t, nil, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, images: noImages{}}, Config{Deadline: time.Second})
-	err := n.Wait(t.Context(), Want{Running: wanted(t, "")})
+	err := n.Wait(t.Context(), DesiredState{Running: wanted(t, "")})
 	if !errors.As(err, new(*UnhealthyError)) || !strings.Contains(err.Error(), "image e of container etcd is not on this node") {
 		t.Error(err)
 	}

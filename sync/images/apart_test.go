@@ -17,7 +17,7 @@ import (
 
 func TestARuntimeThatStartsAMomentLaterIsWaitedFor(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
-	p := New(dial(t, socket), t.TempDir(), Verification{})
+	p := New(dial(t, socket), t.TempDir(), VerificationConfig{})
 	server := grpc.NewServer()
 	criv1.RegisterImageServiceServer(server, &runtime{})
 	started := make(chan struct{})
@@ -32,7 +32,7 @@ func TestARuntimeThatStartsAMomentLaterIsWaitedFor(t *testing.T) {
 	})
 	defer server.Stop()
 	defer func() { <-started }()
-	if err := p.Ensure(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "e:1"}`))}, nil); err != nil {
+	if err := p.EnsureImages(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "e:1"}`))}, nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -46,7 +46,7 @@ func TestAnEntryThatIsNoRegistryIsNotLogged(t *testing.T) {
 	root := t.TempDir()
 	write(t, filepath.Join(root, "config.json"), `{"auths": {"https://u:hunter2@r.test:x": {}}}`)
 	p := newTestPuller(t, &runtime{}, root)
-	if err := p.Ensure(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "r.test/e:1"}`))}, nil); err != nil {
+	if err := p.EnsureImages(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "r.test/e:1"}`))}, nil); err != nil {
 		t.Error(err)
 	}
 	klog.Flush()

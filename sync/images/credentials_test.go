@@ -56,7 +56,7 @@ func TestTheNodesCredentialsAreTriedAsTheKubeletWould(t *testing.T) {
 			root := t.TempDir()
 			write(t, filepath.Join(root, c.file), c.config)
 			r := &runtime{refuse: onlyFor(c.knows)}
-			err := newTestPuller(t, r, root).Ensure(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "`+c.image+`"}`))}, nil)
+			err := newTestPuller(t, r, root).EnsureImages(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "`+c.image+`"}`))}, nil)
 			var unavailable *UnavailableError
 			if c.want == "" && err != nil || c.want != "" && (!errors.As(err, &unavailable) || unavailable.Reason != c.want) {
 				t.Errorf("got %v, want %q", err, c.want)
@@ -75,7 +75,7 @@ func TestAConfigThatIsPutRightIsSeenWithTheNextTry(t *testing.T) {
 	set := render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "r.test/e:1"}`))}
 	for _, password := range []string{"wrong", "right"} {
 		write(t, filepath.Join(root, "config.json"), `{"auths": {"r.test": {"username": "u", "password": "`+password+`"}}}`)
-		if err := p.Ensure(t.Context(), set, nil); (err == nil) != (password == "right") {
+		if err := p.EnsureImages(t.Context(), set, nil); (err == nil) != (password == "right") {
 			t.Errorf("%s: %v", password, err)
 		}
 	}
@@ -93,7 +93,7 @@ func TestOnlyARefusalSpeaksOfCredentials(t *testing.T) {
 		"no space left on device":                         false,
 	} {
 		r := &runtime{refuse: func(context.Context, *criv1.PullImageRequest) error { return status.Error(codes.Unknown, said) }}
-		err := newTestPuller(t, r, t.TempDir()).Ensure(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "r.test/e:1"}`))}, nil)
+		err := newTestPuller(t, r, t.TempDir()).EnsureImages(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "r.test/e:1"}`))}, nil)
 		if err == nil || strings.Contains(err.Error(), "config.json") != is {
 			t.Errorf("%s: %v", said, err)
 		}

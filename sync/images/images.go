@@ -34,7 +34,7 @@ type Puller struct {
 	endpoint     string
 	kubeletRoot  string
 	runtime      criv1.ImageServiceClient
-	verification Verification
+	verification VerificationConfig
 
 	// pulledAt maps image names to the time of their last pull by this process.
 	pulledAt sync.Map
@@ -46,7 +46,7 @@ type Puller struct {
 
 // New returns a Puller that uses the given runtime connection. kubeletRoot is the kubelet's --root-dir, whose
 // config.json contains the node's registry credentials.
-func New(runtime *grpc.ClientConn, kubeletRoot string, verification Verification) *Puller {
+func New(runtime *grpc.ClientConn, kubeletRoot string, verification VerificationConfig) *Puller {
 	return &Puller{
 		endpoint:         runtime.Target(),
 		kubeletRoot:      kubeletRoot,
@@ -63,7 +63,7 @@ func New(runtime *grpc.ClientConn, kubeletRoot string, verification Verification
 // An image that cannot be pulled results in an UnavailableError. Any other error implies nothing about the images:
 // either the runtime is unreachable or the context was canceled. Error messages contain no registry credentials and are
 // stable across attempts with the same cause.
-func (p *Puller) Ensure(ctx context.Context, manifests render.Manifests, progress func(Progress)) error {
+func (p *Puller) EnsureImages(ctx context.Context, manifests render.Manifests, progress func(Progress)) error {
 	images, err := collectImages(manifests)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (p *Puller) Ensure(ctx context.Context, manifests render.Manifests, progres
 	for i, image := range toPull {
 		report := func(elapsed time.Duration, done bool) {
 			if progress != nil {
-				progress(Progress{Image: image.name, Pod: image.manifest.String(), Number: i + 1, Of: len(toPull), Since: elapsed, Done: done})
+				progress(Progress{Image: image.name, Pod: image.manifest.String(), Number: i + 1, Total: len(toPull), Elapsed: elapsed, Done: done})
 			}
 		}
 		if err := p.pull(ctx, image, report); err != nil {

@@ -74,7 +74,7 @@ func newTestPuller(t *testing.T, r *runtime, kubeletRoot string) *Puller {
 	criv1.RegisterImageServiceServer(r.server, r)
 	go r.server.Serve(listener) //nolint:errcheck // ended by Stop
 	t.Cleanup(r.server.Stop)
-	return New(dial(t, socket), kubeletRoot, Verification{})
+	return New(dial(t, socket), kubeletRoot, VerificationConfig{})
 }
 
 func dial(t *testing.T, socket string) *grpc.ClientConn {
@@ -108,7 +108,7 @@ func TestAnImageIsNotPulledAgainAndAgainWhileItsRevisionWaits(t *testing.T) {
 	set := render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "`+name+`", "imagePullPolicy": "Always"}`))}
 	pulls := func(want int, when string) {
 		t.Helper()
-		if err := p.Ensure(t.Context(), set, nil); err != nil {
+		if err := p.EnsureImages(t.Context(), set, nil); err != nil {
 			t.Fatal(err)
 		}
 		if got := len(r.names()); got != want {
@@ -169,7 +169,7 @@ func TestWhatTheKubeletWouldPullIsPulled(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			r := &runtime{present: map[string]bool{there: true, "present:latest": true}}
-			err := newTestPuller(t, r, t.TempDir()).Ensure(t.Context(), render.Manifests{pod(t, "p", c.spec)}, nil)
+			err := newTestPuller(t, r, t.TempDir()).EnsureImages(t.Context(), render.Manifests{pod(t, "p", c.spec)}, nil)
 			var unavailable *UnavailableError
 			if c.want == "" && err != nil || c.want != "" && (!errors.As(err, &unavailable) || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("got %v, want %q", err, c.want)
@@ -185,12 +185,12 @@ func TestAnImageOfTwoPodsIsPulledOnceForTheFirst(t *testing.T) {
 	r := &runtime{}
 	var seen []Progress
 	set := render.Manifests{pod(t, "a", containers(`{"name": "e", "image": "e:1"}`)), pod(t, "b", containers(`{"name": "e", "image": "e:1"}, {"name": "f", "image": "f:1"}`))}
-	if err := newTestPuller(t, r, t.TempDir()).Ensure(t.Context(), set, func(p Progress) { p.Since = 0; seen = append(seen, p) }); err != nil {
+	if err := newTestPuller(t, r, t.TempDir()).EnsureImages(t.Context(), set, func(p Progress) { p.Elapsed = 0; seen = append(seen, p) }); err != nil {
 		t.Fatal(err)
 	}
 	want := []Progress{
-		{Image: "e:1", Pod: "kube-system/a", Number: 1, Of: 2}, {Image: "e:1", Pod: "kube-system/a", Number: 1, Of: 2, Done: true},
-		{Image: "f:1", Pod: "kube-system/b", Number: 2, Of: 2}, {Image: "f:1", Pod: "kube-system/b", Number: 2, Of: 2, Done: true},
+		{Image: "e:1", Pod: "kube-system/a", Number: 1, Total: 2}, {Image: "e:1", Pod: "kube-system/a", Number: 1, Total: 2, Done: true},
+		{Image: "f:1", Pod: "kube-system/b", Number: 2, Total: 2}, {Image: "f:1", Pod: "kube-system/b", Number: 2, Total: 2, Done: true},
 	}
 	if !slices.Equal(seen, want) {
 		t.Errorf("got %v, want %v", seen, want)
@@ -208,7 +208,7 @@ func TestAPullThatHangsIsEndedAndReported(t *testing.T) {
 	set := render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "e:1"}`))}
 	patient, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	err := p.Ensure(patient, set, func(progress Progress) {
+	err := p.EnsureImages(patient, set, func(progress Progress) {
 		if calls++; progress.Done {
 			t.Errorf("it is not done: %v", progress)
 		}
@@ -223,13 +223,13 @@ func TestAPullThatHangsIsEndedAndReported(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second/5)
 	defer cancel()
 	p.pullTimeout = time.Hour
-	if err := p.Ensure(ctx, set, nil); !errors.Is(err, context.DeadlineExceeded) || errors.As(err, &unavailable) {
+	if err := p.EnsureImages(ctx, set, nil); !errors.Is(err, context.DeadlineExceeded) || errors.As(err, &unavailable) {
 		t.Errorf("the context ended, got %v", err)
 	}
 	stopped := errors.New("perch is told to stop")
 	cancelled, stop := context.WithCancelCause(t.Context())
 	stop(stopped)
-	if err := p.Ensure(cancelled, set, nil); !errors.Is(err, stopped) {
+	if err := p.EnsureImages(cancelled, set, nil); !errors.Is(err, stopped) {
 		t.Errorf("the context was cancelled, got %v", err)
 	}
 }
@@ -245,7 +245,7 @@ func TestARuntimeThatDoesNotAnswerIsNoWordOnAnImage(t *testing.T) {
 	}
 	var unavailable *UnavailableError
 	for range 2 {
-		err := p.Ensure(t.Context(), set, nil)
+		err := p.EnsureImages(t.Context(), set, nil)
 		if err == nil || errors.As(err, &unavailable) || !strings.Contains(err.Error(), "the container runtime is unreachable at unix://") {
 			t.Errorf("got %v", err)
 		}
@@ -253,25 +253,25 @@ func TestARuntimeThatDoesNotAnswerIsNoWordOnAnImage(t *testing.T) {
 	p = newTestPuller(t, &runtime{refuse: func(context.Context, *criv1.PullImageRequest) error {
 		return status.Error(codes.Unavailable, "RegistryUnavailable: 503")
 	}}, t.TempDir())
-	if err := p.Ensure(t.Context(), set, nil); !errors.As(err, &unavailable) || unavailable.Reason != "RegistryUnavailable: 503" {
+	if err := p.EnsureImages(t.Context(), set, nil); !errors.As(err, &unavailable) || unavailable.Reason != "RegistryUnavailable: 503" {
 		t.Errorf("a registry that is not available: got %v", err)
 	}
 }
 
 func TestAnEmptySetHasItsImages(t *testing.T) {
-	p := New(dial(t, "/no/such/socket"), "/nowhere", Verification{})
-	if err := p.Ensure(t.Context(), render.Manifests{{Namespace: "kube-system", Name: "adopted"}}, nil); err != nil {
+	p := New(dial(t, "/no/such/socket"), "/nowhere", VerificationConfig{})
+	if err := p.EnsureImages(t.Context(), render.Manifests{{Namespace: "kube-system", Name: "adopted"}}, nil); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestProgressReadsAsASentence(t *testing.T) {
-	p := Progress{Image: "registry.k8s.io/etcd:3.7.3-0", Pod: "kube-system/etcd", Number: 1, Of: 3}
+	p := Progress{Image: "registry.k8s.io/etcd:3.7.3-0", Pod: "kube-system/etcd", Number: 1, Total: 3}
 	const begun = "pulling registry.k8s.io/etcd:3.7.3-0 for kube-system/etcd (1 of 3)"
 	if p.String() != begun {
 		t.Error(p)
 	}
-	if p.Since = 12*time.Second + 100*time.Millisecond; p.String() != begun+", 12 s" {
+	if p.Elapsed = 12*time.Second + 100*time.Millisecond; p.String() != begun+", 12 s" {
 		t.Error(p)
 	}
 	if p.Done = true; p.String() != "pulled registry.k8s.io/etcd:3.7.3-0 for kube-system/etcd (1 of 3), 12 s" {

@@ -13,9 +13,9 @@ type Progress struct {
 	// Number is the position of this pull, starting at 1.
 	Number int
 	// Total is the number of images to pull.
-	Of int
+	Total int
 	// Elapsed is the time since the pull started.
-	Since time.Duration
+	Elapsed time.Duration
 	// Done is true once the pull has completed.
 	Done bool
 }
@@ -26,9 +26,9 @@ func (p Progress) String() string {
 	if p.Done {
 		verb = "pulled"
 	}
-	text := fmt.Sprintf("%s %s for %s (%d of %d)", verb, p.Image, p.Pod, p.Number, p.Of)
-	if p.Since >= time.Second || p.Done {
-		text += fmt.Sprintf(", %d s", int(p.Since.Round(time.Second).Seconds()))
+	text := fmt.Sprintf("%s %s for %s (%d of %d)", verb, p.Image, p.Pod, p.Number, p.Total)
+	if p.Elapsed >= time.Second || p.Done {
+		text += fmt.Sprintf(", %d s", int(p.Elapsed.Round(time.Second).Seconds()))
 	}
 	return text
 }

@@ -25,7 +25,7 @@ func sanitizeError(err error, secrets ...string) string {
 	for _, rule := range normalizations {
 		text = rule.pattern.ReplaceAllString(text, rule.replacement)
 	}
-	return sanitize.Middle(text, maxReasonBytes)
+	return sanitize.TruncateMiddle(text, maxReasonBytes)
 }
 
 var (

@@ -18,18 +18,18 @@ type UnavailableError struct {
 	Pod string
 	// UsedBy is the part of the Pod that uses the image, such as "container etcd", "init container certs" or "volume
 	// plugins".
-	User   string
+	UsedBy string
 	Policy corev1.PullPolicy
 	// Reason is the cause, with credentials removed.
 	Reason string
 }
 
 func (e *UnavailableError) Error() string {
-	return fmt.Sprintf("image %s for %s of pod %s (imagePullPolicy %s) is unavailable: %s", e.Image, e.User, e.Pod, e.Policy, e.Reason)
+	return fmt.Sprintf("image %s for %s of pod %s (imagePullPolicy %s) is unavailable: %s", e.Image, e.UsedBy, e.Pod, e.Policy, e.Reason)
 }
 
 func (i image) newUnavailableError(reason string) error {
-	return &UnavailableError{Image: i.name, Pod: i.manifest.String(), User: i.usedBy, Policy: i.policy, Reason: reason}
+	return &UnavailableError{Image: i.name, Pod: i.manifest.String(), UsedBy: i.usedBy, Policy: i.policy, Reason: reason}
 }
 
 const credentialProviderHint = "; perch uses the node's config.json and does not run credential-provider plugins; if this node needs one, " +

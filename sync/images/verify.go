@@ -18,11 +18,11 @@ import (
 // own, so it can use only images that are accessible to all Pods on the node.
 
 // VerificationConfig holds the kubelet's settings for verifying image pull credentials.
-type Verification struct {
+type VerificationConfig struct {
 	// Policy is the kubelet's imagePullCredentialsVerificationPolicy. It defaults to NeverVerifyPreloadedImages.
 	Policy string
 	// Allowlist is the kubelet's preloadedImagesVerificationAllowlist.
-	Allowed []string
+	Allowlist []string
 }
 
 // pulledRecord is the relevant subset of the kubelet's ImagePulledRecord (k8s.io/kubelet/config/v1beta1).
@@ -66,14 +66,14 @@ func recordPath(recordsDir, kind, key string) string {
 
 // requiresVerification reports whether the policy requires credential verification for a repository. It mirrors
 // pkg/kubelet/images/pullmanager/image_pull_policies.go.
-func (v Verification) requiresVerification(name string, pulledByKubelet bool) bool {
+func (v VerificationConfig) requiresVerification(name string, pulledByKubelet bool) bool {
 	switch v.Policy {
 	case "NeverVerify":
 		return false
 	case "AlwaysVerify":
 		return true
 	case "NeverVerifyAllowlistedImages":
-		return !slices.ContainsFunc(v.Allowed, func(pattern string) bool {
+		return !slices.ContainsFunc(v.Allowlist, func(pattern string) bool {
 			prefix, isWildcard := strings.CutSuffix(pattern, "*")
 			matchesWildcard := isWildcard && strings.HasPrefix(name, prefix)
 			return name == pattern || matchesWildcard

@@ -12,14 +12,14 @@ import (
 func TestAnImageThatTheKubeletPullsAgainIsNotCountedAsPresent(t *testing.T) {
 	const record = `{"kind": "ImagePulledRecord", "apiVersion": "kubelet.config.k8s.io/v1beta1", "imageRef": "sha256:1", "credentialMapping": `
 	const everybody, somebody = record + `{"r.test:5000/e": {"nodePodsAccessible": true}}}`, record + `{"r.test:5000/e": {"kubernetesSecrets": [{"uid": "u"}]}}}`
-	policy := func(p string, allowed ...string) []Verification {
-		return []Verification{{Policy: p, Allowed: allowed}}
+	policy := func(p string, allowed ...string) []VerificationConfig {
+		return []VerificationConfig{{Policy: p, Allowlist: allowed}}
 	}
 	for name, tt := range map[string]struct {
 		image        string
 		record       string // "-": the kubelet keeps none
 		pulling      string
-		verification []Verification
+		verification []VerificationConfig
 		pulls        bool
 	}{
 		"a kubelet that keeps no records":          {"r.test:5000/e:1", "-", "", nil, false},
@@ -59,7 +59,7 @@ func TestAnImageThatTheKubeletPullsAgainIsNotCountedAsPresent(t *testing.T) {
 				p.verification = v
 			}
 			ensure := func(policy string) error {
-				return p.Ensure(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "`+tt.image+`", "imagePullPolicy": "`+policy+`"}`))}, nil)
+				return p.EnsureImages(t.Context(), render.Manifests{pod(t, "p", containers(`{"name": "e", "image": "`+tt.image+`", "imagePullPolicy": "`+policy+`"}`))}, nil)
 			}
 			if err := ensure("IfNotPresent"); err != nil {
 				t.Fatal(err)

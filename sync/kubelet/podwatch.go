@@ -62,7 +62,7 @@ func (c *Client) WatchPods(ctx context.Context) *PodWatch {
 			} else {
 				watch.reset(err, 0)
 			}
-			wait.For(ctx, PollInterval/2)
+			wait.Sleep(ctx, PollInterval/2)
 		}
 	}()
 	return watch
@@ -99,7 +99,7 @@ func (w *PodWatch) consumeStream(ctx context.Context, client podsv1alpha1.PodsCl
 func (w *PodWatch) handleEvent(event *podsv1alpha1.WatchPodsEvent, isFirst bool) error {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	defer wait.End(w.changed)
+	defer wait.Wake(w.changed)
 	if isFirst {
 		w.pods = map[types.UID]*corev1.Pod{}
 		w.synced = false
@@ -129,7 +129,7 @@ func (w *PodWatch) handleEvent(event *podsv1alpha1.WatchPodsEvent, isFirst bool)
 func (w *PodWatch) replacePods(pods []*corev1.Pod) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	defer wait.End(w.changed)
+	defer wait.Wake(w.changed)
 	if w.synced && w.source == SourcePodsAPI {
 		w.interrupted = true
 	}
@@ -164,13 +164,13 @@ func (w *PodWatch) reset(err error, source Source) {
 	w.err = err
 	w.source = source
 	w.shutdownErr = nil
-	wait.End(w.changed)
+	wait.Wake(w.changed)
 }
 
 // WaitForChange waits until the cache changes or PollInterval elapses. It returns false if the context is canceled
 // first.
 func (w *PodWatch) WaitForChange(ctx context.Context) bool {
-	return wait.Until(ctx, PollInterval, w.changed)
+	return wait.SleepOrWake(ctx, PollInterval, w.changed)
 }
 
 // Source returns the current source of Pod status, or zero if it is unknown.

@@ -15,7 +15,7 @@ import (
 // changes. Therefore only the images of long-running containers may differ; regular init containers never run again.
 //
 // A manually edited file is never updated in place, because it is unknown which edits the containers have picked up.
-func (c Change) GoesInPlace() bool {
+func (c Change) CanUpdateInPlace() bool {
 	replacesPod := c.Action == Replace && c.Old != nil && c.New != nil
 	if !replacesPod {
 		return false

@@ -50,7 +50,7 @@ func TestWhatTheKubeletUpdatesInPlace(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			changes := planOf(t, string(parse(t, "etcd.yaml", runningPod).Bytes(3)), edited(t, runningPod, c.edit...))
-			if got := len(changes) == 1 && changes[0].GoesInPlace(); got != c.want {
+			if got := len(changes) == 1 && changes[0].CanUpdateInPlace(); got != c.want {
 				t.Errorf("%v, want %v, of %+v", got, c.want, changes)
 			}
 		})
@@ -75,12 +75,12 @@ func TestWhichPodsAreNeverUpdatedInPlace(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			changes := planOf(t, c.inPlace, c.next)
-			if len(changes) != 1 || changes[0].GoesInPlace() != c.want {
+			if len(changes) != 1 || changes[0].CanUpdateInPlace() != c.want {
 				t.Errorf("want %v of %+v", c.want, changes)
 			}
 		})
 	}
-	if changes := planOf(t, "", next); len(changes) != 1 || changes[0].GoesInPlace() {
+	if changes := planOf(t, "", next); len(changes) != 1 || changes[0].CanUpdateInPlace() {
 		t.Errorf("a Pod that is new: %+v", changes)
 	}
 }
@@ -92,7 +92,7 @@ func TestAnUpdateIsCarriedOut(t *testing.T) {
 	next := parse(t, "etcd.yaml", edited(t, runningPod, "etcd:1", "etcd:2"))
 	folder := manifestdir.New(dir)
 	for _, uid := range []string{"u1", ""} {
-		if err := folder.Carry(manifestdir.Change{Action: manifestdir.Replace, File: next.File, New: &next, UID: uid}, 5); err != nil {
+		if err := folder.Apply(manifestdir.Change{Action: manifestdir.Replace, File: next.File, New: &next, UID: uid}, 5); err != nil {
 			t.Fatal(err)
 		}
 		scan, err := folder.Scan()

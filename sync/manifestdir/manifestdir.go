@@ -21,10 +21,10 @@ type Dir struct {
 	Parse func(file string, data []byte) (render.Manifest, error)
 	// Encode encodes a manifest, except for in-place updates. It defaults to render.Manifest.Bytes; the simulator
 	// replaces it with a cache.
-	Text func(m render.Manifest, attempt int) []byte
+	Encode func(m render.Manifest, attempt int) []byte
 	// ChangeCount, if not nil, returns the number of changes to the directory, so that Scan can reuse its last result.
 	// Only the simulator can provide it.
-	Changes func() int64
+	ChangeCount func() int64
 
 	path string
 	// cache holds the files from the last scan, so that a poll reads only those that have changed.
@@ -37,20 +37,22 @@ type Dir struct {
 }
 
 // New returns the manifest directory at an absolute path. It does not access the directory, which may be mounted later.
-func New(path string) *Dir { return &Dir{path: path, Parse: render.Parse, Text: render.Manifest.Bytes} }
+func New(path string) *Dir {
+	return &Dir{path: path, Parse: render.Parse, Encode: render.Manifest.Bytes}
+}
 
 // Path returns the path of the directory.
 func (d *Dir) Path() string { return d.path }
 
 // Apply durably applies one change. A written manifest is annotated with its digest and the attempt that wrote it. If
 // the write fails, the file has either its complete old content or its complete new content.
-func (d *Dir) Carry(change Change, attempt int) error {
-	return d.CarryIf(change, attempt, func() error { return nil })
+func (d *Dir) Apply(change Change, attempt int) error {
+	return d.ApplyIf(change, attempt, func() error { return nil })
 }
 
 // ApplyIf is like Apply, but calls check immediately before the change becomes visible to the kubelet, and aborts if it
 // returns an error.
-func (d *Dir) CarryIf(change Change, attempt int, check func() error) error {
+func (d *Dir) ApplyIf(change Change, attempt int, check func() error) error {
 	path := filepath.Join(d.path, change.File)
 	if change.Early {
 		attempt = earlyAttempt
@@ -64,7 +66,7 @@ func (d *Dir) CarryIf(change Change, attempt int, check func() error) error {
 	case change.UID != "":
 		err = durable.WriteFileIf(path, change.New.Update(attempt, change.UID), check)
 	default:
-		err = durable.WriteFileIf(path, d.Text(*change.New, attempt), check)
+		err = durable.WriteFileIf(path, d.Encode(*change.New, attempt), check)
 	}
 	if err != nil {
 		return fmt.Errorf("%s manifest %s: %w", change.Action, path, err)
@@ -74,8 +76,8 @@ func (d *Dir) CarryIf(change Change, attempt int, check func() error) error {
 
 // RemoveTempFiles removes the temporary files that an interrupted Apply left behind for the given files. The kubelet
 // ignores them, because their names start with a dot.
-func (d *Dir) Sweep(files ...string) error {
-	if err := durable.Sweep(d.path, files...); err != nil {
+func (d *Dir) RemoveTempFiles(files ...string) error {
+	if err := durable.RemoveTempFiles(d.path, files...); err != nil {
 		return fmt.Errorf("remove temporary files from %s: %w", d.path, err)
 	}
 	return nil
@@ -83,7 +85,7 @@ func (d *Dir) Sweep(files ...string) error {
 
 // CheckExists returns an error if the directory does not exist. perch does not create it: if it is missing, the kubelet
 // has stopped or will stop every static Pod, and a late mount would hide any files written there.
-func (d *Dir) Check() error {
+func (d *Dir) CheckExists() error {
 	info, err := os.Stat(d.path)
 	if err != nil {
 		return fmt.Errorf("read staticPodPath: %w; nothing was changed; create or mount the directory that is set in the kubelet configuration", err)

@@ -89,10 +89,10 @@ func TestWhatStandsInTheWay(t *testing.T) {
 				owned = set(t)
 			}
 			var said []string
-			if err := scan.InTheWay(set(t), owned); err != nil {
+			if err := scan.CheckConflicts(set(t), owned); err != nil {
 				said = append(said, err.Error())
 			}
-			for _, shadow := range scan.Shadows(set(t)) {
+			for _, shadow := range scan.FindDuplicates(set(t)) {
 				said = append(said, shadow.String())
 			}
 			if got := strings.Join(said, "\n"); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
@@ -169,7 +169,7 @@ func TestTheFolderItselfIsNeverMade(t *testing.T) {
 func TestCarryReportsTheFileSystemsError(t *testing.T) {
 	dir := manifestdir.New(filepath.Join(t.TempDir(), "missing"))
 	manifest := parse(t, "etcd.yaml", pod("etcd", "a"))
-	err := dir.Carry(manifestdir.Change{Action: manifestdir.Add, File: "etcd.yaml", New: &manifest}, 1)
+	err := dir.Apply(manifestdir.Change{Action: manifestdir.Add, File: "etcd.yaml", New: &manifest}, 1)
 	if !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%v", err)
 	}

@@ -65,7 +65,7 @@ func newHostResources(c Change) hostResources {
 // releasesTo reports whether one Pod releases a resource that the other Pod acquires.
 func (r hostResources) releasesTo(other hostResources) bool {
 	releasesPort := func(wanted podcheck.HostPort) bool {
-		return slices.ContainsFunc(r.oldPorts, wanted.Clashes) && !slices.ContainsFunc(r.newPorts, wanted.Clashes)
+		return slices.ContainsFunc(r.oldPorts, wanted.ConflictsWith) && !slices.ContainsFunc(r.newPorts, wanted.ConflictsWith)
 	}
 	releasesDir := func(dir string) bool {
 		isReleased := slices.Contains(r.oldDirs, dir) && !slices.Contains(r.newDirs, dir)
@@ -75,7 +75,7 @@ func (r hostResources) releasesTo(other hostResources) bool {
 }
 
 // ReleasesResourcesFor reports whether a change releases a host port or data directory that a later change acquires.
-func (c Change) MakesWayFor(later Change) bool {
+func (c Change) ReleasesResourcesFor(later Change) bool {
 	return c.Old != nil && later.Action != Remove && newHostResources(c).releasesTo(newHostResources(later))
 }
 

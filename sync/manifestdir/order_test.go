@@ -157,7 +157,7 @@ func TestWhatWasAddedEarlyIsWrittenOnceMoreWheneverThePlanIsMade(t *testing.T) {
 		carried manifestdir.Change
 		want    string
 	}{{changes[0], "[remove old.yaml replace new.yaml]"}, {changes[1], "[replace new.yaml]"}, {changes[2], "[]"}} {
-		if err := dir.Carry(next.carried, 7); err != nil {
+		if err := dir.Apply(next.carried, 7); err != nil {
 			t.Fatal(err)
 		}
 		scan, err := dir.Scan()

@@ -111,7 +111,7 @@ func (c moves) holders(t *testing.T) []holder {
 		for range c.random.IntN(3) {
 			with := h
 			with.ports += fmt.Sprint(" ", c.shuffled("", "", "0.0.0.0:", "10.0.0.1:", "10.0.0.2:", ":::")[0], 1+c.random.IntN(4), c.shuffled("", "/TCP", "/UDP")[0])
-			if podcheck.Set(admitted(c.manifests(t, append(slices.Clone(pods), with)))...) == nil {
+			if podcheck.FindConflicts(admitted(c.manifests(t, append(slices.Clone(pods), with)))...) == nil {
 				h = with
 			}
 		}
@@ -194,7 +194,7 @@ func (c moves) inRings() map[string]bool {
 		waits[taker.File] = map[string]bool{}
 		for _, holder := range c.owned {
 			if now := named(c.set, holder.File); now != nil && holder.File != taker.File && named(c.owned, taker.File) != nil {
-				port := podcheck.Set(holder.Pod, taker.Pod) != nil
+				port := podcheck.FindConflicts(holder.Pod, taker.Pod) != nil
 				dir := dirOf(holder) != "" && dirOf(holder) == dirOf(taker)
 				waits[taker.File][holder.File] = port || dir
 			}
@@ -286,7 +286,7 @@ func (k *kubelet) meets(change manifestdir.Change) {
 		other := k.files[file]
 		switch {
 		case k.refused[file]:
-		case podcheck.Set(other.Pod, change.New.Pod) != nil:
+		case podcheck.FindConflicts(other.Pod, change.New.Pod) != nil:
 			k.refused[change.File] = true
 			if !change.Early {
 				k.fault("%s is refused beside %s", change.File, file)

@@ -47,7 +47,7 @@ func (d *Dir) readManifest(name string, cached cacheEntry) (render.Manifest, err
 	stat.Atim = syscall.Timespec{}
 	// Unlike the other timestamps, ctime cannot be set arbitrarily.
 	changed := time.Unix(stat.Ctim.Unix())
-	entry := cacheEntry{stat: stat, settled: d.Changes != nil || time.Since(changed) > settleDelay}
+	entry := cacheEntry{stat: stat, settled: d.ChangeCount != nil || time.Since(changed) > settleDelay}
 	if cached.settled && cached.stat == entry.stat {
 		d.cache[name] = cached
 		return cached.manifest, cached.err

@@ -30,8 +30,8 @@ func TestWhatNobodyChangesIsReadOnce(t *testing.T) {
 	}
 	for range 3 {
 		scan, err := folder.Scan()
-		if err != nil || len(scan.Foreign(nil)) != 1 {
-			t.Errorf("%v, %v", scan.Foreign(nil), err)
+		if err != nil || len(scan.UnmanagedFiles(nil)) != 1 {
+			t.Errorf("%v, %v", scan.UnmanagedFiles(nil), err)
 		}
 	}
 	if times != 1 {

@@ -27,10 +27,10 @@ type Scan struct {
 // Scan reads the same files as the kubelet: all entries whose names do not start with a dot, following symbolic links.
 // It does not open FIFOs, which would block.
 func (d *Dir) Scan() (Scan, error) {
-	if d.Changes == nil {
+	if d.ChangeCount == nil {
 		return d.scan()
 	}
-	count := d.Changes()
+	count := d.ChangeCount()
 	if d.lastScan.dir != "" && d.lastChangeCount == count {
 		return d.lastScan, nil
 	}
@@ -47,7 +47,7 @@ func (d *Dir) scan() (Scan, error) {
 	scan := Scan{dir: d.path, manifests: map[string]render.Manifest{}, invalid: map[string]error{}}
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
-		return scan, cmp.Or(d.Check(), fmt.Errorf("read staticPodPath: %w", err))
+		return scan, cmp.Or(d.CheckExists(), fmt.Errorf("read staticPodPath: %w", err))
 	}
 	previous := d.cache
 	d.cache = map[string]cacheEntry{}
@@ -80,7 +80,7 @@ func (d *Dir) scan() (Scan, error) {
 
 // Installed returns the installed versions of the given manifests, including their stamps. Manifests that are not
 // installed are omitted.
-func (s Scan) Of(manifests render.Manifests) render.Manifests {
+func (s Scan) Installed(manifests render.Manifests) render.Manifests {
 	var found render.Manifests
 	for _, manifest := range manifests {
 		if onDisk, ok := s.manifests[manifest.File]; ok {
@@ -98,7 +98,7 @@ func (s Scan) Pods() render.Manifests {
 }
 
 // HasOtherPods reports whether the directory contains a Pod manifest other than the given ones.
-func (s Scan) HoldsMoreThan(manifests render.Manifests) bool {
+func (s Scan) HasOtherPods(manifests render.Manifests) bool {
 	return slices.ContainsFunc(s.Pods(), func(m render.Manifest) bool { return manifests.Of(m.File) == nil })
 }
 
@@ -113,7 +113,7 @@ func (s Scan) HighestAttempt() int {
 
 // CheckConflicts returns an error if an unmanaged file occupies the path of one of the manifests. Regular files in
 // owned may always be replaced, even if they have been edited.
-func (s Scan) InTheWay(manifests, owned render.Manifests) error {
+func (s Scan) CheckConflicts(manifests, owned render.Manifests) error {
 	var errs []error
 	for _, manifest := range manifests {
 		errs = append(errs, s.checkReplaceable(manifest, owned.Of(manifest.File) != nil))
@@ -125,24 +125,24 @@ func (s Scan) InTheWay(manifests, owned render.Manifests) error {
 }
 
 // Duplicate is an unmanaged file that defines the same Pod as a managed one.
-type Shadow struct {
+type Duplicate struct {
 	File string
 	Pod  string
 	Path string
 }
 
-func (s Shadow) String() string {
+func (s Duplicate) String() string {
 	return fmt.Sprintf("%s also defines Pod %s: if two files define the same Pod, the kubelet picks one by file name", s.Path, s.Pod)
 }
 
 // FindDuplicates returns the other files that define one of the given Pods. On every relist, the kubelet uses the file
 // whose name sorts last, so etcd.yaml.bak takes precedence over etcd.yaml.
-func (s Scan) Shadows(manifests render.Manifests) []Shadow {
-	var found []Shadow
+func (s Scan) FindDuplicates(manifests render.Manifests) []Duplicate {
+	var found []Duplicate
 	for _, manifest := range manifests {
 		for _, file := range slices.Sorted(maps.Keys(s.manifests)) {
 			if file != manifest.File && s.manifests[file].String() == manifest.String() {
-				found = append(found, Shadow{File: file, Pod: manifest.String(), Path: filepath.Join(s.dir, file)})
+				found = append(found, Duplicate{File: file, Pod: manifest.String(), Path: filepath.Join(s.dir, file)})
 			}
 		}
 	}
@@ -151,7 +151,7 @@ func (s Scan) Shadows(manifests render.Manifests) []Shadow {
 
 // UnmanagedFiles returns a description of each file that the kubelet reads and that is not among the given manifests,
 // keyed by file name.
-func (s Scan) Foreign(manifests render.Manifests) map[string]string {
+func (s Scan) UnmanagedFiles(manifests render.Manifests) map[string]string {
 	unmanaged := map[string]string{}
 	for file, manifest := range s.manifests {
 		if manifests.Of(file) == nil {

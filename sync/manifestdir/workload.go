@@ -14,8 +14,8 @@ import (
 // and data directories. They are if they run the same control plane component, or if they have identical specs and use
 // host resources. Identical Pods with their own network and storage do not conflict.
 func isSameWorkload(a, b *render.Manifest) bool {
-	for _, c := range controlplane.Of(a.Pod) {
-		if controlplane.Runs(b.Pod, c.Name) {
+	for _, c := range controlplane.Detect(a.Pod) {
+		if controlplane.HasComponent(b.Pod, c.Name) {
 			return true
 		}
 	}

@@ -27,7 +27,7 @@ import (
 const (
 	// UnreadyTimeout is how long to wait for a peer's API server. It exceeds the default duration of a failed change
 	// and its rollback.
-	GoneAfter = 10 * time.Minute
+	UnreadyTimeout = 10 * time.Minute
 
 	// observeInterval is the minimum time between two observations of the peers while no change is waiting for them.
 	observeInterval = 50 * time.Second
@@ -40,7 +40,7 @@ const (
 // Config specifies how a Tracker finds and reaches the peers.
 type Config struct {
 	// Etcd lists the members. If it is nil, etcd is not queried and no peers are found.
-	Etcd *etcd.Etcd
+	Etcd *etcd.Client
 	// APIServer is the URL of this node's API server. It is used only if the URL cannot be derived from the Pod.
 	APIServer string
 	// HasSlots is true if this node uses rollout slots.
@@ -54,7 +54,7 @@ type Config struct {
 	// Transport sends the readiness probes. If it is nil, the network is used.
 	Transport http.RoundTripper
 	// Heartbeat, if not nil, is called before each round of requests to reset the watchdog.
-	Alive func()
+	Heartbeat func()
 }
 
 // Tracker observes the API servers of a node's peers. It is not safe for concurrent use.
@@ -72,8 +72,8 @@ type Tracker struct {
 
 // New returns a Tracker that continues from the observations in its file.
 func New(config Config) *Tracker {
-	if config.Alive == nil {
-		config.Alive = func() {}
+	if config.Heartbeat == nil {
+		config.Heartbeat = func() {}
 	}
 	return &Tracker{config: config, client: newProbeClient(config.Transport), record: loadRecord(config.File)}
 }
@@ -86,7 +86,7 @@ type Verdict struct {
 	Wait time.Duration
 	// OverlapRisk explains why the restart may overlap with that of another API server. It is empty if all peers are
 	// accounted for.
-	Unprotected string
+	OverlapRisk string
 }
 
 // Check determines whether this node may stop its API server or etcd now. installed holds the manifests in the manifest
@@ -101,7 +101,7 @@ func (t *Tracker) Check(ctx context.Context, installed, next render.Manifests) V
 	start := time.Now()
 	localURL := t.observe(ctx, installed, next)
 	if t.discoveryErr != nil {
-		return Verdict{Unprotected: "cannot discover the API servers of other nodes: " + t.discoveryErr.Error()}
+		return Verdict{OverlapRisk: "cannot discover the API servers of other nodes: " + t.discoveryErr.Error()}
 	}
 	if len(t.record.Peers) == 0 {
 		return Verdict{}
@@ -120,7 +120,7 @@ func (t *Tracker) Check(ctx context.Context, installed, next render.Manifests) V
 		}
 	}
 	if len(gone) > 0 {
-		verdict.Unprotected = describeGone(gone...)
+		verdict.OverlapRisk = describeGone(gone...)
 	}
 	mustWait := len(verdict.Unready) > 0 || verdict.Wait > 0
 	if mustWait && t.isLocalDown(ctx, localURL) {
@@ -143,7 +143,7 @@ func (t *Tracker) Observe(ctx context.Context, installed render.Manifests) {
 
 // observe updates the list of peers and probes each. It returns the URL of the local API server.
 func (t *Tracker) observe(ctx context.Context, installed, next render.Manifests) string {
-	t.config.Alive()
+	t.config.Heartbeat()
 	t.observedAt = time.Now()
 	member := findPod(installed, controlplane.Etcd)
 	localURL, err := t.locateAPIServer(installed)
@@ -212,7 +212,7 @@ func (t *Tracker) isLocalDown(ctx context.Context, url string) bool {
 		t.localUnreadySince = time.Time{}
 	}
 	for {
-		t.config.Alive()
+		t.config.Heartbeat()
 		result := t.probe(ctx, url)
 		if ctx.Err() != nil {
 			return false
@@ -231,7 +231,7 @@ func (t *Tracker) isLocalDown(ctx context.Context, url string) bool {
 		if time.Since(t.localUnreadySince) >= localUnreadyTimeout {
 			return true
 		}
-		if !wait.For(ctx, time.Second) {
+		if !wait.Sleep(ctx, time.Second) {
 			return false
 		}
 	}
@@ -243,7 +243,7 @@ func findPod(set render.Manifests, component string) *corev1.Pod {
 	var scripted *corev1.Pod
 	for _, manifest := range slices.Backward(set) {
 		found, runs := controlplane.Find(manifest.Pod, component)
-		if runs && found.Hidden == "" {
+		if runs && found.IncompleteReason == "" {
 			return manifest.Pod
 		}
 		if runs {

@@ -82,7 +82,7 @@ func runCluster(t *testing.T, name string, nodes int, test func(*testing.T, *clu
 				members.Add(kubelet, "etcd.yaml")
 				c.kubelets = append(c.kubelets, kubelet)
 			}
-			c.config = peers.Config{Etcd: etcd.New(etcd.Config{Dial: fakes.Refuse, Connect: members.Connect(0)}), Transport: c.servers, File: filepath.Join(t.TempDir(), "peers.json")}
+			c.config = peers.Config{Etcd: etcd.New(etcd.Config{Dial: fakes.RefuseConnection, Connect: members.Connect(0)}), Transport: c.servers, File: filepath.Join(t.TempDir(), "peers.json")}
 			c.restart()
 			time.Sleep(2*sliceRound - time.Duration(time.Now().UnixNano())%sliceRound)
 			test(t, c)
@@ -128,7 +128,7 @@ func TestTracker_WaitsForPeersAndTheTimeSlice(t *testing.T) {
 	})
 	runCluster(t, "the only node never waits", 1, func(t *testing.T, c *cluster) {
 		time.Sleep(10 * time.Second)
-		if verdict := c.wantUnready(); verdict.Wait != 0 || verdict.Unprotected != "" {
+		if verdict := c.wantUnready(); verdict.Wait != 0 || verdict.OverlapRisk != "" {
 			t.Errorf("verdict = %+v, want none", verdict)
 		}
 	})
@@ -173,7 +173,7 @@ func TestTracker_LetsANodeWhoseAPIServerIsDownProceed(t *testing.T) {
 	runCluster(t, "but not if it is unready only during an election", 3, func(t *testing.T, c *cluster) {
 		c.servers[second] = 500
 		recovery := time.Now().Add(5 * time.Second)
-		c.config.Alive = func() {
+		c.config.Heartbeat = func() {
 			c.servers[local] = 200
 			if time.Now().Before(recovery) {
 				c.servers[local] = 500
@@ -194,7 +194,7 @@ func TestTracker_StopsWaitingForAPeerThatIsGone(t *testing.T) {
 		c.wantUnready("n3")
 		c.observeFor(2 * time.Minute)
 		c.wantWarnings(state.WarningPeers)
-		if unprotected := c.wantUnready().Unprotected; !strings.Contains(unprotected, "n3") {
+		if unprotected := c.wantUnready().OverlapRisk; !strings.Contains(unprotected, "n3") {
 			t.Errorf("Unprotected = %q, want it to name n3", unprotected)
 		}
 
@@ -229,7 +229,7 @@ func TestTracker_WarnsAboutMissingCoordination(t *testing.T) {
 	runCluster(t, "a node with an external etcd, which proceeds", 3, func(t *testing.T, c *cluster) {
 		c.inPlace = c.inPlace[1:]
 		c.wantWarnings(state.WarningCoordination)
-		if verdict := c.wantUnready(); verdict.Wait != 0 || verdict.Unprotected == "" {
+		if verdict := c.wantUnready(); verdict.Wait != 0 || verdict.OverlapRisk == "" {
 			t.Errorf("verdict = %+v, want it to be unprotected", verdict)
 		}
 	})

@@ -59,7 +59,7 @@ func newProbeClient(transport http.RoundTripper) *http.Client {
 // probePeers probes the API servers of all peers in parallel. Members that advertise only loopback addresses run on
 // this machine and are not peers.
 func (t *Tracker) probePeers(ctx context.Context, localMember *corev1.Pod, ports []string) []peerResult {
-	others := slices.DeleteFunc(t.record.Membership.Others(), func(member etcd.Member) bool { return len(remoteHosts(member)) == 0 })
+	others := slices.DeleteFunc(t.record.Membership.RemoteMembers(), func(member etcd.Member) bool { return len(remoteHosts(member)) == 0 })
 	results := make([]peerResult, len(others))
 	var probes sync.WaitGroup
 	for i, member := range others {

@@ -36,7 +36,7 @@ type peer struct {
 }
 
 func (p peer) isReady() bool { return p.Problem == "" }
-func (p peer) isGone() bool  { return p.UnreadyFor >= GoneAfter }
+func (p peer) isGone() bool  { return p.UnreadyFor >= UnreadyTimeout }
 
 // findPeer returns the peer with the given ID, or the zero value.
 func (r *record) findPeer(id uint64) peer {
@@ -57,7 +57,7 @@ func (r *record) update(results []peerResult, now time.Time) {
 			current.LastReadyURL = previous.LastReadyURL
 			current.Problem = result.problem
 			// Capping the value keeps the record of a dead peer constant, which avoids a disk write every minute.
-			current.UnreadyFor = min(previous.UnreadyFor+r.unreadyTimeSince(previous, now), GoneAfter)
+			current.UnreadyFor = min(previous.UnreadyFor+r.unreadyTimeSince(previous, now), UnreadyTimeout)
 			if !current.isGone() {
 				current.CheckedAt = now.UTC()
 				isWaitedFor = true
@@ -76,7 +76,7 @@ func (r *record) unreadyTimeSince(previous peer, now time.Time) time.Duration {
 	}
 	limit := maxObservationGap
 	if r.HasWaiter {
-		limit = GoneAfter
+		limit = UnreadyTimeout
 	}
 	return min(max(now.Sub(previous.CheckedAt), 0), limit)
 }
@@ -96,5 +96,5 @@ func (t *Tracker) save() {
 	if t.config.ReadOnly || reflect.DeepEqual(t.record, loadRecord(t.config.File)) {
 		return
 	}
-	durable.WriteAdvisory(t.config.File, t.record) //nolint:errcheck // The record stays in memory, and losing it only restarts the timeouts.
+	durable.WriteJSONNoSync(t.config.File, t.record) //nolint:errcheck // The record stays in memory, and losing it only restarts the timeouts.
 }

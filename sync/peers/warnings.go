@@ -60,5 +60,5 @@ func hasOtherMembersInFlags(installed render.Manifests) bool {
 }
 
 func describeGone(names ...string) string {
-	return fmt.Sprintf("the API server of %s has not been ready for %.0f minutes", strings.Join(names, " and of "), GoneAfter.Minutes())
+	return fmt.Sprintf("the API server of %s has not been ready for %.0f minutes", strings.Join(names, " and of "), UnreadyTimeout.Minutes())
 }

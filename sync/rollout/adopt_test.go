@@ -46,7 +46,7 @@ func TestARevertOfADegradedAdoptionRemovesNothing(t *testing.T) {
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
 	m.apply(revision("c0", "haproxy=haproxy:1"), lifecycle.Confirmed)
 	unhealthy := errors.New("the disk is slow")
-	m.judge = func(context.Context, health.Want) error { return unhealthy }
+	m.judge = func(context.Context, health.DesiredState) error { return unhealthy }
 	m.apply(revision("c1", "haproxy=haproxy:2", "etcd=etcd:2"), lifecycle.Degraded)
 	m.judge = unhealthyWith("none")
 	m.apply(revision("c2", "haproxy=haproxy:3"), lifecycle.Confirmed)
@@ -101,7 +101,7 @@ func TestWhereNothingIsPutBackNothingIsCompared(t *testing.T) {
 	m.judge = unhealthyWith("etcd:slow")
 	next := revision("c1", "etcd=etcd:slow")
 	m.apply(next, lifecycle.RolledBack)
-	if m.History.State().Rejection(next.Digest) != nil {
+	if m.Store.State().Rejection(next.Digest) != nil {
 		t.Error("blocked, although no old Pod was seen healthy in its place")
 	}
 	m.apply(next, lifecycle.Refused)
@@ -110,7 +110,7 @@ func TestWhereNothingIsPutBackNothingIsCompared(t *testing.T) {
 func TestAPodThatSomebodyPutsThereMeanwhileStays(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "api=a:1"), lifecycle.Confirmed)
-	m.judge = func(context.Context, health.Want) error {
+	m.judge = func(context.Context, health.DesiredState) error {
 		if _, err := os.Stat(filepath.Join(m.dir, "web.yaml")); err != nil {
 			m.write("web.yaml", pod("his", "h:1"))
 		}
@@ -120,7 +120,7 @@ func TestAPodThatSomebodyPutsThereMeanwhileStays(t *testing.T) {
 	if got := m.files(); got != "api.yaml=a:1 web.yaml=h:1" || !strings.Contains(err.Error(), "Pod kube-system/his was added to "+filepath.Join(m.dir, "web.yaml")) {
 		t.Errorf("in place %s: %v", got, err)
 	}
-	if len(m.History.State().Rejected) > 0 {
+	if len(m.Store.State().Rejected) > 0 {
 		t.Error("the revision is blocked for it")
 	}
 }
@@ -138,9 +138,11 @@ func TestAPodStaysThatSomebodyPutsWhereAFailedChangeHadOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			m.apply(revision("c1", "api=a:1"), lifecycle.Confirmed)
-			m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "the disk hangs"} }
+			m.judge = func(context.Context, health.DesiredState) error {
+				return &health.UnhealthyError{Reason: "the disk hangs"}
+			}
 			m.apply(revision("c2", "api=a:2", "web=w:1"), lifecycle.Degraded)
-			puts := func(context.Context, health.Want) error {
+			puts := func(context.Context, health.DesiredState) error {
 				if _, err := os.Stat(filepath.Join(m.dir, "web.yaml")); err != nil {
 					m.write("web.yaml", pod("his", "h:1"))
 				}
@@ -160,8 +162,8 @@ func TestAPodStaysThatSomebodyPutsWhereAFailedChangeHadOne(t *testing.T) {
 func TestAPodThatSomebodyPutsThereWhileTheDiskWritesStays(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "api=a:1"), lifecycle.Confirmed)
-	t.Cleanup(func() { durable.Fault = nil })
-	durable.Fault = func(path string) error {
+	t.Cleanup(func() { durable.FaultHook = nil })
+	durable.FaultHook = func(path string) error {
 		if path == filepath.Join(m.dir, "web.yaml") {
 			m.write("web.yaml", pod("his", "h:1"))
 		}

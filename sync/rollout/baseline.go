@@ -30,7 +30,7 @@ var (
 )
 
 // takeBaseline returns the Pods that are unhealthy before the change. Later health checks are compared with it.
-func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.Unhealthy {
+func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods {
 	inPlace := selectFiles(p.inPlace, fileNames(p.from.Manifests))
 	if len(inPlace) == 0 {
 		return nil
@@ -62,7 +62,7 @@ func (t *transaction) findExemptFiles() []string {
 	var files []string
 	unhealthyLayer := 0
 	for _, manifest := range t.to {
-		if t.Before[manifest.File] == "" || !containsManifest(t.from, manifest) {
+		if t.Baseline[manifest.File] == "" || !containsManifest(t.from, manifest) {
 			continue
 		}
 		if required := maxLayer(requiredLayers, manifest); required > 0 && required <= changedLayer {
@@ -84,7 +84,7 @@ func (t *transaction) findExemptFiles() []string {
 // maxLayer returns the highest layer among the components that a Pod runs, or zero.
 func maxLayer(layers map[string]int, manifest render.Manifest) int {
 	highest := 0
-	for _, c := range controlplane.Of(manifest.Pod) {
+	for _, c := range controlplane.Detect(manifest.Pod) {
 		highest = max(highest, layers[c.Name])
 	}
 	return highest

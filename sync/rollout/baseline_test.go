@@ -18,7 +18,7 @@ func (m *machine) unhealthyImages(images ...string) {
 	for _, image := range images {
 		bad[image] = true
 	}
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		for _, manifest := range want.Running {
 			if bad[image(manifest)] {
 				return &health.UnhealthyError{Reason: image(manifest) + " crashes"}
@@ -44,7 +44,7 @@ func TestAPodThatWasUnhealthyBeforeAndDoesNotChangeIsNotHeldAgainstARevision(t *
 	m.apply(revision("c2", "etcd=etcd:1", "web=web:2", "unhealthy=unhealthy:1"), lifecycle.Confirmed)
 	bad := revision("c3", "etcd=etcd:1", "web=web:bad", "unhealthy=unhealthy:1")
 	m.apply(bad, lifecycle.RolledBack)
-	if m.History.State().Rejection(bad.Digest) == nil {
+	if m.Store.State().Rejection(bad.Digest) == nil {
 		t.Error("a revision that made one more Pod unhealthy is not blocked")
 	}
 	if got := m.files(); got != "etcd.yaml=etcd:1 unhealthy.yaml=unhealthy:1 web.yaml=web:2" {
@@ -58,7 +58,7 @@ func TestAPodThatTheRevisionChangesHasToGetHealthyHoweverItWasBefore(t *testing.
 	m.unhealthyImages("web:1", "web:2")
 	next := revision("c2", "etcd=etcd:1", "web=web:2")
 	m.apply(next, lifecycle.Degraded) // unhealthy before, unhealthy with it, unhealthy after: nobody is to blame
-	if state := m.History.State(); len(state.Rejected) != 0 || state.InProgress.Before["web.yaml"] == "" {
+	if state := m.Store.State(); len(state.Rejected) != 0 || state.InProgress.Baseline["web.yaml"] == "" {
 		t.Errorf("state %+v", state)
 	}
 	m.unhealthyImages("web:1", "web:2")
@@ -72,7 +72,7 @@ func TestAnOutageFromBeforeIsNotHeldAgainstARevisionThatChangesWhatItHit(t *test
 	m.judge = unhealthyWith("web:2") // the outage is over once the old Pod is back
 	next := revision("c2", "etcd=etcd:1", "web=web:2")
 	m.apply(next, lifecycle.RolledBack)
-	if state := m.History.State(); state.Rejection(next.Digest) != nil || !state.Deferred.Has(next.Digest) {
+	if state := m.Store.State(); state.Rejection(next.Digest) != nil || !state.Deferred.Has(next.Digest) {
 		t.Errorf("state %+v", state)
 	}
 }
@@ -86,7 +86,7 @@ func TestAnOutageOfAllPodsIsNotHeldAgainstARevisionThatAddsOne(t *testing.T) {
 		m.judge = unhealthyWith("new:1") // the outage is over once that is gone
 		next := revision("c2", "etcd=etcd:1", "web=web:1", "new=new:1")
 		m.apply(next, lifecycle.RolledBack)
-		if state := m.History.State(); (state.Rejection(next.Digest) != nil) != blocked || state.Deferred.Has(next.Digest) == blocked {
+		if state := m.Store.State(); (state.Rejection(next.Digest) != nil) != blocked || state.Deferred.Has(next.Digest) == blocked {
 			t.Errorf("unhealthy were %s: state %+v", unhealthy, state)
 		}
 	}
@@ -96,7 +96,7 @@ func TestAPodThatARevisionMadeUnhealthyIsHeldAgainstIt(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "kube-apiserver=api:1", "web=web:1"), lifecycle.Confirmed)
 	m.unhealthyImages()
-	m.judge = func(_ context.Context, want health.Want) error { // api:2 brings down web, which does not change
+	m.judge = func(_ context.Context, want health.DesiredState) error { // api:2 brings down web, which does not change
 		for _, manifest := range want.Running {
 			if image(manifest) == "web:1" && image(m.read("kube-apiserver.yaml")) == "api:2" {
 				return &health.UnhealthyError{Reason: "web crashes"}
@@ -106,7 +106,7 @@ func TestAPodThatARevisionMadeUnhealthyIsHeldAgainstIt(t *testing.T) {
 	}
 	next := revision("c2", "kube-apiserver=api:2", "web=web:1")
 	m.apply(next, lifecycle.RolledBack)
-	if m.History.State().Rejection(next.Digest) == nil {
+	if m.Store.State().Rejection(next.Digest) == nil {
 		t.Error("not blocked")
 	}
 }
@@ -119,7 +119,7 @@ func TestARevisionThatLeftTheNodeDegradedIsTriedAgainWithBackOff(t *testing.T) {
 		next := revision("c2", "etcd=etcd:2")
 		tries := 0
 		judge := m.judge
-		m.judge = func(ctx context.Context, want health.Want) error {
+		m.judge = func(ctx context.Context, want health.DesiredState) error {
 			if image(want.Running[0]) == "etcd:2" {
 				tries++
 			}
@@ -191,15 +191,15 @@ func TestAnAPIServerIsNotExcusedIfItsEtcdChanges(t *testing.T) {
 func TestARevisionWhoseRegistryIsDownIsTriedAgain(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "web=web:1"), lifecycle.Confirmed)
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		if image(want.Running[0]) == "web:2" {
-			return &health.UnhealthyError{Reason: "503 Service Unavailable", Outside: true}
+			return &health.UnhealthyError{Reason: "503 Service Unavailable", IsExternal: true}
 		}
 		return nil
 	}
 	next := revision("c2", "web=web:2")
 	m.apply(next, lifecycle.RolledBack)
-	if state := m.History.State(); state.Rejection(next.Digest) != nil || !state.Deferred.Has(next.Digest) {
+	if state := m.Store.State(); state.Rejection(next.Digest) != nil || !state.Deferred.Has(next.Digest) {
 		t.Errorf("rejected %v, backing off %v", state.Rejected, state.Deferred)
 	}
 }

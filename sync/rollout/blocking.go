@@ -79,14 +79,14 @@ func (r *Rollout) changeManifests() []render.Manifests {
 	return []render.Manifests{from, to}
 }
 
-// sleep calls wait.For as a blocking step.
+// sleep calls wait.Sleep as a blocking step.
 func (r *Rollout) sleep(ctx context.Context, duration time.Duration) {
 	end := time.Now().Add(duration)
-	r.runBlocking(ctx, func() { wait.For(ctx, time.Until(end)) })
+	r.runBlocking(ctx, func() { wait.Sleep(ctx, time.Until(end)) })
 }
 
 // waitForHealth calls Node.Wait as a blocking step.
-func (r *Rollout) waitForHealth(ctx context.Context, want health.Want) (err error) {
+func (r *Rollout) waitForHealth(ctx context.Context, want health.DesiredState) (err error) {
 	r.runBlocking(ctx, func() { err = r.Node.Wait(ctx, want) })
 	return err
 }
@@ -94,7 +94,7 @@ func (r *Rollout) waitForHealth(ctx context.Context, want health.Want) (err erro
 // waitForTermination calls Node.ReplaceAndAwaitTermination as a blocking step.
 func (r *Rollout) waitForTermination(ctx context.Context, old render.Manifest, write func() error) (terminated bool, err error) {
 	r.runBlocking(ctx, func() {
-		terminated, err = r.Node.Ending(ctx, old, func() error {
+		terminated, err = r.Node.ReplaceAndAwaitTermination(ctx, old, func() error {
 			r.writeMutex.Lock()
 			defer r.writeMutex.Unlock()
 			if ctx.Err() != nil && errors.Is(context.Cause(ctx), errStandInChanged) {

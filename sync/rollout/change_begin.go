@@ -18,14 +18,14 @@ import (
 // replaces an unfinished change, which starts from the same revision.
 func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error) {
 	for _, revision := range []state.Revision{p.from, p.next} {
-		if err := r.History.Stage(revision); err != nil {
+		if err := r.Store.Stage(revision); err != nil {
 			return nil, err
 		}
 	}
 	if err := r.volumes().writeVolumes(p.incomingManifests()); err != nil { // finishChange writes the other volumes.
 		return nil, fmt.Errorf("%w; nothing was changed on this node", err)
 	}
-	var baseline state.Unhealthy
+	var baseline state.UnhealthyPods
 	if p.policy().needsBaseline {
 		baseline = r.takeBaseline(ctx, p)
 	}
@@ -36,17 +36,17 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 	if err := runChecks(ctx, p, r.operatorChecks()); err != nil {
 		return nil, err
 	}
-	stored := r.History.State()
+	stored := r.Store.State()
 	t := &transaction{Transaction: state.Transaction{
 		Kind:      p.kind,
 		Source:    p.next.Source,
-		Kept:      p.next.Source != state.SourceGit,
+		FromStore: p.next.Source != state.SourceGit,
 		From:      p.from.Origin,
 		To:        p.next.Origin,
 		Started:   now(),
 		Attempt:   max(stored.Attempt, p.highestAttempt),
 		Adopted:   p.adopted,
-		Before:    baseline,
+		Baseline:  baseline,
 		Overrides: p.next.Overrides,
 		Trigger:   r.findTrigger(p),
 	}}
@@ -55,7 +55,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 	}
 	stored.Facts.MarkFound(r.unownedFiles(p))
 	stored.InProgress = new(t.Clone())
-	if err := r.History.Save(stored); err != nil {
+	if err := r.Store.Save(stored); err != nil {
 		return nil, err
 	}
 	r.change = new(t.Clone())
@@ -65,11 +65,11 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 
 // findTrigger returns the cause of a change, for the history.
 func (r *Rollout) findTrigger(p *plan) state.Trigger {
-	if hold := r.History.Holds().Node; hold != nil && hold.Revision == p.next.Digest {
-		return state.Trigger{Kind: state.ByRollback, By: hold.By, For: hold.Reason}
+	if hold := r.Store.Holds().Node; hold != nil && hold.Revision == p.next.Digest {
+		return state.Trigger{Kind: state.TriggerRollback, Operator: hold.Operator, OperatorReason: hold.Reason}
 	}
-	if r.History.State().Facts.Revision(p.next.Digest).LastChange.Outcome == lifecycle.RolledBack {
-		return state.Trigger{Kind: state.ByRetry}
+	if r.Store.State().Facts.Revision(p.next.Digest).LastChange.Outcome == lifecycle.RolledBack {
+		return state.Trigger{Kind: state.TriggerRetry}
 	}
 	return state.Trigger{}
 }
@@ -77,31 +77,31 @@ func (r *Rollout) findTrigger(p *plan) state.Trigger {
 // unownedFiles returns the adopted files that perch does not own. An owned file is also adopted if it was upgraded
 // manually or a rollback keeps it.
 func (r *Rollout) unownedFiles(p *plan) []string {
-	owned := r.History.Own().Files
+	owned := r.Store.Ownership().Files
 	return slices.DeleteFunc(slices.Clone(p.adopted), func(file string) bool { return slices.Contains(owned, file) })
 }
 
 // replaceChange ends an unfinished change in the state, and carries its data over to the change that replaces it.
 func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction, t *transaction) {
 	t.replacesActiveChange = replaced.Problem() == ""
-	if len(replaced.Before) > 0 || replaced.RolledBack() { // The baseline from before the replaced change still applies.
-		t.Before = replaced.Before
+	if len(replaced.Baseline) > 0 || replaced.IsRollingBack() { // The baseline from before the replaced change still applies.
+		t.Baseline = replaced.Baseline
 	}
-	t.Keeps = replaced.Keeps
+	t.PinnedRevision = replaced.PinnedRevision
 	t.Etcd = replaced.Etcd
-	hasFailed := replaced.RolledBack() && !replaced.Back.Asked
+	hasFailed := replaced.IsRollingBack() && !replaced.Rollback.Blameless
 	isRetry := replaced.To.Digest == t.To.Digest
 	if hasFailed && !isRetry && !stored.Deferred.Has(replaced.To.Digest) {
-		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Back.Reason, RejectedAt: now()})
+		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Rollback.Reason, RejectedAt: now()})
 	}
-	t.Left = r.filterLoadable(append(replaced.Left, replaced.To.Digest))
-	t.Blames = replaced.Blames
+	t.ReplacedDigests = r.filterLoadable(append(replaced.ReplacedDigests, replaced.To.Digest))
+	t.PendingBlocks = replaced.PendingBlocks
 	old := &transaction{Transaction: replaced}
-	isRollbackAborted := t.Source == state.SourceOperator && replaced.RolledBack()
+	isRollbackAborted := t.Source == state.SourceOperator && replaced.IsRollingBack()
 	if isRollbackAborted && r.loadManifests(old) == nil && old.isToBlame(stored.Confirmed) {
-		t.Blames = append(t.Blames, replaced.To.Digest)
+		t.PendingBlocks = append(t.PendingBlocks, replaced.To.Digest)
 	}
-	stored.Add(old.newRecord(lifecycle.Replaced))
+	stored.AddRecord(old.newRecord(lifecycle.Replaced))
 }
 
 func (r *Rollout) logChangeStart(p *plan) {
@@ -122,14 +122,14 @@ func (r *Rollout) logChangeStart(p *plan) {
 // commit that matches the existing manifests.
 func (r *Rollout) confirmWithoutChange(p *plan) error {
 	next := p.next
-	stored := r.History.State()
+	stored := r.Store.State()
 	ownership := newOwnership(next, p.adopted)
 	confirmed := stored.Confirmed
 	isFromGit := next.Source == state.SourceGit
 	isSameDigest := confirmed != nil && confirmed.Digest == next.Digest
 	isSameCommit := isSameDigest && confirmed.Commit == next.Commit
 	if isSameCommit {
-		isStateCurrent := reflect.DeepEqual(ownership, r.History.Own()) && !stored.Deferred.Has(next.Digest)
+		isStateCurrent := reflect.DeepEqual(ownership, r.Store.Ownership()) && !stored.Deferred.Has(next.Digest)
 		if !isFromGit || isStateCurrent {
 			return nil
 		}
@@ -139,7 +139,7 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 		return nil
 	}
 	// The volumes are missing if only the manifests were restored.
-	if err := errors.Join(r.History.Stage(next), r.volumes().writeVolumes(next.Manifests)); err != nil {
+	if err := errors.Join(r.Store.Stage(next), r.volumes().writeVolumes(next.Manifests)); err != nil {
 		return err
 	}
 	found := r.unownedFiles(p)
@@ -147,7 +147,7 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 	if len(found) > 0 && isSameDigest {
 		// For an unchanged digest, perch owns the files as soon as Confirm has made its first write. After a crash at that
 		// point they would not be found again.
-		if err := r.History.Save(stored); err != nil {
+		if err := r.Store.Save(stored); err != nil {
 			return err
 		}
 	}
@@ -166,11 +166,11 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 		if confirmed != nil && len(p.adopted) == 0 { // A rollback to the previous revision would remove adopted Pods.
 			record.From = confirmed.Digest
 		}
-		stored.Add(record)
+		stored.AddRecord(record)
 	}
 	stored.Confirmed = &next.Origin
-	stored.Forgive(next.Digest) // Its backoff has expired, and other nodes wait until it has run on this node.
-	if err := r.History.Confirm(stored, ownership); err != nil {
+	stored.Unblock(next.Digest) // Its backoff has expired, and other nodes wait until it has run on this node.
+	if err := r.Store.Confirm(stored, ownership); err != nil {
 		return err
 	}
 	if !isSameCommit {
@@ -181,11 +181,11 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 
 // newOwnership returns the ownership that results from confirming a revision. perch owns all files of a revision from
 // Git. For a stored revision, adopted files are excluded.
-func newOwnership(revision state.Revision, adopted []string) state.Own {
+func newOwnership(revision state.Revision, adopted []string) state.Ownership {
 	set := revision.Manifests
 	if revision.Source != state.SourceGit {
 		set = withoutFiles(set, adopted)
 	}
 	// Empty overrides must be nil, so that they equal the value that is read back from disk.
-	return state.Own{Files: fileNames(set), Overrides: append([]nodeselect.Override(nil), revision.Overrides...)}
+	return state.Ownership{Files: fileNames(set), Overrides: append([]nodeselect.Override(nil), revision.Overrides...)}
 }

@@ -16,8 +16,8 @@ import (
 
 // confirmChange makes the target of a change the confirmed revision.
 func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
-	stored := r.History.State()
-	ownership := r.History.Own()
+	stored := r.Store.State()
+	ownership := r.Store.Ownership()
 	// A drift repair may cover only a part of the confirmed revision, so it must not replace that revision.
 	isRepairOnly := t.Source != state.SourceGit && t.Kind.IsRestore() && len(t.Adopted) == 0
 	if !isRepairOnly || stored.Confirmed == nil {
@@ -26,14 +26,14 @@ func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
 	}
 	stored.InProgress = nil
 	stored.Evidence = r.Node.Evidence()
-	stored.Forgive(t.To.Digest)
-	blockRevisions(&stored, t.Blames)
-	stored.Add(t.newRecord(lifecycle.Confirmed))
+	stored.Unblock(t.To.Digest)
+	blockRevisions(&stored, t.PendingBlocks)
+	stored.AddRecord(t.newRecord(lifecycle.Confirmed))
 	if err := r.closeChange(stored, ownership); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the revision is running, but saving the state failed; the next sync will retry: %w", err)
 	}
 	r.logFor(t.To).Info("confirmed: the node runs this revision")
-	return lifecycle.Confirmed, r.History.Prune()
+	return lifecycle.Confirmed, r.Store.Prune()
 }
 
 // confirmRollback records a successful rollback. The revision is blocked only if the rollback made the node healthy. It
@@ -43,40 +43,40 @@ func (r *Rollout) confirmRollback(t *transaction) (lifecycle.Outcome, error) {
 	if err := r.stageRollbackTarget(t); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but storing its revision failed; the next sync will retry: %w", err)
 	}
-	stored := r.History.State()
+	stored := r.Store.State()
 	isBlocked := t.isToBlame(stored.Confirmed)
 	stored.InProgress = nil
 	stored.Evidence = r.Node.Evidence()
 	switch {
 	case stored.Confirmed == nil || stored.Confirmed.Commit == "":
 		stored.Confirmed = &t.From // The adopted manifests have now passed a health check.
-	case t.Keeps != nil:
-		stored.Confirmed = t.Keeps
+	case t.PinnedRevision != nil:
+		stored.Confirmed = t.PinnedRevision
 	}
-	rejection := state.Rejection{Origin: t.To, Reason: t.Back.Reason, RejectedAt: now(), Unhealthy: t.Back.Blame}
+	rejection := state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, RejectedAt: now(), Unhealthy: t.Rollback.Blamed}
 	switch {
 	case isBlocked:
 		stored.Reject(rejection)
-	case t.Back.Asked:
-		stored.Forgive(t.To.Digest) // The node may have been degraded during the rollback, which starts a backoff.
+	case t.Rollback.Blameless:
+		stored.Unblock(t.To.Digest) // The node may have been degraded during the rollback, which starts a backoff.
 	default:
 		stored.Defer(rejection)
 	}
-	blockRevisions(&stored, t.Blames)
+	blockRevisions(&stored, t.PendingBlocks)
 	record := t.newRecord(lifecycle.RolledBack)
 	record.Blamed = isBlocked
-	stored.Add(record)
-	if err := r.closeChange(stored, r.History.Own()); err != nil {
+	stored.AddRecord(record)
+	if err := r.closeChange(stored, r.Store.Ownership()); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but saving the state failed; the next sync will retry: %w", err)
 	}
 	r.logFor(t.From).WithField("blocked", isBlocked).Info("rolled back: the node runs its confirmed revision again")
-	rolledBackErr := fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Back.Reason)
-	return lifecycle.RolledBack, errors.Join(rolledBackErr, r.History.Prune())
+	rolledBackErr := fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Rollback.Reason)
+	return lifecycle.RolledBack, errors.Join(rolledBackErr, r.Store.Prune())
 }
 
 // isToBlame reports whether a rolled-back revision should be blocked once the node is healthy without it.
 func (t *transaction) isToBlame(confirmed *state.Origin) bool {
-	if !t.Back.Blame || t.Back.Degraded != "" {
+	if !t.Rollback.Blamed || t.Rollback.DegradedReason != "" {
 		return false
 	}
 	from := withoutFilesOf(t.from, filterStandIns(t.from)) // An inactive stand-in is no evidence of health.
@@ -85,10 +85,10 @@ func (t *transaction) isToBlame(confirmed *state.Origin) bool {
 		return false
 	}
 	wasChangedPodUnhealthy := slices.ContainsFunc(t.to, func(m render.Manifest) bool {
-		return t.Before[m.File] != "" && !containsManifest(t.from, m)
+		return t.Baseline[m.File] != "" && !containsManifest(t.from, m)
 	})
 	// If every Pod was unhealthy before the change, the same cause may have affected a new Pod.
-	wasAnyPodHealthy := slices.ContainsFunc(from, func(m render.Manifest) bool { return t.Before[m.File] == "" })
+	wasAnyPodHealthy := slices.ContainsFunc(from, func(m render.Manifest) bool { return t.Baseline[m.File] == "" })
 	return !wasChangedPodUnhealthy && wasAnyPodHealthy
 }
 
@@ -99,7 +99,7 @@ func blockRevisions(stored *state.State, digests []string) {
 		if i := slices.IndexFunc(stored.Deferred, func(r state.Rejection) bool { return r.Digest == digest }); i >= 0 {
 			rejection := stored.Deferred[i]
 			rejection.Until = time.Time{}
-			rejection.Tries = 0
+			rejection.Failures = 0
 			stored.Reject(rejection)
 		}
 	}
@@ -108,27 +108,27 @@ func blockRevisions(stored *state.State, digests []string) {
 // markDegraded records that the node is still unhealthy after a rollback. The change stays open, so each sync checks the
 // confirmed revision again, and a newer commit may replace the change.
 func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outcome, error) {
-	isFirstFailure := t.Back.Degraded == ""
-	t.Away = t.measureDowntime()
-	t.Back.Degraded = healthErr.Error()
+	isFirstFailure := t.Rollback.DegradedReason == ""
+	t.Downtime = t.measureDowntime()
+	t.Rollback.DegradedReason = healthErr.Error()
 	r.change = new(t.Clone())
-	stored := r.History.State()
+	stored := r.Store.State()
 	stored.InProgress = new(t.Clone())
 	if isFirstFailure || !stored.Deferred.Has(t.To.Digest) {
-		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Back.Reason, RejectedAt: now(), Unhealthy: t.Back.Blame})
+		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, RejectedAt: now(), Unhealthy: t.Rollback.Blamed})
 	}
-	saveErr := r.History.Save(stored)
+	saveErr := r.Store.Save(stored)
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+
 		"the rolled-back revision %s is not blocked and will be retried later. Cause: %w\nReason for the rollback: %s",
-		t.From.Short(), t.To.Short(), healthErr, t.Back.Reason)
+		t.From.Short(), t.To.Short(), healthErr, t.Rollback.Reason)
 	return lifecycle.Degraded, errors.Join(degradedErr, saveErr)
 }
 
 // markStuck leaves an unhealthy revision in place because there is no revision to roll back to. The revision may only be
 // slow to start, so each sync checks it again.
 func (r *Rollout) markStuck(t *transaction, healthErr error) (lifecycle.Outcome, error) {
-	t.Stuck = healthErr.Error()
-	t.Away = t.measureDowntime()
+	t.StuckReason = healthErr.Error()
+	t.Downtime = t.measureDowntime()
 	degradedErr := fmt.Errorf("degraded: revision %s is unhealthy and there is no revision to roll back to, so it stays in place and perch keeps checking it; "+
 		"inspect the node or push a fix. Cause: %w", t.To.Short(), healthErr)
 	return lifecycle.Degraded, errors.Join(degradedErr, r.saveChange(t))
@@ -137,17 +137,17 @@ func (r *Rollout) markStuck(t *transaction, healthErr error) (lifecycle.Outcome,
 // abandonChange ends a change that has no rollback target, because the node is being upgraded manually or etcd cannot
 // spare its member. The next poll detects the remaining drift.
 func (r *Rollout) abandonChange(t *transaction, cause error) (lifecycle.Outcome, error) {
-	stored := r.History.State()
+	stored := r.Store.State()
 	stored.InProgress = nil
-	stored.Add(t.newRecord(lifecycle.Replaced))
-	return lifecycle.Held, errors.Join(cause, r.closeChange(stored, r.History.Own()))
+	stored.AddRecord(t.newRecord(lifecycle.Replaced))
+	return lifecycle.Held, errors.Join(cause, r.closeChange(stored, r.Store.Ownership()))
 }
 
 // suspendChange saves a change for the next process to resume. It resets the crash count, because a shutdown is not a
 // failure.
 func (r *Rollout) suspendChange(t *transaction) (lifecycle.Outcome, error) {
 	t.Starts = 0
-	t.Away = t.measureDowntime()
+	t.Downtime = t.measureDowntime()
 	stoppedErr := fmt.Errorf("stopped during the change to revision %s; it resumes when the agent next starts", t.To.Short())
 	return lifecycle.Interrupted, errors.Join(stoppedErr, r.saveChange(t))
 }
@@ -155,14 +155,14 @@ func (r *Rollout) suspendChange(t *transaction) (lifecycle.Outcome, error) {
 // saveChange records the change in progress. This process keeps it in memory even if the write fails.
 func (r *Rollout) saveChange(t *transaction) error {
 	r.change = new(t.Clone())
-	stored := r.History.State()
+	stored := r.Store.State()
 	stored.InProgress = new(t.Clone())
-	return r.History.Save(stored)
+	return r.Store.Save(stored)
 }
 
 // closeChange saves a state that has no change in progress. The change stays open until the write succeeds.
-func (r *Rollout) closeChange(stored state.State, ownership state.Own) error {
-	if err := r.History.Confirm(stored, ownership); err != nil {
+func (r *Rollout) closeChange(stored state.State, ownership state.Ownership) error {
+	if err := r.Store.Confirm(stored, ownership); err != nil {
 		return err
 	}
 	r.change = nil
@@ -172,18 +172,18 @@ func (r *Rollout) closeChange(stored state.State, ownership state.Own) error {
 // newRecord returns the history record for a change that has ended.
 func (t *transaction) newRecord(outcome lifecycle.Outcome) state.Record {
 	record := state.Record{
-		Origin:  t.To,
-		Kind:    t.Kind,
-		From:    cmp.Or(t.OriginalFrom, t.From.Digest),
-		Started: t.Started,
-		Ended:   now(),
-		Outcome: outcome,
-		Away:    t.measureDowntime(),
-		Trigger: t.Trigger,
+		Origin:   t.To,
+		Kind:     t.Kind,
+		From:     cmp.Or(t.OriginalFrom, t.From.Digest),
+		Started:  t.Started,
+		Ended:    now(),
+		Outcome:  outcome,
+		Downtime: t.measureDowntime(),
+		Trigger:  t.Trigger,
 	}
-	record.Resumed = t.Starts
-	if t.Back != nil {
-		record.Reason = t.Back.Reason
+	record.Restarts = t.Starts
+	if t.Rollback != nil {
+		record.Reason = t.Rollback.Reason
 	}
 	if outcome == lifecycle.Confirmed && t.Kind.IsRestore() {
 		record.Outcome = lifecycle.Healed
@@ -193,22 +193,22 @@ func (t *transaction) newRecord(outcome lifecycle.Outcome) state.Record {
 
 // measureDowntime stops the meter and returns the downtime of the API server during the change, across restarts of the
 // agent. It returns nil if the downtime is unknown.
-func (t *transaction) measureDowntime() *state.Away {
+func (t *transaction) measureDowntime() *state.Downtime {
 	if t.stopMeter == nil {
-		return t.Away
+		return t.Downtime
 	}
 	measured := t.stopMeter()
 	if !measured.Known {
-		return t.Away
+		return t.Downtime
 	}
-	downtime := &state.Away{Total: state.InSeconds(measured.Total), Longest: state.InSeconds(measured.Longest)}
-	if earlier := t.Away; earlier != nil {
+	downtime := &state.Downtime{Total: state.RoundToSeconds(measured.Total), Longest: state.RoundToSeconds(measured.Longest)}
+	if earlier := t.Downtime; earlier != nil {
 		downtime.Total += earlier.Total
 		downtime.Longest = max(downtime.Longest, earlier.Longest)
-		downtime.Partly = earlier.Partly
+		downtime.Partial = earlier.Partial
 	}
 	if t.Starts > 0 || t.Problem() != "" { // Nothing is measured during a restart, or between checks of a degraded node.
-		downtime.Partly = true
+		downtime.Partial = true
 	}
 	return downtime
 }

@@ -21,7 +21,7 @@ func TestAChangeThatWasStoppedAnywhereIsFinishedByTheNextStart(t *testing.T) {
 			next := revision("c2", "etcd=etcd:2", "kube-apiserver="+image, "web=web:1")
 			ctx, cancel := context.WithCancel(t.Context())
 			looks := 0
-			m.judge = func(ctx context.Context, want health.Want) error {
+			m.judge = func(ctx context.Context, want health.DesiredState) error {
 				if looks++; looks == stopAt {
 					cancel()
 					return context.Cause(ctx)
@@ -49,7 +49,7 @@ func TestAChangeThatWasStoppedAnywhereIsFinishedByTheNextStart(t *testing.T) {
 			if got := m.files(); got != wantFiles {
 				t.Fatalf("%s, stopped at look %d: the folder has %s", image, stopAt, got)
 			}
-			if state := m.History.State(); state.InProgress != nil || (len(state.Rejected) == 1) != (image == "api:bad") {
+			if state := m.Store.State(); state.InProgress != nil || (len(state.Rejected) == 1) != (image == "api:bad") {
 				t.Fatalf("%s, stopped at look %d: state %+v", image, stopAt, state)
 			}
 		}
@@ -60,12 +60,12 @@ func TestAfterACrashBetweenTwoRenamesTheFirstPodIsSeenHealthyBeforeTheSecondIsCh
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
-	m.judge = func(ctx context.Context, _ health.Want) error { cancel(); return context.Cause(ctx) }
+	m.judge = func(ctx context.Context, _ health.DesiredState) error { cancel(); return context.Cause(ctx) }
 	m.Apply(ctx, revision("c2", "etcd=etcd:2", "kube-apiserver=api:2")) //nolint:errcheck // it is stopped
 	m.stop()
 	m.start()
 	var looks []string
-	m.judge = func(context.Context, health.Want) error { looks = append(looks, m.files()); return nil }
+	m.judge = func(context.Context, health.DesiredState) error { looks = append(looks, m.files()); return nil }
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 		t.Fatal(outcome, err)
 	}
@@ -78,7 +78,7 @@ func TestAWayBackThatWasBegunIsNotForgotten(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		if image(want.Running[0]) == "etcd:1" { // rolled back: now the process dies
 			cancel()
 			return context.Cause(ctx)
@@ -88,7 +88,7 @@ func TestAWayBackThatWasBegunIsNotForgotten(t *testing.T) {
 	m.Apply(ctx, revision("c2", "etcd=etcd:2")) //nolint:errcheck // what counts is what the next start does
 	m.stop()
 	m.start()
-	m.judge = func(context.Context, health.Want) error { return nil } // etcd:2 would be found healthy now
+	m.judge = func(context.Context, health.DesiredState) error { return nil } // etcd:2 would be found healthy now
 	if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Errorf("outcome %s", outcome)
 	}
@@ -101,7 +101,7 @@ func TestARevisionThatKeepsBringingTheAgentDownIsRolledBackWithoutBlame(t *testi
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	next := revision("c2", "etcd=etcd:2")
-	crash := func(_ context.Context, want health.Want) error {
+	crash := func(_ context.Context, want health.DesiredState) error {
 		if image(want.Running[0]) == "etcd:2" {
 			panic("killed")
 		}
@@ -122,7 +122,7 @@ func TestARevisionThatKeepsBringingTheAgentDownIsRolledBackWithoutBlame(t *testi
 	if starts != 6 {
 		t.Errorf("rolled back at start %d", starts)
 	}
-	if state := m.History.State(); len(state.Rejected) != 0 || state.InProgress != nil {
+	if state := m.Store.State(); len(state.Rejected) != 0 || state.InProgress != nil {
 		t.Errorf("state %+v", state)
 	}
 	m.apply(next, lifecycle.Refused) // else the loop would begin anew
@@ -137,7 +137,7 @@ func TestLookingAgainAtADegradedNodeIsNoCrash(t *testing.T) {
 			t.Fatalf("outcome %s", outcome)
 		}
 	}
-	if starts := m.History.State().InProgress.Starts; starts != 0 {
+	if starts := m.Store.State().InProgress.Starts; starts != 0 {
 		t.Errorf("%d starts of one process", starts)
 	}
 }
@@ -158,7 +158,7 @@ func TestToBootADegradedNodeIsNoCrash(t *testing.T) {
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 		t.Errorf("with a Pod of his own there: %s: %v; in place is %s", outcome, err, m.files())
 	}
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	m.stop()
 	m.start()
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
@@ -171,14 +171,14 @@ func TestAChangeGoesOnOnceTheFolderIsThere(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
-	m.judge = func(ctx context.Context, _ health.Want) error { cancel(); return context.Cause(ctx) }
+	m.judge = func(ctx context.Context, _ health.DesiredState) error { cancel(); return context.Cause(ctx) }
 	m.Apply(ctx, revision("c2", "etcd=etcd:2")) //nolint:errcheck // it is stopped
 	m.stop()
 	if err := os.Rename(m.dir, m.dir+".away"); err != nil {
 		t.Fatal(err)
 	}
 	m.start()
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Failed || !strings.Contains(err.Error(), "create or mount the directory") {
 		t.Errorf("without the folder: %s, %v", outcome, err)
 	}
@@ -194,7 +194,7 @@ func TestAWriteThatFailsRollsBackAndBlocksNothing(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	obstacle := filepath.Join(m.dir, "web.yaml")
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		if image(want.Running[0]) == "etcd:2" { // between the two renames
 			return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700)
 		}
@@ -207,7 +207,7 @@ func TestAWriteThatFailsRollsBackAndBlocksNothing(t *testing.T) {
 	if got := m.files(); got != "etcd.yaml=etcd:1" {
 		t.Error(got)
 	}
-	if state := m.History.State(); len(state.Rejected) != 0 {
+	if state := m.Store.State(); len(state.Rejected) != 0 {
 		t.Errorf("blocked: %+v", state.Rejected)
 	}
 }
@@ -225,7 +225,7 @@ func TestTemporaryFilesOfAKilledWriterAreSwept(t *testing.T) {
 func TestTheFolderIsNeverEmptyAndNoFileIsEverMissing(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
-	m.judge = func(ctx context.Context, want health.Want) error {
+	m.judge = func(ctx context.Context, want health.DesiredState) error {
 		for _, file := range []string{"etcd.yaml", "kube-apiserver.yaml"} {
 			m.read(file)
 		}

@@ -15,11 +15,11 @@ type Drift struct {
 	// Versions lists the entries of Changes that are manual upgrades of the control plane, which are not repaired.
 	Versions []string
 	// Unmanaged maps the name of each unmanaged file to a description of its content.
-	Foreign map[string]string
+	Unmanaged map[string]string
 }
 
 // DetectDrift compares the manifest directory with the confirmed revision. It reports no drift during a change.
-func (r *Rollout) Drift(ctx context.Context) (Drift, error) {
+func (r *Rollout) DetectDrift(ctx context.Context) (Drift, error) {
 	if r.openChange() != nil {
 		return Drift{}, nil
 	}
@@ -32,8 +32,8 @@ func (r *Rollout) Drift(ctx context.Context) (Drift, error) {
 	if err != nil {
 		return Drift{}, err
 	}
-	r.Node.Notice(ctx, scan.Pods())
-	drift := Drift{Foreign: scan.Foreign(owned)}
+	r.Node.ObserveKubelet(ctx, scan.Pods())
+	drift := Drift{Unmanaged: scan.UnmanagedFiles(owned)}
 	upgrades := findManualUpgrades(scan, owned)
 	for _, upgrade := range upgrades {
 		drift.Versions = append(drift.Versions, upgrade.String())

@@ -32,21 +32,21 @@ const (
 )
 
 // EtcdHooks provides the checks and snapshots that precede a change to an etcd member.
-type Etcd struct {
+type EtcdHooks struct {
 	// CheckRestart returns the objections to stopping the member. The next argument is nil if the member is removed. An
 	// objection with an empty Of cannot be overridden. An error means that etcd could not be queried.
-	MayChange func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error)
+	CheckRestart func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error)
 	// LastSnapshotTime returns the time of the member's last snapshot, or zero if there is none.
-	Saved func(old render.Manifest) time.Time
+	LastSnapshotTime func(old render.Manifest) time.Time
 	// Snapshot saves the member's data.
 	Snapshot func(ctx context.Context, old render.Manifest) error
 	// TimeSliceDelay returns the time until the member's next time slice, during which no other member is stopped.
-	Stagger func(ctx context.Context, old render.Manifest) time.Duration
+	TimeSliceDelay func(ctx context.Context, old render.Manifest) time.Duration
 	// RunningVersion, if not nil, returns the version that the member reports.
 	RunningVersion func(ctx context.Context, member render.Manifest) (string, error)
 	// WouldBootstrapCluster, if not nil, reports whether a new member would start a second cluster although this node
 	// already belongs to one.
-	Founds func(ctx context.Context, next render.Manifest) bool
+	WouldBootstrapCluster func(ctx context.Context, next render.Manifest) bool
 	// Baseline, if not nil, describes the member before its image changes.
 	Baseline func(ctx context.Context, old render.Manifest) state.EtcdBaseline
 	// CheckMigration reports whether the cluster has moved beyond the old version; see etcd.Client.CheckMigration. If it
@@ -57,13 +57,13 @@ type Etcd struct {
 // checkEtcdBootstrap refuses an etcd member that would bootstrap a second cluster. Its API server would serve an empty
 // cluster to the clients of the load balancer.
 func (r *Rollout) checkEtcdBootstrap(ctx context.Context, p *plan) error {
-	if r.Etcd == nil || r.Etcd.Founds == nil {
+	if r.Etcd == nil || r.Etcd.WouldBootstrapCluster == nil {
 		return nil
 	}
 	var objections []guard.Objection
 	for _, change := range p.changes {
 		isNewPod := change.Old == nil && change.New != nil
-		if isNewPod && r.Etcd.Founds(ctx, *change.New) {
+		if isNewPod && r.Etcd.WouldBootstrapCluster(ctx, *change.New) {
 			// The Of text is a released identifier. Do not change it.
 			objections = append(objections, guard.Objection{
 				Guard: nodeselect.EtcdQuorum,
@@ -74,7 +74,7 @@ func (r *Rollout) checkEtcdBootstrap(ctx context.Context, p *plan) error {
 		}
 	}
 	if err := p.checkObjections(objections...); err != nil {
-		return newRefusalError(ForGuard, err)
+		return newRefusalError(CheckGuard, err)
 	}
 	return nil
 }
@@ -105,13 +105,13 @@ func (r *Rollout) recheckQuorum(ctx context.Context, p *plan) error {
 }
 
 func newEtcdWaitError(reason string) error {
-	return &No{Waits: state.Waits{For: ForEtcd, Again: time.Now().Add(quorumRetryInterval), Reason: reason}}
+	return &PreflightError{Wait: state.Wait{Check: CheckEtcd, RetryAt: time.Now().Add(quorumRetryInterval), Reason: reason}}
 }
 
 // queryQuorum returns the objections to stopping a member that can be overridden. It returns an error for any other
 // objection, or if etcd cannot be queried.
 func (r *Rollout) queryQuorum(ctx context.Context, member manifestdir.Change) ([]guard.Objection, error) {
-	objections, err := r.Etcd.MayChange(ctx, *member.Old, member.New)
+	objections, err := r.Etcd.CheckRestart(ctx, *member.Old, member.New)
 	for _, objection := range objections {
 		if objection.Of == "" {
 			return nil, errors.New(objection.Reason)
@@ -159,7 +159,7 @@ func (r *Rollout) pollQuorum(ctx context.Context, t *transaction, change manifes
 	for deadline := time.Now().Add(quorumTimeout); ; waited = true {
 		objections, err := r.queryQuorum(ctx, change)
 		if err == nil {
-			err = guard.Refusal(guard.Standing(objections, t.Overrides))
+			err = guard.NewError(guard.RemoveOverridden(objections, t.Overrides))
 		}
 		switch {
 		case ctx.Err() != nil || err == nil:
@@ -184,7 +184,7 @@ func (r *Rollout) waitForFirstTimeSlice(ctx context.Context, p *plan) bool {
 // whether it had to wait. Rollout slots alone do not ensure that, because operator rollbacks, drift repairs and nodes
 // without a cluster need no slot.
 func (r *Rollout) waitForTimeSlice(ctx context.Context, member render.Manifest) bool {
-	delay := r.Etcd.Stagger(ctx, member)
+	delay := r.Etcd.TimeSliceDelay(ctx, member)
 	if delay == 0 {
 		return false
 	}
@@ -215,7 +215,7 @@ func (r *Rollout) takeSnapshots(ctx context.Context, p *plan) error {
 // takeMissingSnapshot takes a snapshot of a member that was down when the change began. It reports whether it made an
 // attempt.
 func (r *Rollout) takeMissingSnapshot(ctx context.Context, t *transaction, member render.Manifest) bool {
-	if t.policy().snapshot != snapshotRequired || r.Etcd.Saved(member).After(t.Started.Add(-maxSnapshotAge)) {
+	if t.policy().snapshot != snapshotRequired || r.Etcd.LastSnapshotTime(member).After(t.Started.Add(-maxSnapshotAge)) {
 		return false
 	}
 	if err := r.takeSnapshot(ctx, member); err != nil && ctx.Err() == nil {
@@ -242,11 +242,11 @@ func (r *Rollout) findEtcdStops(p *plan) []manifestdir.Change {
 
 // isEtcdStop reports whether a change stops an etcd member.
 func isEtcdStop(change manifestdir.Change) bool {
-	return change.Old != nil && controlplane.Runs(change.Old.Pod, controlplane.Etcd)
+	return change.Old != nil && controlplane.HasComponent(change.Old.Pod, controlplane.Etcd)
 }
 
 // isEtcdChange reports whether a change stops an etcd member, or starts one that its rollback would stop.
 func isEtcdChange(change manifestdir.Change) bool {
-	startsEtcd := change.New != nil && controlplane.Runs(change.New.Pod, controlplane.Etcd)
+	startsEtcd := change.New != nil && controlplane.HasComponent(change.New.Pod, controlplane.Etcd)
 	return startsEtcd || isEtcdStop(change)
 }

@@ -85,7 +85,7 @@ func setVolumes(pod map[string]any, volumes []any) error {
 	if err != nil {
 		return err
 	}
-	if digests := configmap.Named(text); len(digests) > 0 {
+	if digests := configmap.ReferencedDigests(text); len(digests) > 0 {
 		return unstructured.SetNestedField(pod, strings.Join(digests, " "), "metadata", "annotations", configmap.Annotation)
 	}
 	return nil

@@ -28,9 +28,9 @@ type member struct {
 	notYet    time.Duration // until it is its own time
 }
 
-func (m *member) hooks() *rollout.Etcd {
-	return &rollout.Etcd{
-		MayChange: func(_ context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+func (m *member) hooks() *rollout.EtcdHooks {
+	return &rollout.EtcdHooks{
+		CheckRestart: func(_ context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
 			to := "nothing"
 			if next != nil {
 				to = image(*next)
@@ -48,8 +48,8 @@ func (m *member) hooks() *rollout.Etcd {
 			}
 			return m.noRoom
 		},
-		Saved:   func(render.Manifest) time.Time { return m.saved },
-		Stagger: func(context.Context, render.Manifest) time.Duration { return m.notYet },
+		LastSnapshotTime: func(render.Manifest) time.Time { return m.saved },
+		TimeSliceDelay:   func(context.Context, render.Manifest) time.Duration { return m.notYet },
 	}
 }
 
@@ -73,7 +73,7 @@ func withEtcd(t *testing.T) (*machine, *member) {
 
 func TestEtcdIsAskedBeforeAndAfterTheSlotIsAcquiredAndThenKept(t *testing.T) {
 	m, etcd := withEtcd(t)
-	m.Acquire = func(context.Context, state.Revision, bool) error {
+	m.AcquireSlot = func(context.Context, state.Revision, bool) error {
 		etcd.asked = append(etcd.asked, "slot")
 		return nil
 	}
@@ -99,7 +99,7 @@ func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
 			next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
 			err := m.apply(next, lifecycle.Held)
 			has(t, err, "is waiting because it changes Pod kube-system/etcd", next.Short())
-			if m.files() != "etcd.yaml=etcd:3.6.1 kube-scheduler.yaml=s:1" || m.History.State().InProgress != nil {
+			if m.files() != "etcd.yaml=etcd:3.6.1 kube-scheduler.yaml=s:1" || m.Store.State().InProgress != nil {
 				t.Error(m.files())
 			}
 			*etcd = member{}
@@ -111,7 +111,7 @@ func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
 // A node that waited for a slot may find another etcd than before.
 func TestEtcdIsAskedAgainOnceTheSlotIsThere(t *testing.T) {
 	m, etcd := withEtcd(t)
-	m.Acquire = func(context.Context, state.Revision, bool) error {
+	m.AcquireSlot = func(context.Context, state.Revision, bool) error {
 		etcd.objection = &guard.Objection{Reason: "member cp-2 has died meanwhile"}
 		return nil
 	}
@@ -134,7 +134,7 @@ func TestAnEtcdOfTwoMembersIsChangedIfTheFleetFileSaysSo(t *testing.T) {
 func TestTheWayBackAsksNobody(t *testing.T) {
 	m, etcd := withEtcd(t)
 	m.judge = unhealthyWith("etcd:3.6.2")
-	m.Acquire = func(context.Context, state.Revision, bool) error { return nil }
+	m.AcquireSlot = func(context.Context, state.Revision, bool) error { return nil }
 	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.RolledBack) //nolint:errcheck // the outcome tells
 	may := "may etcd:3.6.1 become etcd:3.6.2"
 	etcd.said(t, may, "snapshot of etcd:3.6.1", may, may)
@@ -156,19 +156,19 @@ func TestAnEditIsNotUndoneAtTheCostOfQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withEtcd(t)
 		m.write("etcd.yaml", pod("etcd", "edited:1"))
-		healthy := m.Etcd.MayChange
-		m.Etcd.MayChange = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
-			if m.History.State().InProgress == nil {
+		healthy := m.Etcd.CheckRestart
+		m.Etcd.CheckRestart = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
+			if m.Store.State().InProgress == nil {
 				return nil, nil
 			}
 			return []guard.Objection{{Reason: "member cp-2 has died meanwhile"}}, nil
 		}
 		outcome, err := m.Heal(t.Context())
-		no, waits := errors.AsType[*rollout.No](err)
-		if outcome != lifecycle.Held || !waits || no.For != rollout.ForEtcd || image(m.read("etcd.yaml")) != "edited:1" || m.History.State().InProgress != nil {
+		no, waits := errors.AsType[*rollout.PreflightError](err)
+		if outcome != lifecycle.Held || !waits || no.Check != rollout.CheckEtcd || image(m.read("etcd.yaml")) != "edited:1" || m.Store.State().InProgress != nil {
 			t.Fatalf("%s with %s: %v", outcome, m.files(), err)
 		}
-		m.Etcd.MayChange = healthy
+		m.Etcd.CheckRestart = healthy
 		if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || image(m.read("etcd.yaml")) != "etcd:3.6.1" {
 			t.Errorf("%s with %s: %v", outcome, m.files(), err)
 		}
@@ -180,7 +180,7 @@ func TestEtcdIsAskedAgainAfterALateSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, etcd := withEtcd(t)
 		m.Etcd.Snapshot = func(context.Context, render.Manifest) error {
-			if m.History.State().InProgress != nil {
+			if m.Store.State().InProgress != nil {
 				etcd.objection = &guard.Objection{Reason: "member cp-2 has died meanwhile"}
 			}
 			return nil
@@ -225,9 +225,9 @@ func TestAMemberIsNotTakenDownInTheMiddleOfAChangeEither(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, _ := withEtcd(t)
 				asked := 0
-				m.Etcd.MayChange = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
+				m.Etcd.CheckRestart = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
 					if asked++; asked > 2 && asked <= 2+c.back {
-						if m.files() != "etcd.yaml=etcd:3.6.1 kube-scheduler.yaml=s:1" || m.History.State().InProgress == nil {
+						if m.files() != "etcd.yaml=etcd:3.6.1 kube-scheduler.yaml=s:1" || m.Store.State().InProgress == nil {
 							t.Errorf("etcd is asked about %s", m.files())
 						}
 						return []guard.Objection{{Reason: "member cp-2 is not healthy"}}, nil
@@ -236,7 +236,7 @@ func TestAMemberIsNotTakenDownInTheMiddleOfAChangeEither(t *testing.T) {
 				}
 				next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
 				err := m.apply(next, c.outcome)
-				if m.files() != "etcd.yaml="+c.image+" kube-scheduler.yaml=s:1" || len(m.History.State().Rejected)+len(m.History.State().Deferred) > 0 {
+				if m.files() != "etcd.yaml="+c.image+" kube-scheduler.yaml=s:1" || len(m.Store.State().Rejected)+len(m.Store.State().Deferred) > 0 {
 					t.Errorf("%s: %v", m.files(), err)
 				}
 			})
@@ -249,7 +249,7 @@ func TestAnOverrideCoversNoObjectionThatCameLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withEtcd(t)
 		asked := 0
-		m.Etcd.MayChange = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
+		m.Etcd.CheckRestart = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
 			if asked++; asked > 2 {
 				return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: "2 members", Reason: "both are a quorum"}}, nil
 			}
@@ -267,12 +267,12 @@ func TestEtcdIsAskedLastAtAMembersOwnTime(t *testing.T) {
 		waits   bool
 	}{
 		"no other node is asked":         {func(*machine) {}, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), true},
-		"what somebody edited is undone": {func(m *machine) { m.Acquire = gives; m.write("etcd.yaml", pod("etcd", "edited:1")) }, revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), true},
-		"it holds a slot":                {func(m *machine) { m.Acquire = gives }, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), true},
+		"what somebody edited is undone": {func(m *machine) { m.AcquireSlot = gives; m.write("etcd.yaml", pod("etcd", "edited:1")) }, revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), true},
+		"it holds a slot":                {func(m *machine) { m.AcquireSlot = gives }, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), true},
 		"it holds a slot, and has to wait for a member that others may wait for as well": {func(m *machine) {
-			ask, asked := m.Etcd.MayChange, 0
-			m.Acquire = gives
-			m.Etcd.MayChange = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+			ask, asked := m.Etcd.CheckRestart, 0
+			m.AcquireSlot = gives
+			m.Etcd.CheckRestart = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
 				if asked++; asked == 3 { // after the change was begun
 					return nil, errors.New("member cp-2 is not healthy")
 				}
@@ -287,8 +287,8 @@ func TestEtcdIsAskedLastAtAMembersOwnTime(t *testing.T) {
 				c.prepare(m)
 				etcd.notYet = 40 * time.Second
 				told, last := time.Now(), time.Duration(0)
-				ask := m.Etcd.MayChange
-				m.Etcd.MayChange = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+				ask := m.Etcd.CheckRestart
+				m.Etcd.CheckRestart = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
 					last = time.Since(told)
 					return ask(ctx, old, next)
 				}
@@ -306,7 +306,7 @@ func TestASlotIsAboutEtcdAlsoWhereAMemberIsAdded(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	var ofEtcd []bool
-	m.Acquire = func(_ context.Context, _ state.Revision, etcd bool) error {
+	m.AcquireSlot = func(_ context.Context, _ state.Revision, etcd bool) error {
 		ofEtcd = append(ofEtcd, etcd)
 		return nil
 	}
@@ -324,7 +324,7 @@ func gives(context.Context, state.Revision, bool) error { return nil }
 func TestAnEtcdDoesNotFoundAClusterOfItsOwnOnANodeOfAnotherOne(t *testing.T) {
 	m, belongs := newMachine(t), true
 	m.Etcd = (&member{}).hooks()
-	m.Etcd.Founds = func(_ context.Context, next render.Manifest) bool { return belongs && next.Name == "etcd" }
+	m.Etcd.WouldBootstrapCluster = func(_ context.Context, next render.Manifest) bool { return belongs && next.Name == "etcd" }
 	next := revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1")
 	has(t, m.apply(next, lifecycle.Refused), "would bootstrap a new cluster", "--initial-cluster-state=existing", "EtcdQuorum", "a new cluster of kube-system/etcd")
 	if m.files() != "" {

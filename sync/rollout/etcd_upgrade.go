@@ -63,7 +63,7 @@ func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
 		found := scan.Pods().Of(old.File)
 		hasOldImage := found != nil && findEtcd(*found).Container.Image == findEtcd(old).Container.Image
 		isUntouched := hasOldImage && found.Stamp.Attempt <= t.Attempt
-		if isUntouched && len(t.Left) == 0 {
+		if isUntouched && len(t.ReplacedDigests) == 0 {
 			continue // The change has not reached etcd.
 		}
 		migration := r.checkMigration(ctx, t, old, upgraded)
@@ -77,7 +77,7 @@ func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
 			if hasOldImage {
 				// The manifest in place must remain known to perch. Otherwise it would count as a manual downgrade, which
 				// a rollback keeps.
-				t.Left = append(t.Left, t.From.Digest)
+				t.ReplacedDigests = append(t.ReplacedDigests, t.From.Digest)
 				t.replaced = union(t.replaced, t.from)
 			}
 			r.keepEtcdProgram(t, old, upgraded, migration.Reason)
@@ -128,10 +128,10 @@ func (r *Rollout) keepEtcdProgram(t *transaction, old, upgraded render.Manifest,
 	}
 	kept := fmt.Sprintf("etcd keeps the image %s with its command, environment and files, because %s", findEtcd(upgraded).Container.Image, reason)
 	log.Warn(kept)
-	t.Back.Reason += "; " + kept
+	t.Rollback.Reason += "; " + kept
 	if union(render.Manifests{merged}, t.from).Digest() == t.target().Digest() {
-		t.Stuck = t.Back.Reason
-		t.Back = nil
+		t.StuckReason = t.Rollback.Reason
+		t.Rollback = nil
 	}
 	if err := r.pinManifest(t, merged); err != nil {
 		log.WithError(err).Error("failed to record the new rollback target; continuing the rollback")

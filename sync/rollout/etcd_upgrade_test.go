@@ -65,7 +65,7 @@ func (n *etcdNode) setDataVersion(version string) {
 	}
 }
 
-func (n *etcdNode) runEtcd(context.Context, health.Want) error {
+func (n *etcdNode) runEtcd(context.Context, health.DesiredState) error {
 	container := n.read("etcd.yaml").Pod.Spec.Containers[0]
 	switch {
 	case container.Command[2] == "--bad":
@@ -143,7 +143,7 @@ func TestRollback_RestoresAnEtcdThatHasNotMigratedItsData(t *testing.T) {
 
 func TestRollback_KeepsAnUpgradedEtcdWithoutEvidence(t *testing.T) {
 	n := newEtcdNode(t)
-	n.judge = func(ctx context.Context, want health.Want) error {
+	n.judge = func(ctx context.Context, want health.DesiredState) error {
 		defer os.Remove(n.database()) //nolint:errcheck // the result shows if it stays
 		return n.runEtcd(ctx, want)
 	}
@@ -157,7 +157,7 @@ func TestRollback_KeepsAnUpgradedEtcdAfterACrash(t *testing.T) {
 			n := newEtcdNode(t)
 			ctx, crash := context.WithCancel(t.Context())
 			checks := 0
-			n.judge = func(ctx context.Context, want health.Want) error {
+			n.judge = func(ctx context.Context, want health.DesiredState) error {
 				err := n.runEtcd(ctx, want)
 				if checks++; checks == crashAt {
 					crash()
@@ -180,7 +180,7 @@ func TestRollback_KeepsAnUpgradedEtcdAfterACrash(t *testing.T) {
 
 func TestRollback_ReturnsToTheUpgradedEtcdIfTheDataWereMigratedAfterAll(t *testing.T) {
 	n := newEtcdNode(t)
-	n.judge = func(ctx context.Context, want health.Want) error {
+	n.judge = func(ctx context.Context, want health.DesiredState) error {
 		if image(n.read("etcd.yaml")) == etcd36 {
 			n.setDataVersion("3.7.0") // the kubelet has started the new Pod at the last moment
 		} else if n.version == "3.6.0" {
@@ -195,7 +195,7 @@ func TestRollback_ReturnsToTheUpgradedEtcdIfTheDataWereMigratedAfterAll(t *testi
 
 func TestRollback_IsGivenUpIfOnlyTheUpgradedEtcdDiffers(t *testing.T) {
 	n := newEtcdNode(t)
-	n.judge = func(ctx context.Context, want health.Want) error {
+	n.judge = func(ctx context.Context, want health.DesiredState) error {
 		n.runEtcd(ctx, want) //nolint:errcheck // it only migrates the data
 		return &health.UnhealthyError{Reason: "etcd is slow"}
 	}
@@ -207,7 +207,7 @@ func TestRollback_IsGivenUpIfOnlyTheUpgradedEtcdDiffers(t *testing.T) {
 	if outcome, err := n.Resume(t.Context()); outcome != lifecycle.Confirmed {
 		t.Fatalf("Resume() = %s, %v", outcome, err)
 	}
-	if stored := n.History.State(); stored.Confirmed.Commit != "c2" || stored.Rejection(next.Digest) != nil {
+	if stored := n.Store.State(); stored.Confirmed.Commit != "c2" || stored.Rejection(next.Digest) != nil {
 		t.Errorf("state = %+v, want commit c2 confirmed and not blocked", stored)
 	}
 }
@@ -215,7 +215,7 @@ func TestRollback_IsGivenUpIfOnlyTheUpgradedEtcdDiffers(t *testing.T) {
 func TestRollback_ByAnOperatorKeepsAnEtcdThatHasMigratedItsData(t *testing.T) {
 	n := newEtcdNode(t)
 	ctx, interrupt := context.WithCancel(t.Context())
-	n.judge = func(ctx context.Context, want health.Want) error {
+	n.judge = func(ctx context.Context, want health.DesiredState) error {
 		n.runEtcd(ctx, want) //nolint:errcheck // it only migrates the data
 		interrupt()
 		return context.Cause(ctx)

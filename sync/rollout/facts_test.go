@@ -102,7 +102,7 @@ func TestRollback_KeepsFoundPods(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			c.past(m)
-			if got := m.History.State().Before(); got != c.previous {
+			if got := m.Store.State().PreviousDigest(); got != c.previous {
 				t.Errorf("the default target is %.12q, want %.12q", got, c.previous)
 			}
 			m.rollsBackTo(first.Digest, lifecycle.Confirmed)
@@ -141,9 +141,9 @@ func TestRollback_KeepsFoundPodsAfterACrashDuringTheTakeover(t *testing.T) {
 	m.judge = unhealthyWith("none")
 
 	takeover := revision("c4", "etcd=etcd:1", "kube-apiserver=api:1")
-	t.Cleanup(func() { durable.Fault = nil })
+	t.Cleanup(func() { durable.FaultHook = nil })
 	ownWritten := false
-	durable.Fault = func(path string) error {
+	durable.FaultHook = func(path string) error {
 		ownWritten = ownWritten || filepath.Base(path) == "own.json"
 		if ownWritten && filepath.Base(path) == "state.json" {
 			return errors.New("power cut")
@@ -153,7 +153,7 @@ func TestRollback_KeepsFoundPodsAfterACrashDuringTheTakeover(t *testing.T) {
 	if _, err := m.Apply(t.Context(), takeover); err == nil {
 		t.Fatal("the takeover was not interrupted")
 	}
-	durable.Fault = nil
+	durable.FaultHook = nil
 	m.stop()
 	m.start()
 	m.apply(takeover, lifecycle.Unchanged)
@@ -176,8 +176,8 @@ func TestTrigger_NamesARetryAfterTheHistoryIsFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.apply(next, lifecycle.Confirmed)
-	records := m.History.State().Records
-	if got := records[len(records)-1].Trigger.Kind; got != state.ByRetry {
-		t.Errorf("the trigger is %q, want %q", got, state.ByRetry)
+	records := m.Store.State().Records
+	if got := records[len(records)-1].Trigger.Kind; got != state.TriggerRetry {
+		t.Errorf("the trigger is %q, want %q", got, state.TriggerRetry)
 	}
 }

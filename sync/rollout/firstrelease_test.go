@@ -24,7 +24,7 @@ func TestWhatTheFirstReleaseRanGoesOnAndIsUpdatedInPlace(t *testing.T) {
 	}
 	m.start()
 	ended := m.updates()
-	stored := m.History.State()
+	stored := m.Store.State()
 	runs, err := m.loadForOperator(stored.Confirmed.Digest)
 	if err != nil {
 		t.Fatal(err)

@@ -16,27 +16,27 @@ import (
 
 // checkKubelet verifies that the kubelet will apply the change, and that the node's health can be checked afterwards.
 func (r *Rollout) checkKubelet(ctx context.Context, p *plan) error {
-	err := r.Node.Answers(ctx, p.inPlace)
-	isInitializing := errors.Is(err, health.ErrInitialising)
+	err := r.Node.CheckReachable(ctx, p.inPlace)
+	isInitializing := errors.Is(err, health.ErrKubeletInitializing)
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, health.ErrOtherName):
+	case errors.Is(err, health.ErrNodeNameMismatch):
 		return err // No override allows a node to run the manifests of another node.
 	case isInitializing && p.hasOnlyAdditions():
 		return nil // No old Pod has to terminate.
 	case isInitializing && p.replaces != nil:
 		return nil // A fix puts no healthy Pod at risk.
 	}
-	objection := guard.KubeletNotReady(fmt.Sprintf("%v; perch could not verify the health of the node after the change", err))
+	objection := guard.KubeletNotReadyObjection(fmt.Sprintf("%v; perch could not verify the health of the node after the change", err))
 	objection.IsTransient = true
 	if isInitializing {
 		// This may never clear by itself, because the change may be the fix that brings the API server back.
-		objection = guard.KubeletNotReady(fmt.Sprintf("%v: it would start a changed Pod but not terminate the old one; restore the API server or the kubelet's "+
+		objection = guard.KubeletNotReadyObjection(fmt.Sprintf("%v: it would start a changed Pod but not terminate the old one; restore the API server or the kubelet's "+
 			"connection to it; override this only if the API server cannot recover without this change", err))
 	}
 	if err := p.checkObjections(objection); err != nil {
-		return newRefusalError(ForGuard, err)
+		return newRefusalError(CheckGuard, err)
 	}
 	return nil
 }
@@ -54,20 +54,20 @@ func (r *Rollout) checkGuards(ctx context.Context, p *plan) error {
 	change := guard.Change{
 		Before:          union(p.inPlace, filterStandIns(p.from.Manifests)),
 		After:           p.resultingManifests(),
-		Kubelet:         kubeletVersion,
-		Node:            r.Kubelet,
-		Undoes:          p.kind == state.KindDriftRepair || p.isPutBack(),
-		PutsBack:        p.PutsBack,
+		KubeletVersion:  kubeletVersion,
+		Node:            r.KubeletConfig,
+		IsDriftRepair:   p.kind == state.KindDriftRepair || p.isPutBack(),
+		RevertsUpgrade:  p.ForceRepair,
 		RunningVersions: r.runningVersions(ctx, p.inPlace),
 	}
 	if p.replaces != nil {
 		untouched := withoutFilesOf(p.inPlace, union(r.loadManifestSets(*p.replaces)...))
 		change.Baseline = new(union(p.from.Manifests, untouched))
 	}
-	p.preexisting = guard.AsBefore(change)
-	objections := slices.Concat(guard.Objections(change), r.findPortConflicts(p), r.findStaticPodURLConflicts(ctx, p))
+	p.preexisting = guard.PreexistingObjections(change)
+	objections := slices.Concat(guard.Check(change), r.findPortConflicts(p), r.findStaticPodURLConflicts(ctx, p))
 	if err := p.checkObjections(objections...); err != nil {
-		return newRefusalError(ForGuard, err)
+		return newRefusalError(CheckGuard, err)
 	}
 	return nil
 }
@@ -80,14 +80,14 @@ func (r *Rollout) findPortConflicts(p *plan) (objections []guard.Objection) {
 			if change.Action == manifestdir.Remove || change.Pod() == other.String() {
 				continue
 			}
-			if change.Old != nil && len(podcheck.Set(change.Old.Pod, other.Pod)) > 0 {
+			if change.Old != nil && len(podcheck.FindConflicts(change.Old.Pod, other.Pod)) > 0 {
 				continue // The conflict existed before the change.
 			}
-			for _, conflict := range podcheck.Set(change.New.Pod, other.Pod) {
+			for _, conflict := range podcheck.FindConflicts(change.New.Pod, other.Pod) {
 				reason := fmt.Sprintf("%s; %s is not part of this revision and stays in place: move it out of the manifest directory, or use another port",
 					conflict.Message, filepath.Join(r.Dir.Path(), other.File))
 				// The Of text is a released identifier. Do not change it.
-				objections = append(objections, guard.ForeignFile(other.File, reason))
+				objections = append(objections, guard.UnmanagedFileObjection(other.File, reason))
 			}
 		}
 	}
@@ -97,7 +97,7 @@ func (r *Rollout) findPortConflicts(p *plan) (objections []guard.Objection) {
 // findStaticPodURLConflicts returns an objection for each Pod that the kubelet's staticPodURL also defines. If those
 // Pods cannot be listed, the health check detects the conflict later.
 func (r *Rollout) findStaticPodURLConflicts(ctx context.Context, p *plan) (objections []guard.Objection) {
-	duplicates, err := r.Node.FromURL(ctx, p.writtenManifests())
+	duplicates, err := r.Node.FindURLConflicts(ctx, p.writtenManifests())
 	if err != nil {
 		r.Log.WithError(err).Debug("failed to list the Pods from the kubelet's staticPodURL")
 	}
@@ -105,7 +105,7 @@ func (r *Rollout) findStaticPodURLConflicts(ctx context.Context, p *plan) (objec
 		reason := fmt.Sprintf("the kubelet's staticPodURL also defines Pod %s, and the kubelet runs only one Pod with that name at a time; "+
 			"remove it from the manifests that the URL serves", manifest)
 		// The Of text is a released identifier. Do not change it.
-		objections = append(objections, guard.ForeignFile("staticPodURL: "+manifest.String(), reason))
+		objections = append(objections, guard.UnmanagedFileObjection("staticPodURL: "+manifest.String(), reason))
 	}
 	return objections
 }

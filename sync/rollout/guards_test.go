@@ -43,8 +43,8 @@ func TestWhatAGuardObjectsToIsRefusedUntilItsFleetFileNamesIt(t *testing.T) {
 			next := revision("c2", c.after)
 			before := m.files()
 			refused := m.apply(next, lifecycle.Refused)
-			if m.files() != before || m.History.State().InProgress != nil {
-				t.Errorf("the folder has %s, state %+v", m.files(), m.History.State())
+			if m.files() != before || m.Store.State().InProgress != nil {
+				t.Errorf("the folder has %s, state %+v", m.files(), m.Store.State())
 			}
 			if c.override.Of == "" { // as the refusal prints it, ready to be copied
 				_, rest, _ := strings.Cut(refused.Error(), "of: ")
@@ -67,7 +67,7 @@ func TestAForeignFileThatShadowsAPodCanBeOverriddenByName(t *testing.T) {
 	next := revision("c1", "etcd=etcd:1")
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "etcd.yaml.old"}}
 	m.apply(next, lifecycle.Refused)
-	if preview, err := m.Preview(t.Context(), next, m.Options); err != nil || preview.Outcome != lifecycle.Refused || len(preview.Against) != 1 {
+	if preview, err := m.Preview(t.Context(), next, m.Options); err != nil || preview.Outcome != lifecycle.Refused || len(preview.Objections) != 1 {
 		t.Errorf("preview %+v: %v", preview, err)
 	}
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "etcd.yaml.bak"}}
@@ -107,7 +107,7 @@ func TestAKubeletThatDoesNotAnswerCanBeOverridden(t *testing.T) {
 
 func TestNoOverrideLetsANodeChangeUnderAnotherName(t *testing.T) {
 	m := newMachine(t)
-	m.answers = func(context.Context) error { return fmt.Errorf("%w: cp-1, not n", health.ErrOtherName) }
+	m.answers = func(context.Context) error { return fmt.Errorf("%w: cp-1, not n", health.ErrNodeNameMismatch) }
 	next := revision("c1", "etcd=etcd:1")
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.KubeletNotReady, Of: "kubelet"}}
 	m.apply(next, lifecycle.Failed)
@@ -123,7 +123,7 @@ func TestImagesAreThereBeforeAnythingIsWritten(t *testing.T) {
 		if got := m.files(); got != "etcd.yaml=etcd:1 web.yaml=web:1" || len(set) != 1 || image(set[0]) != "etcd:2" {
 			t.Errorf("asked for %v when the folder had %s", set, got)
 		}
-		if m.History.State().InProgress != nil {
+		if m.Store.State().InProgress != nil {
 			t.Error("the change is recorded already")
 		}
 		return nil
@@ -148,7 +148,7 @@ func TestAnImageThatCannotBeHadRefusesTheRevisionAndIsAskedForLessAndLessOften(t
 		if asked < 12 || asked > 30 {
 			t.Errorf("asked %d times in an hour", asked)
 		}
-		if state := m.History.State(); len(state.Rejected)+len(state.Deferred) != 0 || state.InProgress != nil || m.files() != "etcd.yaml=etcd:1" {
+		if state := m.Store.State(); len(state.Rejected)+len(state.Deferred) != 0 || state.InProgress != nil || m.files() != "etcd.yaml=etcd:1" {
 			t.Errorf("state %+v, the folder has %s", state, m.files())
 		}
 		missing = nil
@@ -199,7 +199,7 @@ func TestAnEtcdThatRanWithANewMinorVersionKeepsIt(t *testing.T) {
 		bad := revision("c2", "etcd="+etcd37, "kube-apiserver=api:bad")
 		if crash { // between the etcd that is healthy and the API server
 			ctx, cancel := context.WithCancel(t.Context())
-			m.judge = func(ctx context.Context, want health.Want) error {
+			m.judge = func(ctx context.Context, want health.DesiredState) error {
 				if image(want.Running[0]) == etcd37 {
 					cancel()
 					return context.Cause(ctx)
@@ -219,7 +219,7 @@ func TestAnEtcdThatRanWithANewMinorVersionKeepsIt(t *testing.T) {
 		if got := m.files(); got != "etcd.yaml="+etcd37+" kube-apiserver.yaml=api:1" {
 			t.Fatalf("crash %v: the folder has %s", crash, got)
 		}
-		if m.History.State().Rejection(bad.Digest) == nil {
+		if m.Store.State().Rejection(bad.Digest) == nil {
 			t.Error("not blocked")
 		}
 		m.apply(bad, lifecycle.Refused)
@@ -249,7 +249,7 @@ func TestAnEtcdThatIsTheWholeChangeKeepsItsNewVersion(t *testing.T) {
 		m := newMachine(t)
 		m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver=api:1"), lifecycle.Confirmed)
 		next := revision("c2", "etcd="+etcd37, "kube-apiserver=api:1")
-		illWithIt := func(_ context.Context, want health.Want) error {
+		illWithIt := func(_ context.Context, want health.DesiredState) error {
 			if len(want.Running) == 2 && image(m.read("etcd.yaml")) == etcd37 {
 				return &health.UnhealthyError{Reason: "the API server is not ready"}
 			}
@@ -257,7 +257,7 @@ func TestAnEtcdThatIsTheWholeChangeKeepsItsNewVersion(t *testing.T) {
 		}
 		if crash { // within etcd's soak
 			ctx, cancel := context.WithCancel(t.Context())
-			m.judge = func(ctx context.Context, _ health.Want) error { cancel(); return context.Cause(ctx) }
+			m.judge = func(ctx context.Context, _ health.DesiredState) error { cancel(); return context.Cause(ctx) }
 			m.Apply(ctx, next) //nolint:errcheck // it is stopped
 			m.stop()
 			m.start()
@@ -278,7 +278,7 @@ func TestAnOldEtcdThatWasPutThereByHandIsReplaced(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=registry.k8s.io/etcd:3.6.16-0"), lifecycle.Confirmed)
 	m.write("etcd.yaml", pod("etcd", "registry.k8s.io/etcd:3.5.21-0"))
-	m.PutsBack = true
+	m.ForceRepair = true
 	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || err != nil {
 		t.Errorf("%s %v", outcome, err)
 	}
@@ -299,7 +299,7 @@ func TestAPodThatTheKubeletHasFromAURLTooIsInTheWay(t *testing.T) {
 func TestWhatAnOlderKubeletRefusesIsNotWritten(t *testing.T) {
 	m := newMachine(t)
 	m.Version = "v1.34.3"
-	m.Kubelet = guard.Node{Features: map[string]bool{}}
+	m.KubeletConfig = guard.Node{FeatureGates: map[string]bool{}}
 	next := revision("c1")
 	manifest, err := render.Parse("web.yaml", []byte(strings.Replace(pod("web", "web:1"), "image:", "restartPolicy: OnFailure\n    image:", 1)))
 	if err != nil {
@@ -311,6 +311,6 @@ func TestWhatAnOlderKubeletRefusesIsNotWritten(t *testing.T) {
 	if !strings.Contains(err.Error(), `of: "kubelet 1.34 with kube-system/web spec.containers[0].restartPolicy"`) || m.files() != "" {
 		t.Errorf("%v; in place: %s", err, m.files())
 	}
-	m.Kubelet.Features["ContainerRestartRules"] = true
+	m.KubeletConfig.FeatureGates["ContainerRestartRules"] = true
 	m.apply(next, lifecycle.Confirmed)
 }

@@ -34,15 +34,15 @@ func (c *healthChecker) waitForWave(ctx context.Context, wave int, changed []str
 	if len(pending) == 0 && len(set) == len(c.in.set) {
 		return c.verifyEtcdUpgrades(ctx)
 	}
-	want := health.Want{Running: set, Gone: findDisplacedPods(pending)}
-	if c.in.RolledBack() {
-		want.Patience = rollbackStepTimeout
+	want := health.DesiredState{Running: set, Removed: findDisplacedPods(pending)}
+	if c.in.IsRollingBack() {
+		want.Timeout = rollbackStepTimeout
 	}
 	err := c.checkWithExemptions(ctx, want)
-	if ctx.Err() == nil && c.in.RolledBack() {
+	if ctx.Err() == nil && c.in.IsRollingBack() {
 		return nil // Only the health of the whole set counts for a rollback, and that set is not in place yet.
 	}
-	if err == nil && !c.in.RolledBack() {
+	if err == nil && !c.in.IsRollingBack() {
 		return c.r.pinHealthyEtcd(c.in.transaction, set)
 	}
 	i := slices.IndexFunc(pending, c.in.isLeftoverRepair)
@@ -63,19 +63,19 @@ func (c *healthChecker) waitForWave(ctx context.Context, wave int, changed []str
 // is irrelevant.
 func (c *healthChecker) waitForEditedPods(ctx context.Context, scan manifestdir.Scan, previous render.Manifests, changes []manifestdir.Change) error {
 	if c.in.mayBeTerminating { // An earlier check has already waited for the removed Pods.
-		previous = selectFiles(previous, fileNames(scan.Of(previous)))
+		previous = selectFiles(previous, fileNames(scan.Installed(previous)))
 	}
 	edited := slices.DeleteFunc(previous, func(old render.Manifest) bool {
 		edit := manifestdir.Change{Old: &old, New: c.in.set.Of(old.File)}
-		return containsManifest(scan.Pods(), old) || !slices.ContainsFunc(changes, edit.MakesWayFor)
+		return containsManifest(scan.Pods(), old) || !slices.ContainsFunc(changes, edit.ReleasesResourcesFor)
 	})
 	if len(edited) == 0 || c.in.unobservableErr != nil {
 		return nil
 	}
-	want := health.Want{
-		Running:  scan.Of(edited),
-		Gone:     withoutFilesOf(edited, scan.Of(edited)),
-		Patience: longestGracePeriod(edited) + terminationDelay,
+	want := health.DesiredState{
+		Running: scan.Installed(edited),
+		Removed: withoutFilesOf(edited, scan.Installed(edited)),
+		Timeout: longestGracePeriod(edited) + terminationDelay,
 	}
 	if err := c.r.waitForHealth(ctx, want); err != nil {
 		c.r.Log.WithError(err).Debug("continuing after waiting for conflicting Pods to terminate")
@@ -94,7 +94,7 @@ func (c *healthChecker) isUnhealthy(ctx context.Context, pod *render.Manifest) b
 
 // isLeftoverRepair reports whether a change affects a file that a replaced transaction has written or removed.
 func (t *transaction) isLeftoverRepair(change manifestdir.Change) bool {
-	if len(t.Left) == 0 {
+	if len(t.ReplacedDigests) == 0 {
 		return false
 	}
 	if change.Old == nil {
@@ -106,14 +106,14 @@ func (t *transaction) isLeftoverRepair(change manifestdir.Change) bool {
 // verifyEtcdUpgrades checks each upgraded etcd separately, before the whole set is checked. A healthy etcd must not be
 // rolled back because of another Pod.
 func (c *healthChecker) verifyEtcdUpgrades(ctx context.Context) error {
-	if c.in.RolledBack() {
+	if c.in.IsRollingBack() {
 		return nil
 	}
 	for _, manifest := range c.in.to {
 		if !c.in.isIrreversible(manifest) {
 			continue
 		}
-		if err := c.checkWithExemptions(ctx, health.Want{Running: render.Manifests{manifest}}); err != nil {
+		if err := c.checkWithExemptions(ctx, health.DesiredState{Running: render.Manifests{manifest}}); err != nil {
 			return err
 		}
 		if err := c.r.pinHealthyEtcd(c.in.transaction, render.Manifests{manifest}); err != nil {
@@ -129,17 +129,17 @@ func (c *healthChecker) waitForAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, found := range scan.Of(withoutFilesOf(c.in.leftover, c.in.set)) {
+	for _, found := range scan.Installed(withoutFilesOf(c.in.leftover, c.in.set)) {
 		if removed := c.in.leftover.Of(found.File); removed.String() == found.String() {
 			return fmt.Errorf("%s was removed, but another process recreated it during the change", found.File)
 		}
 	}
-	return c.checkWithExemptions(ctx, health.Want{Running: c.in.set, Whole: true})
+	return c.checkWithExemptions(ctx, health.DesiredState{Running: c.in.set, IsComplete: true})
 }
 
 // checkWithExemptions runs a health check, and repeats it without the exempt Pods if it fails. If only those Pods are
 // unhealthy, the change has made nothing worse.
-func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Want) error {
+func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.DesiredState) error {
 	want.Running = withoutFiles(want.Running, c.skippedFiles)
 	err := c.checkHealth(ctx, want)
 	required := withoutFiles(want.Running, c.in.exemptFiles)
@@ -148,9 +148,9 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Wan
 	}
 	reduced := want
 	reduced.Running = required
-	reduced.Patience = recheckTimeout
+	reduced.Timeout = recheckTimeout
 	// A check of the whole set includes the configured API server endpoint, so it must be skipped for an exempt API server.
-	reduced.Whole = want.Whole && findAPIServerFile(want.Running) == findAPIServerFile(required)
+	reduced.IsComplete = want.IsComplete && findAPIServerFile(want.Running) == findAPIServerFile(required)
 	if c.checkHealth(ctx, reduced) != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Wan
 }
 
 // checkHealth runs one health check, and verifies before and after it that the manifests are unmodified.
-func (c *healthChecker) checkHealth(ctx context.Context, want health.Want) error {
+func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredState) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -173,12 +173,12 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.Want) error
 		return err
 	}
 	// Gone includes the Pods that are removed only temporarily to free their ports.
-	previous := union(c.in.leftover, want.Gone)
-	want.Gone = withoutFilesOf(previous, scan.Of(previous))
+	previous := union(c.in.leftover, want.Removed)
+	want.Removed = withoutFilesOf(previous, scan.Installed(previous))
 	if c.in.hasTimedOut {
-		want.Patience = recheckTimeout
+		want.Timeout = recheckTimeout
 	} else {
-		want.Ending = longestGracePeriod(union(c.in.set, c.in.leftover))
+		want.TerminationTimeout = longestGracePeriod(union(c.in.set, c.in.leftover))
 	}
 	healthErr := c.r.waitForHealth(ctx, want)
 	if healthErr == nil {
@@ -197,7 +197,7 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.Want) error
 // findInstalledManifests returns the manifests of a set as they are in the manifest directory. A missing or edited
 // manifest is an error, because the health of its Pod would not reflect the revision.
 func findInstalledManifests(scan manifestdir.Scan, set render.Manifests) (render.Manifests, error) {
-	found := scan.Of(set)
+	found := scan.Installed(set)
 	for _, manifest := range set {
 		if !containsManifest(found, manifest) {
 			return nil, fmt.Errorf("another process removed or edited %s during the change", manifest.File)

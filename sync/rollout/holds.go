@@ -13,18 +13,18 @@ import (
 // checkHolds delays a revision that a hold applies to. A held node starts a change only to the revision that it is held
 // at. A held Pod delays every change that affects it.
 func (r *Rollout) checkHolds(_ context.Context, p *plan) error {
-	holds := r.History.Holds()
+	holds := r.Store.Holds()
 	if hold := holds.Node; hold != nil {
-		confirmed := r.History.State().Confirmed
+		confirmed := r.Store.State().Confirmed
 		isConfirmed := confirmed != nil && confirmed.Digest == p.next.Digest
 		undoesManualEdits := p.kind == state.KindDriftRepair && isConfirmed // A held node keeps its manual edits.
 		if !isAllowedByHold(*hold, p.next.Digest) || undoesManualEdits {
-			return newWaitError(ForHold, fmt.Sprintf("revision %s is waiting: this node is %s; %s", p.next.Short(), hold, releaseHint(*hold)))
+			return newWaitError(CheckHold, fmt.Sprintf("revision %s is waiting: this node is %s; %s", p.next.Short(), hold, releaseHint(*hold)))
 		}
 	}
-	if held := holds.Among(affectedPods(p.changes)); len(held) > 0 {
+	if held := holds.FilterHeld(affectedPods(p.changes)); len(held) > 0 {
 		description, hint := describePodHolds(holds, held)
-		return newWaitError(ForPodHold, fmt.Sprintf("revision %s is waiting because it changes Pod %s; %s", p.next.Short(), description, hint))
+		return newWaitError(CheckPodHold, fmt.Sprintf("revision %s is waiting because it changes Pod %s; %s", p.next.Short(), description, hint))
 	}
 	return nil
 }
@@ -36,14 +36,14 @@ func isAllowedByHold(hold state.Hold, digest string) bool {
 
 // isHeldAtTarget reports whether an operator holds the node at the planned revision.
 func (r *Rollout) isHeldAtTarget(p *plan) bool {
-	hold := r.History.Holds().Node
+	hold := r.Store.Holds().Node
 	return hold != nil && hold.Revision == p.next.Digest
 }
 
 // isHeldAtOtherRevision reports whether the node is held at its confirmed revision, and next is a different revision.
 func (r *Rollout) isHeldAtOtherRevision(next state.Revision) bool {
-	hold := r.History.Holds().Node
-	confirmed := r.History.State().Confirmed
+	hold := r.Store.Holds().Node
+	confirmed := r.Store.State().Confirmed
 	if hold == nil || confirmed == nil {
 		return false
 	}
@@ -54,21 +54,21 @@ func (r *Rollout) isHeldAtOtherRevision(next state.Revision) bool {
 // operator's manual repair. A change that may still succeed is finished regardless. So is a rollback to the held revision
 // that has nothing left to write, because the operator is waiting for its health check.
 func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
-	holds := r.History.Holds()
+	holds := r.Store.Holds()
 	hasHolds := holds.Node != nil || len(holds.Pods) > 0
 	if change.Problem() == "" || !hasHolds {
 		return nil
 	}
 	changes, err := r.pendingChanges(change)
 	if hold := holds.Node; hold != nil {
-		isRollbackToHeld := change.RolledBack() && isAllowedByHold(*hold, change.From.Digest)
+		isRollbackToHeld := change.IsRollingBack() && isAllowedByHold(*hold, change.From.Digest)
 		isFullyWritten := err == nil && len(changes) == 0
 		if isRollbackToHeld && isFullyWritten {
 			return nil
 		}
 		return fmt.Errorf("degraded: %s; the node is %s; perch will not modify it; %s", change.Problem(), hold, releaseHint(*hold))
 	}
-	if held := holds.Among(affectedPods(changes)); len(held) > 0 {
+	if held := holds.FilterHeld(affectedPods(changes)); len(held) > 0 {
 		description, hint := describePodHolds(holds, held)
 		return fmt.Errorf("degraded: %s; found a manual edit of Pod %s; perch will not modify the manifests; %s", change.Problem(), description, hint)
 	}
@@ -78,7 +78,7 @@ func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 // findEditedHeldPods returns the Pods that were held before a change began, are not modified by it, and have since been
 // edited manually.
 func (r *Rollout) findEditedHeldPods(scan manifestdir.Scan, in installation) (edited render.Manifests) {
-	holds := r.History.Holds()
+	holds := r.Store.Holds()
 	for _, m := range in.set {
 		hold, isHeld := holds.Pods[m.String()]
 		if !isHeld || !hold.Since.Before(in.Started) {

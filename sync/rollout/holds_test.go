@@ -18,7 +18,7 @@ import (
 
 func (m *machine) hold(change func(*state.Holds)) {
 	m.t.Helper()
-	if err := state.ChangeHolds(m.state, change); err != nil {
+	if err := state.UpdateHolds(m.state, change); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -73,21 +73,21 @@ func TestDriftOfAHeldNodeWaitsWhereAPartWasOnlyFound(t *testing.T) {
 func TestTheHoldFileHoldsTheNodeWhateverItSays(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
-	m.History.HoldFile = filepath.Join(t.TempDir(), "hold")
+	m.Store.HoldFile = filepath.Join(t.TempDir(), "hold")
 	next := revision("c2", "etcd=etcd:2")
 	for _, content := range []string{"", "the rack is moved\nmore", "\x1b[2J\xff"} {
-		if err := os.WriteFile(m.History.HoldFile, []byte(content), 0o600); err != nil {
+		if err := os.WriteFile(m.Store.HoldFile, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		err := m.apply(next, lifecycle.Held)
-		has(t, err, m.History.HoldFile, "remove that file")
+		has(t, err, m.Store.HoldFile, "remove that file")
 		if strings.ContainsAny(err.Error(), "\x1b\n") || !utf8.ValidString(err.Error()) {
 			t.Errorf("%q", err)
 		}
 	}
 	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: next.Digest} })
 	m.apply(next, lifecycle.Held) //nolint:errcheck // not even what was asked for before
-	if err := os.Remove(m.History.HoldFile); err != nil {
+	if err := os.Remove(m.Store.HoldFile); err != nil {
 		t.Fatal(err)
 	}
 	m.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
@@ -126,18 +126,18 @@ func TestAChangeThatTouchesAHeldPodWaitsAsAWhole(t *testing.T) {
 func TestAChangeIsFinishedOnAHeldNodeToo(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		judge func(context.Context, health.Want) error
+		judge func(context.Context, health.DesiredState) error
 		want  lifecycle.Outcome
 		files string
 	}{
-		{"forward", func(context.Context, health.Want) error { return nil }, lifecycle.Confirmed, "etcd.yaml=etcd:2"},
+		{"forward", func(context.Context, health.DesiredState) error { return nil }, lifecycle.Confirmed, "etcd.yaml=etcd:2"},
 		{"back", unhealthyWith("etcd:2"), lifecycle.RolledBack, "etcd.yaml=etcd:1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMachine(t)
 			m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 			ctx, stop := context.WithCancel(t.Context())
-			m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
+			m.judge = func(ctx context.Context, _ health.DesiredState) error { stop(); return ctx.Err() }
 			if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != lifecycle.Interrupted {
 				t.Fatalf("%s, %v", outcome, err)
 			}
@@ -156,7 +156,7 @@ func TestAChangeIsFinishedOnAHeldNodeToo(t *testing.T) {
 func TestADegradedNodeThatIsHeldIsLeftToTheOperator(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+	m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
 	m.hold(holdNode)
 	m.write("etcd.yaml", pod("etcd", "by-hand:1"))
@@ -169,7 +169,7 @@ func TestADegradedNodeThatIsHeldIsLeftToTheOperator(t *testing.T) {
 		t.Errorf("what the operator did was undone: %s", got)
 	}
 	m.hold(release)
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Errorf("%s, %v", outcome, err)
 	}
@@ -179,7 +179,7 @@ func TestAChangeThatAnOperatorRollsBackIsHeldAgainstNobody(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	ctx, stop := context.WithCancel(t.Context())
-	m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
+	m.judge = func(ctx context.Context, _ health.DesiredState) error { stop(); return ctx.Err() }
 	next := revision("c2", "etcd=etcd:2")
 	if outcome, err := m.Apply(ctx, next); outcome != lifecycle.Interrupted {
 		t.Fatalf("%s, %v", outcome, err)
@@ -189,7 +189,7 @@ func TestAChangeThatAnOperatorRollsBackIsHeldAgainstNobody(t *testing.T) {
 	}
 	m.stop() // and what he wants outlives the agent
 	m.start()
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Fatalf("%s, %v", outcome, err)
 	}
@@ -204,7 +204,7 @@ func TestAChangeThatAnOperatorRollsBackIsHeldAgainstNobody(t *testing.T) {
 
 func TestWhereThereIsNothingToReturnToNobodyCanRollBack(t *testing.T) {
 	m := newMachine(t)
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "slow"} }
+	m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "slow"} }
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
 	back, err := m.RollBack("an operator wants so")
 	if back {
@@ -215,9 +215,9 @@ func TestWhereThereIsNothingToReturnToNobodyCanRollBack(t *testing.T) {
 
 func TestHistoryTellsWhatBecameOfEachChange(t *testing.T) {
 	m := newMachine(t)
-	m.Meter = func(context.Context, bool, ...render.Manifests) func() health.Away {
-		return func() health.Away {
-			return health.Away{Known: true, Total: 2500 * time.Millisecond, Longest: 1500 * time.Millisecond}
+	m.Meter = func(context.Context, bool, ...render.Manifests) func() health.Downtime {
+		return func() health.Downtime {
+			return health.Downtime{Known: true, Total: 2500 * time.Millisecond, Longest: 1500 * time.Millisecond}
 		}
 	}
 	good := revision("c1", "etcd=etcd:1")
@@ -226,22 +226,22 @@ func TestHistoryTellsWhatBecameOfEachChange(t *testing.T) {
 	m.apply(revision("c2", "etcd=bad:1"), lifecycle.RolledBack) //nolint:errcheck // the outcome tells
 	m.write("etcd.yaml", pod("etcd", "edited:1"))
 	m.apply(good, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+	m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 	m.apply(revision("c3", "etcd=etcd:3"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	m.apply(revision("c4", "etcd=etcd:4"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	var told []string
-	for _, r := range m.History.State().Records {
+	for _, r := range m.Store.State().Records {
 		blamed := map[bool]string{true: " blamed"}[r.Blamed]
 		told = append(told, r.Commit+" "+string(r.Outcome)+blamed)
-		if r.Away == nil || r.Away.Total < 2.5 || r.Away.Longest != 1.5 || r.Ended.Before(r.Started) {
-			t.Errorf("%+v, away %+v", r, r.Away)
+		if r.Downtime == nil || r.Downtime.Total < 2.5 || r.Downtime.Longest != 1.5 || r.Ended.Before(r.Started) {
+			t.Errorf("%+v, away %+v", r, r.Downtime)
 		}
 	}
 	if want := []string{"c1 Confirmed", "c2 RolledBack blamed", "c1 Healed", "c3 Replaced", "c4 Confirmed"}; !slices.Equal(told, want) {
 		t.Errorf("history tells %q, want %q", told, want)
 	}
-	if before := m.History.State().Before(); before != good.Digest {
+	if before := m.Store.State().PreviousDigest(); before != good.Digest {
 		t.Errorf("before it ran %q", before)
 	}
 }
@@ -266,7 +266,7 @@ func TestAChangeOfOtherPodsLeavesTheEditOfAHeldPod(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		healthy := m.judge
-		m.judge = func(context.Context, health.Want) error {
+		m.judge = func(context.Context, health.DesiredState) error {
 			m.write("api.yaml", pod("api", "edited:1"))
 			if m.judge = healthy; stops {
 				stop()
@@ -277,7 +277,7 @@ func TestAChangeOfOtherPodsLeavesTheEditOfAHeldPod(t *testing.T) {
 		if stops {
 			outcome, err = m.Resume(t.Context())
 		}
-		if got := m.files(); outcome != lifecycle.RolledBack || got != "api.yaml=edited:1 web.yaml=w:1" || len(m.History.State().Rejected) > 0 {
+		if got := m.files(); outcome != lifecycle.RolledBack || got != "api.yaml=edited:1 web.yaml=w:1" || len(m.Store.State().Rejected) > 0 {
 			t.Errorf("the agent stops: %t; %s with %s: %v", stops, outcome, got, err)
 		}
 	}

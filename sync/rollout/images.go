@@ -41,7 +41,7 @@ func (b *pullBackoff) recordFailure(next state.Revision, err error) error {
 		*b = pullBackoff{digest: next.Digest, delays: delays}
 	}
 	b.retryAt = time.Now().Add(b.delays.NextBackOff())
-	b.err = newRefusalError(ForImages, fmt.Errorf("revision %s of commit %s was not started: %w; nothing was changed on this node; "+
+	b.err = newRefusalError(CheckImages, fmt.Errorf("revision %s of commit %s was not started: %w; nothing was changed on this node; "+
 		"it will be retried automatically within a few minutes", next.Short(), next.ShortCommit(), err))
 	return b.err
 }
@@ -75,14 +75,14 @@ func (r *Rollout) pullImages(ctx context.Context, p *plan) error {
 
 // HasPendingWork reports whether a change is in progress or an image pull is due for a retry. Neither should wait for
 // the next poll.
-func (r *Rollout) Due() bool { return r.openChange() != nil || r.pullBackoff.isRetryDue() }
+func (r *Rollout) HasPendingWork() bool { return r.openChange() != nil || r.pullBackoff.isRetryDue() }
 
 // SetDesired records the revision that Git currently specifies. Pulls for any other revision are no longer retried.
-func (r *Rollout) Names(revision state.Revision) {
+func (r *Rollout) SetDesired(revision state.Revision) {
 	if r.pullBackoff.digest != revision.Digest {
 		r.pullBackoff.reset()
 	}
 }
 
 // PendingPullDigest returns the digest of the revision whose image pull will be retried, or an empty string.
-func (r *Rollout) Wants() string { return r.pullBackoff.digest }
+func (r *Rollout) PendingPullDigest() string { return r.pullBackoff.digest }

@@ -13,11 +13,11 @@ func (r *Rollout) findUpdatableUID(ctx context.Context, in installation, change 
 	if r.Mirrors == nil || in.unobservableErr != nil {
 		return ""
 	}
-	if !in.policy().canUpdateInPlace || !change.GoesInPlace() {
+	if !in.policy().canUpdateInPlace || !change.CanUpdateInPlace() {
 		return ""
 	}
 	var uid string
-	err := r.Mirrors.Renewable()
+	err := r.Mirrors.CheckRenewable()
 	if err == nil {
 		uid, err = r.Node.UpdatableUID(ctx, *change.Old)
 	}

@@ -108,7 +108,7 @@ func TestAnUpdateThatWasInterruptedIsSeenToItsEnd(t *testing.T) {
 	m, _ := newUpdating(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	judge := m.judge
-	m.judge = func(ctx context.Context, _ health.Want) error { cancel(); return context.Cause(ctx) }
+	m.judge = func(ctx context.Context, _ health.DesiredState) error { cancel(); return context.Cause(ctx) }
 	if outcome, _ := m.Rollout.Apply(ctx, revision("c2", "web=web:2", "dns=dns:1"), m.Options); outcome != lifecycle.Interrupted {
 		t.Fatal(outcome)
 	}
@@ -132,7 +132,7 @@ type mirrors struct {
 	seen       int // perch/attempt
 }
 
-func (s *mirrors) Renewable() error { return s.unreadable }
+func (s *mirrors) CheckRenewable() error { return s.unreadable }
 
 func (s *mirrors) Find(_ context.Context, manifest render.Manifest) (uid, digest string, err error) {
 	data, err := os.ReadFile(filepath.Join(s.dir, manifest.File))
@@ -195,9 +195,9 @@ func TestTheMirrorOfAPodThatWasOnlyFoundIsRenewedToo(t *testing.T) {
 	m.Mirrors = server
 	m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 	only := revision("c3", "dns=dns:1")
-	stored := m.History.State()
+	stored := m.Store.State()
 	stored.Confirmed = &only.Origin
-	if err := errors.Join(m.History.Stage(only), m.History.Confirm(stored, state.Own{Files: []string{"dns.yaml"}})); err != nil {
+	if err := errors.Join(m.Store.Stage(only), m.Store.Confirm(stored, state.Ownership{Files: []string{"dns.yaml"}})); err != nil {
 		t.Fatal(err)
 	}
 	if m.renew(); len(server.deleted) != 1 {

@@ -44,17 +44,17 @@ type installation struct {
 // idempotent. A file that is up to date is not rewritten, but if an earlier attempt at this change wrote it, its Pod must
 // be healthy before the next one is replaced. A rollback writes all files regardless of health.
 func (r *Rollout) install(ctx context.Context, in installation) error {
-	if err := r.Dir.Sweep(fileNames(union(in.set, in.leftover))...); err != nil {
+	if err := r.Dir.RemoveTempFiles(fileNames(union(in.set, in.leftover))...); err != nil {
 		return err
 	}
 	scan, err := r.Dir.Scan()
 	if err != nil {
 		return err
 	}
-	in.set = activeManifests(scan, in.set, in.RolledBack())
-	in.exemptFiles = slices.Concat(in.exemptFiles, in.startedStandIns(scan.Of(in.set)))
+	in.set = activeManifests(scan, in.set, in.IsRollingBack())
+	in.exemptFiles = slices.Concat(in.exemptFiles, in.startedStandIns(scan.Installed(in.set)))
 	if edited := r.findEditedHeldPods(scan, in); len(edited) > 0 {
-		if !in.RolledBack() && in.hasRollbackTarget() {
+		if !in.IsRollingBack() && in.hasRollbackTarget() {
 			return &blamelessError{fmt.Sprintf("the held Pod %s was edited during the change; the edit is kept, and the revision waits for `perch release --pod %[1]s`", edited[0])}
 		}
 		in.set = withoutFilesOf(in.set, edited)
@@ -62,12 +62,12 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 	}
 	changes := scan.Plan(in.set, in.leftover)
 	attempt, err := r.newAttempt(scan, len(changes))
-	if err != nil && !in.RolledBack() {
+	if err != nil && !in.IsRollingBack() {
 		return err
 	}
 	checker := healthChecker{r: r, in: in}
-	hasRemovedPods := in.mayBeTerminating && len(withoutFilesOf(in.leftover, scan.Of(in.leftover))) > 0
-	written := fileNames(slices.DeleteFunc(scan.Of(in.set), func(m render.Manifest) bool { return m.Stamp.Attempt <= in.baseAttempt }))
+	hasRemovedPods := in.mayBeTerminating && len(withoutFilesOf(in.leftover, scan.Installed(in.leftover))) > 0
+	written := fileNames(slices.DeleteFunc(scan.Installed(in.set), func(m render.Manifest) bool { return m.Stamp.Attempt <= in.baseAttempt }))
 	isPartlyDone := hasRemovedPods || len(written) > 0
 	switch {
 	case len(changes) == 0 && len(written) > 0:
@@ -104,7 +104,7 @@ func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *he
 		change.UID = r.findUpdatableUID(ctx, in, change)
 		err := r.applyChange(ctx, in.transaction, change, attempt)
 		switch {
-		case err != nil && in.RolledBack():
+		case err != nil && in.IsRollingBack():
 			errs = append(errs, err)
 			continue
 		case err == nil && in.unobservableErr == nil:
@@ -120,7 +120,7 @@ func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *he
 // prepareWrite returns nil once a change may be written. A rollback does not wait for other nodes, but it must not start
 // an old etcd on migrated data.
 func (r *Rollout) prepareWrite(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	if !t.RolledBack() {
+	if !t.IsRollingBack() {
 		if err := r.recordEtcdBaseline(ctx, t, change); err != nil {
 			return err
 		}
@@ -156,7 +156,7 @@ func (r *Rollout) applyChange(ctx context.Context, t *transaction, change manife
 		return r.checkFileAvailable(t, change)
 	}
 	write := func() error {
-		if err := r.Dir.CarryIf(change, attempt, precondition); err != nil {
+		if err := r.Dir.ApplyIf(change, attempt, precondition); err != nil {
 			return err
 		}
 		if change.UID != "" {
@@ -203,7 +203,7 @@ func (r *Rollout) checkFileAvailable(t *transaction, change manifestdir.Change) 
 
 // rewriteManifest writes a manifest again, unless the file has been modified since the last write.
 func (r *Rollout) rewriteManifest(change manifestdir.Change, attempt int) error {
-	err := r.Dir.CarryIf(change, attempt, func() error {
+	err := r.Dir.ApplyIf(change, attempt, func() error {
 		scan, err := r.Dir.Scan()
 		if err == nil && !containsManifest(scan.Pods(), *change.New) {
 			return errDirectoryChanged
@@ -218,10 +218,10 @@ func (r *Rollout) rewriteManifest(change manifestdir.Change, attempt int) error 
 
 // timeoutSuffix returns the part of a progress message that states the health timeout.
 func (r *Rollout) timeoutSuffix() string {
-	if r.Deadline == 0 {
+	if r.HealthTimeout == 0 {
 		return ""
 	}
-	return ", which may take " + window.Span(r.Deadline)
+	return ", which may take " + window.FormatDuration(r.HealthTimeout)
 }
 
 func (r *Rollout) reportProgress(step string) {
@@ -235,7 +235,7 @@ func (r *Rollout) reportProgress(step string) {
 // it to delete etcd's mirror Pod before starting the new containers, and etcd waits 7 seconds for its connections to
 // close. An API server that is restarting causes neither delay.
 func (r *Rollout) interruptAPIServerForEtcd(ctx context.Context, change manifestdir.Change) {
-	replacesEtcd := change.Action == manifestdir.Replace && controlplane.Runs(change.New.Pod, controlplane.Etcd)
+	replacesEtcd := change.Action == manifestdir.Replace && controlplane.HasComponent(change.New.Pod, controlplane.Etcd)
 	if !r.InterruptAPIServer || !replacesEtcd {
 		return
 	}
@@ -244,10 +244,10 @@ func (r *Rollout) interruptAPIServerForEtcd(ctx context.Context, change manifest
 		return // The next step reports the same error.
 	}
 	for _, manifest := range scan.Pods() {
-		if !controlplane.Runs(manifest.Pod, controlplane.APIServer) {
+		if !controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
 			continue
 		}
-		if err := r.Node.Interrupt(ctx, manifest); err != nil {
+		if err := r.Node.KillContainers(ctx, manifest); err != nil {
 			r.Log.WithError(err).WithField("pod", manifest.String()).Warn("failed to interrupt the API server; etcd will be down for longer")
 			continue
 		}
@@ -262,10 +262,10 @@ func (r *Rollout) newAttempt(scan manifestdir.Scan, changes int) (int, error) {
 	if changes == 0 {
 		return 0, nil
 	}
-	stored := r.History.State()
+	stored := r.Store.State()
 	// The manifest directory is ahead of the state if the state was lost.
 	r.lastAttempt = max(r.lastAttempt, stored.Attempt, scan.HighestAttempt()) + 2
 	stored.Attempt = r.lastAttempt
 	stored.InProgress = r.openChange()
-	return r.lastAttempt - 1, r.History.Save(stored)
+	return r.lastAttempt - 1, r.Store.Save(stored)
 }

@@ -17,9 +17,9 @@ func TestAKubeletThatEndsNoPodIsRestartedOnceAllIsPutBack(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	found := filepath.Join(t.TempDir(), "manifests") // by a kubelet that is restarted
-	m.RestartKubelet = []string{"cp", "-r", m.dir, found}
-	m.judge = func(_ context.Context, want health.Want) error {
-		m.answers = func(context.Context) error { return health.ErrInitialising } // the power came back
+	m.RestartKubeletCommand = []string{"cp", "-r", m.dir, found}
+	m.judge = func(_ context.Context, want health.DesiredState) error {
+		m.answers = func(context.Context) error { return health.ErrKubeletInitializing } // the power came back
 		if image(m.read("kube-apiserver.yaml")) == "api:bad" {
 			return &health.UnhealthyError{Reason: "it crashes"}
 		}
@@ -34,7 +34,7 @@ func TestAKubeletThatEndsNoPodIsRestartedOnceAllIsPutBack(t *testing.T) {
 	if got, want := m.files(), "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1"; got != want {
 		t.Errorf("restarted when the folder had %q, want once with %q", got, want)
 	}
-	if m.History.State().Rejection(bad.Digest) == nil {
+	if m.Store.State().Rejection(bad.Digest) == nil {
 		t.Error("not blocked")
 	}
 }
@@ -43,16 +43,16 @@ func TestAKubeletIsRestartedOnceAChange(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	restarts := filepath.Join(t.TempDir(), "restarts")
-	m.RestartKubelet = []string{"sh", "-c", "echo once >> " + restarts + "; exit 1"}
-	m.judge = func(context.Context, health.Want) error {
-		m.answers = func(context.Context) error { return health.ErrInitialising }
+	m.RestartKubeletCommand = []string{"sh", "-c", "echo once >> " + restarts + "; exit 1"}
+	m.judge = func(context.Context, health.DesiredState) error {
+		m.answers = func(context.Context) error { return health.ErrKubeletInitializing }
 		return &health.UnhealthyError{Reason: "it crashes"}
 	}
 	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded)
 	for range 3 {
 		m.stop()
 		m.start()
-		m.RestartKubelet = []string{"sh", "-c", "echo again >> " + restarts}
+		m.RestartKubeletCommand = []string{"sh", "-c", "echo again >> " + restarts}
 		if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 			t.Fatal(outcome)
 		}
@@ -67,10 +67,10 @@ func TestAnAgentThatIsStoppedLeavesTheKubeletToTheNextOne(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	restarted := filepath.Join(t.TempDir(), "restarted")
-	m.RestartKubelet = []string{"touch", restarted}
+	m.RestartKubeletCommand = []string{"touch", restarted}
 	ctx, stop := context.WithCancel(t.Context())
-	m.judge = func(context.Context, health.Want) error {
-		m.answers = func(context.Context) error { return health.ErrInitialising }
+	m.judge = func(context.Context, health.DesiredState) error {
+		m.answers = func(context.Context) error { return health.ErrKubeletInitializing }
 		m.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
 			stop()
 			return false, write()
@@ -82,7 +82,7 @@ func TestAnAgentThatIsStoppedLeavesTheKubeletToTheNextOne(t *testing.T) {
 	}
 	m.stop()
 	m.start()
-	m.RestartKubelet = []string{"touch", restarted}
+	m.RestartKubeletCommand = []string{"touch", restarted}
 	m.Resume(t.Context()) //nolint:errcheck // whether the kubelet is restarted is the question
 	if _, err := os.Stat(restarted); err != nil {
 		t.Error(err)
@@ -94,7 +94,7 @@ func TestWhileTheKubeletIsDownAllIsPutBackAtOnce(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	back, looks := false, 0
-	m.judge = func(context.Context, health.Want) error {
+	m.judge = func(context.Context, health.DesiredState) error {
 		if image(m.read("kube-apiserver.yaml")) == "api:bad" {
 			back = true
 			m.answers = func(context.Context) error { return errors.New("the kubelet does not answer") }

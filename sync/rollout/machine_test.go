@@ -24,7 +24,7 @@ type machine struct {
 	t       *testing.T
 	dir     string // staticPodPath
 	state   string
-	judge   func(context.Context, health.Want) error
+	judge   func(context.Context, health.DesiredState) error
 	answers func(context.Context) error
 	kubelet
 	rollout.Options // of the next change
@@ -39,33 +39,35 @@ type kubelet struct {
 	Ending        func(ctx context.Context, old render.Manifest, write func() error) (bool, error)
 	FromURL       func(context.Context, render.Manifests) (render.Manifests, error)
 	Interrupt     func(context.Context, render.Manifest) error
-	Meter         func(ctx context.Context, wasReady bool, sets ...render.Manifests) func() health.Away
+	Meter         func(ctx context.Context, wasReady bool, sets ...render.Manifests) func() health.Downtime
 }
 
 // node answers a rollout for a machine.
 type node struct {
-	rollout.Unchecked
+	rollout.UncheckedNode
 	of *machine
 }
 
-func (n node) Answers(ctx context.Context, _ render.Manifests) error  { return n.of.answers(ctx) }
-func (n node) Wait(ctx context.Context, want health.Want) error       { return n.of.judge(ctx, want) }
-func (n node) Pull(ctx context.Context, set render.Manifests) error   { return n.of.Images(ctx, set) }
-func (n node) KubeletVersion(context.Context) (string, error)         { return n.of.Version, nil }
-func (n node) Interrupt(ctx context.Context, m render.Manifest) error { return n.of.Interrupt(ctx, m) }
+func (n node) CheckReachable(ctx context.Context, _ render.Manifests) error { return n.of.answers(ctx) }
+func (n node) Wait(ctx context.Context, want health.DesiredState) error     { return n.of.judge(ctx, want) }
+func (n node) Pull(ctx context.Context, set render.Manifests) error         { return n.of.Images(ctx, set) }
+func (n node) KubeletVersion(context.Context) (string, error)               { return n.of.Version, nil }
+func (n node) KillContainers(ctx context.Context, m render.Manifest) error {
+	return n.of.Interrupt(ctx, m)
+}
 func (n node) UnhealthyPods(ctx context.Context, set render.Manifests) (map[string]string, error) {
 	return n.of.UnhealthyPods(ctx, set)
 }
 
-func (n node) FromURL(ctx context.Context, set render.Manifests) (render.Manifests, error) {
+func (n node) FindURLConflicts(ctx context.Context, set render.Manifests) (render.Manifests, error) {
 	return n.of.FromURL(ctx, set)
 }
 
-func (n node) Ending(ctx context.Context, old render.Manifest, write func() error) (bool, error) {
+func (n node) ReplaceAndAwaitTermination(ctx context.Context, old render.Manifest, write func() error) (bool, error) {
 	return n.of.Ending(ctx, old, write)
 }
 
-func (n node) MeterAPIServer(ctx context.Context, wasReady bool, sets ...render.Manifests) func() health.Away {
+func (n node) MeasureAPIServerDowntime(ctx context.Context, wasReady bool, sets ...render.Manifests) func() health.Downtime {
 	return n.of.Meter(ctx, wasReady, sets...)
 }
 
@@ -74,7 +76,7 @@ func (m *machine) Apply(ctx context.Context, next state.Revision) (lifecycle.Out
 }
 
 func (m *machine) Heal(ctx context.Context) (lifecycle.Outcome, error) {
-	return m.Rollout.Heal(ctx, m.Options)
+	return m.Rollout.RepairDrift(ctx, m.Options)
 }
 
 func (m *machine) Resume(ctx context.Context) (lifecycle.Outcome, error) {
@@ -84,7 +86,7 @@ func (m *machine) Resume(ctx context.Context) (lifecycle.Outcome, error) {
 func newMachine(t *testing.T) *machine {
 	t.Helper()
 	m := &machine{t: t, dir: t.TempDir(), state: t.TempDir()}
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	m.answers = func(context.Context) error { return nil }
 	m.start()
 	t.Cleanup(m.stop)
@@ -100,14 +102,14 @@ func (m *machine) start() {
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	quiet := rollout.Unchecked{}
-	m.kubelet = kubelet{"", quiet.Pull, quiet.UnhealthyPods, quiet.Ending, quiet.FromURL, quiet.Interrupt, quiet.MeterAPIServer}
+	quiet := rollout.UncheckedNode{}
+	m.kubelet = kubelet{"", quiet.Pull, quiet.UnhealthyPods, quiet.ReplaceAndAwaitTermination, quiet.FindURLConflicts, quiet.KillContainers, quiet.MeasureAPIServerDowntime}
 	m.Options = rollout.Options{}
-	m.Rollout = &rollout.Rollout{Dir: manifestdir.New(m.dir), History: store, Log: log, Node: node{of: m}}
+	m.Rollout = &rollout.Rollout{Dir: manifestdir.New(m.dir), Store: store, Log: log, Node: node{of: m}}
 }
 
 func (m *machine) stop() {
-	if err := m.History.Close(); err != nil {
+	if err := m.Store.Close(); err != nil {
 		m.t.Error(err)
 	}
 }
@@ -123,7 +125,7 @@ func (m *machine) apply(revision state.Revision, want lifecycle.Outcome) error {
 
 // loadForOperator returns a stored revision as the target of an operator's rollback.
 func (m *machine) loadForOperator(digest string) (state.Revision, error) {
-	revision, err := m.History.Load(digest)
+	revision, err := m.Store.Load(digest)
 	revision.Source = state.SourceOperator
 	return revision, err
 }
@@ -196,8 +198,8 @@ func revision(commit string, pods ...string) state.Revision {
 }
 
 // unhealthyWith is a judge that finds the node unhealthy while one of the Pods has this image.
-func unhealthyWith(bad string) func(context.Context, health.Want) error {
-	return func(_ context.Context, want health.Want) error {
+func unhealthyWith(bad string) func(context.Context, health.DesiredState) error {
+	return func(_ context.Context, want health.DesiredState) error {
 		for _, manifest := range want.Running {
 			if image(manifest) == bad {
 				return &health.UnhealthyError{Reason: bad + " does not start"}

@@ -50,7 +50,7 @@ func containsManifest(set render.Manifests, manifest render.Manifest) bool {
 // findAPIServerFile returns the file name of the API server's manifest, or an empty string.
 func findAPIServerFile(set render.Manifests) string {
 	for _, manifest := range set {
-		if controlplane.Runs(manifest.Pod, controlplane.APIServer) {
+		if controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
 			return manifest.File
 		}
 	}

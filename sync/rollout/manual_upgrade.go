@@ -19,7 +19,7 @@ import (
 // ends when Git specifies the same or a newer version, or after `perch sync --put-back`.
 
 // ManualUpgradeAdvice explains how an operator can resolve a manual upgrade.
-const HowToGoOn = "to keep it, import the node's manifests with `perch init --into CLONE`, then commit and push; to undo it, run `perch sync --put-back`"
+const ManualUpgradeAdvice = "to keep it, import the node's manifests with `perch init --into CLONE`, then commit and push; to undo it, run `perch sync --put-back`"
 
 // manualUpgrade describes a control-plane component that runs a version that perch has not installed.
 type manualUpgrade struct {
@@ -47,19 +47,19 @@ func (r *Rollout) checkManualUpgrades(_ context.Context, p *plan) error {
 	if len(reverted) == 0 {
 		return nil
 	}
-	return newWaitError(ForVersion, fmt.Sprintf("revision %s of commit %s is waiting because it would undo a manual version change, such as one by `kubeadm upgrade`: %s; %s",
-		p.next.Short(), p.next.ShortCommit(), describeUpgrades(reverted), HowToGoOn))
+	return newWaitError(CheckVersion, fmt.Sprintf("revision %s of commit %s is waiting because it would undo a manual version change, such as one by `kubeadm upgrade`: %s; %s",
+		p.next.Short(), p.next.ShortCommit(), describeUpgrades(reverted), ManualUpgradeAdvice))
 }
 
 // findManualUpgrades compares the versions in the manifest directory with those in the known sets. A change to an image
 // without a version, such as "latest", counts as ordinary drift.
 func findManualUpgrades(scan manifestdir.Scan, known ...render.Manifests) []manualUpgrade {
 	var upgrades []manualUpgrade
-	for _, found := range scan.Of(union(known...)) {
+	for _, found := range scan.Installed(union(known...)) {
 		if slices.ContainsFunc(known, func(set render.Manifests) bool { return containsManifest(set, found) }) {
 			continue
 		}
-		for _, component := range controlplane.Of(found.Pod) {
+		for _, component := range controlplane.Detect(found.Pod) {
 			var releases []string
 			for _, set := range known {
 				if m := set.Of(found.File); m != nil && m.String() == found.String() {
@@ -93,7 +93,7 @@ func (r *Rollout) knownManifestSets() []render.Manifests {
 // loadManifestSets returns the manifests of each revision of a change, starting with the old revision.
 func (r *Rollout) loadManifestSets(change state.Transaction) []render.Manifests {
 	var sets []render.Manifests
-	for _, digest := range append([]string{change.From.Digest, change.To.Digest}, change.Left...) {
+	for _, digest := range append([]string{change.From.Digest, change.To.Digest}, change.ReplacedDigests...) {
 		set, _ := r.loadRevision(digest) // The change that needs an unreadable revision reports the error.
 		sets = append(sets, set)
 	}
@@ -111,7 +111,7 @@ func withoutUpgrades(set render.Manifests, upgrades []manualUpgrade) render.Mani
 // if it specifies the installed version, or a newer version that was pushed since. An operator's request is always
 // carried out.
 func (p *plan) revertedUpgrades() []manualUpgrade {
-	if p.next.Source != state.SourceGit || p.PutsBack {
+	if p.next.Source != state.SourceGit || p.ForceRepair {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(p.manualUpgrades), func(u manualUpgrade) bool {

@@ -42,7 +42,7 @@ func TestAVersionThatSomebodyHasChangedStays(t *testing.T) {
 			next := revision("c1", c.pod+"="+c.from)
 			m.apply(next, lifecycle.Confirmed)
 			m.write(c.pod+".yaml", pod(c.pod, c.to))
-			if found, err := m.Drift(t.Context()); err != nil || len(found.Changes) != 1 || len(found.Versions) == 1 == c.healed {
+			if found, err := m.DetectDrift(t.Context()); err != nil || len(found.Changes) != 1 || len(found.Versions) == 1 == c.healed {
 				t.Errorf("reported is %+v, %v", found, err)
 			}
 			if c.healed {
@@ -63,7 +63,7 @@ func TestAVersionThatSomebodyHasChangedStays(t *testing.T) {
 					t.Fatalf("%s, %v: the folder holds %s", outcome, err, m.files())
 				}
 			}
-			if runs := m.History.State().Confirmed.Commit; runs != "c2" {
+			if runs := m.Store.State().Confirmed.Commit; runs != "c2" {
 				t.Errorf("the node is said to run %s: others would wait for it", runs)
 			}
 		})
@@ -122,15 +122,15 @@ func TestACommitGoesOnOnceItNamesWhatWasUpgraded(t *testing.T) {
 				return
 			}
 			err := m.apply(next, lifecycle.Held)
-			var waits *rollout.No
-			if !errors.As(err, &waits) || waits.For != rollout.ForVersion || !strings.Contains(err.Error(), "version 1.37.2 instead of version 1.36.3") ||
+			var waits *rollout.PreflightError
+			if !errors.As(err, &waits) || waits.Check != rollout.CheckVersion || !strings.Contains(err.Error(), "version 1.37.2 instead of version 1.36.3") ||
 				!strings.Contains(err.Error(), "perch init --into") || !strings.Contains(err.Error(), "perch sync --put-back") {
 				t.Errorf("it says %v", err)
 			}
 			if got := m.files(); got != "etcd.yaml="+etcd36+" kube-apiserver.yaml="+api37 {
 				t.Errorf("the folder holds %s", got)
 			}
-			m.PutsBack = true
+			m.ForceRepair = true
 			m.apply(next, lifecycle.Confirmed)
 			if got := image(m.read("kube-apiserver.yaml")); got != c.next {
 				t.Errorf("put back, in place is %s", got)
@@ -161,7 +161,7 @@ func TestAnOperatorCanHaveAnUpgradeUndone(t *testing.T) {
 	next := revision("c1", "etcd="+etcd36, "kube-apiserver="+api36)
 	m.apply(next, lifecycle.Confirmed)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
-	m.PutsBack, m.LeaveDrift = true, false
+	m.ForceRepair, m.LeaveDrift = true, false
 	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || err != nil || image(m.read("kube-apiserver.yaml")) != api36 { // Git may be away
 		t.Errorf("%s, %v: the folder holds %s", outcome, err, m.files())
 	}
@@ -191,7 +191,7 @@ func TestAChangeUnderWayReturnsToWhatWasUpgraded(t *testing.T) {
 		t.Run(when, func(t *testing.T) {
 			m := newMachine(t)
 			m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36, "kube-scheduler="+scheduler[""]), lifecycle.Confirmed)
-			upgrade := func(context.Context, health.Want) error {
+			upgrade := func(context.Context, health.DesiredState) error {
 				return m.upgrades("kube-apiserver="+api37, "kube-scheduler="+scheduler["upgraded"])
 			}
 			next := revision("c2", "etcd="+bad, "kube-apiserver="+api36, "kube-scheduler="+scheduler[""], "web=web:1")
@@ -200,19 +200,19 @@ func TestAChangeUnderWayReturnsToWhatWasUpgraded(t *testing.T) {
 				m.judge = upgrade
 				m.apply(next, lifecycle.RolledBack)
 			case "back":
-				m.judge = func(ctx context.Context, want health.Want) error {
-					if m.Failing() == nil {
+				m.judge = func(ctx context.Context, want health.DesiredState) error {
+					if m.ActiveRollback() == nil {
 						return &health.UnhealthyError{Reason: "it does not start"}
 					}
 					return upgrade(ctx, want)
 				}
 				m.apply(next, lifecycle.RolledBack)
 			case "degraded":
-				m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+				m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 				m.apply(next, lifecycle.Degraded)
 			case "after a crash":
 				ctx, stop := context.WithCancel(t.Context())
-				m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
+				m.judge = func(ctx context.Context, _ health.DesiredState) error { stop(); return ctx.Err() }
 				if outcome, err := m.Apply(ctx, next); outcome != lifecycle.Interrupted {
 					t.Fatalf("%s, %v", outcome, err)
 				}
@@ -220,24 +220,24 @@ func TestAChangeUnderWayReturnsToWhatWasUpgraded(t *testing.T) {
 				m.start()
 			}
 			m.judge = upgrade
-			if outcome, err := m.Resume(t.Context()); m.History.State().InProgress != nil {
+			if outcome, err := m.Resume(t.Context()); m.Store.State().InProgress != nil {
 				t.Errorf("%s %v: it is still under way", outcome, err)
 			}
 			if got, want := m.files(), "etcd.yaml="+etcd36+" kube-apiserver.yaml="+api37+" kube-scheduler.yaml="+scheduler["upgraded"]; got != want {
 				t.Errorf("the folder holds %s, want %s", got, want)
 			}
-			stored := m.History.State()
+			stored := m.Store.State()
 			if blocked := stored.Rejection(next.Digest) != nil; blocked != (when == "back") {
 				t.Errorf("blocked: %v", blocked)
 			}
-			if found, err := m.Drift(t.Context()); err != nil || len(found.Versions) != 2 || len(found.Changes) != 2 {
+			if found, err := m.DetectDrift(t.Context()); err != nil || len(found.Versions) != 2 || len(found.Changes) != 2 {
 				t.Errorf("reported is %+v, %v", found, err)
 			}
 			if when == "forward" || when == "after a crash" {
 				m.apply(next, lifecycle.Held)
 			}
 			m.apply(revision("c3", "etcd="+etcd36, "kube-apiserver="+api37, "kube-scheduler="+scheduler["upgraded"]), lifecycle.Unchanged)
-			if runs := m.History.State().Confirmed.Commit; runs != "c3" {
+			if runs := m.Store.State().Confirmed.Commit; runs != "c3" {
 				t.Errorf("confirmed is %s", runs)
 			}
 		})
@@ -247,7 +247,7 @@ func TestAChangeUnderWayReturnsToWhatWasUpgraded(t *testing.T) {
 // Between any two writes and looks of perch. What is left is the moment of its own rename.
 func TestAtWhicheverMomentAnUpgradeComesItStays(t *testing.T) {
 	const newer, bad = "r/kube-apiserver:v1.36.4", "r/etcd:3.6.99"
-	t.Cleanup(func() { durable.Fault = nil })
+	t.Cleanup(func() { durable.FaultHook = nil })
 	for _, etcd := range []string{etcd36, "r/etcd:3.6.17", bad} { // with the first one, only an edit is put right
 		for moment := 1; ; moment++ {
 			m := newMachine(t)
@@ -260,8 +260,11 @@ func TestAtWhicheverMomentAnUpgradeComesItStays(t *testing.T) {
 					m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 				}
 			}
-			durable.Fault = func(path string) error { comes(path); return nil }
-			m.judge = func(ctx context.Context, want health.Want) error { comes(""); return unhealthyWith(bad)(ctx, want) }
+			durable.FaultHook = func(path string) error { comes(path); return nil }
+			m.judge = func(ctx context.Context, want health.DesiredState) error {
+				comes("")
+				return unhealthyWith(bad)(ctx, want)
+			}
 			runs, next := first, revision("c2", "etcd="+etcd, "kube-apiserver="+newer)
 			var outcome lifecycle.Outcome
 			if etcd == etcd36 {
@@ -270,15 +273,15 @@ func TestAtWhicheverMomentAnUpgradeComesItStays(t *testing.T) {
 			} else if outcome, _ = m.Apply(t.Context(), next); outcome == lifecycle.Confirmed {
 				runs = next
 			}
-			durable.Fault = nil
+			durable.FaultHook = nil
 			if !upgraded {
 				if moment < 5 {
 					t.Errorf("%s: there were %d moments", etcd, moment)
 				}
 				break
 			}
-			if outcome == lifecycle.Unchanged || outcome == lifecycle.Failed || outcome == lifecycle.Degraded || m.History.State().InProgress != nil {
-				t.Errorf("%s, moment %d: %s, in progress is %+v", etcd, moment, outcome, m.History.State().InProgress)
+			if outcome == lifecycle.Unchanged || outcome == lifecycle.Failed || outcome == lifecycle.Degraded || m.Store.State().InProgress != nil {
+				t.Errorf("%s, moment %d: %s, in progress is %+v", etcd, moment, outcome, m.Store.State().InProgress)
 			}
 			again, err := m.Apply(t.Context(), runs) // which puts right what is left of an edit
 			if got, want := m.files(), "etcd.yaml="+image(runs.Manifests[0])+" kube-apiserver.yaml="+api37; got != want || m.read("etcd.yaml").Pod.Spec.Priority != nil {
@@ -298,7 +301,7 @@ func TestWhatWasMendedByHandWithAnotherVersionIsConfirmedOncePushed(t *testing.T
 		t.Errorf("%s %v", outcome, err)
 	}
 	m.apply(revision("c2", "kube-apiserver="+api37), lifecycle.Confirmed)
-	if stored := m.History.State(); stored.InProgress != nil || stored.Confirmed.Commit != "c2" {
+	if stored := m.Store.State(); stored.InProgress != nil || stored.Confirmed.Commit != "c2" {
 		t.Errorf("the state is %+v", stored)
 	}
 }
@@ -333,7 +336,7 @@ func TestNothingIsPutRightBesideAVersionWhereDriftIsToBeLeft(t *testing.T) {
 	if got := m.files(); got != "kube-apiserver.yaml="+api37+" web.yaml=web:2" {
 		t.Errorf("the folder holds %s", got)
 	}
-	if confirmed := m.History.State().Confirmed; confirmed.Digest != next.Digest {
+	if confirmed := m.Store.State().Confirmed; confirmed.Digest != next.Digest {
 		t.Errorf("confirmed is %+v", confirmed)
 	}
 }
@@ -344,9 +347,9 @@ func TestWhatIsPutBackWaitsForItsSlotOnlyWithANewCommit(t *testing.T) {
 	first := revision("c1", "kube-apiserver="+api36)
 	m.apply(first, lifecycle.Confirmed)
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
-	m.PutsBack = true
-	m.Acquire = func(context.Context, state.Revision, bool) error {
-		return &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: "node b changes"}}
+	m.ForceRepair = true
+	m.AcquireSlot = func(context.Context, state.Revision, bool) error {
+		return &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckSlot, Reason: "node b changes"}}
 	}
 	m.apply(revision("c2", "kube-apiserver="+api36, "web=web:1"), lifecycle.Confirmed) // it waits, and what is confirmed is put right meanwhile
 	if got := m.files(); got != "kube-apiserver.yaml="+api36 {
@@ -359,14 +362,14 @@ func TestWhatIsPutRightEndsForAnUpgrade(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36), lifecycle.Confirmed)
 	m.write("etcd.yaml", pod("etcd", etcd36)+"  priority: 1\n")
-	m.judge = func(context.Context, health.Want) error {
+	m.judge = func(context.Context, health.DesiredState) error {
 		if image(m.read("kube-apiserver.yaml")) != api37 {
 			m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 		}
 		return nil
 	}
-	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Held || m.History.State().InProgress != nil {
-		t.Errorf("%s %v, in progress is %v", outcome, err, m.History.State().InProgress)
+	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Held || m.Store.State().InProgress != nil {
+		t.Errorf("%s %v, in progress is %v", outcome, err, m.Store.State().InProgress)
 	}
 	m.apply(revision("c1", "etcd="+etcd36, "kube-apiserver="+api36), lifecycle.Unchanged)
 	if got := m.files(); got != "etcd.yaml="+etcd36+" kube-apiserver.yaml="+api37 || m.read("etcd.yaml").Pod.Spec.Priority != nil {

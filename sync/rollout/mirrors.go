@@ -16,7 +16,7 @@ import (
 // a Pod that it updates in place. See fleet.Mirrors.
 type Mirrors interface {
 	// CheckRenewable returns an error if mirror Pods cannot be renewed after an in-place update.
-	Renewable() error
+	CheckRenewable() error
 	// Find returns the UID and the perch/digest of a Pod's mirror. For a missing mirror it returns empty strings or an
 	// error, because a kubelet may not read a Pod that does not exist (plugin/pkg/auth/authorizer/node).
 	Find(ctx context.Context, manifest render.Manifest) (uid, digest string, err error)
@@ -27,7 +27,7 @@ type Mirrors interface {
 // NoMirrors implements Mirrors for a kubelet without an API server.
 type NoMirrors struct{}
 
-func (NoMirrors) Renewable() error                                              { return nil }
+func (NoMirrors) CheckRenewable() error                                         { return nil }
 func (NoMirrors) Delete(context.Context, render.Manifest, string) error         { return nil }
 func (NoMirrors) Find(context.Context, render.Manifest) (string, string, error) { return "", "", nil }
 
@@ -61,7 +61,7 @@ func (r *Rollout) RenewMirrors(ctx context.Context) {
 	if r.Mirrors == nil || r.openChange() != nil {
 		return
 	}
-	renewer := mirrorRenewer{mirrorState: &r.mirrorState, client: r.Mirrors, dir: r.Dir, store: r.History, log: r.Log, touch: r.touchManifest}
+	renewer := mirrorRenewer{mirrorState: &r.mirrorState, client: r.Mirrors, dir: r.Dir, store: r.Store, log: r.Log, touch: r.touchManifest}
 	renewer.renewAll(ctx)
 }
 
@@ -111,7 +111,7 @@ func (m mirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest
 		if err := m.touch(manifest); err != nil {
 			return err
 		}
-		if !wait.For(ctx, initialMirrorTouchDelay<<i) {
+		if !wait.Sleep(ctx, initialMirrorTouchDelay<<i) {
 			return context.Cause(ctx)
 		}
 		newUID, _, err := m.client.Find(ctx, manifest)

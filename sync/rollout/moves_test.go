@@ -36,12 +36,12 @@ func listeners(t *testing.T, commit string, pods ...string) state.Revision {
 // looks records what each look at the node is for: the files in place, who has to be healthy, and who has to be gone.
 func (m *machine) looks() *[]string {
 	var seen []string
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		var running, gone []string
 		for _, manifest := range want.Running {
 			running = append(running, manifest.Name)
 		}
-		for _, manifest := range want.Gone {
+		for _, manifest := range want.Removed {
 			gone = append(gone, manifest.Name)
 		}
 		seen = append(seen, fmt.Sprintf("%s: healthy %v, gone %v", m.files(), running, gone))
@@ -77,7 +77,7 @@ func TestAfterACrashWhoMadeWayHasToBeGoneStill(t *testing.T) {
 	m := newMachine(t)
 	m.apply(listeners(t, "c1", "a=1", "b=2"), lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
-	m.judge = func(context.Context, health.Want) error { cancel(); return ctx.Err() }
+	m.judge = func(context.Context, health.DesiredState) error { cancel(); return ctx.Err() }
 	if outcome, err := m.Apply(ctx, listeners(t, "c2", "a=2", "b=1")); outcome != lifecycle.Interrupted || m.files() != "a.yaml=v1" {
 		t.Fatalf("%s (%v) with %s", outcome, err, m.files())
 	}
@@ -104,7 +104,7 @@ func TestWhoWasMovedForwardIsSeenHealthyAndItsWaveIsNot(t *testing.T) {
 func TestAnEarlyAdditionIsNotJudgedUntilItIsWrittenOnceMore(t *testing.T) {
 	m := newMachine(t)
 	m.apply(listeners(t, "c1", "old=1"), lifecycle.Confirmed)
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		if entries, err := os.ReadDir(m.dir); err != nil || len(entries) == 0 {
 			t.Errorf("the folder is empty (%v)", err)
 		}
@@ -138,7 +138,7 @@ func TestAfterACrashBehindARemovalTheOldPodIsSeenGoneBeforeTheNewOneComes(t *tes
 	renamed.Digest = renamed.Manifests.Digest()
 	m.apply(old, lifecycle.Confirmed)
 	ctx, cancel := context.WithCancel(t.Context())
-	m.judge = func(ctx context.Context, want health.Want) error { cancel(); return context.Cause(ctx) }
+	m.judge = func(ctx context.Context, want health.DesiredState) error { cancel(); return context.Cause(ctx) }
 	m.Apply(ctx, renamed) //nolint:errcheck // it is stopped
 	if got := m.files(); got != "web.yaml=web:1" {
 		t.Fatalf("the folder has %s: this is not behind the removal", got)
@@ -146,11 +146,11 @@ func TestAfterACrashBehindARemovalTheOldPodIsSeenGoneBeforeTheNewOneComes(t *tes
 	m.stop()
 	m.start()
 	var first string
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		if first == "" {
 			first = m.files()
-			if len(want.Gone) != 1 || want.Gone[0].Name != "etcd" {
-				t.Errorf("waited for %v to be gone", want.Gone)
+			if len(want.Removed) != 1 || want.Removed[0].Name != "etcd" {
+				t.Errorf("waited for %v to be gone", want.Removed)
 			}
 		}
 		return nil
@@ -197,7 +197,7 @@ func TestAPodThatWasEditedByHandHasEndedBeforeItsPortIsTaken(t *testing.T) {
 		byHand(m)
 		seen := m.looks()
 		look := m.judge
-		m.judge = func(ctx context.Context, want health.Want) error {
+		m.judge = func(ctx context.Context, want health.DesiredState) error {
 			if err := look(ctx, want); err != nil || len(*seen) > 1 {
 				return err
 			}

@@ -26,12 +26,12 @@ func TestWhatIsHeldWhileImagesArePulledIsNotBegun(t *testing.T) {
 	} {
 		m.Images = func(context.Context, render.Manifests) error { m.hold(hold); return nil }
 		has(t, m.apply(next, lifecycle.Held), "disk is being swapped", "perch release")
-		if m.files() != "etcd.yaml=etcd:1" || m.History.State().InProgress != nil {
+		if m.files() != "etcd.yaml=etcd:1" || m.Store.State().InProgress != nil {
 			t.Errorf("%s: it was begun: %s", name, m.files())
 		}
 		m.hold(release)
 	}
-	m.Images = rollout.Unchecked{}.Pull
+	m.Images = rollout.UncheckedNode{}.Pull
 	m.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 }
 
@@ -50,17 +50,17 @@ func TestADegradedNodeThatIsRolledBackIsSeenToGetHealthy(t *testing.T) {
 	m := newMachine(t)
 	first := revision("c1", "etcd=etcd:1")
 	m.apply(first, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+	m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
 	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "rolled back", Revision: first.Digest} })
 	inPlace := m.read("etcd.yaml")
 	m.write("etcd.yaml", pod("etcd", "by-hand:1"))
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded || m.files() != "etcd.yaml=by-hand:1" {
 		t.Errorf("what the operator does by hand: %s, %v, %s", outcome, err, m.files())
 	}
 	m.write("etcd.yaml", string(inPlace.Data))
-	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack || m.History.State().Confirmed.Digest != first.Digest {
+	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack || m.Store.State().Confirmed.Digest != first.Digest {
 		t.Errorf("it is healthy: %s, %v", outcome, err)
 	}
 }
@@ -70,7 +70,7 @@ func TestAfterAWayBackThatAnOperatorWantedTheRevisionMayBeTriedAtOnce(t *testing
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	ctx, stop := context.WithCancel(t.Context())
-	m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
+	m.judge = func(ctx context.Context, _ health.DesiredState) error { stop(); return ctx.Err() }
 	next := revision("c2", "etcd=etcd:2")
 	if outcome, err := m.Apply(ctx, next); outcome != lifecycle.Interrupted {
 		t.Fatalf("%s, %v", outcome, err)
@@ -78,11 +78,11 @@ func TestAfterAWayBackThatAnOperatorWantedTheRevisionMayBeTriedAtOnce(t *testing
 	if back, err := m.RollBack("an operator wants revision c1"); !back || err != nil {
 		t.Fatal(back, err)
 	}
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+	m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 		t.Fatalf("%s, %v", outcome, err)
 	}
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Fatalf("%s, %v", outcome, err)
 	}
@@ -95,8 +95,8 @@ func TestAWayBackIsNotLetGoForARevisionThatIsHeld(t *testing.T) {
 	m.apply(revision("c1", "etcd=etcd:1", "s=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	holdEtcd := func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/etcd": {}} }
 	looked := 0
-	m.judge = func(_ context.Context, want health.Want) error {
-		failing := m.Failing()
+	m.judge = func(_ context.Context, want health.DesiredState) error {
+		failing := m.ActiveRollback()
 		if failing == nil {
 			return &health.UnhealthyError{Reason: "it does not start"}
 		}
@@ -113,8 +113,8 @@ func TestAWayBackIsNotLetGoForARevisionThatIsHeld(t *testing.T) {
 			{holdEtcd, []string{"etcd=etcd:1", "s=s:3"}, true},
 		} {
 			m.hold(c.hold)
-			if got := failing.MayReplace(revision("c3", c.pods...)); got != c.may {
-				t.Errorf("%v with %+v: %v", c.pods, m.History.Holds(), got)
+			if got := failing.CanBeReplacedBy(revision("c3", c.pods...)); got != c.may {
+				t.Errorf("%v with %+v: %v", c.pods, m.Store.Holds(), got)
 			}
 			m.hold(release)
 		}
@@ -130,30 +130,30 @@ func TestAWayBackIsNotLetGoForARevisionThatIsHeld(t *testing.T) {
 func TestTheMeterOfAChangeThatGoesOnKnowsThatTheAPIServerWasReady(t *testing.T) {
 	m := newMachine(t)
 	var wasReady []bool
-	m.Meter = func(_ context.Context, was bool, _ ...render.Manifests) func() health.Away {
+	m.Meter = func(_ context.Context, was bool, _ ...render.Manifests) func() health.Downtime {
 		wasReady = append(wasReady, was)
-		return func() health.Away {
-			return health.Away{Known: true, Total: 2 * time.Second, Longest: 2 * time.Second}
+		return func() health.Downtime {
+			return health.Downtime{Known: true, Total: 2 * time.Second, Longest: 2 * time.Second}
 		}
 	}
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	ctx, stop := context.WithCancel(t.Context())
-	m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
+	m.judge = func(ctx context.Context, _ health.DesiredState) error { stop(); return ctx.Err() }
 	if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != lifecycle.Interrupted {
 		t.Fatalf("%s, %v", outcome, err)
 	}
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+	m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 		t.Fatalf("%s, %v", outcome, err)
 	}
-	if away := m.History.State().InProgress.Away; away == nil || away.Total != 4 || away.Partly {
+	if away := m.Store.State().InProgress.Downtime; away == nil || away.Total != 4 || away.Partial {
 		t.Errorf("nobody looked away so far: %+v", away)
 	}
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Fatalf("%s, %v", outcome, err)
 	}
-	if away := m.History.State().Records[1].Away; away == nil || away.Total != 6 || !away.Partly {
+	if away := m.Store.State().Records[1].Downtime; away == nil || away.Total != 6 || !away.Partial {
 		t.Errorf("between two looks nobody asks: %+v", away)
 	}
 	if want := []bool{false, false, true, true}; !slices.Equal(wasReady, want) {

@@ -11,12 +11,12 @@ func (p *plan) newGuardError(objections []guard.Objection) error {
 	if len(objections) == 0 {
 		return nil
 	}
-	refusal := &guard.Error{Objections: objections, ContentID: p.next.ContentID, Given: p.next.Overrides}
+	refusal := &guard.Error{Objections: objections, ContentID: p.next.ContentID, ExistingOverrides: p.next.Overrides}
 	switch {
 	case p.isTargetConfirmed, p.kind == state.KindDriftRepair, p.next.Source == state.SourceConfirmed:
-		refusal.Cause = guard.ByDriftRepair
+		refusal.Cause = guard.CauseDriftRepair
 	case p.next.Source == state.SourceOperator:
-		refusal.Cause = guard.ByRollback
+		refusal.Cause = guard.CauseRollback
 	}
 	return refusal
 }

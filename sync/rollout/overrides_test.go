@@ -25,9 +25,9 @@ func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
 		// The agent stops after it has recorded the change, and before it writes the manifest.
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		mayChange := m.Etcd.MayChange
-		m.Etcd.MayChange = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
-			if m.History.State().InProgress != nil {
+		mayChange := m.Etcd.CheckRestart
+		m.Etcd.CheckRestart = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+			if m.Store.State().InProgress != nil {
 				cancel()
 			}
 			return mayChange(ctx, old, next)
@@ -81,7 +81,7 @@ func TestRollout_GuardsEncryption(t *testing.T) {
 		m := newMachine(t)
 		good, bad := apiServerRevision(t, "c1", "--v=1"), apiServerRevision(t, "c2", encrypted)
 		m.apply(good, lifecycle.Confirmed)
-		m.judge = func(_ context.Context, want health.Want) error {
+		m.judge = func(_ context.Context, want health.DesiredState) error {
 			if want.Running[0].Digest == bad.Manifests[0].Digest {
 				return &health.UnhealthyError{Reason: "the file is missing"}
 			}

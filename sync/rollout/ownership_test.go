@@ -20,8 +20,8 @@ import (
 // ranBefore brings the node to the revision that `perch rollback` goes to, as the agent does.
 func (m *machine) ranBefore(want lifecycle.Outcome) {
 	m.t.Helper()
-	before := m.History.State().Before()
-	if confirmed := m.History.State().Confirmed; confirmed != nil && confirmed.Digest == before {
+	before := m.Store.State().PreviousDigest()
+	if confirmed := m.Store.State().Confirmed; confirmed != nil && confirmed.Digest == before {
 		return
 	}
 	kept, err := m.loadForOperator(before)
@@ -54,19 +54,19 @@ func TestAnAPIServerThatWasOnlyFoundOutlivesARollback(t *testing.T) {
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", "api:1"))
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Unchanged)
 	ctx, stop := context.WithCancel(t.Context())
-	m.judge = func(ctx context.Context, _ health.Want) error { stop(); return ctx.Err() }
+	m.judge = func(ctx context.Context, _ health.DesiredState) error { stop(); return ctx.Err() }
 	if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:1", "kube-apiserver=api:2")); outcome != lifecycle.Interrupted {
 		t.Fatalf("%s %v", outcome, err)
 	}
 	m.judge = unhealthyWith("none")
-	before := m.History.State().Before()
+	before := m.Store.State().PreviousDigest()
 	if back, err := m.RollBack("an operator wants so"); !back || err != nil {
 		t.Fatal(back, err)
 	}
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Fatalf("%s %v", outcome, err)
 	}
-	if m.History.State().Confirmed.Digest != before { // where the operator holds the node
+	if m.Store.State().Confirmed.Digest != before { // where the operator holds the node
 		kept, err := m.loadForOperator(before)
 		if err != nil {
 			t.Fatal(err)
@@ -86,11 +86,11 @@ func TestARevertThatComesEarlyPutsBackWhatWasFound(t *testing.T) {
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", "api:1"))
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Unchanged)
 	ctx, newer := context.WithCancel(t.Context())
-	m.judge = func(ctx context.Context, want health.Want) error {
+	m.judge = func(ctx context.Context, want health.DesiredState) error {
 		if err := unhealthyWith("api:bad")(ctx, want); err != nil {
 			return err
 		}
-		if m.Failing() != nil {
+		if m.ActiveRollback() != nil {
 			newer()
 		}
 		return ctx.Err()
@@ -105,7 +105,7 @@ func TestARevertThatComesEarlyPutsBackWhatWasFound(t *testing.T) {
 	if got := m.files(); got != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Errorf("the folder holds %s", got)
 	}
-	if before := m.History.State().Before(); before != "" {
+	if before := m.Store.State().PreviousDigest(); before != "" {
 		t.Errorf("a rollback would go to %.12s, which changes nothing", before)
 	}
 	m.apply(revision("c4", "etcd=etcd:4"), lifecycle.Confirmed)
@@ -144,7 +144,7 @@ func TestARollbackDoesNotEndAPodThatGitHasOnlyTakenOver(t *testing.T) {
 	m.write("vip.yaml", pod("vip", "vip:1"))
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Unchanged)
 	m.apply(revision("c2", "etcd=etcd:1", "vip=vip:1"), lifecycle.Unchanged)
-	if before := m.History.State().Before(); before != "" {
+	if before := m.Store.State().PreviousDigest(); before != "" {
 		t.Errorf("a rollback would go to %.12s, without the Pod", before)
 	}
 	m.apply(revision("c3", "etcd=etcd:3", "vip=vip:3"), lifecycle.Confirmed)
@@ -246,8 +246,8 @@ func TestAnOverrideHoldsForWhatIsPutRight(t *testing.T) {
 	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || err != nil {
 		t.Errorf("%s %v", outcome, err)
 	}
-	m.Acquire = func(context.Context, state.Revision, bool) error {
-		return &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: "node b holds the slot"}}
+	m.AcquireSlot = func(context.Context, state.Revision, bool) error {
+		return &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckSlot, Reason: "node b holds the slot"}}
 	}
 	later := revision("c2", "etcd=etcd:2", "web=web:1")
 	later.Overrides = next.Overrides
@@ -258,7 +258,7 @@ func TestAnOverrideHoldsForWhatIsPutRight(t *testing.T) {
 func TestAHeldPodIsLeftAloneOnADegradedNode(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+	m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 	m.apply(revision("c2", "etcd=etcd:2", "web=web:1"), lifecycle.Degraded)
 	m.hold(func(h *state.Holds) {
 		h.Pods = map[string]state.Hold{"kube-system/etcd": {Reason: "I mend it by hand"}}
@@ -286,12 +286,12 @@ func TestARollbackDuringAHealGoesToTheRevisionBefore(t *testing.T) {
 	first := revision("c1", "etcd=etcd:1")
 	m.apply(first, lifecycle.Confirmed)
 	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Confirmed)
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+	m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
 	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Degraded {
 		t.Fatalf("%s %v", outcome, err)
 	}
-	if got := m.History.State().Before(); got != first.Digest {
+	if got := m.Store.State().PreviousDigest(); got != first.Digest {
 		t.Errorf("it would go to %.12s, not to %.12s", got, first.Digest)
 	}
 }
@@ -304,7 +304,7 @@ func TestToLookForEditsMakesNoOtherRevisionOfWhatRuns(t *testing.T) {
 	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Unchanged || err != nil {
 		t.Fatal(outcome, err)
 	}
-	if runs := m.History.State().Confirmed; runs.Digest != found.Digest {
+	if runs := m.Store.State().Confirmed; runs.Digest != found.Digest {
 		t.Errorf("the node runs %s by now, not %s", runs.Short(), found.Short())
 	}
 }
@@ -313,20 +313,20 @@ func TestToLookForEditsMakesNoOtherRevisionOfWhatRuns(t *testing.T) {
 func TestANodeIsHeldAtASetWithWhatWasFound(t *testing.T) {
 	m, found := withFoundAPIServer(t)
 	m.hold(func(h *state.Holds) {
-		h.Node = &state.Hold{By: "ann", Reason: "rolled back", Revision: found.Digest}
+		h.Node = &state.Hold{Operator: "ann", Reason: "rolled back", Revision: found.Digest}
 	})
 	m.apply(found, lifecycle.Unchanged)
 	has(t, m.apply(revision("c3", "etcd=etcd:1"), lifecycle.Held), "ann", "perch release")
-	stored := m.History.State()
+	stored := m.Store.State()
 	if stored.Confirmed.Digest != found.Digest {
 		t.Errorf("the node runs %s, and is held at %s", stored.Confirmed.Short(), found.Short())
 	}
-	if last := stored.Records[len(stored.Records)-1]; last.Digest != found.Digest || last.By != "ann" {
+	if last := stored.Records[len(stored.Records)-1]; last.Digest != found.Digest || last.Operator != "ann" {
 		t.Errorf("history tells %+v", last)
 	}
 	m.hold(release)
 	m.apply(revision("c3", "etcd=etcd:1"), lifecycle.Unchanged)
-	if commit := m.History.State().Confirmed.Commit; commit != "c3" {
+	if commit := m.Store.State().Confirmed.Commit; commit != "c3" {
 		t.Errorf("released, the node runs commit %s", commit)
 	}
 }
@@ -340,7 +340,7 @@ func TestWhatIsPutRightMeanwhileMakesNoOtherRevisionOfWhatRuns(t *testing.T) {
 	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Unchanged || err != nil {
 		t.Fatal(outcome, err)
 	}
-	if runs := m.History.State().Confirmed; runs.Digest != found.Digest {
+	if runs := m.Store.State().Confirmed; runs.Digest != found.Digest {
 		t.Errorf("the node runs %s by now, not %s", runs.Short(), found.Short())
 	}
 }
@@ -351,7 +351,7 @@ func TestARollbackToASetWithWhatWasFoundUndoesAnEdit(t *testing.T) {
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))
 	m.hold(func(h *state.Holds) { h.Node = &state.Hold{Revision: found.Digest} })
 	m.apply(found, lifecycle.Confirmed)
-	if runs := m.History.State().Confirmed; runs.Digest != found.Digest || m.files() != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
+	if runs := m.Store.State().Confirmed; runs.Digest != found.Digest || m.files() != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
 		t.Errorf("the node runs %s, not %s, and its folder holds %s", runs.Short(), found.Short(), m.files())
 	}
 	m.write("etcd.yaml", pod("etcd", "etcd:by-hand"))

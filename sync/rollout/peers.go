@@ -16,7 +16,7 @@ import (
 
 // CheckPeers is the name of the check that keeps the API servers of a cluster from restarting at the same time; see
 // package peers.
-const ForPeers = "peers"
+const CheckPeers = "peers"
 
 const (
 	// peersRetryInterval is the delay before a waiting revision checks the peers again.
@@ -27,7 +27,7 @@ const (
 
 // isAPIServerStop reports whether a change stops an API server, or an etcd member on which one depends.
 func isAPIServerStop(change manifestdir.Change) bool {
-	return isEtcdStop(change) || change.Old != nil && controlplane.Runs(change.Old.Pod, controlplane.APIServer)
+	return isEtcdStop(change) || change.Old != nil && controlplane.HasComponent(change.Old.Pod, controlplane.APIServer)
 }
 
 // checkPeers delays a revision while the API server of a peer is not ready. A node without a rollout slot also waits for
@@ -43,7 +43,7 @@ func (r *Rollout) checkPeers(ctx context.Context, p *plan) error {
 		case err != nil:
 			return err
 		case len(verdict.Unready) > 0:
-			return &No{Waits: state.Waits{For: ForPeers, Again: time.Now().Add(peersRetryInterval),
+			return &PreflightError{Wait: state.Wait{Check: CheckPeers, RetryAt: time.Now().Add(peersRetryInterval),
 				Reason: fmt.Sprintf("revision %s is waiting because it interrupts this node's API server and %s", p.next.Short(), describeUnready(verdict))}}
 		case verdict.Wait == 0 || r.needsSlot(p):
 			return nil
@@ -86,8 +86,8 @@ func (r *Rollout) waitForPeers(ctx context.Context, t *transaction, change manif
 			return err
 		}
 		if len(verdict.Unready) == 0 && verdict.Wait == 0 {
-			if verdict.Unprotected != "" {
-				log.Info("proceeding without waiting for all other API servers: " + verdict.Unprotected)
+			if verdict.OverlapRisk != "" {
+				log.Info("proceeding without waiting for all other API servers: " + verdict.OverlapRisk)
 			}
 			return nil
 		}
@@ -125,7 +125,7 @@ func (r *Rollout) sleepUntilNextProbe(ctx context.Context, verdict peers.Verdict
 }
 
 func describeUnready(verdict peers.Verdict) string {
-	return fmt.Sprintf("%s; perch waits at most %.0f minutes for a node to become ready", strings.Join(verdict.Unready, ", and "), peers.GoneAfter.Minutes())
+	return fmt.Sprintf("%s; perch waits at most %.0f minutes for a node to become ready", strings.Join(verdict.Unready, ", and "), peers.UnreadyTimeout.Minutes())
 }
 
 func (o Options) shouldSkipPeers() bool { return o.IsAlone != nil && o.IsAlone() }

@@ -97,13 +97,13 @@ func (r *Rollout) computeChanges(p *plan) error {
 	if p.next.Source != state.SourceGit {
 		p.adopted = append(p.adopted, r.findFilesAdoptedSince(p, scan)...)
 	}
-	if err := scan.InTheWay(p.next.Manifests, managed); err != nil {
+	if err := scan.CheckConflicts(p.next.Manifests, managed); err != nil {
 		return err
 	}
 	var shadows []guard.Objection
-	for _, shadow := range scan.Shadows(p.next.Manifests) {
+	for _, shadow := range scan.FindDuplicates(p.next.Manifests) {
 		// The Of text is a released identifier. Do not change it.
-		shadows = append(shadows, guard.ForeignFile(shadow.File, shadow.String()+"; move it out of the manifest directory"))
+		shadows = append(shadows, guard.UnmanagedFileObjection(shadow.File, shadow.String()+"; move it out of the manifest directory"))
 	}
 	if err := p.checkObjections(shadows...); err != nil {
 		return err
@@ -112,7 +112,7 @@ func (r *Rollout) computeChanges(p *plan) error {
 	p.inPlace = scan.Pods()
 	p.set = union(p.next.Manifests, selectFiles(p.from.Manifests, p.adopted))
 	p.changes = scan.Plan(activeManifests(scan, p.set, false), withoutFiles(union(managed), p.adopted))
-	found := scan.Of(withoutFilesOf(p.next.Manifests, managed))
+	found := scan.Installed(withoutFilesOf(p.next.Manifests, managed))
 	if p.from.Digest != "" && len(found) == 0 {
 		return nil
 	}
@@ -126,9 +126,9 @@ func (r *Rollout) computeChanges(p *plan) error {
 // last ran. A rollback to the revision keeps them, even if Git has taken them over.
 func (r *Rollout) findFilesAdoptedSince(p *plan, scan manifestdir.Scan) []string {
 	dropped := withoutFilesOf(p.from.Manifests, union(p.next.Manifests, filterStandIns(p.from.Manifests)))
-	facts := r.History.State().Facts
+	facts := r.Store.State().Facts
 	var files []string
-	for _, manifest := range scan.Of(withoutFiles(dropped, p.adopted)) {
+	for _, manifest := range scan.Installed(withoutFiles(dropped, p.adopted)) {
 		if facts.WasFoundSince(p.next.Digest, manifest.File) {
 			files = append(files, manifest.File)
 		}
@@ -141,7 +141,7 @@ func (r *Rollout) loadManagedManifests(p *plan) (render.Manifests, error) {
 	if p.replaces != nil {
 		t := &transaction{Transaction: p.replaces.Clone()}
 		// The target of the replaced change may be lost from disk, which must not prevent a fix.
-		t.Left = r.filterLoadable(append(t.Left, t.To.Digest))
+		t.ReplacedDigests = r.filterLoadable(append(t.ReplacedDigests, t.To.Digest))
 		t.To = t.From
 		err := r.loadManifests(t)
 		p.from = state.Revision{Origin: t.From, Manifests: t.from}
@@ -159,7 +159,7 @@ func (r *Rollout) loadManagedManifests(p *plan) (render.Manifests, error) {
 // findReusedFiles returns the manifests that define a different Pod in a file that only failed changes have used. perch
 // does not own such a file, because those changes were never confirmed.
 func findReusedFiles(scan manifestdir.Scan, unconfirmed render.Manifests) render.Manifests {
-	return slices.DeleteFunc(scan.Of(unconfirmed), func(found render.Manifest) bool {
+	return slices.DeleteFunc(scan.Installed(unconfirmed), func(found render.Manifest) bool {
 		return found.String() == unconfirmed.Of(found.File).String()
 	})
 }
@@ -167,7 +167,7 @@ func findReusedFiles(scan manifestdir.Scan, unconfirmed render.Manifests) render
 // ownedRevision returns the part of the confirmed revision that perch owns, which is usually all of it, together with its
 // overrides. The result is empty if no revision is confirmed.
 func (r *Rollout) ownedRevision() (state.Revision, error) {
-	confirmed := r.History.State().Confirmed
+	confirmed := r.Store.State().Confirmed
 	if confirmed == nil {
 		return state.Revision{}, nil
 	}
@@ -175,7 +175,7 @@ func (r *Rollout) ownedRevision() (state.Revision, error) {
 	if err != nil {
 		return state.Revision{}, err
 	}
-	ownership := r.History.Own()
+	ownership := r.Store.Ownership()
 	owned := state.Revision{
 		Origin:    *confirmed,
 		Source:    state.SourceConfirmed,
@@ -188,7 +188,7 @@ func (r *Rollout) ownedRevision() (state.Revision, error) {
 
 // checkObjections returns an error for the objections that are not overridden, and records the others in the plan.
 func (p *plan) checkObjections(objections ...guard.Objection) error {
-	remaining := guard.Standing(objections, p.next.Overrides)
+	remaining := guard.RemoveOverridden(objections, p.next.Overrides)
 	for _, objection := range objections {
 		if !slices.Contains(remaining, objection) && !slices.Contains(p.overridden, objection) {
 			p.overridden = append(p.overridden, objection)
@@ -198,7 +198,7 @@ func (p *plan) checkObjections(objections ...guard.Objection) error {
 }
 
 // isPutBack reports whether an operator has requested that all manual edits be undone, including manual upgrades.
-func (p *plan) isPutBack() bool { return p.PutsBack && p.isTargetConfirmed }
+func (p *plan) isPutBack() bool { return p.ForceRepair && p.isTargetConfirmed }
 
 // resultingManifests returns the manifests of the node after the change, including unmanaged ones.
 func (p *plan) resultingManifests() render.Manifests {

@@ -83,7 +83,7 @@ func (t *transaction) policy() policy { return policies[t.Kind] }
 // classifyChange returns the kind of change that a plan describes.
 func (r *Rollout) classifyChange(p *plan) state.ChangeKind {
 	hasSameEnds := p.from.Digest == p.next.Digest
-	isFirstRevision := r.History.State().Confirmed == nil && len(p.from.Manifests) == 0
+	isFirstRevision := r.Store.State().Confirmed == nil && len(p.from.Manifests) == 0
 	switch {
 	case p.replaces != nil && hasSameEnds:
 		return state.KindRevert

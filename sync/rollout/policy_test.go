@@ -15,7 +15,7 @@ import (
 )
 
 func (m *machine) lastRecord() state.Record {
-	records := m.History.State().Records
+	records := m.Store.State().Records
 	return records[len(records)-1]
 }
 
@@ -23,7 +23,9 @@ func (m *machine) lastRecord() state.Record {
 func (m *machine) degrade(bad state.Revision) {
 	m.t.Helper()
 	judge := m.judge
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "nothing starts"} }
+	m.judge = func(context.Context, health.DesiredState) error {
+		return &health.UnhealthyError{Reason: "nothing starts"}
+	}
 	m.apply(bad, lifecycle.Degraded) //nolint:errcheck // The outcome is checked.
 	m.judge = judge
 }
@@ -67,12 +69,12 @@ func TestPolicy_DependsOnKindOfChange(t *testing.T) {
 		state.KindRevert: {
 			prepare: func(m *machine) state.Revision {
 				ctx, interrupt := context.WithCancel(m.t.Context())
-				m.judge = func(ctx context.Context, _ health.Want) error {
+				m.judge = func(ctx context.Context, _ health.DesiredState) error {
 					interrupt()
 					return context.Cause(ctx)
 				}
 				m.Apply(ctx, second) //nolint:errcheck // It is interrupted.
-				m.judge = func(context.Context, health.Want) error { return nil }
+				m.judge = func(context.Context, health.DesiredState) error { return nil }
 				return first
 			},
 			want: []string{"snapshot", "baseline"},
@@ -97,7 +99,7 @@ func TestPolicy_DependsOnKindOfChange(t *testing.T) {
 				addStep("snapshot")
 				return nil
 			}
-			m.Acquire = func(context.Context, state.Revision, bool) error {
+			m.AcquireSlot = func(context.Context, state.Revision, bool) error {
 				addStep("slot")
 				return nil
 			}
@@ -105,8 +107,8 @@ func TestPolicy_DependsOnKindOfChange(t *testing.T) {
 				addStep("baseline")
 				return nil, nil
 			}
-			m.judge = func(context.Context, health.Want) error {
-				if got := m.History.State().InProgress; got.Kind != kind || got.Source != next.Source {
+			m.judge = func(context.Context, health.DesiredState) error {
+				if got := m.Store.State().InProgress; got.Kind != kind || got.Source != next.Source {
 					t.Errorf("the transaction has kind %q and source %q, want %q and %q", got.Kind, got.Source, kind, next.Source)
 				}
 				return nil
@@ -145,11 +147,11 @@ func TestRollout_RecordsEtcdMinorUpgradeAsUpdate(t *testing.T) {
 			if got := m.lastRecord(); got.Outcome != lifecycle.Confirmed || got.From != old.Digest || got.Kind.IsRestore() {
 				t.Errorf("record = %+v, want a confirmed change from %s", got, old.Short())
 			}
-			stored := m.History.State()
+			stored := m.Store.State()
 			if stored.Confirmed.Digest != next.Digest {
 				t.Errorf("the confirmed revision is %s, want %s", stored.Confirmed.Short(), next.Short())
 			}
-			if got := stored.Before(); got != old.Digest {
+			if got := stored.PreviousDigest(); got != old.Digest {
 				t.Errorf("the default rollback target is %.12q, want %.12q", got, old.Digest)
 			}
 		})
@@ -164,7 +166,7 @@ func TestRollout_KeepsRollbackTargetOfUnfinishedEtcdUpgrade(t *testing.T) {
 	m.apply(revision("c2", "etcd="+etcd37, "web=web:1"), lifecycle.Degraded) //nolint:errcheck // The outcome is checked.
 	m.stop()
 	m.start()
-	if got := m.History.State().Before(); got != old.Digest {
+	if got := m.Store.State().PreviousDigest(); got != old.Digest {
 		t.Errorf("the default rollback target is %.12q, want %.12q", got, old.Digest)
 	}
 }

@@ -12,17 +12,17 @@ import (
 )
 
 // PreflightError reports that a preflight check has delayed or refused a revision.
-type No struct {
-	state.Waits
+type PreflightError struct {
+	state.Wait
 	// Refusal is the reason why the revision is refused. It is nil if the revision is only waiting.
-	Refuses error
+	Refusal error
 }
 
-func (e *No) Error() string { return e.Reason }
-func (e *No) Unwrap() error { return e.Refuses }
+func (e *PreflightError) Error() string { return e.Reason }
+func (e *PreflightError) Unwrap() error { return e.Refusal }
 
-func (e *No) outcome() lifecycle.Outcome {
-	if e.Refuses != nil {
+func (e *PreflightError) outcome() lifecycle.Outcome {
+	if e.Refusal != nil {
 		return lifecycle.Refused
 	}
 	return lifecycle.Held
@@ -30,28 +30,28 @@ func (e *No) outcome() lifecycle.Outcome {
 
 // These are the names of the preflight checks. The last four can only refuse a revision, and never delay it.
 const (
-	ForHold    = "hold"
-	ForPodHold = "podHold"
-	ForVersion = "version"
-	ForWindow  = "window"
-	ForEtcd    = "etcd"
-	ForSlot    = "turn"
-	ForStandIn = "standIn"
-	ForBlocked = "blocked"
-	ForGuard   = "guard"
-	ForSecrets = "secrets"
-	ForImages  = "images"
+	CheckHold    = "hold"
+	CheckPodHold = "podHold"
+	CheckVersion = "version"
+	CheckWindow  = "window"
+	CheckEtcd    = "etcd"
+	CheckSlot    = "turn"
+	CheckStandIn = "standIn"
+	CheckBlocked = "blocked"
+	CheckGuard   = "guard"
+	CheckSecrets = "secrets"
+	CheckImages  = "images"
 )
 
 // timeFormat is the format of timestamps in messages.
 const timeFormat = "2006-01-02 15:04:05Z"
 
 func newWaitError(checkName, reason string) error {
-	return &No{Waits: state.Waits{For: checkName, Reason: reason}}
+	return &PreflightError{Wait: state.Wait{Check: checkName, Reason: reason}}
 }
 
 func newRefusalError(checkName string, cause error) error {
-	return &No{Waits: state.Waits{For: checkName, Reason: cause.Error()}, Refuses: cause}
+	return &PreflightError{Wait: state.Wait{Check: checkName, Reason: cause.Error()}, Refusal: cause}
 }
 
 // These errors end the preflight checks without an objection.
@@ -125,13 +125,13 @@ func (r *Rollout) checkNotBlocked(_ context.Context, p *plan) error {
 
 // checkDigestNotBlocked returns an error if a revision is blocked or backing off.
 func (r *Rollout) checkDigestNotBlocked(digest string) error {
-	stored := r.History.State()
+	stored := r.Store.State()
 	if rejection := stored.Rejection(digest); rejection != nil {
-		return newRefusalError(ForBlocked, fmt.Errorf("revision %s is blocked on this node since %s; push a fix or run `perch retry`. Cause: %s",
+		return newRefusalError(CheckBlocked, fmt.Errorf("revision %s is blocked on this node since %s; push a fix or run `perch retry`. Cause: %s",
 			rejection.Short(), rejection.RejectedAt.Format(timeFormat), rejection.Reason))
 	}
 	if deferral := stored.Deferral(digest, now()); deferral != nil {
-		return newRefusalError(ForBlocked, fmt.Errorf("revision %s is backing off until %s: it was rolled back on this node, but may not be at fault; "+
+		return newRefusalError(CheckBlocked, fmt.Errorf("revision %s is backing off until %s: it was rolled back on this node, but may not be at fault; "+
 			"run `perch retry` to retry it now. Cause: %s", deferral.Short(), deferral.Until.Format(timeFormat), deferral.Reason))
 	}
 	return nil
@@ -142,7 +142,7 @@ func (r *Rollout) checkDigestNotBlocked(digest string) error {
 func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	r.pullBackoff.reset()
 	r.fleetRefusal = fleetRefusal{}
-	stored := r.History.State()
+	stored := r.Store.State()
 	var unblocked []state.Origin
 	for _, digest := range digests {
 		unblocked = append(unblocked, stored.Retry(digest, now())...)
@@ -150,13 +150,13 @@ func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	if len(unblocked) == 0 {
 		return nil, nil
 	}
-	return unblocked, r.History.Save(stored)
+	return unblocked, r.Store.Save(stored)
 }
 
 // checkPlan returns the error that prevented planning. If a guard caused the error, the revision is refused.
 func (r *Rollout) checkPlan(_ context.Context, p *plan) error {
 	if errors.As(p.err, new(*guard.Error)) {
-		return newRefusalError(ForGuard, p.err)
+		return newRefusalError(CheckGuard, p.err)
 	}
 	return p.err
 }
@@ -187,8 +187,8 @@ func (r *Rollout) recheckDirectory(_ context.Context, p *plan) error {
 
 // checkStillDesired returns an error if the revision was superseded during the other checks, which may take hours.
 func (r *Rollout) checkStillDesired(ctx context.Context, p *plan) error {
-	if p.Current == nil {
+	if p.CheckCurrent == nil {
 		return nil
 	}
-	return p.Current(ctx, p.next)
+	return p.CheckCurrent(ctx, p.next)
 }

@@ -15,15 +15,15 @@ import (
 type Preview struct {
 	Changes []manifestdir.Change
 	// Objections lists the failed preflight checks among those that need no requests or pulls.
-	Against []*No
-	InPlace render.Manifests
+	Objections []*PreflightError
+	InPlace    render.Manifests
 
 	VolumeDrift []VolumeDrift
 	Warnings    []state.Warning
 
 	// Outcome and Err are the results that Apply would return. Outcome is empty if Apply would start a change.
 	Outcome lifecycle.Outcome
-	Why     error
+	Err     error
 }
 
 // Preview returns the effect that Apply would have, without changing or recording anything.
@@ -34,19 +34,19 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (
 	p := r.planChange(next, o)
 	preview := Preview{Changes: r.volumes().attachVolumes(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
 	preview.VolumeDrift = r.volumes().previewVolumeDrift(o)
-	preview.Outcome, preview.Why = r.checkReplaceable(next)
+	preview.Outcome, preview.Err = r.checkReplaceable(next)
 	for _, check := range r.preflightChecks() {
 		if check.hasSideEffects {
 			continue
 		}
 		err := check.run(ctx, p)
-		var objection *No
+		var objection *PreflightError
 		switch {
 		case errors.As(err, &objection):
-			preview.Against = append(preview.Against, objection)
+			preview.Objections = append(preview.Objections, objection)
 			if preview.Outcome == "" {
 				preview.Outcome = objection.outcome()
-				preview.Why = objection
+				preview.Err = objection
 			}
 			if p.err != nil && errors.Is(objection, p.err) { // The remaining checks need a complete plan.
 				return preview, nil

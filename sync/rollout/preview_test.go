@@ -16,9 +16,9 @@ func TestAPreviewSaysAllThatKeepsARevisionFromBeingBegun(t *testing.T) {
 	runs := revision("c1", "etcd="+etcd37)
 	m.apply(runs, lifecycle.Confirmed)
 	next := opensIn(t, 5, revision("c2", "etcd="+etcd36))
-	stored := m.History.State()
+	stored := m.Store.State()
 	stored.Reject(state.Rejection{Origin: next.Origin, Reason: "it crashes", RejectedAt: time.Now()})
-	if err := m.History.Save(stored); err != nil {
+	if err := m.Store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	m.hold(holdNode)
@@ -28,12 +28,12 @@ func TestAPreviewSaysAllThatKeepsARevisionFromBeingBegun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, no := range p.Against {
+		for _, no := range p.Objections {
 			word := " waits"
-			if no.Refuses != nil {
+			if no.Refusal != nil {
 				word = " refuses"
 			}
-			who = append(who, no.For+word)
+			who = append(who, no.Check+word)
 		}
 		return who
 	}

@@ -21,7 +21,7 @@ func TestAFixIsNotBlockedForWhatItHasNotRepairedYet(t *testing.T) {
 			m := newMachine(t)
 			m.apply(revision("c1", "etcd=etcd:1", "proxy=proxy:1"), lifecycle.Confirmed)
 			ctx, stop := context.WithCancel(t.Context())
-			m.judge = func(context.Context, health.Want) error {
+			m.judge = func(context.Context, health.DesiredState) error {
 				if stop(); !strings.HasSuffix(m.files(), "proxy:1") {
 					return &health.UnhealthyError{Reason: "etcd reaches nobody"}
 				}
@@ -32,7 +32,7 @@ func TestAFixIsNotBlockedForWhatItHasNotRepairedYet(t *testing.T) {
 			}
 			fix := revision("c3", "etcd=etcd:2", "proxy=proxy:1")
 			has(t, m.apply(fix, lifecycle.RolledBack), "etcd reaches nobody", "as an earlier change had left it")
-			if state := m.History.State(); state.Rejection(fix.Digest) != nil || !state.Deferred.Has(fix.Digest) {
+			if state := m.Store.State(); state.Rejection(fix.Digest) != nil || !state.Deferred.Has(fix.Digest) {
 				t.Errorf("blocked are %+v, backing off %+v", state.Rejected, state.Deferred)
 			}
 		})
@@ -49,7 +49,7 @@ func TestWithoutAWayBackAFixReachesTheBrokenPod(t *testing.T) {
 			m.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) {
 				return map[string]string{broken: "it crashes"}, nil
 			}
-			m.judge = func(context.Context, health.Want) error {
+			m.judge = func(context.Context, health.DesiredState) error {
 				if strings.HasSuffix(m.files(), "proxy:1") {
 					return &health.UnhealthyError{Reason: "etcd reaches nobody"}
 				}
@@ -75,19 +75,21 @@ func TestARevisionThatIsFoundInPlaceBacksOffNoMore(t *testing.T) {
 		m := newMachine(t)
 		m.write("web.yaml", pod("web", "web:1"))
 		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
-		m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "the runtime hangs"} }
+		m.judge = func(context.Context, health.DesiredState) error {
+			return &health.UnhealthyError{Reason: "the runtime hangs"}
+		}
 		m.apply(revision("c2", "etcd=etcd:1", "web=web:2"), lifecycle.Degraded)
 		revert := revision(commit, "etcd=etcd:1")
 		m.apply(revert, lifecycle.Degraded)
-		m.judge = func(context.Context, health.Want) error { return nil }
-		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack || !m.History.State().Deferred.Has(revert.Digest) {
-			t.Fatalf("%s (%v), and %+v back off", outcome, err, m.History.State().Deferred)
+		m.judge = func(context.Context, health.DesiredState) error { return nil }
+		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack || !m.Store.State().Deferred.Has(revert.Digest) {
+			t.Fatalf("%s (%v), and %+v back off", outcome, err, m.Store.State().Deferred)
 		}
 		if _, err := m.Retry([]string{revert.Digest}); err != nil {
 			t.Fatal(err)
 		}
 		m.apply(revert, lifecycle.Unchanged)
-		if state := m.History.State(); state.Deferred.Has(revert.Digest) || state.Confirmed.Commit != commit {
+		if state := m.Store.State(); state.Deferred.Has(revert.Digest) || state.Confirmed.Commit != commit {
 			t.Errorf("the node runs %s, and %+v back off", state.Confirmed.Commit, state.Deferred)
 		}
 	}

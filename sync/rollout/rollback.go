@@ -28,26 +28,26 @@ const (
 // restoring it would only stop the remaining Pods. Neither does a Pod that is added manually while the first revision is
 // unhealthy.
 func (r *Rollout) canRollBack(t *transaction) bool {
-	if !t.hasRollbackTarget() || t.Stuck != "" {
+	if !t.hasRollbackTarget() || t.StuckReason != "" {
 		return false
 	}
 	if len(t.from) > 0 {
 		return true
 	}
 	scan, err := r.Dir.Scan()
-	return err == nil && scan.HoldsMoreThan(union(t.to, t.replaced))
+	return err == nil && scan.HasOtherPods(union(t.to, t.replaced))
 }
 
 // startRollback records the decision to roll back, and whether the revision is to blame. Only a failed health check
 // counts against the revision. A full disk, an unavailable registry, an unresponsive kubelet or a crashing agent does not.
 func (r *Rollout) startRollback(t *transaction, cause error) {
 	var unhealthyErr *health.UnhealthyError
-	t.Back = &state.Rollback{
-		Reason:  cause.Error(),
-		Blame:   errors.As(cause, &unhealthyErr) && !unhealthyErr.Outside,
-		Asked:   errors.As(cause, new(*blamelessError)),
-		Attempt: r.History.State().Attempt,
-		Time:    now(),
+	t.Rollback = &state.Rollback{
+		Reason:    cause.Error(),
+		Blamed:    errors.As(cause, &unhealthyErr) && !unhealthyErr.IsExternal,
+		Blameless: errors.As(cause, new(*blamelessError)),
+		Attempt:   r.Store.State().Attempt,
+		Time:      now(),
 	}
 	r.logFor(t.To).WithError(cause).Warn("rolling back: the node did not become healthy with this revision")
 	if err := r.saveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.
@@ -64,7 +64,7 @@ func (e *blamelessError) Error() string { return e.reason }
 // It returns false if no change is moving forward. The caller must then call Resume to perform the rollback.
 func (r *Rollout) RollBack(reason string) (bool, error) {
 	change := r.openChange()
-	if change == nil || change.RolledBack() {
+	if change == nil || change.IsRollingBack() {
 		return false, nil
 	}
 	t := &transaction{Transaction: *change}
@@ -74,7 +74,7 @@ func (r *Rollout) RollBack(reason string) (bool, error) {
 	if !r.canRollBack(t) {
 		return false, fmt.Errorf("revision %s cannot be rolled back: there is no revision to roll back to", t.To.Short())
 	}
-	t.Back = &state.Rollback{Reason: reason, Asked: true, Attempt: r.History.State().Attempt, Time: now()}
+	t.Rollback = &state.Rollback{Reason: reason, Blameless: true, Attempt: r.Store.State().Attempt, Time: now()}
 	r.logFor(t.To).Warn("rolling back: " + reason)
 	return true, r.saveChange(t)
 }
@@ -89,7 +89,7 @@ func (r *Rollout) restoreOldRevision(ctx context.Context, t *transaction) error 
 			return err
 		}
 		isPinned := err != nil && (errors.Is(err, errEtcdPinned) || r.pinUpgradedEtcd(ctx, t))
-		if !t.RolledBack() {
+		if !t.IsRollingBack() {
 			return err
 		}
 		if !isPinned && len(r.findConcurrentUpgrades(t)) == 0 {
@@ -110,8 +110,8 @@ func (r *Rollout) installRollbackTarget(ctx context.Context, t *transaction) err
 		transaction:      t,
 		set:              t.from,
 		leftover:         t.removableManifests(t.to, t.replaced),
-		baseAttempt:      t.Back.Attempt,
-		hasTimedOut:      t.Back.Degraded != "",
+		baseAttempt:      t.Rollback.Attempt,
+		hasTimedOut:      t.Rollback.DegradedReason != "",
 		mayBeTerminating: t.isResumed,
 		exemptFiles:      t.findExemptFiles(),
 		unobservableErr:  unobservableErr,
@@ -121,12 +121,12 @@ func (r *Rollout) installRollbackTarget(ctx context.Context, t *transaction) err
 // checkObservable returns an error if the node's health cannot be checked, or its kubelet cannot terminate Pods.
 func (r *Rollout) checkObservable(ctx context.Context, inPlace render.Manifests) error {
 	for attempt := 1; ; attempt++ {
-		err := r.Node.Answers(ctx, inPlace)
-		isConclusive := err == nil || errors.Is(err, health.ErrInitialising)
+		err := r.Node.CheckReachable(ctx, inPlace)
+		isConclusive := err == nil || errors.Is(err, health.ErrKubeletInitializing)
 		if isConclusive || attempt == maxReachabilityAttempts {
 			return err
 		}
-		if !wait.For(ctx, reachabilityRetryInterval) {
+		if !wait.Sleep(ctx, reachabilityRetryInterval) {
 			return context.Cause(ctx)
 		}
 	}
@@ -136,21 +136,21 @@ func (r *Rollout) checkObservable(ctx context.Context, inPlace render.Manifests)
 // terminates no Pods (pkg/kubelet/kubelet.go, deletePod), so a broken API server would keep its successor from ever
 // starting. After the restart the kubelet reads the good manifest. Restarting the kubelet does not affect running Pods.
 func (r *Rollout) restartStuckKubelet(ctx context.Context, t *transaction, unobservableErr error) error {
-	if !errors.Is(unobservableErr, health.ErrInitialising) || t.Back.Revived {
+	if !errors.Is(unobservableErr, health.ErrKubeletInitializing) || t.Rollback.KubeletRestarted {
 		return nil
 	}
-	if len(r.RestartKubelet) == 0 { // The error of the health check explains the manual steps.
+	if len(r.RestartKubeletCommand) == 0 { // The error of the health check explains the manual steps.
 		return nil
 	}
 	if ctx.Err() != nil { // The next process restarts the kubelet.
 		return nil
 	}
-	t.Back.Revived = true
+	t.Rollback.KubeletRestarted = true
 	if err := r.saveChange(t); err != nil {
 		r.Log.WithError(err).Error("failed to record the kubelet restart; restarting it anyway")
 	}
 	r.logFor(t.From).Warn("restarting the kubelet: it started without its API server and cannot terminate the old Pod")
-	if err := runCommand(ctx, r.RestartKubelet); err != nil {
+	if err := runCommand(ctx, r.RestartKubeletCommand); err != nil {
 		return fmt.Errorf("restart the kubelet: %w; restart it manually so that it starts the restored manifests", err)
 	}
 	return nil
@@ -169,7 +169,7 @@ func runCommand(ctx context.Context, args []string) error {
 }
 
 // RollbackInfo is a read-only view of a change that is being rolled back, and of the state when the rollback began.
-type Failing struct {
+type RollbackInfo struct {
 	Change state.Transaction
 	State  state.State
 
@@ -178,16 +178,16 @@ type Failing struct {
 }
 
 // ActiveRollback returns the rollback in progress, or nil. It is safe to call from any goroutine.
-func (r *Rollout) Failing() *Failing { return r.activeRollback.Load() }
+func (r *Rollout) ActiveRollback() *RollbackInfo { return r.activeRollback.Load() }
 
 // HasManifest reports whether a manifest belongs to either end of the change, in which case its images were already pulled.
-func (i *Failing) Knows(manifest render.Manifest) bool {
+func (i *RollbackInfo) HasManifest(manifest render.Manifest) bool {
 	return containsManifest(i.from, manifest) || containsManifest(i.to, manifest)
 }
 
 // CanBeReplacedBy reports whether the rollback should be aborted in favor of a revision. The revision must differ from
 // both ends of the change, and must not be blocked, backing off or held. An operator's revision ignores the backoff.
-func (i *Failing) MayReplace(next state.Revision) bool {
+func (i *RollbackInfo) CanBeReplacedBy(next state.Revision) bool {
 	isPartOfChange := next.Digest == i.Change.To.Digest || next.Digest == i.Change.From.Digest
 	if i.isHeld(next) || isPartOfChange {
 		return false
@@ -199,7 +199,7 @@ func (i *Failing) MayReplace(next state.Revision) bool {
 }
 
 // isHeld reports whether a hold would delay a revision.
-func (i *Failing) isHeld(next state.Revision) bool {
+func (i *RollbackInfo) isHeld(next state.Revision) bool {
 	holds := i.readHolds()
 	var affected []string
 	for _, manifest := range union(next.Manifests, i.from, i.to) {
@@ -209,5 +209,5 @@ func (i *Failing) isHeld(next state.Revision) bool {
 		}
 	}
 	isNodeHeld := holds.Node != nil && !isAllowedByHold(*holds.Node, next.Digest)
-	return isNodeHeld || len(holds.Among(affected)) > 0
+	return isNodeHeld || len(holds.FilterHeld(affected)) > 0
 }

@@ -37,12 +37,12 @@ func (r *Rollout) pinManifest(t *transaction, manifest render.Manifest) error {
 	t.From = from.Origin
 	t.from = from.Manifests
 	var confirmedErr error
-	if confirmed := r.History.State().Confirmed; confirmed != nil && confirmed.Commit != "" {
+	if confirmed := r.Store.State().Confirmed; confirmed != nil && confirmed.Commit != "" {
 		set, err := r.loadRevision(confirmed.Digest)
 		if err == nil && set.Of(manifest.File) != nil { // An adopted file is not in the set, and must not become owned.
 			var merged state.Revision
 			merged, err = r.stageMergedRevision(*confirmed, set, manifest, subject)
-			t.Keeps = &merged.Origin
+			t.PinnedRevision = &merged.Origin
 		}
 		confirmedErr = err
 	}
@@ -62,7 +62,7 @@ func (r *Rollout) stageMergedRevision(origin state.Origin, set render.Manifests,
 	merged := state.Revision{Origin: origin, Manifests: union(render.Manifests{manifest}, set)}
 	merged.Digest = merged.Manifests.Digest()
 	merged.Subject = subject
-	err := r.History.Stage(merged)
+	err := r.Store.Stage(merged)
 	if err != nil { // A full disk must not bring back the old etcd, so this process keeps the revision in memory.
 		r.cacheRevision(merged.Digest, merged.Manifests)
 	}
@@ -72,13 +72,13 @@ func (r *Rollout) stageMergedRevision(origin state.Origin, set render.Manifests,
 // stageRollbackTarget writes the revisions that a rollback may confirm, before the state refers to them as confirmed.
 func (r *Rollout) stageRollbackTarget(t *transaction) error {
 	origins := []state.Origin{t.From}
-	if t.Keeps != nil {
-		origins = append(origins, *t.Keeps)
+	if t.PinnedRevision != nil {
+		origins = append(origins, *t.PinnedRevision)
 	}
 	for _, origin := range origins {
 		manifests, err := r.loadRevision(origin.Digest)
 		if err == nil {
-			err = r.History.Stage(state.Revision{Origin: origin, Manifests: manifests})
+			err = r.Store.Stage(state.Revision{Origin: origin, Manifests: manifests})
 		}
 		if err != nil {
 			return err
@@ -93,6 +93,6 @@ func (t *transaction) isIrreversible(next render.Manifest) bool {
 	if old == nil {
 		return false
 	}
-	objections := guard.Objections(guard.Change{Before: render.Manifests{next}, After: render.Manifests{*old}})
+	objections := guard.Check(guard.Change{Before: render.Manifests{next}, After: render.Manifests{*old}})
 	return slices.ContainsFunc(objections, func(o guard.Objection) bool { return o.Guard == nodeselect.EtcdVersion })
 }

@@ -21,7 +21,7 @@ import (
 func TestTheHealthCheckOfTheWayBackIsAboutTheWholeSet(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		if image(m.read("web.yaml")) == "web:bad" { // it takes etcd's disk
 			return &health.UnhealthyError{Reason: "etcd is slow"}
 		}
@@ -29,7 +29,7 @@ func TestTheHealthCheckOfTheWayBackIsAboutTheWholeSet(t *testing.T) {
 	}
 	next := revision("c2", "etcd=etcd:2", "web=web:bad")
 	m.apply(next, lifecycle.RolledBack)
-	if stored := m.History.State(); stored.Rejection(next.Digest) == nil || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
+	if stored := m.Store.State(); stored.Rejection(next.Digest) == nil || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
 		t.Errorf("state %+v, files %s", stored, m.files())
 	}
 }
@@ -38,7 +38,7 @@ func TestWhatIsRolledBackWithoutBlameBacksOffLongerEachTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachine(t)
 		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
-		m.judge = func(_ context.Context, want health.Want) error {
+		m.judge = func(_ context.Context, want health.DesiredState) error {
 			if image(want.Running[0]) == "etcd:2" {
 				return errors.New("the kubelet does not answer")
 			}
@@ -53,7 +53,7 @@ func TestWhatIsRolledBackWithoutBlameBacksOffLongerEachTime(t *testing.T) {
 		}
 		m.judge = unhealthyWith("none")
 		m.apply(next, lifecycle.Confirmed)
-		if stored := m.History.State(); len(stored.Rejected)+len(stored.Deferred) != 0 {
+		if stored := m.Store.State(); len(stored.Rejected)+len(stored.Deferred) != 0 {
 			t.Errorf("state %+v", stored)
 		}
 	})
@@ -65,7 +65,7 @@ func TestAStateThatCannotBeWrittenDoesNotKeepTheBadRevisionInPlace(t *testing.T)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	file := filepath.Join(m.state, "state.json")
 	kept := filepath.Join(t.TempDir(), "state.json")
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		if image(want.Running[0]) != "etcd:bad" {
 			return nil
 		}
@@ -98,7 +98,7 @@ func TestAStateThatCannotBeWrittenDoesNotKeepTheBadRevisionInPlace(t *testing.T)
 func TestAFileThatVanishesDuringAChangeIsNoSuccess(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		if image(want.Running[0]) == "etcd:2" {
 			return os.Remove(filepath.Join(m.dir, "etcd.yaml"))
 		}
@@ -108,7 +108,7 @@ func TestAFileThatVanishesDuringAChangeIsNoSuccess(t *testing.T) {
 	if !strings.Contains(err.Error(), "another process removed or edited etcd.yaml") || m.files() != "etcd.yaml=etcd:1" {
 		t.Errorf("%v; the folder has %s", err, m.files())
 	}
-	if rejected := m.History.State().Rejected; len(rejected) != 0 {
+	if rejected := m.Store.State().Rejected; len(rejected) != 0 {
 		t.Errorf("blocked for it: %+v", rejected)
 	}
 }
@@ -119,7 +119,7 @@ func TestWhatSomebodyElseRemovesDuringAChangeIsNotHeldAgainstTheRevision(t *test
 	m.apply(revision("c1", "etcd=etcd:1", "web=web:1"), lifecycle.Confirmed)
 	next := revision("c2", "etcd=etcd:1", "web=web:2")
 	var remove sync.Once
-	m.judge = func(context.Context, health.Want) error {
+	m.judge = func(context.Context, health.DesiredState) error {
 		if image(m.read("web.yaml")) != "web:2" {
 			return nil
 		}
@@ -127,7 +127,7 @@ func TestWhatSomebodyElseRemovesDuringAChangeIsNotHeldAgainstTheRevision(t *test
 		return &health.UnhealthyError{Reason: "etcd does not answer"}
 	}
 	m.apply(next, lifecycle.RolledBack)
-	if stored := m.History.State(); stored.Rejection(next.Digest) != nil || !stored.Deferred.Has(next.Digest) || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
+	if stored := m.Store.State(); stored.Rejection(next.Digest) != nil || !stored.Deferred.Has(next.Digest) || m.files() != "etcd.yaml=etcd:1 web.yaml=web:1" {
 		t.Errorf("state %+v, files %s", stored, m.files())
 	}
 }
@@ -145,7 +145,7 @@ func TestAPullThatIsStoppedRefusesNothing(t *testing.T) {
 func TestNoTwoWritesHaveTheSameAttempt(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
-	m.judge = func(context.Context, health.Want) error { return errors.New("unhealthy") }
+	m.judge = func(context.Context, health.DesiredState) error { return errors.New("unhealthy") }
 	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded)
 	seen := map[int]bool{m.read("etcd.yaml").Stamp.Attempt: true}
 	for range 3 {
@@ -163,7 +163,7 @@ func TestARepairThatDoesNotHelpIsNotCalledRolledBack(t *testing.T) {
 	next := revision("c1", "etcd=etcd:1")
 	m.apply(next, lifecycle.Confirmed)
 	m.write("etcd.yaml", pod("etcd", "edited"))
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "unhealthy"} }
+	m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "unhealthy"} }
 	m.apply(next, lifecycle.Degraded)
 	m.judge = unhealthyWith("none")
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed || err != nil {
@@ -181,8 +181,8 @@ func TestAnEditIsPutRightAlsoWhileGitNamesABlockedRevision(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.apply(bad, lifecycle.Confirmed) // the confirmed revision, that is
-	if m.files() != "etcd.yaml=etcd:1" || m.History.State().Confirmed.Commit != "c1" {
-		t.Errorf("the folder has %q, confirmed is %s", m.files(), m.History.State().Confirmed.Commit)
+	if m.files() != "etcd.yaml=etcd:1" || m.Store.State().Confirmed.Commit != "c1" {
+		t.Errorf("the folder has %q, confirmed is %s", m.files(), m.Store.State().Confirmed.Commit)
 	}
 	m.apply(bad, lifecycle.Refused)
 }
@@ -194,7 +194,7 @@ func TestAChangeWhoseRevisionTheDiskLostIsMendedOrReplaced(t *testing.T) {
 			m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 			bad := revision("c2", "etcd=etcd:bad")
 			ctx, cancel := context.WithCancel(t.Context())
-			m.judge = func(context.Context, health.Want) error { cancel(); return context.Cause(ctx) }
+			m.judge = func(context.Context, health.DesiredState) error { cancel(); return context.Cause(ctx) }
 			m.Apply(ctx, bad) //nolint:errcheck // it is stopped
 			m.stop()
 			if err := os.RemoveAll(filepath.Join(m.state, "revisions", bad.Digest)); err != nil {
@@ -236,10 +236,12 @@ func TestTheConfirmedRevisionIsNeverBlocked(t *testing.T) {
 	m.write("etcd.yaml", pod("etcd", "etcd:1"))
 	good := revision("c0", "haproxy=haproxy:1")
 	m.apply(good, lifecycle.Confirmed)
-	m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "the disk is slow"} }
+	m.judge = func(context.Context, health.DesiredState) error {
+		return &health.UnhealthyError{Reason: "the disk is slow"}
+	}
 	m.apply(revision("c1", "haproxy=haproxy:1", "etcd=etcd:2"), lifecycle.Degraded)
 	slow := true
-	m.judge = func(context.Context, health.Want) error {
+	m.judge = func(context.Context, health.DesiredState) error {
 		if slow {
 			slow = false
 			return &health.UnhealthyError{Reason: "the disk is slow once more"}
@@ -247,7 +249,7 @@ func TestTheConfirmedRevisionIsNeverBlocked(t *testing.T) {
 		return nil
 	}
 	m.Apply(t.Context(), good) //nolint:errcheck // whatever it comes to
-	if m.History.State().Rejection(good.Digest) != nil {
+	if m.Store.State().Rejection(good.Digest) != nil {
 		t.Error("the confirmed revision is blocked")
 	}
 }
@@ -272,7 +274,7 @@ func TestARemovalThatFreesAPortBelongsToTheWaveOfWhoTakesIt(t *testing.T) {
 		return r
 	}
 	m.apply(set("c1", "apiserver-old"), lifecycle.Confirmed)
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		for _, manifest := range want.Running {
 			if _, err := os.Stat(filepath.Join(m.dir, "kube-apiserver.yaml")); manifest.Name == "kube-scheduler" && err != nil {
 				return &health.UnhealthyError{Reason: "the scheduler exits without an API server"}
@@ -296,7 +298,7 @@ func TestAManifestIsWrittenOnceMoreWhenTheOldPodHasEnded(t *testing.T) {
 			first = m.read("etcd.yaml").Stamp.Attempt
 			return ended, err
 		}
-		m.judge = func(_ context.Context, want health.Want) error {
+		m.judge = func(_ context.Context, want health.DesiredState) error {
 			if got := want.Running[0].Stamp.Attempt; first <= before || got != first+more {
 				t.Errorf("ended %v: attempt %d is wanted, %d was written first, and %d before", ended, got, first, before)
 			}

@@ -32,20 +32,20 @@ const maxAgentCrashes = 5
 
 // Rollout applies changes to one node. It is not safe for concurrent use, except for ActiveRollback.
 type Rollout struct {
-	Dir     *manifestdir.Dir
-	History *state.Store
-	Log     logrus.FieldLogger
-	Node    Node
+	Dir   *manifestdir.Dir
+	Store *state.Store
+	Log   logrus.FieldLogger
+	Node  Node
 	// KubeletConfig holds the kubelet settings that the guards need.
-	Kubelet guard.Node
+	KubeletConfig guard.Node
 	// Etcd is consulted before an etcd member is stopped. If it is nil, the etcd checks are skipped.
-	Etcd *Etcd
+	Etcd *EtcdHooks
 	// Peers keeps the API servers of the cluster from restarting at the same time. If it is nil, this node does not wait
 	// for other nodes.
 	Peers *peers.Tracker
 	// NormalPods returns the state of the Pods that a stand-in replaces; see health.Node. If it is nil, revisions with
 	// stand-ins are refused.
-	NormalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Facts, error)
+	NormalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
 	// Mirrors provides access to this node's mirror Pods. If it is nil, they cannot be renewed, so no Pod is updated in
 	// place.
 	Mirrors Mirrors
@@ -55,11 +55,11 @@ type Rollout struct {
 	// InterruptAPIServer kills the API server when the manifest of etcd is replaced; see interruptAPIServerForEtcd.
 	InterruptAPIServer bool
 	// RestartKubeletCommand, if not empty, is the command that restarts the kubelet; see restartStuckKubelet.
-	RestartKubelet []string
+	RestartKubeletCommand []string
 	// Progress, if not nil, receives a description of each step for display.
 	Progress func(step string)
 	// HealthTimeout is the timeout of a health check. It is only used in progress messages, which omit it if it is zero.
-	Deadline time.Duration
+	HealthTimeout time.Duration
 
 	// revisionCache holds the revisions that were read from disk and verified, keyed by digest.
 	revisionCache map[string]render.Manifests
@@ -67,7 +67,7 @@ type Rollout struct {
 	lastAttempt int
 	// change is the change in progress. It may be ahead of the stored state if the disk is full.
 	change         *state.Transaction
-	activeRollback atomic.Pointer[Failing]
+	activeRollback atomic.Pointer[RollbackInfo]
 
 	fleetRefusal fleetRefusal
 	pullBackoff  pullBackoff
@@ -82,18 +82,18 @@ type Rollout struct {
 type Options struct {
 	// LeaveDrift keeps manual edits in place unless a new revision is applied.
 	LeaveDrift bool
-	// PutBack undoes all manual edits at an operator's request, including upgrades of the control plane.
-	PutsBack bool
+	// ForceRepair undoes all manual edits at an operator's request, including upgrades of the control plane.
+	ForceRepair bool
 
 	// AcquireSlot returns nil once the node holds a rollout slot. A *PreflightError makes the change wait, and any other
 	// error refuses it. If AcquireSlot is nil, no slot is needed.
-	Acquire func(ctx context.Context, next state.Revision, changesEtcd bool) error
+	AcquireSlot func(ctx context.Context, next state.Revision, changesEtcd bool) error
 	// CheckFix returns an error if other nodes object to a fix, which needs no rollout slot.
-	Against func(ctx context.Context, next state.Revision) error
+	CheckFix func(ctx context.Context, next state.Revision) error
 	// CheckCurrent returns an error if a revision was superseded while it was waiting.
-	Current func(ctx context.Context, next state.Revision) error
+	CheckCurrent func(ctx context.Context, next state.Revision) error
 	// OnRollback is called when a rollback starts. The function that it returns is called when the rollback ends.
-	RollsBack func(context.Context) (done func())
+	OnRollback func(context.Context) (done func())
 	// IsAlone reports whether an operator has requested that the node not wait for its peers. The result can change in
 	// the middle of a change.
 	IsAlone func() bool
@@ -129,15 +129,15 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (li
 // handlePreflightFailure returns the outcome for a change that has not started. While a revision is refused or waiting,
 // drift from the confirmed revision is still repaired.
 func (r *Rollout) handlePreflightFailure(ctx context.Context, p *plan, cause error) (lifecycle.Outcome, error) {
-	var preflightErr *No
+	var preflightErr *PreflightError
 	switch {
 	case errors.Is(cause, errDirectoryChanged) && p.next.Source == state.SourceConfirmed:
-		return r.Heal(ctx, p.Options) // The target of a drift repair depends on the manifest directory.
+		return r.RepairDrift(ctx, p.Options) // The target of a drift repair depends on the manifest directory.
 	case errors.Is(cause, errDirectoryChanged):
 		return r.Apply(ctx, p.next, p.Options)
 	case errors.Is(cause, errNothingToDo):
 		if p.isTargetConfirmed && len(p.revertedUpgrades()) > 0 {
-			if outcome, err := r.Heal(ctx, p.Options); outcome != lifecycle.Unchanged {
+			if outcome, err := r.RepairDrift(ctx, p.Options); outcome != lifecycle.Unchanged {
 				return outcome, err
 			}
 		}
@@ -148,7 +148,7 @@ func (r *Rollout) handlePreflightFailure(ctx context.Context, p *plan, cause err
 	if !r.canRepairDriftInstead(p) {
 		return preflightErr.outcome(), cause
 	}
-	if outcome, err := r.Heal(ctx, p.Options); outcome != lifecycle.Unchanged && outcome != lifecycle.Held {
+	if outcome, err := r.RepairDrift(ctx, p.Options); outcome != lifecycle.Unchanged && outcome != lifecycle.Held {
 		return outcome, errors.Join(cause, err)
 	}
 	return preflightErr.outcome(), cause
@@ -161,7 +161,7 @@ func (r *Rollout) canRepairDriftInstead(p *plan) bool {
 	if !isNewCommit || p.replaces != nil {
 		return false
 	}
-	confirmed := r.History.State().Confirmed
+	confirmed := r.Store.State().Confirmed
 	if confirmed == nil || confirmed.Digest == p.next.Digest {
 		return false
 	}
@@ -170,7 +170,7 @@ func (r *Rollout) canRepairDriftInstead(p *plan) bool {
 
 // RepairDrift undoes manual edits to the confirmed revision, in a transaction like any other change. It returns
 // Unchanged if there is no drift or the options keep it.
-func (r *Rollout) Heal(ctx context.Context, o Options) (lifecycle.Outcome, error) {
+func (r *Rollout) RepairDrift(ctx context.Context, o Options) (lifecycle.Outcome, error) {
 	if r.openChange() != nil || o.LeaveDrift {
 		return lifecycle.Unchanged, nil
 	}
@@ -178,7 +178,7 @@ func (r *Rollout) Heal(ctx context.Context, o Options) (lifecycle.Outcome, error
 	if err != nil {
 		return lifecycle.Failed, err
 	}
-	if !o.PutsBack {
+	if !o.ForceRepair {
 		scan, err := r.Dir.Scan()
 		if err != nil {
 			return lifecycle.Failed, err
@@ -205,7 +205,7 @@ func (r *Rollout) Resume(ctx context.Context, o Options) (lifecycle.Outcome, err
 	if err := r.checkDegradedHolds(*change); err != nil {
 		return lifecycle.Degraded, err
 	}
-	if err := r.Dir.Check(); err != nil { // The directory may be mounted late, which must not count against the revision.
+	if err := r.Dir.CheckExists(); err != nil { // The directory may be mounted late, which must not count against the revision.
 		return lifecycle.Failed, err
 	}
 	defer r.useStandInCheck(o)()
@@ -227,12 +227,12 @@ func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (
 	}
 	r.volumes().writeVolumesOfChange(t)
 	t.options = o
-	t.stopMeter = r.Node.MeterAPIServer(ctx, t.Away != nil, t.from, t.to)
+	t.stopMeter = r.Node.MeasureAPIServerDowntime(ctx, t.Downtime != nil, t.from, t.to)
 	defer t.stopMeter()
-	if !t.RolledBack() {
+	if !t.IsRollingBack() {
 		installErr := r.installTarget(ctx, t)
 		upgrades := r.findConcurrentUpgrades(t)
-		isDriftRepair := t.Kind == state.KindDriftRepair && t.Stuck == ""
+		isDriftRepair := t.Kind == state.KindDriftRepair && t.StuckReason == ""
 		switch {
 		case installErr == nil:
 			return r.confirmChange(t)
@@ -252,7 +252,7 @@ func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (
 	}
 	outcome, err := r.finishRollback(ctx, t)
 	if errors.Is(err, errEtcdPinned) {
-		t.Away = t.measureDowntime()
+		t.Downtime = t.measureDowntime()
 		return r.finishChange(ctx, t, o)
 	}
 	return outcome, err
@@ -261,14 +261,14 @@ func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (
 // finishRollback restores the old revision and records the result. It returns errEtcdPinned if keeping the upgraded etcd
 // leaves nothing to roll back.
 func (r *Rollout) finishRollback(ctx context.Context, t *transaction) (lifecycle.Outcome, error) {
-	if t.options.RollsBack != nil {
-		defer t.options.RollsBack(ctx)()
+	if t.options.OnRollback != nil {
+		defer t.options.OnRollback(ctx)()
 	}
-	r.activeRollback.Store(&Failing{Change: t.Clone(), State: r.History.State(), from: t.from, to: t.to, readHolds: r.History.Holds})
+	r.activeRollback.Store(&RollbackInfo{Change: t.Clone(), State: r.Store.State(), from: t.from, to: t.to, readHolds: r.Store.Holds})
 	defer r.activeRollback.Store(nil)
 	err := r.restoreOldRevision(ctx, t)
 	switch {
-	case !t.RolledBack():
+	case !t.IsRollingBack():
 		return lifecycle.Degraded, errEtcdPinned
 	case err == nil:
 		return r.confirmRollback(t)
@@ -290,7 +290,7 @@ func (r *Rollout) installTarget(ctx context.Context, t *transaction) error {
 		set:              t.target(),
 		leftover:         t.removableManifests(t.from, t.replaced),
 		baseAttempt:      t.Attempt,
-		hasTimedOut:      t.Stuck != "",
+		hasTimedOut:      t.StuckReason != "",
 		mayBeTerminating: t.isResumed || t.replacesActiveChange,
 		exemptFiles:      t.findExemptFiles(),
 	})

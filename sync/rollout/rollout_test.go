@@ -24,7 +24,7 @@ func TestAGoodRevisionIsConfirmedAndStamped(t *testing.T) {
 	if stamp := m.read("etcd.yaml").Stamp; stamp.Digest != next.Manifests[0].Digest || stamp.Attempt == 0 {
 		t.Errorf("stamp %+v", stamp)
 	}
-	if state := m.History.State(); state.Confirmed.Commit != "c1" || state.InProgress != nil {
+	if state := m.Store.State(); state.Confirmed.Commit != "c1" || state.InProgress != nil {
 		t.Errorf("state %+v", state)
 	}
 	m.apply(next, lifecycle.Unchanged)
@@ -34,9 +34,9 @@ func TestPodsChangeOneAtATimeInTheOrderOfTheirWaves(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "web=web:1", "old=old:1"), lifecycle.Confirmed)
 	var looks []string
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		var gone []string
-		for _, manifest := range want.Gone {
+		for _, manifest := range want.Removed {
 			gone = append(gone, manifest.Name)
 		}
 		looks = append(looks, fmt.Sprintf("%s / %d wanted, gone %v", m.files(), len(want.Running), gone))
@@ -59,7 +59,7 @@ func TestPodsOfLaterWavesAreNotJudgedBeforeTheirTime(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "kube-apiserver=api:1", "kube-scheduler=s:1"), lifecycle.Confirmed)
 	var looks []int
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		looks = append(looks, len(want.Running))
 		return nil
 	}
@@ -86,7 +86,7 @@ func TestABadRevisionIsRolledBackAndNotTriedAgain(t *testing.T) {
 	if !strings.Contains(err.Error(), "api:bad does not start") {
 		t.Errorf("the refusal does not give the reason: %v", err)
 	}
-	if got := m.History.State().Confirmed.Commit; got != "c1" {
+	if got := m.Store.State().Confirmed.Commit; got != "c1" {
 		t.Errorf("confirmed %s", got)
 	}
 	m.apply(revision("c3", "etcd=etcd:2", "kube-apiserver=api:2"), lifecycle.Confirmed)
@@ -96,21 +96,21 @@ func TestIfTheOldRevisionIsUnhealthyTooTheNewOneIsNotBlamed(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	unhealthy := &health.UnhealthyError{Reason: "the disk is slow"}
-	m.judge = func(context.Context, health.Want) error { return unhealthy }
+	m.judge = func(context.Context, health.DesiredState) error { return unhealthy }
 	next := revision("c2", "etcd=etcd:2")
 	m.apply(next, lifecycle.Degraded)
 	if got := m.files(); got != "etcd.yaml=etcd:1" {
 		t.Error(got)
 	}
-	if state := m.History.State(); state.Phase() != "Degraded" || len(state.Rejected) != 0 {
+	if state := m.Store.State(); state.Phase() != "Degraded" || len(state.Rejected) != 0 {
 		t.Errorf("state %+v", state)
 	}
 	m.apply(next, lifecycle.Degraded) // nothing new to try
-	m.judge = func(context.Context, health.Want) error { return nil }
+	m.judge = func(context.Context, health.DesiredState) error { return nil }
 	if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 		t.Errorf("outcome %s once the node is healthy again", outcome)
 	}
-	if state := m.History.State(); len(state.Rejected) != 0 || state.InProgress != nil {
+	if state := m.Store.State(); len(state.Rejected) != 0 || state.InProgress != nil {
 		t.Errorf("state %+v", state)
 	}
 	m.apply(next, lifecycle.Refused) // not at once: each try is an outage
@@ -119,7 +119,7 @@ func TestIfTheOldRevisionIsUnhealthyTooTheNewOneIsNotBlamed(t *testing.T) {
 func TestAFixReplacesAChangeThatLeftTheNodeDegraded(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		if image(want.Running[0]) == "etcd:3" {
 			return nil
 		}
@@ -202,7 +202,7 @@ func TestNothingIsBegunWhileHealthCannotBeChecked(t *testing.T) {
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	m.answers = func(context.Context) error { return errors.New("the kubelet does not answer") }
 	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Refused)
-	m.answers = func(context.Context) error { return fmt.Errorf("ask: %w", health.ErrInitialising) }
+	m.answers = func(context.Context) error { return fmt.Errorf("ask: %w", health.ErrKubeletInitializing) }
 	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Refused) // the kubelet would not stop the old Pod
 	m.apply(revision("c3", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	if got := m.files(); got != "etcd.yaml=etcd:1 kube-apiserver.yaml=api:1" {
@@ -214,7 +214,7 @@ func TestACommitThatChangesNothingHereIsNoted(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	m.apply(revision("c2", "etcd=etcd:1"), lifecycle.Unchanged)
-	if got := m.History.State().Confirmed.Commit; got != "c2" {
+	if got := m.Store.State().Confirmed.Commit; got != "c2" {
 		t.Errorf("confirmed commit %s", got)
 	}
 }

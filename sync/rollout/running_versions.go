@@ -12,7 +12,7 @@ import (
 func (r *Rollout) runningVersions(ctx context.Context, inPlace render.Manifests) map[string]string {
 	versions := map[string]string{}
 	for _, manifest := range inPlace {
-		for _, component := range controlplane.Of(manifest.Pod) {
+		for _, component := range controlplane.Detect(manifest.Pod) {
 			if component.Version() != nil {
 				continue
 			}

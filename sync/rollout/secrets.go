@@ -15,8 +15,8 @@ import (
 func (r *Rollout) checkSecrets(_ context.Context, p *plan) error {
 	for _, manifest := range p.incomingManifests() {
 		for _, volume := range r.volumes().mountedVolumes(manifest) {
-			if err := r.Volumes.Dir.CanOpen(volume); err != nil {
-				return newRefusalError(ForSecrets, fmt.Errorf("this node cannot decrypt a Secret that Pod %s mounts: %w; nothing was changed on this node", manifest, err))
+			if err := r.Volumes.Dir.CheckDecryptable(volume); err != nil {
+				return newRefusalError(CheckSecrets, fmt.Errorf("this node cannot decrypt a Secret that Pod %s mounts: %w; nothing was changed on this node", manifest, err))
 			}
 		}
 	}
@@ -31,7 +31,7 @@ func (v volumeManager) secretWarnings(next state.Revision) []state.Warning {
 	if len(active) == 0 {
 		return nil
 	}
-	rendered := map[string]configmap.Folder{}
+	rendered := map[string]configmap.Directory{}
 	for _, manifest := range next.Manifests {
 		for _, volume := range manifest.Volumes {
 			if _, isKnown := rendered[volume.Digest()]; !isKnown { // Store.SaveVolumes also stores the first one.
@@ -39,11 +39,11 @@ func (v volumeManager) secretWarnings(next state.Revision) []state.Warning {
 			}
 		}
 	}
-	var encrypted []configmap.Folder
+	var encrypted []configmap.Directory
 	for _, m := range active {
 		volume, isRendered := rendered[m.digest]
 		if !isRendered {
-			volume, _ = v.store.Volume(m.digest) // Without a copy there is nothing to decrypt.
+			volume, _ = v.store.LoadVolume(m.digest) // Without a copy there is nothing to decrypt.
 		}
 		if volumes.IsEncrypted(volume) {
 			encrypted = append(encrypted, volume)
@@ -73,13 +73,13 @@ func (v volumeManager) secretWarnings(next state.Revision) []state.Warning {
 
 // mountedVolumes returns the content of the volumes that a Pod mounts, from Git or from the store. It omits volumes whose
 // content is unavailable.
-func (v volumeManager) mountedVolumes(manifest render.Manifest) []configmap.Folder {
+func (v volumeManager) mountedVolumes(manifest render.Manifest) []configmap.Directory {
 	if len(manifest.Volumes) > 0 {
 		return manifest.Volumes
 	}
-	var stored []configmap.Folder
-	for _, digest := range configmap.Named(manifest.Data) {
-		if volume, err := v.store.Volume(digest); err == nil {
+	var stored []configmap.Directory
+	for _, digest := range configmap.ReferencedDigests(manifest.Data) {
+		if volume, err := v.store.LoadVolume(digest); err == nil {
 			stored = append(stored, volume)
 		}
 	}

@@ -30,30 +30,30 @@ func (r *Rollout) acquireSlot(ctx context.Context, p *plan) error {
 		}
 		return nil
 	}
-	return r.queryFleet(ctx, p, func() error { return p.Acquire(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange)) })
+	return r.queryFleet(ctx, p, func() error { return p.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange)) })
 }
 
 // checkNotBlockedByFleet refuses a fix that another node has blocked. For an update, acquireSlot makes that check.
 func (r *Rollout) checkNotBlockedByFleet(ctx context.Context, p *plan) error {
-	if p.Against == nil || p.replaces == nil {
+	if p.CheckFix == nil || p.replaces == nil {
 		return nil
 	}
 	if r.isHeldAtTarget(p) {
 		return nil
 	}
-	return r.queryFleet(ctx, p, func() error { return p.Against(ctx, p.next) })
+	return r.queryFleet(ctx, p, func() error { return p.CheckFix(ctx, p.next) })
 }
 
 // needsSlot reports whether a change needs a rollout slot. A change to the revision that an operator holds the node at
 // never does, even if it comes from Git.
 func (r *Rollout) needsSlot(p *plan) bool {
-	hasSlots := p.Acquire != nil
+	hasSlots := p.AcquireSlot != nil
 	return hasSlots && p.policy().needsSlot && !r.isHeldAtTarget(p)
 }
 
 // DependsOnOtherNodes reports whether a revision is waiting for a rollout slot, for etcd or for a peer.
-func DependsOnOtherNodes(w state.Waits) bool {
-	return slices.Contains([]string{ForSlot, ForEtcd, ForPeers}, w.For)
+func DependsOnOtherNodes(w state.Wait) bool {
+	return slices.Contains([]string{CheckSlot, CheckEtcd, CheckPeers}, w.Check)
 }
 
 // queryFleet calls query, unless other nodes have recently refused the same commit.
@@ -62,10 +62,10 @@ func (r *Rollout) queryFleet(ctx context.Context, p *plan, query func() error) e
 		return r.fleetRefusal.err
 	}
 	err := query()
-	isRefusal := err != nil && !errors.As(err, new(*No))
+	isRefusal := err != nil && !errors.As(err, new(*PreflightError))
 	if !isRefusal || ctx.Err() != nil {
 		return err
 	}
-	r.fleetRefusal = fleetRefusal{commit: p.next.Commit, err: newRefusalError(ForSlot, err), retryAt: time.Now().Add(fleetRetryInterval)}
+	r.fleetRefusal = fleetRefusal{commit: p.next.Commit, err: newRefusalError(CheckSlot, err), retryAt: time.Now().Add(fleetRetryInterval)}
 	return r.fleetRefusal.err
 }

@@ -23,7 +23,7 @@ type others struct {
 
 func (m *machine) among() *others {
 	o := &others{}
-	m.Acquire = func(_ context.Context, next state.Revision, _ bool) error {
+	m.AcquireSlot = func(_ context.Context, next state.Revision, _ bool) error {
 		o.asked = append(o.asked, next.Commit)
 		return o.answer
 	}
@@ -38,7 +38,7 @@ func (o *others) were(t *testing.T, want string) {
 	o.asked = nil
 }
 
-var notNow = &rollout.No{Waits: state.Waits{For: rollout.ForSlot, Reason: "node b holds the slot"}}
+var notNow = &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckSlot, Reason: "node b holds the slot"}}
 
 func TestANodeThatHasToWaitForItsSlotIsLeftAsItIs(t *testing.T) {
 	m := newMachine(t)
@@ -62,7 +62,7 @@ func TestANodeThatHasToWaitForItsSlotIsLeftAsItIs(t *testing.T) {
 			t.Errorf("the reason is not told: %v", err)
 		}
 		o.were(t, "c2")
-		if state() != before || m.History.State().InProgress != nil {
+		if state() != before || m.Store.State().InProgress != nil {
 			t.Errorf("%s, and something is written", c.outcome)
 		}
 	}
@@ -141,12 +141,12 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		o := running(m)
 		o.answer = nil
 		ctx, cancel := context.WithCancel(t.Context())
-		m.judge = func(context.Context, health.Want) error { cancel(); return context.Canceled }
+		m.judge = func(context.Context, health.DesiredState) error { cancel(); return context.Canceled }
 		if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != lifecycle.Interrupted {
 			t.Fatal(outcome, err)
 		}
 		m.stop()
-		m.judge = func(context.Context, health.Want) error { return nil }
+		m.judge = func(context.Context, health.DesiredState) error { return nil }
 		m.start()
 		o = m.among()
 		o.answer = notNow
@@ -159,11 +159,11 @@ func TestWhatNeedsNoSlot(t *testing.T) {
 		m := newMachine(t)
 		o := running(m)
 		o.answer = nil
-		m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+		m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 		m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
 		o.were(t, "c2")
 		o.answer = notNow
-		m.judge = func(context.Context, health.Want) error { return nil }
+		m.judge = func(context.Context, health.DesiredState) error { return nil }
 		m.apply(revision("c3", "etcd=etcd:3"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 		o.were(t, "")
 	})
@@ -191,14 +191,14 @@ func TestASlotIsAskedForWhenAllElseIsThere(t *testing.T) {
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	var steps []string
 	m.Images = func(context.Context, render.Manifests) error { steps = append(steps, "pull"); return nil }
-	m.Acquire = func(context.Context, state.Revision, bool) error {
+	m.AcquireSlot = func(context.Context, state.Revision, bool) error {
 		steps = append(steps, "slot")
-		if m.History.State().InProgress != nil || m.files() != "etcd.yaml=etcd:1" {
+		if m.Store.State().InProgress != nil || m.files() != "etcd.yaml=etcd:1" {
 			t.Error("the change has begun already")
 		}
 		return nil
 	}
-	m.judge = func(context.Context, health.Want) error { steps = append(steps, "observe"); return nil }
+	m.judge = func(context.Context, health.DesiredState) error { steps = append(steps, "observe"); return nil }
 	m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	if got := strings.Join(steps, " "); !strings.HasPrefix(got, "pull slot observe") {
 		t.Error(got)
@@ -216,11 +216,11 @@ func TestAnAgentThatIsStoppedWhileItAsksForASlotBeginsNothing(t *testing.T) {
 			m := newMachine(t)
 			m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 			ctx, cancel := context.WithCancel(t.Context())
-			m.Acquire = func(context.Context, state.Revision, bool) error { cancel(); return answer }
+			m.AcquireSlot = func(context.Context, state.Revision, bool) error { cancel(); return answer }
 			if outcome, err := m.Apply(ctx, revision("c2", "etcd=etcd:2")); outcome != lifecycle.Failed || !errors.Is(err, context.Canceled) {
 				t.Errorf("%s, %v", outcome, err)
 			}
-			if m.files() != "etcd.yaml=etcd:1" || m.History.State().InProgress != nil {
+			if m.files() != "etcd.yaml=etcd:1" || m.Store.State().InProgress != nil {
 				t.Error("something has begun")
 			}
 		})

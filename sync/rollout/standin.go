@@ -27,8 +27,8 @@ const (
 
 // standInState holds the state of the stand-ins between checks.
 type standInState struct {
-	watches  map[string]standin.Watch // watches is keyed by file name.
-	pulledAt time.Time                // pulledAt is when the images were last checked.
+	watches  map[string]standin.Tracker // watches is keyed by file name.
+	pulledAt time.Time                  // pulledAt is when the images were last checked.
 
 	// The remaining fields are used for checks during a change; see runBlocking.
 	check          func(context.Context) time.Time // check is Options.CheckStandIns.
@@ -54,7 +54,7 @@ type standInManager struct {
 	store      *state.Store
 	log        logrus.FieldLogger
 	volumes    volumeManager
-	normalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Facts, error)
+	normalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
 	pull       func(context.Context, render.Manifests) error
 	newAttempt func(scan manifestdir.Scan, changes int) (int, error)
 }
@@ -63,7 +63,7 @@ func (r *Rollout) standIns() standInManager {
 	return standInManager{
 		standInState: &r.standInState,
 		dir:          r.Dir,
-		store:        r.History,
+		store:        r.Store,
 		log:          r.Log,
 		volumes:      r.volumes(),
 		normalPods:   r.NormalPods,
@@ -74,7 +74,7 @@ func (r *Rollout) standIns() standInManager {
 
 // SyncStandIns checks the normal Pods once, starts or stops their stand-ins, and returns the state of each stand-in.
 // Call it every ten seconds. During a change, call it only from Options.CheckStandIns.
-func (r *Rollout) StandIn(ctx context.Context) []state.StandIn {
+func (r *Rollout) SyncStandIns(ctx context.Context) []state.StandIn {
 	return r.standIns().syncAll(ctx, r.desiredStandIns())
 }
 
@@ -96,7 +96,7 @@ func (r *Rollout) desiredStandIns() render.Manifests {
 	if r.loadManifests(t) != nil {
 		return nil
 	}
-	if t.RolledBack() {
+	if t.IsRollingBack() {
 		return filterStandIns(t.from)
 	}
 	return filterStandIns(t.to)
@@ -110,7 +110,7 @@ func (s standInManager) syncAll(ctx context.Context, desired render.Manifests) [
 		return nil
 	}
 	if s.watches == nil {
-		s.watches = map[string]standin.Watch{}
+		s.watches = map[string]standin.Tracker{}
 	}
 	var statuses []state.StandIn
 	mayBeNeeded := false
@@ -132,56 +132,56 @@ func (s standInManager) syncAll(ctx context.Context, desired render.Manifests) [
 
 // syncStandIn starts or stops one stand-in. The result isNeeded is true if the node has no normal Pod for it.
 func (s standInManager) syncStandIn(ctx context.Context, m render.Manifest) (status state.StandIn, isNeeded bool, err error) {
-	rule, _ := standin.Of(m.Pod)
-	status = state.StandIn{Pod: m.String(), For: rule.Selector.String()}
+	rule, _ := standin.RuleFor(m.Pod)
+	status = state.StandIn{Pod: m.String(), Selector: rule.Selector.String()}
 	scan, err := s.dir.Scan()
 	if err != nil {
 		return status, false, err
 	}
-	found := scan.Of(render.Manifests{m})
-	status.Runs = len(found) > 0 && isStandIn(found[0])
-	hasStaticPod := len(found) > 0 && !status.Runs // The static Pod that preceded the stand-in has not been removed yet.
+	found := scan.Installed(render.Manifests{m})
+	status.Running = len(found) > 0 && isStandIn(found[0])
+	hasStaticPod := len(found) > 0 && !status.Running // The static Pod that preceded the stand-in has not been removed yet.
 	if hasStaticPod || s.isHeld(m) {
 		return status, false, nil
 	}
-	facts, err := s.normalPods(ctx, rule, status.Runs)
+	facts, err := s.normalPods(ctx, rule, status.Running)
 	if err != nil {
 		return status, false, err
 	}
 	watch := s.watches[m.File]
-	action := watch.Next(rule, status.Runs, facts, time.Now())
+	action := watch.NextAction(rule, status.Running, facts, time.Now())
 	s.watches[m.File] = watch
 	log := s.log.WithField("pod", m.String())
 	switch action {
-	case standin.Start:
+	case standin.ActionStart:
 		if err = s.startStandIn(scan, m); err == nil {
-			status.Runs = true
+			status.Running = true
 			log.Warnf("started the stand-in: the kubelet cannot reach the API server and has no Pod with %s", rule.Selector)
 		}
-	case standin.Stop:
-		if err = s.dir.Carry(manifestdir.Change{Action: manifestdir.Remove, File: m.File, Old: &found[0]}, 0); err == nil {
-			status.Runs = false
+	case standin.ActionStop:
+		if err = s.dir.Apply(manifestdir.Change{Action: manifestdir.Remove, File: m.File, Old: &found[0]}, 0); err == nil {
+			status.Running = false
 			log.Infof("stopped the stand-in: a normal Pod with %s is back", rule.Selector)
 		}
-	case standin.Leave:
+	case standin.ActionNone:
 	}
-	hasChanged := action != standin.Leave && err == nil
+	hasChanged := action != standin.ActionNone && err == nil
 	if hasChanged && s.onChange != nil {
 		s.onChange()
 	}
-	if facts.Shares != "" { // The normal Pod was created or modified after the preflight check.
+	if facts.SharedDir != "" { // The normal Pod was created or modified after the preflight check.
 		status.Problem = "it " + describeSharedDirectory(rule, facts)
 	}
-	return status, !facts.Kept, err
+	return status, !facts.Active, err
 }
 
 // startStandIn writes the manifest of a stand-in, even if the state cannot be saved.
 func (s standInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) error {
 	set := render.Manifests{m}
-	if err := scan.InTheWay(set, set); err != nil {
+	if err := scan.CheckConflicts(set, set); err != nil {
 		return err
 	}
-	if shadows := scan.Shadows(set); len(shadows) > 0 {
+	if shadows := scan.FindDuplicates(set); len(shadows) > 0 {
 		return errors.New(shadows[0].String() + "; move it out of the manifest directory")
 	}
 	if err := s.volumes.writeVolumes(set); err != nil { // They may have been deleted while no Pod mounted them.
@@ -191,7 +191,7 @@ func (s standInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) e
 	if err != nil {
 		s.log.WithError(err).Warn("failed to save the state; starting the stand-in anyway")
 	}
-	return s.dir.Carry(manifestdir.Change{Action: manifestdir.Add, File: m.File, New: &m}, attempt)
+	return s.dir.Apply(manifestdir.Change{Action: manifestdir.Add, File: m.File, New: &m}, attempt)
 }
 
 // isHeld reports whether the node or this Pod is held for manual work. A node that is held at a revision keeps managing
@@ -199,7 +199,7 @@ func (s standInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) e
 func (s standInManager) isHeld(m render.Manifest) bool {
 	holds := s.store.Holds()
 	isNodeHeld := holds.Node != nil && holds.Node.Revision == ""
-	return isNodeHeld || len(holds.Among([]string{m.String()})) > 0
+	return isNodeHeld || len(holds.FilterHeld([]string{m.String()})) > 0
 }
 
 // ensureImages pulls the missing images of the stand-ins, at most once per standInPullInterval.
@@ -216,7 +216,7 @@ func (s standInManager) ensureImages(ctx context.Context, set render.Manifests) 
 }
 
 func isStandIn(m render.Manifest) bool {
-	_, ok := standin.Of(m.Pod)
+	_, ok := standin.RuleFor(m.Pod)
 	return ok
 }
 
@@ -233,7 +233,7 @@ func activeManifests(scan manifestdir.Scan, set render.Manifests, isRollback boo
 		if !isStandIn(m) {
 			return false
 		}
-		found := scan.Of(render.Manifests{m})
+		found := scan.Installed(render.Manifests{m})
 		if len(found) == 0 {
 			return true
 		}

@@ -19,7 +19,7 @@ const normalPodRetryInterval = 10 * time.Second
 func (r *Rollout) checkStandIns(ctx context.Context, p *plan) error {
 	standIns := filterStandIns(p.next.Manifests)
 	if len(standIns) > 0 && r.NormalPods == nil {
-		return newRefusalError(ForStandIn, fmt.Errorf("revision %s contains the stand-in %s, but stand-ins do not work with health.mode: none; "+
+		return newRefusalError(CheckStandIn, fmt.Errorf("revision %s contains the stand-in %s, but stand-ins do not work with health.mode: none; "+
 			"set health.mode: full in the agent configuration, or remove the stand-in", p.next.Short(), standIns[0]))
 	}
 	for _, m := range standIns {
@@ -50,30 +50,30 @@ func (r *Rollout) checkStandInConflicts(ctx context.Context, p *plan, m render.M
 	found := p.inPlace.Of(m.File)
 	hasStaticPod := found != nil && !isStandIn(*found)
 	if hasStaticPod && slices.Contains(p.adopted, m.File) {
-		return newRefusalError(ForStandIn, fmt.Errorf("revision %s makes Pod %s a stand-in, but perch does not manage that Pod yet; nothing was changed; "+
+		return newRefusalError(CheckStandIn, fmt.Errorf("revision %s makes Pod %s a stand-in, but perch does not manage that Pod yet; nothing was changed; "+
 			"first push its manifest as it is, then make it a stand-in in a later commit", p.next.Short(), m))
 	}
-	rule, _ := standin.Of(m.Pod)
-	if len(rule.Folders) == 0 || containsManifest(p.from.Manifests, m) {
+	rule, _ := standin.RuleFor(m.Pod)
+	if len(rule.DataDirs) == 0 || containsManifest(p.from.Manifests, m) {
 		return nil
 	}
 	facts, err := r.NormalPods(ctx, rule, false)
-	if err == nil && facts.Shares != "" {
-		err = newRefusalError(ForStandIn, fmt.Errorf("revision %s contains the stand-in %s, which %s; nothing was changed; "+
+	if err == nil && facts.SharedDir != "" {
+		err = newRefusalError(CheckStandIn, fmt.Errorf("revision %s contains the stand-in %s, which %s; nothing was changed; "+
 			"give it a directory of its own, or mount the shared one read-only", p.next.Short(), m, describeSharedDirectory(rule, facts)))
 	}
 	return err
 }
 
-func describeSharedDirectory(rule standin.Rule, facts standin.Facts) string {
-	return fmt.Sprintf("writes to %s, as does the normal Pod with %s, and both run for a few seconds during each handover", facts.Shares, rule.Selector)
+func describeSharedDirectory(rule standin.Rule, facts standin.Observation) string {
+	return fmt.Sprintf("writes to %s, as does the normal Pod with %s, and both run for a few seconds during each handover", facts.SharedDir, rule.Selector)
 }
 
 // findStandInRule returns the rule of the stand-in that matches a static Pod by file name or by labels.
 func findStandInRule(standIns render.Manifests, static render.Manifest) (standin.Rule, bool) {
 	for _, m := range standIns {
-		rule, _ := standin.Of(m.Pod)
-		if m.File == static.File || rule.Selects(static.Namespace, static.Pod.Labels) {
+		rule, _ := standin.RuleFor(m.Pod)
+		if m.File == static.File || rule.Matches(static.Namespace, static.Pod.Labels) {
 			return rule, true
 		}
 	}
@@ -87,7 +87,7 @@ func (r *Rollout) checkNormalPodPresent(ctx context.Context, p *plan, standIns r
 		return nil
 	}
 	facts, err := r.NormalPods(ctx, rule, true)
-	if err != nil || rule.Back(facts) {
+	if err != nil || rule.HasRecovered(facts) {
 		return err
 	}
 	condition := "has a container"
@@ -109,7 +109,7 @@ func (r *Rollout) checkNormalPodAbsent(ctx context.Context, p *plan, standIns re
 		return nil
 	}
 	facts, err := r.NormalPods(ctx, rule, false)
-	if err != nil || !facts.Kept {
+	if err != nil || !facts.Active {
 		return err
 	}
 	return newNormalPodWaitError(fmt.Sprintf("revision %s is waiting because it makes %s a static Pod again, and a normal Pod with %s runs on this node; "+
@@ -117,5 +117,5 @@ func (r *Rollout) checkNormalPodAbsent(ctx context.Context, p *plan, standIns re
 }
 
 func newNormalPodWaitError(reason string) error {
-	return &No{Waits: state.Waits{For: ForStandIn, Again: time.Now().Add(normalPodRetryInterval), Reason: reason}}
+	return &PreflightError{Wait: state.Wait{Check: CheckStandIn, RetryAt: time.Now().Add(normalPodRetryInterval), Reason: reason}}
 }

@@ -36,9 +36,9 @@ const (
 )
 
 // standsInFor gives a machine on which a test decides what there is of the normal Pods.
-func standsInFor(t *testing.T) (*machine, *standin.Facts) {
-	m, facts := newMachine(t), &standin.Facts{}
-	m.NormalPods = func(context.Context, standin.Rule, bool) (standin.Facts, error) { return *facts, nil }
+func standsInFor(t *testing.T) (*machine, *standin.Observation) {
+	m, facts := newMachine(t), &standin.Observation{}
+	m.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) { return *facts, nil }
 	return m, facts
 }
 
@@ -70,7 +70,7 @@ func TestAStandInIsReadyAndNotInPlace(t *testing.T) {
 		}
 		return nil
 	}
-	m.judge = func(_ context.Context, want health.Want) error {
+	m.judge = func(_ context.Context, want health.DesiredState) error {
 		for _, manifest := range want.Running {
 			judged = append(judged, manifest.Name)
 		}
@@ -82,7 +82,7 @@ func TestAStandInIsReadyAndNotInPlace(t *testing.T) {
 		t.Errorf("in place %s, pulled %v, judged %v", got, pulled, judged)
 	}
 	m.apply(next, lifecycle.Unchanged)
-	if drift, err := m.Drift(t.Context()); err != nil || len(drift.Changes) > 0 {
+	if drift, err := m.DetectDrift(t.Context()); err != nil || len(drift.Changes) > 0 {
 		t.Errorf("drift %v, %v", drift, err)
 	}
 	pulled = nil
@@ -98,10 +98,10 @@ func TestAStandInStartsWithItsFiles(t *testing.T) {
 		m, facts := standsInFor(t)
 		root := t.TempDir()
 		m.Volumes = rollout.Volumes{Dir: volumes.New(root)}
-		folder := configmap.Folder{Files: []configmap.File{{Path: "Corefile", Mode: 0o644, Data: []byte(".:53 {}")}}}
+		folder := configmap.Directory{Files: []configmap.File{{Path: "Corefile", Mode: 0o644, Data: []byte(".:53 {}")}}}
 		file := filepath.Join(root, folder.Digest(), "Corefile")
 		next := withDNS(t, "c1", "dns:1", fmt.Sprintf("  annotations: {perch/stands-in-for: app=dns, %s: %q}\n# %s\n", configmap.Annotation, folder.Digest(), folder.Path()))
-		next.Manifests[0].Volumes = []configmap.Folder{folder}
+		next.Manifests[0].Volumes = []configmap.Directory{folder}
 		m.apply(next, lifecycle.Confirmed)
 		if _, err := os.Stat(file); err != nil {
 			t.Error(err)
@@ -109,7 +109,7 @@ func TestAStandInStartsWithItsFiles(t *testing.T) {
 		if err := os.RemoveAll(filepath.Dir(file)); err != nil {
 			t.Fatal(err)
 		}
-		facts.Away = true
+		facts.APIServerDown = true
 		for range 3 {
 			m.look("other.yaml=o:1")
 		}
@@ -124,7 +124,7 @@ func TestAStandInStartsWithItsFiles(t *testing.T) {
 func (m *machine) look(want string) []state.StandIn {
 	m.t.Helper()
 	time.Sleep(20 * time.Second)
-	now := m.StandIn(m.t.Context())
+	now := m.SyncStandIns(m.t.Context())
 	if got := m.files(); got != want {
 		m.t.Errorf("in place %s, want %s", got, want)
 	}
@@ -136,9 +136,9 @@ func TestAStandInDoesNotWaitForAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, facts := standsInFor(t)
 		m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Confirmed)
-		defer func() { durable.Fault = nil }()
-		m.judge = func(context.Context, health.Want) error {
-			durable.Fault = func(path string) error {
+		defer func() { durable.FaultHook = nil }()
+		m.judge = func(context.Context, health.DesiredState) error {
+			durable.FaultHook = func(path string) error {
 				if strings.HasPrefix(path, m.state) {
 					return syscall.ENOSPC
 				}
@@ -150,7 +150,7 @@ func TestAStandInDoesNotWaitForAFullDisk(t *testing.T) {
 		next.Manifests[1] = manifestOf(t, "other.yaml", pod("other", "o:2"))
 		next.Digest = next.Manifests.Digest()
 		m.apply(next, lifecycle.Interrupted)
-		facts.Away = true
+		facts.APIServerDown = true
 		for range 3 {
 			m.look("other.yaml=o:2")
 		}
@@ -164,28 +164,28 @@ func TestAStandInRunsWhileTheNormalPodCannot(t *testing.T) {
 		m, facts := standsInFor(t)
 		next := withDNS(t, "c1", "dns:1", standsIn)
 		m.apply(next, lifecycle.Confirmed)
-		facts.Kept = true
+		facts.Active = true
 		m.look(rests)
-		*facts = standin.Facts{Away: true}
+		*facts = standin.Observation{APIServerDown: true}
 		m.stop()
 		m.start() // the machine boots, and neither Git nor an API server is there
-		m.NormalPods = func(context.Context, standin.Rule, bool) (standin.Facts, error) { return *facts, nil }
+		m.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) { return *facts, nil }
 		m.look(rests)
 		m.look(rests)
 		m.look(rests)
-		if now := m.look(runs); len(now) != 1 || now[0] != (state.StandIn{Pod: "kube-system/dns", For: "app=dns", Runs: true}) {
+		if now := m.look(runs); len(now) != 1 || now[0] != (state.StandIn{Pod: "kube-system/dns", Selector: "app=dns", Running: true}) {
 			t.Errorf("%+v", now)
 		}
 		first := m.read("dns.yaml").Stamp.Attempt
-		if drift, err := m.Drift(t.Context()); err != nil || len(drift.Changes) > 0 || len(drift.Foreign) > 0 {
+		if drift, err := m.DetectDrift(t.Context()); err != nil || len(drift.Changes) > 0 || len(drift.Unmanaged) > 0 {
 			t.Errorf("drift %v, %v", drift, err)
 		}
 		m.apply(next, lifecycle.Unchanged)
-		facts.Away = false // what answers may be the stand-in
+		facts.APIServerDown = false // what answers may be the stand-in
 		m.look(runs)
-		facts.Kept = true
+		facts.Active = true
 		m.look(rests)
-		*facts = standin.Facts{Away: true}
+		*facts = standin.Observation{APIServerDown: true}
 		for _, want := range []string{rests, rests, rests, runs} {
 			m.look(want)
 		}
@@ -204,11 +204,11 @@ func TestAStandInRunsWhileTheNormalPodCannot(t *testing.T) {
 func TestAStaticPodBecomesAStandInAndBack(t *testing.T) {
 	for _, c := range []struct {
 		name, annotations string
-		missing, there    standin.Facts
+		missing, there    standin.Observation
 		backBeside        bool // it need not wait until the normal Pod is gone
 	}{
-		{"one that excludes the normal Pod", standsIn, standin.Facts{}, standin.Facts{Kept: true}, false},
-		{"one that can run beside it", standsInReady, standin.Facts{Kept: true}, standin.Facts{Kept: true, Ready: true}, true},
+		{"one that excludes the normal Pod", standsIn, standin.Observation{}, standin.Observation{Active: true}, false},
+		{"one that can run beside it", standsInReady, standin.Observation{Active: true}, standin.Observation{Active: true, Ready: true}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, facts := standsInFor(t)
@@ -216,8 +216,8 @@ func TestAStaticPodBecomesAStandInAndBack(t *testing.T) {
 			m.apply(static, lifecycle.Confirmed)
 			before := m.read("dns.yaml").Stamp
 			*facts = c.missing
-			var no *rollout.No
-			if err := m.apply(standIn, lifecycle.Held); !errors.As(err, &no) || no.For != rollout.ForStandIn || no.Again.IsZero() || m.read("dns.yaml").Stamp != before {
+			var no *rollout.PreflightError
+			if err := m.apply(standIn, lifecycle.Held); !errors.As(err, &no) || no.Check != rollout.CheckStandIn || no.RetryAt.IsZero() || m.read("dns.yaml").Stamp != before {
 				t.Errorf("it did not wait, or something has happened: %v", err)
 			}
 			*facts = c.there
@@ -227,7 +227,7 @@ func TestAStaticPodBecomesAStandInAndBack(t *testing.T) {
 			}
 			if !c.backBeside {
 				m.apply(static, lifecycle.Held)
-				*facts = standin.Facts{}
+				*facts = standin.Observation{}
 			}
 			m.apply(static, lifecycle.Confirmed)
 			if got := m.files(); got != "dns.yaml=dns:1 other.yaml=o:1" {
@@ -246,7 +246,7 @@ func TestAStaticPodWaitsForTheNormalOneWhateverItsStandInIsCalled(t *testing.T) 
 	next.Manifests.Sort()
 	next.Digest = next.Manifests.Digest()
 	m.apply(next, lifecycle.Held)
-	facts.Kept = true
+	facts.Active = true
 	m.apply(next, lifecycle.Confirmed)
 	if got := m.files(); got != "other.yaml=o:1" {
 		t.Error(got)
@@ -262,8 +262,8 @@ func TestOnTheWayBackAStandInServesUntilTheNextLook(t *testing.T) {
 	if got := m.files(); got != "dns.yaml=dns:1 other.yaml=o:1" {
 		t.Error(got)
 	}
-	facts.Kept = true
-	m.StandIn(t.Context())
+	facts.Active = true
+	m.SyncStandIns(t.Context())
 	if got := m.files(); got != "other.yaml=o:1" {
 		t.Error(got)
 	}
@@ -271,7 +271,7 @@ func TestOnTheWayBackAStandInServesUntilTheNextLook(t *testing.T) {
 
 func TestWhatPerchHasOnlyFoundIsNoStandInAtOnce(t *testing.T) {
 	m, facts := standsInFor(t)
-	facts.Kept = true
+	facts.Active = true
 	m.write("dns.yaml", dns("dns:1", ""))
 	if err := m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Refused); !strings.Contains(err.Error(), "does not manage that Pod yet") {
 		t.Error(err)
@@ -303,10 +303,10 @@ func TestNoStandInStartsWhereAnOperatorWorksByHand(t *testing.T) {
 				m, facts := standsInFor(t)
 				m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Confirmed)
 				m.hold(func(holds *state.Holds) { *holds = c.holds })
-				facts.Away = true
+				facts.APIServerDown = true
 				for range 5 {
 					time.Sleep(20 * time.Second)
-					m.StandIn(t.Context())
+					m.SyncStandIns(t.Context())
 				}
 				if runs := strings.Contains(m.files(), "dns"); runs != c.runs {
 					t.Errorf("in place: %s", m.files())
@@ -324,14 +324,14 @@ func TestAStandInAndTheNormalPodDoNotWriteToOneFolder(t *testing.T) {
 	next.Manifests = append(next.Manifests, manifestOf(t, "dns.yaml", text))
 	next.Manifests.Sort()
 	next.Digest = next.Manifests.Digest()
-	facts.Kept, facts.Shares = true, "/var/lib/dns"
+	facts.Active, facts.SharedDir = true, "/var/lib/dns"
 	if err := m.apply(next, lifecycle.Refused); !strings.Contains(err.Error(), "writes to /var/lib/dns") {
 		t.Error(err)
 	}
-	facts.Shares = ""
+	facts.SharedDir = ""
 	m.apply(next, lifecycle.Confirmed)
-	facts.Shares = "/var/lib/dns" // the normal Pod has changed
-	if now := m.StandIn(t.Context()); len(now) != 1 || !strings.Contains(now[0].Problem, "writes to /var/lib/dns") {
+	facts.SharedDir = "/var/lib/dns" // the normal Pod has changed
+	if now := m.SyncStandIns(t.Context()); len(now) != 1 || !strings.Contains(now[0].Problem, "writes to /var/lib/dns") {
 		t.Errorf("%+v", now)
 	}
 }
@@ -341,8 +341,8 @@ func TestAStopOnTheWayToAStandInIsFinishedByTheNextStart(t *testing.T) {
 	for _, image := range []string{"o:2", "o:bad"} {
 		for stopAt := 1; ; stopAt++ {
 			m, _ := standsInFor(t)
-			there := func(context.Context, standin.Rule, bool) (standin.Facts, error) {
-				return standin.Facts{Kept: true}, nil
+			there := func(context.Context, standin.Rule, bool) (standin.Observation, error) {
+				return standin.Observation{Active: true}, nil
 			}
 			m.NormalPods = there
 			m.apply(withDNS(t, "c1", "dns:1", ""), lifecycle.Confirmed)
@@ -352,7 +352,7 @@ func TestAStopOnTheWayToAStandInIsFinishedByTheNextStart(t *testing.T) {
 			next.Digest = next.Manifests.Digest()
 			ctx, cancel := context.WithCancel(t.Context())
 			looks := 0
-			m.judge = func(ctx context.Context, want health.Want) error {
+			m.judge = func(ctx context.Context, want health.DesiredState) error {
 				if looks++; looks == stopAt {
 					cancel()
 					return context.Cause(ctx)

@@ -27,7 +27,7 @@ type transaction struct {
 	// replacesActiveChange is true if the change interrupted another one, whose Pods may still be terminating.
 	replacesActiveChange bool
 	// stopMeter stops measuring the downtime of the API server. It is nil if nothing is being measured.
-	stopMeter func() health.Away
+	stopMeter func() health.Downtime
 	options   Options
 }
 
@@ -42,7 +42,7 @@ func (r *Rollout) openChange() *state.Transaction {
 	if r.change != nil {
 		return new(r.change.Clone())
 	}
-	return r.History.State().InProgress
+	return r.Store.State().InProgress
 }
 
 // loadManifests loads the manifests of all revisions that a transaction refers to.
@@ -54,7 +54,7 @@ func (r *Rollout) loadManifests(t *transaction) (err error) {
 		return err
 	}
 	t.replaced = nil
-	for _, digest := range t.Left {
+	for _, digest := range t.ReplacedDigests {
 		manifests, err := r.loadRevision(digest)
 		if err != nil {
 			return err
@@ -92,7 +92,7 @@ func (r *Rollout) loadRevision(digest string) (render.Manifests, error) {
 	if manifests, ok := r.revisionCache[digest]; ok {
 		return manifests, nil
 	}
-	revision, err := r.History.Load(digest)
+	revision, err := r.Store.Load(digest)
 	if err != nil {
 		return nil, fmt.Errorf("%w; perch cannot continue, because this revision determines which files it manages and what a rollback restores; "+
 			"push it again, or restore the directory", err)
@@ -111,20 +111,20 @@ func (r *Rollout) cacheRevision(digest string, manifests render.Manifests) {
 // restageRevision stages a revision again if the state refers to it, in case the stored copy is corrupt or missing.
 func (r *Rollout) restageRevision(next state.Revision) error {
 	var referenced []string
-	if confirmed := r.History.State().Confirmed; confirmed != nil {
+	if confirmed := r.Store.State().Confirmed; confirmed != nil {
 		referenced = append(referenced, confirmed.Digest)
 	}
 	if change := r.openChange(); change != nil {
 		referenced = append(referenced, change.From.Digest, change.To.Digest)
-		referenced = append(referenced, change.Left...)
+		referenced = append(referenced, change.ReplacedDigests...)
 	}
 	if !slices.Contains(referenced, next.Digest) {
 		return nil
 	}
 	if _, isVerified := r.revisionCache[next.Digest]; isVerified {
-		return r.History.KeepVolumes(next.Manifests)
+		return r.Store.SaveVolumes(next.Manifests)
 	}
-	return r.History.Stage(next)
+	return r.Store.Stage(next)
 }
 
 // checkReplaceable returns an error if a revision cannot replace the change in progress. Only the revisions at the two
@@ -134,16 +134,16 @@ func (r *Rollout) checkReplaceable(next state.Revision) (lifecycle.Outcome, erro
 	if change == nil {
 		return "", nil
 	}
-	stored := r.History.State()
+	stored := r.Store.State()
 	isDegraded := change.Problem() != ""
 	isTarget := change.To.Digest == next.Digest
-	isRolledBackTarget := isTarget && change.RolledBack()
-	isRestoredRevision := change.RolledBack() && change.From.Digest == next.Digest
+	isRolledBackTarget := isTarget && change.IsRollingBack()
+	isRestoredRevision := change.IsRollingBack() && change.From.Digest == next.Digest
 	hasBackoffExpired := stored.Deferred.Has(next.Digest) && stored.Deferral(next.Digest, now()) == nil
 	switch {
 	case !isDegraded && isRolledBackTarget: // A disk error has prevented the rollback from finishing.
 		return lifecycle.Failed, fmt.Errorf("revision %s is still being rolled back; the next sync continues the rollback. Cause: %s",
-			change.To.Short(), change.Back.Reason)
+			change.To.Short(), change.Rollback.Reason)
 	case !isDegraded, !isTarget && !isRestoredRevision, isRolledBackTarget && hasBackoffExpired:
 		return "", nil
 	}
@@ -168,7 +168,7 @@ func (r *Rollout) pendingChanges(change state.Transaction) ([]manifestdir.Change
 	if err != nil {
 		return nil, err
 	}
-	if t.RolledBack() {
+	if t.IsRollingBack() {
 		return scan.Plan(activeManifests(scan, t.from, true), t.removableManifests(t.to, t.replaced)), nil
 	}
 	return scan.Plan(activeManifests(scan, t.target(), false), t.removableManifests(t.from, t.replaced)), nil

@@ -14,7 +14,7 @@ type VolumeDrift struct {
 	Pods        []string
 	Differences []string
 	Edits       []volumes.Edit // Edits is set only in a Preview.
-	KeptBecause string         // KeepReason explains why the drift is kept. It is empty if the drift is repaired.
+	KeepReason  string         // KeepReason explains why the drift is kept. It is empty if the drift is repaired.
 }
 
 func (d VolumeDrift) String() string {
@@ -45,7 +45,7 @@ func (p driftPolicy) reasonToKeep(m mount) string {
 	if hold := p.holds.Node; hold != nil {
 		return fmt.Sprintf("this node is %s; %s", hold, releaseHint(*hold))
 	}
-	if held := p.holds.Among(m.pods); len(held) > 0 {
+	if held := p.holds.FilterHeld(m.pods); len(held) > 0 {
 		pods, hint := describePodHolds(p.holds, held)
 		return fmt.Sprintf("it affects Pod %s; %s", pods, hint)
 	}
@@ -77,7 +77,7 @@ func (v volumeManager) repairDrift(putBack bool) []VolumeDrift {
 			v.failures = append(v.failures, fmt.Errorf("the files that %s cannot be restored: %w", describePods(m.pods), err))
 		case len(differences) > 0:
 			drift := v.newVolumeDrift(m, differences)
-			drift.KeptBecause = reason
+			drift.KeepReason = reason
 			kept = append(kept, drift)
 		}
 	}
@@ -99,7 +99,7 @@ func (v volumeManager) previewVolumeDrift(o Options) []VolumeDrift {
 	policy := driftPolicy{holds: v.store.Holds(), reportOnly: o.LeaveDrift}
 	var all []VolumeDrift
 	for _, m := range active {
-		volume, err := v.store.Volume(m.digest)
+		volume, err := v.store.LoadVolume(m.digest)
 		if err != nil {
 			continue // There is nothing to compare with.
 		}
@@ -112,7 +112,7 @@ func (v volumeManager) previewVolumeDrift(o Options) []VolumeDrift {
 		}
 		drift := v.newVolumeDrift(m, differences)
 		if !isMissing {
-			drift.KeptBecause = policy.reasonToKeep(m)
+			drift.KeepReason = policy.reasonToKeep(m)
 			drift.Edits, _ = v.Dir.Edits(volume) // Differences has returned the same error.
 		}
 		all = append(all, drift)

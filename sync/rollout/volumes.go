@@ -46,7 +46,7 @@ type volumeManager struct {
 }
 
 func (r *Rollout) volumes() volumeManager {
-	return volumeManager{Volumes: &r.Volumes, manifestDir: r.Dir, store: r.History, log: r.Log, ownedRevision: r.ownedRevision}
+	return volumeManager{Volumes: &r.Volumes, manifestDir: r.Dir, store: r.Store, log: r.Log, ownedRevision: r.ownedRevision}
 }
 
 // RestoreVolumes restores the mode of the volumes directory and recreates missing volumes. It ignores holds, because a
@@ -77,7 +77,7 @@ type mount struct {
 func collectMounts(sets ...render.Manifests) []mount {
 	var mounts []mount
 	for _, manifest := range slices.Concat(sets...) {
-		for _, digest := range configmap.Named(manifest.Data) {
+		for _, digest := range configmap.ReferencedDigests(manifest.Data) {
 			i := indexOfMount(mounts, digest)
 			if i < 0 {
 				mounts = append(mounts, mount{digest: digest, pods: []string{manifest.String()}})
@@ -126,7 +126,7 @@ func (v volumeManager) writeVolumes(sets ...render.Manifests) error {
 // volumes of the other revision are only created, because an edit in them may be keeping the old Pod running.
 func (v volumeManager) writeVolumesOfChange(t *transaction) {
 	installed := t.to
-	if t.RolledBack() {
+	if t.IsRollingBack() {
 		installed = t.from
 	}
 	policy := driftPolicy{holds: v.store.Holds(), reportOnly: v.ReportDrift}
@@ -174,7 +174,7 @@ func (v volumeManager) writeMounts(mounts []mount, policy driftPolicy) error {
 // writeMount creates a missing volume. It repairs drift in an existing volume, or returns the differences if keepDrift
 // is true.
 func (v volumeManager) writeMount(m mount, keepDrift bool) (kept []string, err error) {
-	volume, err := v.store.Volume(m.digest)
+	volume, err := v.store.LoadVolume(m.digest)
 	switch {
 	case err != nil && v.Dir.Has(m.digest): // The volume was found on this node, or the next poll restores the lost copy.
 		return nil, nil
@@ -265,7 +265,7 @@ func (v volumeManager) pruneUnused(ctx context.Context) error {
 	if v.InUse == nil || time.Since(v.prunedAt) < pruneInterval {
 		return nil
 	}
-	unreferenced, err := v.store.UnnamedVolumes()
+	unreferenced, err := v.store.UnreferencedVolumes()
 	if err == nil && len(unreferenced) > 0 {
 		err = v.removeVolumes(ctx, unreferenced)
 	}
@@ -294,7 +294,7 @@ func (v volumeManager) removeVolumes(ctx context.Context, unreferenced []string)
 			return err
 		}
 		// The stored copy is removed last, so that the removal is repeated after a crash.
-		if err := v.store.DropVolume(digest); err != nil {
+		if err := v.store.RemoveVolume(digest); err != nil {
 			return err
 		}
 		v.log.WithField("folder", v.Dir.Path(digest)).Info("removed files that no Pod mounts anymore")

@@ -32,15 +32,15 @@ func TestStandIn_StartFollowsDriftPolicy(t *testing.T) {
 				m, facts := standsInFor(t)
 				root := t.TempDir()
 				m.Volumes = rollout.Volumes{Dir: volumes.New(root), ReportDrift: tc.report}
-				folder := configmap.Folder{Files: []configmap.File{{Path: "Corefile", Mode: 0o644, Data: []byte(".:53 {}")}}}
+				folder := configmap.Directory{Files: []configmap.File{{Path: "Corefile", Mode: 0o644, Data: []byte(".:53 {}")}}}
 				next := withDNS(t, "c1", "dns:1", fmt.Sprintf("  annotations: {perch/stands-in-for: app=dns, %s: %q}\n# %s\n", configmap.Annotation, folder.Digest(), folder.Path()))
-				next.Manifests[0].Volumes = []configmap.Folder{folder}
+				next.Manifests[0].Volumes = []configmap.Directory{folder}
 				m.apply(next, lifecycle.Confirmed)
 				file := filepath.Join(root, folder.Digest(), "Corefile")
 				if err := os.WriteFile(file, []byte("edited"), 0o644); err != nil {
 					t.Fatal(err)
 				}
-				facts.Away = true
+				facts.APIServerDown = true
 				for range 3 {
 					m.look("other.yaml=o:1")
 				}
@@ -56,10 +56,10 @@ func TestStandIn_StartFollowsDriftPolicy(t *testing.T) {
 // revisionWithVolume returns a revision of etcd and of a Pod that mounts one file, and the digest of that volume.
 func revisionWithVolume(t *testing.T, commit, etcdImage, content string) (state.Revision, string) {
 	t.Helper()
-	volume := configmap.Folder{Files: []configmap.File{{Path: "config", Mode: 0o644, Data: []byte(content)}}}
+	volume := configmap.Directory{Files: []configmap.File{{Path: "config", Mode: 0o644, Data: []byte(content)}}}
 	web := manifestOf(t, "web.yaml", fmt.Sprintf("apiVersion: v1\nkind: Pod\nmetadata: {name: web, namespace: kube-system, annotations: {%s: %q}}\n"+
 		"spec: {containers: [{name: c, image: web}]}\n# %s\n", configmap.Annotation, volume.Digest(), volume.Path()))
-	web.Volumes = []configmap.Folder{volume}
+	web.Volumes = []configmap.Directory{volume}
 	next := revision(commit, "etcd="+etcdImage)
 	next.Manifests = append(next.Manifests, web)
 	next.Digest = next.Manifests.Digest()
@@ -84,15 +84,15 @@ func TestVolumes_AreRestoredWhileChangeBlocks(t *testing.T) {
 			}
 		}},
 		"health check": {hasNewVolume: true, install: func(m *machine, isBlocked func() bool) {
-			m.judge = func(context.Context, health.Want) error {
+			m.judge = func(context.Context, health.DesiredState) error {
 				block(isBlocked)
 				return nil
 			}
 		}},
 		"wait for etcd's quorum": {hasNewVolume: true, install: func(m *machine, isBlocked func() bool) {
 			m.Etcd = (&member{}).hooks()
-			m.Etcd.MayChange = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
-				if m.History.State().InProgress != nil && isBlocked() {
+			m.Etcd.CheckRestart = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
+				if m.Store.State().InProgress != nil && isBlocked() {
 					return []guard.Objection{{Reason: "another member is down"}}, nil
 				}
 				return nil, nil

@@ -10,11 +10,11 @@ import (
 
 // checkWindow delays a change until a maintenance window is open, if its policy requires one.
 func (r *Rollout) checkWindow(_ context.Context, p *plan) error {
-	if _, isOpen := p.next.Windows.Open(time.Now()); isOpen || !p.policy().needsWindow {
+	if _, isOpen := p.next.Windows.OpenUntil(time.Now()); isOpen || !p.policy().needsWindow {
 		return nil
 	}
-	opensAt := p.next.Windows.Next(time.Now())
+	opensAt := p.next.Windows.NextOpening(time.Now())
 	reason := fmt.Sprintf("revision %s of commit %s is waiting for a maintenance window, which opens at %s",
 		p.next.Short(), p.next.ShortCommit(), opensAt.Format("2006-01-02 15:04 MST"))
-	return &No{Waits: state.Waits{For: ForWindow, Until: opensAt.UTC(), Reason: reason}}
+	return &PreflightError{Wait: state.Wait{Check: CheckWindow, Until: opensAt.UTC(), Reason: reason}}
 }

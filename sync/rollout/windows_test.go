@@ -59,9 +59,9 @@ func TestWhatMendsANodeDoesNotWaitForAWindow(t *testing.T) {
 	t.Run("a fix of a node that is degraded", func(t *testing.T) {
 		m := newMachine(t)
 		m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
-		m.judge = func(context.Context, health.Want) error { return &health.UnhealthyError{Reason: "no disk"} }
+		m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "no disk"} }
 		m.apply(revision("c2", "etcd=etcd:2"), lifecycle.Degraded) //nolint:errcheck // the outcome tells
-		m.judge = func(context.Context, health.Want) error { return nil }
+		m.judge = func(context.Context, health.DesiredState) error { return nil }
 		m.apply(opensIn(t, 5, revision("c3", "etcd=etcd:3")), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	})
 	t.Run("but manifests that were found are no bootstrap", func(t *testing.T) {

@@ -24,16 +24,16 @@ type Rule struct {
 	// Ready.
 	UntilReady bool
 	// DataDirs are the host directories that the stand-in writes to.
-	Folders []string
+	DataDirs []string
 }
 
 // RuleFor returns the rule of a stand-in, or false if the Pod is not a stand-in. A stand-in for an API server always
 // runs until the normal Pod is Ready, because both share a port and a response may come from the stand-in.
-func Of(pod *corev1.Pod) (Rule, bool) {
-	if pod == nil || pod.Annotations[podcheck.StandsInFor] == "" {
+func RuleFor(pod *corev1.Pod) (Rule, bool) {
+	if pod == nil || pod.Annotations[podcheck.StandsInForAnnotation] == "" {
 		return Rule{}, false
 	}
-	selector, err := labels.Parse(pod.Annotations[podcheck.StandsInFor])
+	selector, err := labels.Parse(pod.Annotations[podcheck.StandsInForAnnotation])
 	// perch never writes an invalid or empty selector, so treat the Pod as an ordinary static Pod.
 	if err != nil || selector.Empty() {
 		return Rule{}, false
@@ -41,37 +41,37 @@ func Of(pod *corev1.Pod) (Rule, bool) {
 	return Rule{
 		Namespace:  pod.Namespace,
 		Selector:   selector,
-		Folders:    podcheck.DataDirs(pod.Spec),
-		UntilReady: pod.Annotations[podcheck.StandsInUntil] == "ready" || controlplane.Runs(pod, controlplane.APIServer),
+		DataDirs:   podcheck.DataDirs(pod.Spec),
+		UntilReady: pod.Annotations[podcheck.StandsInUntilAnnotation] == "ready" || controlplane.HasComponent(pod, controlplane.APIServer),
 	}, true
 }
 
 // Matches reports whether the stand-in covers a Pod with the given namespace and labels.
-func (r Rule) Selects(namespace string, podLabels map[string]string) bool {
+func (r Rule) Matches(namespace string, podLabels map[string]string) bool {
 	return r.Namespace == namespace && r.Selector.Matches(labels.Set(podLabels))
 }
 
 // Observation is the state of a stand-in's normal Pods at one point in time. Normal Pods are those that match the rule
 // and come from the API server, which excludes the stand-in itself.
-type Facts struct {
+type Observation struct {
 	// Active is true if a normal Pod has a container that is running or that the kubelet will restart. A sandbox alone
 	// is not sufficient, because containers are created only once the Pod's configuration and image are available.
-	Kept bool
+	Active bool
 	// Ready is true if the kubelet reports a normal Pod as Ready. It is determined only if it affects the decision.
 	Ready bool
 	// APIServerDown is true if the kubelet cannot reach its API server. It is determined only if Active is false.
-	Away bool
+	APIServerDown bool
 	// SharedDir is a host directory that both a normal Pod and the stand-in write to. It is empty if none is known.
-	Shares string
+	SharedDir string
 }
 
 // HasRecovered reports whether a normal Pod has recovered, so that the stand-in can be stopped. A responsive API server
 // does not prove this, because it may be the stand-in or be reached through it.
-func (r Rule) Back(observed Facts) bool {
+func (r Rule) HasRecovered(observed Observation) bool {
 	if r.UntilReady {
 		return observed.Ready
 	}
-	return observed.Kept
+	return observed.Active
 }
 
 // Action is the next step for a stand-in.
@@ -79,23 +79,23 @@ type Action int
 
 const (
 	// ActionNone leaves the stand-in in its current state.
-	Leave Action = iota
+	ActionNone Action = iota
 	// ActionStart installs the stand-in's manifest.
-	Start
+	ActionStart
 	// ActionStop removes the stand-in's manifest.
-	Stop
+	ActionStop
 )
 
 // StartDelay is how long a stand-in must be continuously needed before it starts. It is longer than an API server
 // restart.
-const Patience = time.Minute
+const StartDelay = time.Minute
 
 // maxObservationGap caps the time that is counted between two observations, because the state in between is unknown.
 const maxObservationGap = 30 * time.Second
 
 // Tracker decides when to start and stop one stand-in, based on successive observations. The zero value is ready to
 // use.
-type Watch struct {
+type Tracker struct {
 	// lastNeeded is the time of the previous observation, or zero if the stand-in was not needed then.
 	lastNeeded time.Time
 	// neededFor is how long the stand-in has been continuously needed.
@@ -104,22 +104,22 @@ type Watch struct {
 
 // NextAction records an observation and returns the action to take. isInstalled indicates whether the stand-in's
 // manifest is in the manifest directory.
-func (w *Watch) Next(rule Rule, isInstalled bool, observed Facts, now time.Time) Action {
-	isNeeded := !observed.Kept && observed.Away
+func (w *Tracker) NextAction(rule Rule, isInstalled bool, observed Observation, now time.Time) Action {
+	isNeeded := !observed.Active && observed.APIServerDown
 	if isInstalled || !isNeeded {
-		*w = Watch{}
-		if isInstalled && rule.Back(observed) {
-			return Stop
+		*w = Tracker{}
+		if isInstalled && rule.HasRecovered(observed) {
+			return ActionStop
 		}
-		return Leave
+		return ActionNone
 	}
 	if !w.lastNeeded.IsZero() {
 		w.neededFor += max(0, min(now.Sub(w.lastNeeded), maxObservationGap))
 	}
 	w.lastNeeded = now
-	if w.neededFor < Patience {
-		return Leave
+	if w.neededFor < StartDelay {
+		return ActionNone
 	}
 	// Keep returning this action until the manifest is installed, because the write may fail.
-	return Start
+	return ActionStart
 }

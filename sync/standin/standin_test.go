@@ -33,12 +33,12 @@ func TestWhichPodIsAStandIn(t *testing.T) {
 		{"a selector that is none", pod(map[string]string{standsInFor: "app in a"}), false, false},
 		{"a selector of everything", pod(map[string]string{standsInFor: " "}), false, false},
 	} {
-		rule, is := standin.Of(c.pod)
+		rule, is := standin.RuleFor(c.pod)
 		if is != c.is || rule.UntilReady != c.untilReady {
 			t.Errorf("%s: is %v, until ready %v", c.name, is, rule.UntilReady)
 		}
 	}
-	rule, _ := standin.Of(pod(map[string]string{standsInFor: "app in (a, b), !old"}))
+	rule, _ := standin.RuleFor(pod(map[string]string{standsInFor: "app in (a, b), !old"}))
 	for _, c := range []struct {
 		namespace string
 		labels    map[string]string
@@ -49,23 +49,23 @@ func TestWhichPodIsAStandIn(t *testing.T) {
 		{"kube-system", map[string]string{"app": "b", "old": ""}, false},
 		{"kube-system", nil, false},
 	} {
-		if got := rule.Selects(c.namespace, c.labels); got != c.want {
+		if got := rule.Matches(c.namespace, c.labels); got != c.want {
 			t.Errorf("%s %v: %v", c.namespace, c.labels, got)
 		}
 	}
 }
 
 var (
-	gone  = standin.Facts{Away: true}
-	kept  = standin.Facts{Kept: true}
-	ready = standin.Facts{Kept: true, Ready: true}
-	alone = standin.Facts{} // the API server answers, and the normal Pod is not there
+	gone  = standin.Observation{APIServerDown: true}
+	kept  = standin.Observation{Active: true}
+	ready = standin.Observation{Active: true, Ready: true}
+	alone = standin.Observation{} // the API server answers, and the normal Pod is not there
 )
 
 // Each step is a look 20 s after the last one.
 func TestWhenAStandInStartsAndStops(t *testing.T) {
 	type look struct {
-		standin.Facts
+		standin.Observation
 		want standin.Action
 	}
 	for _, c := range []struct {
@@ -75,21 +75,21 @@ func TestWhenAStandInStartsAndStops(t *testing.T) {
 		looks      []look
 	}{
 		{"it starts after a minute without an API server", false, false,
-			[]look{{gone, standin.Leave}, {gone, standin.Leave}, {gone, standin.Leave}, {gone, standin.Start}}},
+			[]look{{gone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionStart}}},
 		{"an API server that restarts starts none", false, false,
-			[]look{{gone, standin.Leave}, {gone, standin.Leave}, {gone, standin.Leave}, {alone, standin.Leave}, {gone, standin.Leave}, {gone, standin.Leave}}},
+			[]look{{gone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionNone}, {alone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionNone}}},
 		{"a normal Pod that runs keeps it back", false, false,
-			[]look{{gone, standin.Leave}, {gone, standin.Leave}, {gone, standin.Leave}, {kept, standin.Leave}, {gone, standin.Leave}}},
-		{"it makes way for a normal Pod that has a container", false, true, []look{{gone, standin.Leave}, {kept, standin.Stop}}},
-		{"that the API server answers does not end it", false, true, []look{{alone, standin.Leave}, {alone, standin.Leave}}},
-		{"one that can run beside it waits until that is ready", true, true, []look{{kept, standin.Leave}, {ready, standin.Stop}}},
-		{"nor does that one start while a normal Pod has a container", true, false, []look{{kept, standin.Leave}, {kept, standin.Leave}}},
+			[]look{{gone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionNone}, {kept, standin.ActionNone}, {gone, standin.ActionNone}}},
+		{"it makes way for a normal Pod that has a container", false, true, []look{{gone, standin.ActionNone}, {kept, standin.ActionStop}}},
+		{"that the API server answers does not end it", false, true, []look{{alone, standin.ActionNone}, {alone, standin.ActionNone}}},
+		{"one that can run beside it waits until that is ready", true, true, []look{{kept, standin.ActionNone}, {ready, standin.ActionStop}}},
+		{"nor does that one start while a normal Pod has a container", true, false, []look{{kept, standin.ActionNone}, {kept, standin.ActionNone}}},
 	} {
-		var watch standin.Watch
+		var watch standin.Tracker
 		now := time.Now()
 		for i, look := range c.looks {
 			now = now.Add(20 * time.Second)
-			if got := watch.Next(standin.Rule{UntilReady: c.untilReady}, c.runs, look.Facts, now); got != look.want {
+			if got := watch.NextAction(standin.Rule{UntilReady: c.untilReady}, c.runs, look.Observation, now); got != look.want {
 				t.Errorf("%s: look %d: %v, want %v", c.name, i, got, look.want)
 			}
 		}
@@ -98,10 +98,10 @@ func TestWhenAStandInStartsAndStops(t *testing.T) {
 
 // A machine that was suspended, or an agent that was busy, has seen nothing.
 func TestALongTimeBetweenTwoLooksIsNotAMinuteOfNeed(t *testing.T) {
-	var watch standin.Watch
+	var watch standin.Tracker
 	now := time.Now()
-	for i, want := range []standin.Action{standin.Leave, standin.Leave, standin.Start} {
-		if got := watch.Next(standin.Rule{}, false, gone, now.Add(time.Duration(i)*time.Hour)); got != want {
+	for i, want := range []standin.Action{standin.ActionNone, standin.ActionNone, standin.ActionStart} {
+		if got := watch.NextAction(standin.Rule{}, false, gone, now.Add(time.Duration(i)*time.Hour)); got != want {
 			t.Errorf("look %d: %v, want %v", i, got, want)
 		}
 	}
@@ -113,39 +113,39 @@ func TestNoOrderOfEventsMakesAStandInFlap(t *testing.T) {
 	for seed := range uint64(300) {
 		random := rand.New(rand.NewPCG(seed, 25))
 		rule := standin.Rule{UntilReady: random.IntN(2) == 0}
-		var watch standin.Watch
+		var watch standin.Tracker
 		now, runs := time.Now(), false
 		var neededSince time.Time // zero: the last look did not find it needed
 		facts, starts := gone, 0
 		for step := range 400 {
 			now = now.Add(time.Duration(random.IntN(25)) * time.Second)
 			if random.IntN(6) == 0 {
-				facts = standin.Facts{Kept: random.IntN(3) == 0, Away: random.IntN(3) > 0}
-				facts.Ready = facts.Kept && random.IntN(2) == 0
+				facts = standin.Observation{Active: random.IntN(3) == 0, APIServerDown: random.IntN(3) > 0}
+				facts.Ready = facts.Active && random.IntN(2) == 0
 			}
-			if needed := !runs && !facts.Kept && facts.Away; !needed {
+			if needed := !runs && !facts.Active && facts.APIServerDown; !needed {
 				neededSince = time.Time{}
 			} else if neededSince.IsZero() {
 				neededSince = now
 			}
-			switch watch.Next(rule, runs, facts, now) {
-			case standin.Start:
+			switch watch.NextAction(rule, runs, facts, now) {
+			case standin.ActionStart:
 				if runs || neededSince.IsZero() || now.Sub(neededSince) < time.Minute {
 					t.Fatalf("seed %d, step %d: started, needed since %s at %s, runs %v", seed, step, neededSince, now, runs)
 				}
 				if runs = random.IntN(4) > 0; runs { // else the disk has refused it
 					starts++
-					if got := watch.Next(rule, true, facts, now); got != standin.Leave {
+					if got := watch.NextAction(rule, true, facts, now); got != standin.ActionNone {
 						t.Fatalf("seed %d, step %d: what has started it stops it", seed, step)
 					}
 				}
-			case standin.Stop:
-				if !runs || !rule.Back(facts) {
+			case standin.ActionStop:
+				if !runs || !rule.HasRecovered(facts) {
 					t.Fatalf("seed %d, step %d: stopped with %+v, runs %v", seed, step, facts, runs)
 				}
 				runs = false
-			case standin.Leave:
-				if runs && rule.Back(facts) {
+			case standin.ActionNone:
+				if runs && rule.HasRecovered(facts) {
 					t.Fatalf("seed %d, step %d: it runs on beside a normal Pod that is back", seed, step)
 				}
 				if !neededSince.IsZero() && now.Sub(neededSince) >= time.Minute {

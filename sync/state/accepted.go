@@ -32,7 +32,7 @@ const allVersionsRef = "all versions"
 // LoadAccepted returns the last accepted commit of a ref, if any, and all accepted versions of any ref. They are stored
 // in a separate file, so that removing a corrupt state.json does not make old commits acceptable. LoadAccepted only
 // reads files, because another goroutine polls Git during a rollback.
-func (s *Store) Accepted(ref string) (gitsrc.Accepted, error) {
+func (s *Store) LoadAccepted(ref string) (gitsrc.Accepted, error) {
 	all, err := s.readAccepted()
 	if err != nil {
 		return gitsrc.Accepted{}, err

@@ -25,7 +25,7 @@ func TestEachThingThatIsFollowedIsRemembered(t *testing.T) {
 		}
 	}
 	for i, want := range map[int]string{2*maxAcceptedRefs - 1: fmt.Sprint("new", 2*maxAcceptedRefs-1), maxAcceptedRefs: fmt.Sprint("new", maxAcceptedRefs), maxAcceptedRefs - 1: ""} {
-		if got, err := s.Accepted(fmt.Sprint("branch-", i)); err != nil || got.Commit != want {
+		if got, err := s.LoadAccepted(fmt.Sprint("branch-", i)); err != nil || got.Commit != want {
 			t.Errorf("of branch-%d it has %+v, %v; want %q", i, got, err, want)
 		}
 	}
@@ -36,7 +36,7 @@ func TestWhereTheAcceptedCommitIsLostTheConfirmedOneCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := s.Accepted("main"); err != nil || got != (gitsrc.Accepted{}) {
+	if got, err := s.LoadAccepted("main"); err != nil || got != (gitsrc.Accepted{}) {
 		t.Errorf("a new node has accepted %+v, %v", got, err)
 	}
 	state := s.State()
@@ -44,7 +44,7 @@ func TestWhereTheAcceptedCommitIsLostTheConfirmedOneCounts(t *testing.T) {
 	if err := s.Save(state); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := s.Accepted("main"); err != nil || got.Commit != "c" || got.Follows != "main" {
+	if got, err := s.LoadAccepted("main"); err != nil || got.Commit != "c" || got.Follows != "main" {
 		t.Errorf("accepted is %+v, %v", got, err)
 	}
 }
@@ -58,7 +58,7 @@ func TestWhatWasAcceptedCanBeReadWhileTheStateIsSaved(t *testing.T) {
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		for range 100 {
-			if _, err := s.Accepted("main"); err != nil {
+			if _, err := s.LoadAccepted("main"); err != nil {
 				t.Error(err)
 			}
 		}
@@ -82,7 +82,7 @@ func TestADamagedRecordOfTheAcceptedCommitOpensNoDoor(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(s.dir, acceptedFile), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.Accepted("main"); err == nil || !strings.Contains(err.Error(), "is corrupt") {
+		if _, err := s.LoadAccepted("main"); err == nil || !strings.Contains(err.Error(), "is corrupt") {
 			t.Errorf("%q: %v", content, err)
 		}
 		if err := s.SaveAccepted(gitsrc.Accepted{Commit: "c", Follows: "main"}); err == nil {
@@ -111,7 +111,7 @@ func TestAcceptedVersionsBindWhateverIsFollowed(t *testing.T) {
 
 func wantAccepted(t *testing.T, s *Store, follows string, want gitsrc.Accepted) {
 	t.Helper()
-	if got, err := s.Accepted(follows); err != nil || got != want {
+	if got, err := s.LoadAccepted(follows); err != nil || got != want {
 		t.Errorf("of %q it has\n%+v, %v; want\n%+v", follows, got, err, want)
 	}
 }

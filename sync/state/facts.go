@@ -49,9 +49,9 @@ type RevisionFacts struct {
 	// Reached is true if the revision was ever confirmed or adopted.
 	Reached bool `json:"reached,omitempty"`
 	// LastRun is when the node was last known to run the revision.
-	Ran Tick `json:"ran,omitempty"`
+	LastRun Tick `json:"ran,omitempty"`
 	// LastFailure is when a change to the revision last failed, not counting an operator's rollback.
-	Tried Tick `json:"tried,omitempty"`
+	LastFailure Tick `json:"tried,omitempty"`
 	// LastChange is the last change to the revision, whatever its outcome.
 	LastChange Change `json:"lastChange,omitzero"`
 }
@@ -81,9 +81,9 @@ func (f Facts) Revision(digest string) RevisionFacts {
 // not create it.
 func (f Facts) WasFoundSince(digest, file string) bool {
 	revision := f.Revision(digest)
-	lastUse := revision.Ran
+	lastUse := revision.LastRun
 	if lastUse == 0 {
-		lastUse = revision.Tried
+		lastUse = revision.LastFailure
 	}
 	return max(f.Found[file], f.FoundUnknown) > lastUse
 }
@@ -120,7 +120,7 @@ func (f *Facts) applyChange(record Record) {
 	isRestore := record.From == record.Digest
 	if record.From != "" && !isRestore {
 		from := f.Revision(record.From)
-		from.Ran = f.nextTick()
+		from.LastRun = f.nextTick()
 		f.putRevision(from)
 	}
 
@@ -135,10 +135,10 @@ func (f *Facts) applyChange(record Record) {
 			to.Previous = record.From
 		}
 		to.Reached = true
-		to.Ran = now
+		to.LastRun = now
 		f.LastReached = record.Digest
-	case !isRestore && record.Trigger.Kind != ByRollback:
-		to.Tried = now
+	case !isRestore && record.Trigger.Kind != TriggerRollback:
+		to.LastFailure = now
 	}
 	if record.Outcome == lifecycle.Confirmed {
 		f.LastConfirmed = to.LastChange

@@ -27,14 +27,14 @@ func TestFacts_OutliveTheHistory(t *testing.T) {
 
 	stored := store.State()
 	stored.Confirmed = &current.Origin
-	stored.Add(state.Record{Origin: reverted, Outcome: lifecycle.Confirmed})
-	stored.Add(state.Record{Origin: current.Origin, From: previous.Digest, Outcome: lifecycle.Confirmed})
+	stored.AddRecord(state.Record{Origin: reverted, Outcome: lifecycle.Confirmed})
+	stored.AddRecord(state.Record{Origin: current.Origin, From: previous.Digest, Outcome: lifecycle.Confirmed})
 	for i := range 200 {
 		failed := revision(t, fmt.Sprintf("etcd:bad-%d", i))
 		if i < 12 {
 			stage(t, store, failed)
 		}
-		stored.Add(state.Record{Origin: failed.Origin, From: current.Digest, Outcome: "RolledBack"})
+		stored.AddRecord(state.Record{Origin: failed.Origin, From: current.Digest, Outcome: "RolledBack"})
 	}
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestFacts_OutliveTheHistory(t *testing.T) {
 	}
 
 	t.Run("the default target of a rollback is known and kept", func(t *testing.T) {
-		if got := store.State().Before(); got != previous.Digest {
+		if got := store.State().PreviousDigest(); got != previous.Digest {
 			t.Errorf("it is %.12q, want %.12q", got, previous.Digest)
 		}
 		if _, err := store.Load(previous.Digest); err != nil {
@@ -52,7 +52,7 @@ func TestFacts_OutliveTheHistory(t *testing.T) {
 		}
 	})
 	t.Run("a later commit of a revision finds it", func(t *testing.T) {
-		if got, err := state.Find(dir, reverted.Commit); err != nil || got.Digest != previous.Digest {
+		if got, err := state.FindRevision(dir, reverted.Commit); err != nil || got.Digest != previous.Digest {
 			t.Errorf("got %.12q, %v; want %.12q", got.Digest, err, previous.Digest)
 		}
 	})
@@ -60,12 +60,12 @@ func TestFacts_OutliveTheHistory(t *testing.T) {
 
 func TestFacts_AreBounded(t *testing.T) {
 	var stored state.State
-	stored.Add(state.Record{Origin: state.Origin{Digest: "oldest"}, Outcome: lifecycle.Confirmed})
+	stored.AddRecord(state.Record{Origin: state.Origin{Digest: "oldest"}, Outcome: lifecycle.Confirmed})
 	for i := range 1000 {
 		name := fmt.Sprint(i)
 		stored.Facts.MarkFound([]string{name + ".yaml"})
-		stored.Add(state.Record{Origin: state.Origin{Digest: name}, Outcome: lifecycle.Confirmed})
-		stored.Add(state.Record{Origin: state.Origin{Digest: "frequent", Commit: name}, Outcome: lifecycle.Confirmed})
+		stored.AddRecord(state.Record{Origin: state.Origin{Digest: name}, Outcome: lifecycle.Confirmed})
+		stored.AddRecord(state.Record{Origin: state.Origin{Digest: "frequent", Commit: name}, Outcome: lifecycle.Confirmed})
 	}
 	facts := stored.Facts
 	if revisions, files, commits := len(facts.Revisions), len(facts.Found), len(facts.Revision("frequent").Commits); revisions != 64 || files != 256 || commits != 50 {
@@ -83,14 +83,14 @@ func TestFacts_AreNotSharedWithTheStore(t *testing.T) {
 	store := open(t, t.TempDir())
 	stored := store.State()
 	stored.Facts.MarkFound([]string{"a.yaml"})
-	stored.Add(state.Record{Origin: state.Origin{Digest: "d1", Commit: "c1"}, Outcome: lifecycle.Confirmed})
+	stored.AddRecord(state.Record{Origin: state.Origin{Digest: "d1", Commit: "c1"}, Outcome: lifecycle.Confirmed})
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	want := fmt.Sprint(store.State().Facts)
 	unsaved := store.State()
 	unsaved.Facts.MarkFound([]string{"a.yaml", "b.yaml"})
-	unsaved.Add(state.Record{Origin: state.Origin{Digest: "d1", Commit: "c2"}, Outcome: lifecycle.Healed})
+	unsaved.AddRecord(state.Record{Origin: state.Origin{Digest: "d1", Commit: "c2"}, Outcome: lifecycle.Healed})
 	if got := fmt.Sprint(store.State().Facts); got != want {
 		t.Errorf("an unsaved state has changed the store's facts to\n%s\nfrom\n%s", got, want)
 	}

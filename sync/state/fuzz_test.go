@@ -102,7 +102,7 @@ func use(t *testing.T, store *state.Store) {
 		stored := store.State()
 		stored.Defer(state.Rejection{Origin: state.Origin{Digest: digest}, RejectedAt: now})
 		stored.Defer(state.Rejection{Origin: state.Origin{Digest: digest}, RejectedAt: now})
-		if d := stored.Deferral(digest, now.Add(time.Minute)); d == nil || d.Until.Sub(now) > 6*time.Hour || d.Tries < 2 {
+		if d := stored.Deferral(digest, now.Add(time.Minute)); d == nil || d.Until.Sub(now) > 6*time.Hour || d.Failures < 2 {
 			t.Errorf("%q backs off, and its deferral is %+v", digest, d)
 		}
 		if err := store.Save(stored); err != nil {
@@ -112,7 +112,7 @@ func use(t *testing.T, store *state.Store) {
 		if stored.Rejection(digest) == nil || stored.Deferral(digest, now.Add(time.Minute)) != nil {
 			t.Errorf("%q was blocked, and is not", digest)
 		}
-		stored.Forgive(digest)
+		stored.Unblock(digest)
 		if stored.Rejection(digest) != nil {
 			t.Errorf("%q was forgiven, and is blocked", digest)
 		}

@@ -3,31 +3,31 @@ package state
 import "slices"
 
 // History is the output of `perch history`. It lists the past changes and the stored revisions of a node.
-type Past struct {
+type History struct {
 	Node string `json:"node"`
 	// Revisions lists the past changes, newest first.
-	Revisions []PastChange `json:"revisions"`
+	Revisions []HistoryEntry `json:"revisions"`
 	// Stored lists the other revisions on disk, which are also available for a rollback.
-	Kept []PastChange `json:"kept"`
+	Stored []HistoryEntry `json:"kept"`
 }
 
 // HistoryEntry describes a change that has ended, or a stored revision.
-type PastChange struct {
+type HistoryEntry struct {
 	Record
 	// Running is true for the newest entry of the confirmed revision.
 	Running bool `json:"running"`
 	// Stored is true if the revision is still on disk and available for a rollback.
-	Kept bool `json:"kept"`
+	Stored bool `json:"kept"`
 }
 
 // ReadHistory reads the history from disk. It works whether or not an agent is running.
-func ReadPast(dir, node string) (Past, error) {
-	history := Past{Node: node, Revisions: []PastChange{}, Kept: []PastChange{}}
+func ReadHistory(dir, node string) (History, error) {
+	history := History{Node: node, Revisions: []HistoryEntry{}, Stored: []HistoryEntry{}}
 	state, err := Read(dir)
 	if err != nil {
 		return history, err
 	}
-	stored, err := Kept(dir)
+	stored, err := ListRevisions(dir)
 	if err != nil {
 		return history, err
 	}
@@ -41,12 +41,12 @@ func ReadPast(dir, node string) (Past, error) {
 	seen := map[string]bool{}
 	for _, record := range slices.Backward(state.Records) {
 		isRunning := record.Digest == running && !seen[record.Digest]
-		history.Revisions = append(history.Revisions, PastChange{Record: record, Running: isRunning, Kept: isStored(record.Digest)})
+		history.Revisions = append(history.Revisions, HistoryEntry{Record: record, Running: isRunning, Stored: isStored(record.Digest)})
 		seen[record.Digest] = true
 	}
 	for _, origin := range stored {
 		if !seen[origin.Digest] {
-			history.Kept = append(history.Kept, PastChange{Record: Record{Origin: origin}, Running: origin.Digest == running, Kept: true})
+			history.Stored = append(history.Stored, HistoryEntry{Record: Record{Origin: origin}, Running: origin.Digest == running, Stored: true})
 		}
 	}
 	return history, nil

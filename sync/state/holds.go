@@ -37,8 +37,8 @@ type Holds struct {
 type Hold struct {
 	Reason string `json:"reason,omitempty"`
 	// Operator is the operator's user name on this machine.
-	By    string    `json:"by,omitempty"`
-	Since time.Time `json:"since,omitzero"`
+	Operator string    `json:"by,omitempty"`
+	Since    time.Time `json:"since,omitzero"`
 	// Revision is the digest of the revision that the node should run while it is held. If it is empty, the node keeps its
 	// current revision. It is only set for a node hold.
 	Revision string `json:"revision,omitempty"`
@@ -107,7 +107,7 @@ func readHoldFile(path string) *Hold {
 func (s *Store) Holds() Holds { return ReadHolds(s.dir, s.HoldFile) }
 
 // UpdateHolds modifies the holds durably. If the stored holds are unreadable, update receives a node hold instead.
-func ChangeHolds(dir string, update func(*Holds)) error {
+func UpdateHolds(dir string, update func(*Holds)) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create state directory: %w", err)
 	}
@@ -140,7 +140,7 @@ func writeLocked(dir, file, operation string, update func() any) error {
 		return fmt.Errorf("lock %s: %w", file, err)
 	}
 	defer lock.Unlock() //nolint:errcheck // The lock is released when the process exits.
-	if err := durable.Sweep(dir, file); err != nil {
+	if err := durable.RemoveTempFiles(dir, file); err != nil {
 		return fmt.Errorf("clean up state directory: %w", err)
 	}
 	var err error
@@ -156,7 +156,7 @@ func writeLocked(dir, file, operation string, update func() any) error {
 }
 
 // FilterHeld returns the given Pods that are held, sorted by name.
-func (h Holds) Among(pods []string) []string {
+func (h Holds) FilterHeld(pods []string) []string {
 	var held []string
 	for _, pod := range pods {
 		if _, isHeld := h.Pods[pod]; isHeld && !slices.Contains(held, pod) {
@@ -170,7 +170,7 @@ func (h Holds) Among(pods []string) []string {
 // String describes the hold for display.
 func (h Hold) String() string {
 	text := "held"
-	if by := cmp.Or(h.File, h.By); by != "" {
+	if by := cmp.Or(h.File, h.Operator); by != "" {
 		text += " by " + by
 	}
 	if !h.Since.IsZero() {

@@ -22,7 +22,7 @@ func TestWhatSeveralHoldAtOnceIsAllHeld(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 20 {
 		all.Go(func() {
-			if err := state.ChangeHolds(dir, func(h *state.Holds) {
+			if err := state.UpdateHolds(dir, func(h *state.Holds) {
 				if h.Pods == nil {
 					h.Pods = map[string]state.Hold{}
 				}
@@ -39,7 +39,7 @@ func TestWhatSeveralHoldAtOnceIsAllHeld(t *testing.T) {
 	if left, _ := filepath.Glob(filepath.Join(dir, ".*")); len(left) > 0 {
 		t.Errorf("left %q", left)
 	}
-	if err := state.ChangeHolds(dir, func(h *state.Holds) { clear(h.Pods) }); err != nil {
+	if err := state.UpdateHolds(dir, func(h *state.Holds) { clear(h.Pods) }); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "holds.json")); !errors.Is(err, fs.ErrNotExist) {
@@ -61,7 +61,7 @@ func TestAnAgentThatStartsLeavesAloneWhatIsBeingHeld(t *testing.T) {
 	if _, err := os.Stat(half); err != nil {
 		t.Error("somebody was in the middle of holding, and it was swept away")
 	}
-	if err := state.ChangeHolds(dir, func(*state.Holds) {}); err != nil {
+	if err := state.UpdateHolds(dir, func(*state.Holds) {}); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(half); err == nil {
@@ -109,7 +109,7 @@ func TestARevisionThatANodeIsHeldAtStays(t *testing.T) {
 		}
 	}
 	held := revision(t, "image:0").Digest
-	if err := state.ChangeHolds(dir, func(h *state.Holds) { h.Node = &state.Hold{Revision: held} }); err != nil {
+	if err := state.UpdateHolds(dir, func(h *state.Holds) { h.Node = &state.Hold{Revision: held} }); err != nil {
 		t.Fatal(err)
 	}
 	if err := store.Prune(); err != nil {
@@ -136,23 +136,23 @@ func TestAKeptRevisionIsFoundByTheBeginningOfItsDigestOrCommit(t *testing.T) {
 		}
 	}
 	stored := store.State() // later commits brought the same again
-	stored.Add(state.Record{Origin: state.Origin{Digest: digests[1], Commit: "abad1dea"}})
-	stored.Add(state.Record{Origin: state.Origin{Digest: "gone", Commit: "zzz"}})
+	stored.AddRecord(state.Record{Origin: state.Origin{Digest: digests[1], Commit: "abad1dea"}})
+	stored.AddRecord(state.Record{Origin: state.Origin{Digest: "gone", Commit: "zzz"}})
 	stored.Confirmed = &state.Origin{Digest: digests[2], Commit: "decade"}
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	for prefix, want := range map[string]string{digests[1]: digests[1], digests[2][:12]: digests[2], "c0ffee0": digests[0], "abad": digests[1], "decade": digests[2]} {
-		if got, err := state.Find(dir, prefix); err != nil || got.Digest != want {
+		if got, err := state.FindRevision(dir, prefix); err != nil || got.Digest != want {
 			t.Errorf("%s: %s, %v", prefix, got.Digest, err)
 		}
 	}
 	for prefix, want := range map[string]string{"c0ffee": "3 revisions", "": "3 revisions", "zzz": "not found"} {
-		if _, err := state.Find(dir, prefix); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := state.FindRevision(dir, prefix); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", prefix, err)
 		}
 	}
-	if pods, err := state.Pods(t.TempDir()); err != nil || len(pods) != 0 {
+	if pods, err := state.ListPods(t.TempDir()); err != nil || len(pods) != 0 {
 		t.Errorf("of a node that runs nothing: %v, %v", pods, err)
 	}
 }
@@ -183,7 +183,7 @@ func TestNobodyWaitsForEverToHoldANode(t *testing.T) {
 	}
 	defer hangs.Unlock() //nolint:errcheck // the test is over
 	ended := make(chan error, 1)
-	go func() { ended <- state.ChangeHolds(dir, func(*state.Holds) {}) }()
+	go func() { ended <- state.UpdateHolds(dir, func(*state.Holds) {}) }()
 	select {
 	case err := <-ended:
 		if err == nil || !strings.Contains(err.Error(), "another command") {

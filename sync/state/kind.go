@@ -76,13 +76,13 @@ func (s *State) deriveKinds() {
 func deriveTransactionKind(change Transaction) ChangeKind {
 	hasSameEnds := change.From.Digest == change.To.Digest
 	switch {
-	case len(change.Left) > 0 && hasSameEnds:
+	case len(change.ReplacedDigests) > 0 && hasSameEnds:
 		return KindRevert
-	case len(change.Left) > 0:
+	case len(change.ReplacedDigests) > 0:
 		return KindFix
-	case hasSameEnds && change.Keeps == nil: // With Keeps, an etcd upgrade has moved From.
+	case hasSameEnds && change.PinnedRevision == nil: // With Keeps, an etcd upgrade has moved From.
 		return KindDriftRepair
-	case change.Kept:
+	case change.FromStore:
 		return KindRollback
 	case isEmptyRevision(change.From.Digest):
 		return KindBootstrap
@@ -93,9 +93,9 @@ func deriveTransactionKind(change Transaction) ChangeKind {
 
 func deriveSource(change Transaction) Source {
 	switch {
-	case !change.Kept:
+	case !change.FromStore:
 		return SourceGit
-	case change.Kind == KindDriftRepair && change.Trigger.Kind != ByRollback:
+	case change.Kind == KindDriftRepair && change.Trigger.Kind != TriggerRollback:
 		return SourceConfirmed
 	default:
 		return SourceOperator
@@ -113,7 +113,7 @@ func deriveRecordKind(record Record, earlier []Record) ChangeKind {
 		return KindFix
 	case hasSameEnds:
 		return KindDriftRepair
-	case record.Trigger.Kind == ByRollback:
+	case record.Trigger.Kind == TriggerRollback:
 		return KindRollback
 	case isEmptyRevision(record.From):
 		return KindBootstrap

@@ -53,7 +53,7 @@ func TestChangeKind_IsDerivedForOlderRecords(t *testing.T) {
 	add := func(idle time.Duration, from, to string, outcome lifecycle.Outcome, kind state.ChangeKind) {
 		started := clock.Add(idle)
 		clock = started.Add(time.Minute)
-		stored.Add(state.Record{Origin: state.Origin{Digest: to}, From: from, Started: started, Ended: clock, Outcome: outcome})
+		stored.AddRecord(state.Record{Origin: state.Origin{Digest: to}, From: from, Started: started, Ended: clock, Outcome: outcome})
 		want = append(want, kind)
 	}
 	add(0, render.Manifests{}.Digest(), "a", lifecycle.Confirmed, state.KindBootstrap)
@@ -81,12 +81,12 @@ func TestChangeKind_IsDerivedForOlderTransaction(t *testing.T) {
 		"update":                  {state.Transaction{From: a, To: b}, state.KindUpdate, state.SourceGit, ""},
 		"bootstrap":               {state.Transaction{From: empty, To: b}, state.KindBootstrap, state.SourceGit, ""},
 		"drift repair in a sync":  {state.Transaction{From: a, To: a}, state.KindDriftRepair, state.SourceGit, ""},
-		"drift repair":            {state.Transaction{From: a, To: a, Kept: true}, state.KindDriftRepair, state.SourceConfirmed, ""},
-		"rollback":                {state.Transaction{From: a, To: b, Kept: true}, state.KindRollback, state.SourceOperator, ""},
-		"fix":                     {state.Transaction{From: a, To: b, Left: []string{"c"}}, state.KindFix, state.SourceGit, ""},
-		"fix by an operator":      {state.Transaction{From: a, To: b, Left: []string{"c"}, Kept: true}, state.KindFix, state.SourceOperator, ""},
-		"revert":                  {state.Transaction{From: a, To: a, Left: []string{"c"}}, state.KindRevert, state.SourceGit, ""},
-		"upgrade of etcd alone":   {state.Transaction{From: b, To: b, Keeps: &b}, state.KindUpdate, state.SourceGit, "a"},
+		"drift repair":            {state.Transaction{From: a, To: a, FromStore: true}, state.KindDriftRepair, state.SourceConfirmed, ""},
+		"rollback":                {state.Transaction{From: a, To: b, FromStore: true}, state.KindRollback, state.SourceOperator, ""},
+		"fix":                     {state.Transaction{From: a, To: b, ReplacedDigests: []string{"c"}}, state.KindFix, state.SourceGit, ""},
+		"fix by an operator":      {state.Transaction{From: a, To: b, ReplacedDigests: []string{"c"}, FromStore: true}, state.KindFix, state.SourceOperator, ""},
+		"revert":                  {state.Transaction{From: a, To: a, ReplacedDigests: []string{"c"}}, state.KindRevert, state.SourceGit, ""},
+		"upgrade of etcd alone":   {state.Transaction{From: b, To: b, PinnedRevision: &b}, state.KindUpdate, state.SourceGit, "a"},
 		"unknown kind and source": {state.Transaction{From: a, To: b, Kind: "Other", Source: "Other"}, state.KindUpdate, state.SourceGit, ""},
 		"stored values are kept":  {state.Transaction{From: a, To: b, Kind: state.KindFix, Source: state.SourceOperator}, state.KindFix, state.SourceOperator, ""},
 	} {

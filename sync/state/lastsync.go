@@ -22,22 +22,22 @@ type LastSync struct {
 	Commit  string            `json:"commit"`
 	Error   string            `json:"error"`
 	// Newest is the commit that the followed ref points to.
-	Newest *Newest `json:"newest,omitempty"`
+	Newest *NewestCommit `json:"newest,omitempty"`
 	// Desired is the newest revision that this node accepts, whether or not it may be applied yet.
-	Wanted *Origin `json:"wanted,omitempty"`
+	Desired *Origin `json:"wanted,omitempty"`
 	// Wait explains why the desired revision is waiting.
-	Waits *Waits `json:"waits,omitempty"`
+	Wait *Wait `json:"waits,omitempty"`
 	// Drift describes the manual edits that were left in place.
 	Drift []string `json:"drift,omitempty"`
 	// PollResult is "unchanged", "new", "refused" or "failed". It is empty if Git was not polled.
-	Polled string `json:"polled,omitempty"`
+	PollResult string `json:"polled,omitempty"`
 	// Refusal explains why the commit was refused.
-	Refused *Refusal `json:"refused,omitempty"`
+	Refusal *Refusal `json:"refused,omitempty"`
 
 	// VerifiedAt is when source.url last returned a commit that this node accepts.
-	Verified time.Time `json:"verified,omitzero"`
+	VerifiedAt time.Time `json:"verified,omitzero"`
 	// MissedPolls counts the polls since VerifiedAt that returned no such commit.
-	Missed int `json:"missed,omitempty"`
+	MissedPolls int `json:"missed,omitempty"`
 	// Signer identifies the signer of the commit, if signatures are verified.
 	Signer string `json:"signer,omitempty"`
 	// Alarm explains why the source is considered stale.
@@ -46,7 +46,7 @@ type LastSync struct {
 	// Fallback is the error from source.url if a mirror is being followed instead.
 	Fallback string `json:"fallback,omitempty"`
 	// FallbackRefusal is set if source.url returns a commit that this node refuses.
-	FallbackRefused *Refusal `json:"fallbackRefused,omitempty"`
+	FallbackRefusal *Refusal `json:"fallbackRefused,omitempty"`
 
 	// StandIns lists the static Pods that replace normal Pods while the API server is unavailable.
 	StandIns []StandIn `json:"standIns,omitempty"`
@@ -60,29 +60,29 @@ type StandIn struct {
 	// Pod is the namespace/name of the stand-in.
 	Pod string `json:"pod"`
 	// Selector is the label selector of the normal Pods.
-	For string `json:"for"`
+	Selector string `json:"for"`
 	// Running is true if the stand-in is in the manifest directory.
-	Runs bool `json:"runs"`
+	Running bool `json:"runs"`
 	// Problem explains why the stand-in cannot be checked, started or stopped.
 	Problem string `json:"problem,omitempty"`
 }
 
 // NewestCommit describes the commit that was fetched last, whether or not this node can use it.
-type Newest struct {
+type NewestCommit struct {
 	Commit  string `json:"commit"`
 	Subject string `json:"subject,omitempty"`
 	// UnusableReason explains why the commit is refused or cannot be rendered for this node. It is empty for a usable
 	// commit.
-	Unusable string `json:"unusable,omitempty"`
+	UnusableReason string `json:"unusable,omitempty"`
 }
 
 // Wait explains why an acceptable revision is waiting.
-type Waits struct {
+type Wait struct {
 	// Check is the name of the preflight check: hold, podHold, window, turn, etcd, peers, version or standIn.
-	For    string `json:"for"`
+	Check  string `json:"for"`
 	Reason string `json:"reason"`
 	// RetryAt, if set, is when the check is repeated ahead of the next sync.
-	Again time.Time `json:"again,omitzero"`
+	RetryAt time.Time `json:"again,omitzero"`
 	// Until, if set, is when the wait expires.
 	Until time.Time `json:"until,omitzero"`
 }
@@ -91,7 +91,7 @@ type Waits struct {
 // losing the record in a power failure is harmless. This process uses the new record even if the write fails.
 func (s *Store) SaveLastSync(last LastSync) error {
 	s.lastSync = &last
-	return durable.WriteAdvisory(filepath.Join(s.dir, lastSyncFile), last)
+	return durable.WriteJSONNoSync(filepath.Join(s.dir, lastSyncFile), last)
 }
 
 // ReadLastSync returns the stored record. It returns nil if there is none, or if a power failure has corrupted it.

@@ -12,7 +12,7 @@ import (
 )
 
 // ListRevisions returns the stored revisions, newest first. Their integrity is only verified when they are loaded.
-func Kept(dir string) ([]Origin, error) {
+func ListRevisions(dir string) ([]Origin, error) {
 	entries, err := os.ReadDir(filepath.Join(dir, revisionsDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list revisions: %w", err)
@@ -38,8 +38,8 @@ type NotFoundError struct{ error }
 // FindRevision returns the stored revision whose digest or commit has the given prefix, or a NotFoundError. Several commits
 // may produce the same revision, as a revert does. One commit may also have several revisions if files were adopted
 // alongside it, in which case FindRevision returns the one that the node ran last.
-func Find(dir, prefix string) (Origin, error) {
-	stored, err := Kept(dir)
+func FindRevision(dir, prefix string) (Origin, error) {
+	stored, err := ListRevisions(dir)
 	if err != nil {
 		return Origin{}, err
 	}
@@ -92,20 +92,20 @@ func Find(dir, prefix string) (Origin, error) {
 // lastRunOrigin returns the candidate that the node ran last, or the first one if none is known to have run.
 func (s State) lastRunOrigin(candidates []Origin) Origin {
 	return slices.MaxFunc(candidates, func(a, b Origin) int {
-		return cmp.Compare(s.Facts.Revision(a.Digest).Ran, s.Facts.Revision(b.Digest).Ran)
+		return cmp.Compare(s.Facts.Revision(a.Digest).LastRun, s.Facts.Revision(b.Digest).LastRun)
 	})
 }
 
 // PreviousDigest returns the digest of the revision that preceded the current revision, or the target of the change in
 // progress. It returns an empty string if that revision is unknown.
-func (s State) Before() string {
+func (s State) PreviousDigest() string {
 	change := s.InProgress
 	switch {
 	case change != nil && change.OriginalFrom != "":
 		return change.OriginalFrom
 	case change == nil || change.From.Digest == change.To.Digest: // The node is not moving to another revision.
-	case change.Keeps != nil:
-		return change.Keeps.Digest
+	case change.PinnedRevision != nil:
+		return change.PinnedRevision.Digest
 	case s.Confirmed != nil && s.Confirmed.Commit != "": // From may also contain adopted files, which a rollback keeps anyway.
 		return s.Confirmed.Digest
 	default:
@@ -118,24 +118,24 @@ func (s State) Before() string {
 }
 
 // IsRollbackTarget reports whether rolling back the change in progress would restore the given revision.
-func (s State) ReturnsTo(digest string) bool {
+func (s State) IsRollbackTarget(digest string) bool {
 	change := s.InProgress
 	if change == nil || change.From.Digest == change.To.Digest {
 		return false
 	}
-	return change.From.Digest == digest || hasDigest(change.Keeps, digest) || hasDigest(s.Confirmed, digest)
+	return change.From.Digest == digest || hasDigest(change.PinnedRevision, digest) || hasDigest(s.Confirmed, digest)
 }
 
 // IsConvergingTo reports whether the node runs a revision, or will run it if the change in progress succeeds.
-func (s State) Reaches(digest string) bool {
+func (s State) IsConvergingTo(digest string) bool {
 	change := s.InProgress
 	switch {
 	case change == nil:
 		return hasDigest(s.Confirmed, digest)
 	case change.Problem() != "":
 		return false
-	case change.RolledBack():
-		return s.ReturnsTo(digest)
+	case change.IsRollingBack():
+		return s.IsRollbackTarget(digest)
 	default:
 		return change.To.Digest == digest
 	}
@@ -144,8 +144,8 @@ func (s State) Reaches(digest string) bool {
 func hasDigest(origin *Origin, digest string) bool { return origin != nil && origin.Digest == digest }
 
 // ListPods returns the sorted namespace/name of every Pod in the confirmed revision and in the change in progress.
-func Pods(dir string) ([]string, error) {
-	store, err := View(dir)
+func ListPods(dir string) ([]string, error) {
+	store, err := OpenReadOnly(dir)
 	if err != nil {
 		return nil, err
 	}

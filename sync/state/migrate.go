@@ -25,7 +25,7 @@ func (s *Store) backUpFacts() {
 		return
 	}
 	backup := factsBackup{Facts: s.state.Facts, LastRecord: records[len(records)-1]}
-	if durable.WriteAdvisory(filepath.Join(s.dir, factsBackupFile), backup) == nil {
+	if durable.WriteJSONNoSync(filepath.Join(s.dir, factsBackupFile), backup) == nil {
 		s.backupClock = s.state.Facts.Clock
 	}
 }

@@ -32,7 +32,7 @@ func TestMigrateFacts_ReleasedStates(t *testing.T) {
 				t.Fatalf("read %d records, %v; want 4", len(stored.Records), err)
 			}
 			first, rolledBack := stored.Records[0], stored.Records[2]
-			if got := stored.Before(); got != rolledBack.Digest {
+			if got := stored.PreviousDigest(); got != rolledBack.Digest {
 				t.Errorf("the previous revision is %.12q, want %.12q", got, rolledBack.Digest)
 			}
 			if stored.Facts.WasFoundSince(first.From, "proxy.yaml") {

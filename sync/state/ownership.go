@@ -18,7 +18,7 @@ const ownershipFile = "own.json"
 
 // Ownership holds the data about a confirmed revision other than its manifests. It is stored in a separate file,
 // because older releases drop unknown fields from state.json.
-type Own struct {
+type Ownership struct {
 	// Files lists the files that perch owns, because a confirmed revision from Git has included them. The revision's other
 	// files were adopted, and perch never removes them.
 	Files []string `json:"files"`
@@ -30,23 +30,23 @@ type Own struct {
 // confirmed revision and the revision that is about to be confirmed.
 type ownershipRecord struct {
 	// Revisions is keyed by digest.
-	Revisions map[string]Own `json:"revisions"`
+	Revisions map[string]Ownership `json:"revisions"`
 }
 
 // Ownership returns the ownership of the confirmed revision.
-func (s *Store) Own() Own {
+func (s *Store) Ownership() Ownership {
 	if s.state.Confirmed == nil {
-		return Own{}
+		return Ownership{}
 	}
 	return s.ownership[s.state.Confirmed.Digest]
 }
 
 // Confirm saves a state together with the ownership of its confirmed revision.
-func (s *Store) Confirm(state State, ownership Own) error {
+func (s *Store) Confirm(state State, ownership Ownership) error {
 	slices.Sort(ownership.Files)
-	next := map[string]Own{}
+	next := map[string]Ownership{}
 	if previous := s.state.Confirmed; previous != nil {
-		next[previous.Digest] = s.Own()
+		next[previous.Digest] = s.Ownership()
 	}
 	next[state.Confirmed.Digest] = ownership
 	if known, ok := s.ownership[state.Confirmed.Digest]; !ok || !reflect.DeepEqual(known, ownership) {
@@ -57,7 +57,7 @@ func (s *Store) Confirm(state State, ownership Own) error {
 	return s.Save(state)
 }
 
-func (s *Store) saveOwnership(ownership map[string]Own) error {
+func (s *Store) saveOwnership(ownership map[string]Ownership) error {
 	if err := durable.WriteJSON(filepath.Join(s.dir, ownershipFile), ownershipRecord{ownership}); err != nil {
 		return fmt.Errorf("save file ownership: %w", err)
 	}
@@ -83,14 +83,14 @@ func (s *Store) readOwnership() (isDerived bool, err error) {
 	if _, known := s.ownership[confirmed.Digest]; known {
 		return false, nil
 	}
-	s.ownership = map[string]Own{confirmed.Digest: s.deriveOwnership(*confirmed)}
+	s.ownership = map[string]Ownership{confirmed.Digest: s.deriveOwnership(*confirmed)}
 	return true, nil
 }
 
 // deriveOwnership derives from the facts which files of a revision perch owns, namely those in a revision from Git that
 // has run on this node. The revision itself does not count if its commit is also known under another digest, because it
 // then includes adopted files. When in doubt, a file is not owned, so it is never removed by mistake.
-func (s *Store) deriveOwnership(confirmed Origin) Own {
+func (s *Store) deriveOwnership(confirmed Origin) Ownership {
 	reached := []string{}
 	hasAdoptedFiles := false
 	for _, revision := range s.state.Facts.Revisions {
@@ -101,7 +101,7 @@ func (s *Store) deriveOwnership(confirmed Origin) Own {
 			hasAdoptedFiles = true
 		}
 	}
-	stored, _ := Kept(s.dir)
+	stored, _ := ListRevisions(s.dir)
 	for _, origin := range stored {
 		if origin.Commit == confirmed.Commit && origin.Digest != confirmed.Digest {
 			hasAdoptedFiles = true
@@ -118,7 +118,7 @@ func (s *Store) deriveOwnership(confirmed Origin) Own {
 			}
 		}
 	}
-	ownership := Own{Files: []string{}}
+	ownership := Ownership{Files: []string{}}
 	if revision, err := s.Load(confirmed.Digest); err == nil {
 		for _, manifest := range revision.Manifests {
 			if inGit[manifest.File] {

@@ -22,7 +22,7 @@ func TestAStateOfTheFirstReleaseOpensWhole(t *testing.T) {
 	if stored.Confirmed == nil || stored.Confirmed.Subject != "web two" || stored.Attempt != 4 || len(stored.Records) != 4 {
 		t.Errorf("the state is %+v", stored)
 	}
-	if own := store.Own().Files; !slices.Equal(own, []string{"proxy.yaml", "web.yaml"}) {
+	if own := store.Ownership().Files; !slices.Equal(own, []string{"proxy.yaml", "web.yaml"}) {
 		t.Errorf("perch's own are %q", own)
 	}
 	if hold := store.Holds().Node; hold == nil || hold.Revision != stored.Confirmed.Digest {
@@ -33,7 +33,7 @@ func TestAStateOfTheFirstReleaseOpensWhole(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if accepted, err := store.Accepted("main"); err != nil || accepted.Commit == "" {
+	if accepted, err := store.LoadAccepted("main"); err != nil || accepted.Commit == "" {
 		t.Errorf("accepted is %+v, %v", accepted, err)
 	}
 }
@@ -62,7 +62,7 @@ func TestWhatIsPerchsOwnIsFoundOutFromTheHistory(t *testing.T) {
 					ran = revision(t, "etcd:2", "api:2")
 				}
 				stage(t, store, ran)
-				stored.Add(state.Record{Origin: ran.Origin, Outcome: "Confirmed"})
+				stored.AddRecord(state.Record{Origin: ran.Origin, Outcome: "Confirmed"})
 			}
 			c.confirmed.Commit = c.commit
 			stage(t, store, c.confirmed)
@@ -71,7 +71,7 @@ func TestWhatIsPerchsOwnIsFoundOutFromTheHistory(t *testing.T) {
 				t.Fatal(err)
 			}
 			store.Close() //nolint:errcheck // it is opened again
-			if own := open(t, dir).Own().Files; !slices.Equal(own, c.want) {
+			if own := open(t, dir).Ownership().Files; !slices.Equal(own, c.want) {
 				t.Errorf("got %q, want %q", own, c.want)
 			}
 		})
@@ -87,7 +87,7 @@ func TestWhatIsPerchsOwnOutlivesAnOlderPerch(t *testing.T) {
 	stage(t, store, found)
 	stored := store.State()
 	stored.Confirmed = &found.Origin
-	own := state.Own{Files: []string{"pod-0.yaml"}, Overrides: []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "a.yaml"}}}
+	own := state.Ownership{Files: []string{"pod-0.yaml"}, Overrides: []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "a.yaml"}}}
 	if err := store.Confirm(stored, own); err != nil {
 		t.Fatal(err)
 	}
@@ -96,14 +96,14 @@ func TestWhatIsPerchsOwnOutlivesAnOlderPerch(t *testing.T) {
 	}
 	store.Close() //nolint:errcheck // it is opened again
 	store = open(t, dir)
-	if got := store.Own(); !slices.Equal(got.Files, own.Files) || !slices.Equal(got.Overrides, own.Overrides) {
+	if got := store.Ownership(); !slices.Equal(got.Files, own.Files) || !slices.Equal(got.Overrides, own.Overrides) {
 		t.Errorf("got %+v", got)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "own.json"), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	store.Close() //nolint:errcheck // it is opened again
-	if got := open(t, dir).Own().Files; !slices.Equal(got, []string{"pod-0.yaml", "pod-1.yaml"}) {
+	if got := open(t, dir).Ownership().Files; !slices.Equal(got, []string{"pod-0.yaml", "pod-1.yaml"}) {
 		t.Errorf("from a damaged record: %q", got)
 	}
 }
@@ -125,14 +125,14 @@ func TestOfOneCommitTheRevisionIsMeantThatRanLast(t *testing.T) {
 		stage(t, store, r)
 	}
 	stored := store.State()
-	stored.Add(state.Record{Origin: alone.Origin, Outcome: lifecycle.Adopted})
-	stored.Add(state.Record{Origin: later.Origin, From: withFound.Digest, Outcome: "Confirmed"})
+	stored.AddRecord(state.Record{Origin: alone.Origin, Outcome: lifecycle.Adopted})
+	stored.AddRecord(state.Record{Origin: later.Origin, From: withFound.Digest, Outcome: "Confirmed"})
 	stored.Confirmed = &later.Origin
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
 	for prefix, want := range map[string]string{alone.Commit: withFound.Digest, alone.Digest: alone.Digest, "beef": later.Digest} {
-		if got, err := state.Find(dir, prefix); err != nil || got.Digest != want {
+		if got, err := state.FindRevision(dir, prefix); err != nil || got.Digest != want {
 			t.Errorf("%s is %.12s, want %.12s (%v)", prefix, got.Digest, want, err)
 		}
 	}
@@ -147,15 +147,15 @@ func TestAWholeCommitIsNeverAmbiguous(t *testing.T) {
 	stage(t, store, alone)
 	stage(t, store, withFound)
 	stored := store.State()
-	stored.Add(state.Record{Origin: alone.Origin, Outcome: lifecycle.Adopted})
+	stored.AddRecord(state.Record{Origin: alone.Origin, Outcome: lifecycle.Adopted})
 	stored.Confirmed = &state.Origin{Digest: alone.Digest, Commit: "beef2"}
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := state.Find(dir, "beef2"); err != nil || got.Digest != alone.Digest {
+	if got, err := state.FindRevision(dir, "beef2"); err != nil || got.Digest != alone.Digest {
 		t.Errorf("it is %.12s, want %.12s (%v)", got.Digest, alone.Digest, err)
 	}
-	if got, err := state.Find(dir, "beef"); err == nil {
+	if got, err := state.FindRevision(dir, "beef"); err == nil {
 		t.Errorf("the beginning of two commits is %.12s", got.Digest)
 	}
 }

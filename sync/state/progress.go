@@ -22,7 +22,7 @@ type Progress struct {
 // SaveProgress replaces the stored progress without fsync. An empty step removes it.
 func (s *Store) SaveProgress(progress Progress) error {
 	if progress.Step != "" {
-		return durable.WriteAdvisory(filepath.Join(s.dir, progressFile), progress)
+		return durable.WriteJSONNoSync(filepath.Join(s.dir, progressFile), progress)
 	}
 	if err := os.Remove(filepath.Join(s.dir, progressFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove progress: %w", err)

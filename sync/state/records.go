@@ -25,7 +25,7 @@ type Record struct {
 	// Blamed is true if the rollback blocked the revision.
 	Blamed bool `json:"blamed,omitempty"`
 	// Downtime is the downtime of the API server, or nil if it is unknown.
-	Away *Away `json:"away,omitempty"`
+	Downtime *Downtime `json:"away,omitempty"`
 	Trigger
 }
 
@@ -46,11 +46,11 @@ func (r Record) isSameChange(other Record) bool {
 type Trigger struct {
 	Kind TriggerKind `json:"trigger,omitempty"`
 	// Operator is the name of the user who requested the change.
-	By string `json:"by,omitempty"`
+	Operator string `json:"by,omitempty"`
 	// OperatorReason is the reason that the operator gave.
-	For string `json:"because,omitempty"`
+	OperatorReason string `json:"because,omitempty"`
 	// Restarts counts the agent restarts during the change.
-	Resumed int `json:"resumed,omitempty"`
+	Restarts int `json:"resumed,omitempty"`
 }
 
 // TriggerKind classifies a Trigger.
@@ -58,44 +58,46 @@ type TriggerKind string
 
 // These are the kinds of triggers.
 const (
-	ByRollback TriggerKind = "Rollback" // An operator requested a rollback.
-	ByRetry    TriggerKind = "Retry"    // The revision had been rolled back before.
+	TriggerRollback TriggerKind = "Rollback" // An operator requested a rollback.
+	TriggerRetry    TriggerKind = "Retry"    // The revision had been rolled back before.
 )
 
 // Describe returns a description of the trigger for display. It is empty for the zero value.
-func (t Trigger) Text() string {
-	text := map[TriggerKind]string{ByRollback: "rollback", ByRetry: "retry"}[t.Kind]
-	if t.By != "" {
-		text += " by " + t.By
+func (t Trigger) Describe() string {
+	text := map[TriggerKind]string{TriggerRollback: "rollback", TriggerRetry: "retry"}[t.Kind]
+	if t.Operator != "" {
+		text += " by " + t.Operator
 	}
-	if t.For != "" {
-		text += ": " + t.For
+	if t.OperatorReason != "" {
+		text += ": " + t.OperatorReason
 	}
-	if t.Resumed > 0 {
+	if t.Restarts > 0 {
 		text = strings.TrimPrefix(text+"; finished after a restart of the agent", "; ")
 	}
 	return text
 }
 
 // Downtime records how long the API server was not ready.
-type Away struct {
+type Downtime struct {
 	Total   Seconds `json:"totalSeconds"`
 	Longest Seconds `json:"longestSeconds"`
 	// Partial is true if the measurement has gaps, for example while the agent was restarting.
-	Partly bool `json:"partly,omitempty"`
+	Partial bool `json:"partly,omitempty"`
 }
 
 // Seconds is a duration that is serialized as a number of seconds, with a precision of 100 ms.
 type Seconds float64
 
 // RoundToSeconds converts a duration to Seconds, rounded to 100 ms.
-func InSeconds(d time.Duration) Seconds { return Seconds(d.Round(100 * time.Millisecond).Seconds()) }
+func RoundToSeconds(d time.Duration) Seconds {
+	return Seconds(d.Round(100 * time.Millisecond).Seconds())
+}
 
 // Duration converts s to a time.Duration.
 func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
 
 // AddRecord updates the facts for a change that has ended, and appends its record to the history.
-func (s *State) Add(record Record) {
+func (s *State) AddRecord(record Record) {
 	s.Facts.applyChange(record)
 	s.Facts.trimRevisions(s.Confirmed, maxRevisionFacts)
 	s.Records = newestRecords(append(s.Records, record), maxRecords)

@@ -13,11 +13,11 @@ type Refusal struct {
 
 // These are the reasons in addition to those of gitsrc.Refusal.
 const (
-	ReasonLimit     = "limit"     // The commit exceeds a size limit of this node.
-	ReasonCorrupt   = "corrupt"   // The server sent a corrupt repository.
-	ReasonNoRef     = "no-ref"    // The branch or tag does not exist.
-	ReasonContent   = "content"   // The commit cannot be rendered for this node, or its content is not allowed.
-	ReasonElsewhere = "elsewhere" // The commit was rolled back on another node of the fleet.
+	ReasonLimit            = "limit"     // The commit exceeds a size limit of this node.
+	ReasonCorrupt          = "corrupt"   // The server sent a corrupt repository.
+	ReasonNoRef            = "no-ref"    // The branch or tag does not exist.
+	ReasonContent          = "content"   // The commit cannot be rendered for this node, or its content is not allowed.
+	ReasonBlockedElsewhere = "elsewhere" // The commit was rolled back on another node of the fleet.
 
 	ReasonImage      = "image"      // An image cannot be pulled.
 	ReasonSecret     = "secret"     // An encrypted file cannot be decrypted.
@@ -26,7 +26,7 @@ const (
 )
 
 // IsNodeSpecific reports whether the refusal is caused by the current state of the node rather than by the commit itself.
-func (r Refusal) OfNode() bool {
+func (r Refusal) IsNodeSpecific() bool {
 	switch r.Reason {
 	case ReasonImage, ReasonSecret, ReasonRolledBack:
 		return true

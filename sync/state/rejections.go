@@ -47,18 +47,18 @@ func (s *State) Reject(rejection Rejection) {
 // Defer starts or extends the backoff of a revision.
 func (s *State) Defer(rejection Rejection) {
 	if previous := findRejection(s.Deferred, rejection.Digest); previous != nil {
-		rejection.Tries = previous.Tries
+		rejection.Failures = previous.Failures
 	}
 	// A corrupt or manually edited count must not crash the agent.
-	rejection.Tries = min(max(rejection.Tries, 0), math.MaxInt32)
-	delay := min(initialBackoff<<min(rejection.Tries, 10), maxBackoff)
-	rejection.Tries++
+	rejection.Failures = min(max(rejection.Failures, 0), math.MaxInt32)
+	delay := min(initialBackoff<<min(rejection.Failures, 10), maxBackoff)
+	rejection.Failures++
 	rejection.Until = rejection.RejectedAt.Add(delay)
 	s.Deferred = trimRejections(append(withoutDigest(s.Deferred, rejection.Digest), rejection))
 }
 
 // Unblock ends the block or the backoff of a digest.
-func (s *State) Forgive(digest string) {
+func (s *State) Unblock(digest string) {
 	s.Rejected = withoutDigest(s.Rejected, digest)
 	s.Deferred = withoutDigest(s.Deferred, digest)
 }

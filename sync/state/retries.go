@@ -9,7 +9,7 @@ const retriesFile = "retries.json"
 
 // RequestRetry durably records an operator's request to retry revisions. The next sync processes the request, because
 // only the process that holds the lock may write state.json.
-func AskRetry(dir string, digests []string) error {
+func RequestRetry(dir string, digests []string) error {
 	return updateRetries(dir, func(pending []string) []string { return append(pending, digests...) })
 }
 
@@ -20,7 +20,7 @@ func (s *Store) Retries() []string {
 
 // RemoveRetries removes the retry requests for the given digests. Call it after saving the state, so that a crash in
 // between only repeats the retry.
-func (s *Store) ForgetRetries(digests []string) error {
+func (s *Store) RemoveRetries(digests []string) error {
 	return updateRetries(s.dir, func(pending []string) []string {
 		return slices.DeleteFunc(pending, func(digest string) bool { return slices.Contains(digests, digest) })
 	})

@@ -14,7 +14,7 @@ func TestARetryThatIsAskedForIsNotedUntilItIsDone(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 { // two agents, one after the other
 		for _, digests := range [][]string{{"b"}, {"b", "a"}, {"b"}} {
-			if err := state.AskRetry(dir, digests); err != nil {
+			if err := state.RequestRetry(dir, digests); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -28,7 +28,7 @@ func TestARetryThatIsAskedForIsNotedUntilItIsDone(t *testing.T) {
 			}
 		}
 		for _, c := range []struct{ done, left []string }{{[]string{"b", "c"}, []string{"a"}}, {[]string{"a"}, nil}, {nil, nil}} {
-			if err := store.ForgetRetries(c.done); err != nil || !slices.Equal(store.Retries(), c.left) {
+			if err := store.RemoveRetries(c.done); err != nil || !slices.Equal(store.Retries(), c.left) {
 				t.Errorf("%v, %v, want %v", store.Retries(), err, c.left)
 			}
 		}
@@ -54,7 +54,7 @@ func TestARetryThatTheDiskHasDamagedIsNone(t *testing.T) {
 			t.Errorf("%q: %v", content, got)
 		}
 	}
-	if err := state.AskRetry(dir, []string{"a"}); err != nil {
+	if err := state.RequestRetry(dir, []string{"a"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := store.Retries(); !slices.Equal(got, []string{"a"}) {

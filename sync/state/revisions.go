@@ -30,7 +30,7 @@ type revisionMeta struct {
 // Stage durably writes a revision to its own directory, outside the manifest directory. A corrupt copy is rewritten. An
 // intact copy only gets a new modification time, which Prune uses.
 func (s *Store) Stage(revision Revision) error {
-	if err := s.KeepVolumes(revision.Manifests); err != nil {
+	if err := s.SaveVolumes(revision.Manifests); err != nil {
 		return fmt.Errorf("stage revision %s: %w", revision.Short(), err)
 	}
 	if _, err := s.Load(revision.Digest); err == nil {
@@ -131,7 +131,7 @@ func (s *Store) Prune() error {
 }
 
 func (s *Store) isInUse(digest string) bool {
-	if hasDigest(s.state.Confirmed, digest) || s.state.Before() == digest {
+	if hasDigest(s.state.Confirmed, digest) || s.state.PreviousDigest() == digest {
 		return true
 	}
 	if hold := s.Holds().Node; hold != nil && hold.Revision == digest {
@@ -142,7 +142,7 @@ func (s *Store) isInUse(digest string) bool {
 		return false
 	}
 	isEndOfChange := change.From.Digest == digest || change.To.Digest == digest
-	return isEndOfChange || slices.Contains(change.Left, digest) || hasDigest(change.Keeps, digest)
+	return isEndOfChange || slices.Contains(change.ReplacedDigests, digest) || hasDigest(change.PinnedRevision, digest)
 }
 
 func (s *Store) revisionPath(digest string) string {

@@ -91,7 +91,7 @@ type Rejection struct {
 	// Unhealthy is true if a health check failed, and false for other causes such as a full disk.
 	Unhealthy bool `json:"ill,omitempty"`
 	// Failures counts how often the revision was rolled back without being blocked.
-	Tries int `json:"tries,omitempty"`
+	Failures int `json:"tries,omitempty"`
 	// Until is when the backoff expires. It is zero for a blocked revision.
 	Until time.Time `json:"until,omitzero"`
 }
@@ -113,23 +113,23 @@ type Transaction struct {
 	// Adopted lists the files that perch did not create. They are never removed.
 	Adopted []string `json:"adopted,omitempty"`
 	// ReplacedDigests lists the targets of the changes that this change replaced. Their files may still be in place.
-	Left []string `json:"left,omitempty"`
+	ReplacedDigests []string `json:"left,omitempty"`
 	// PendingBlocks lists the replaced revisions whose rollback an operator interrupted. They are blocked once the node
 	// is healthy.
-	Blames []string `json:"blames,omitempty"`
+	PendingBlocks []string `json:"blames,omitempty"`
 	// StuckReason explains why the node is unhealthy if there is no revision to roll back to.
-	Stuck string `json:"stuck,omitempty"`
+	StuckReason string `json:"stuck,omitempty"`
 	// PinnedRevision is the revision that a rollback confirms instead of the old one, because etcd cannot be downgraded.
-	Keeps *Origin `json:"keeps,omitempty"`
+	PinnedRevision *Origin `json:"keeps,omitempty"`
 	// Baseline holds the Pods that were unhealthy before the change.
-	Before Unhealthy `json:"before,omitempty"`
+	Baseline UnhealthyPods `json:"before,omitempty"`
 	// Rollback is set once the change is being rolled back.
-	Back *Rollback `json:"back,omitempty"`
+	Rollback *Rollback `json:"back,omitempty"`
 	// Downtime is the downtime of the API server so far.
-	Away    *Away   `json:"away,omitempty"`
-	Trigger Trigger `json:"trigger,omitzero"`
+	Downtime *Downtime `json:"away,omitempty"`
+	Trigger  Trigger   `json:"trigger,omitzero"`
 	// FromStore is true unless Source is SourceGit. Older releases read it instead of Source.
-	Kept bool `json:"kept,omitempty"`
+	FromStore bool `json:"kept,omitempty"`
 	// Overrides lists the guard overrides with which the change was started.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 	// Etcd describes the etcd member before it got an image that may be a newer minor version.
@@ -138,35 +138,35 @@ type Transaction struct {
 
 // UnhealthyPods maps the file name of each unhealthy Pod to the reason. A Pod that was unhealthy before a change that does
 // not modify it does not count against the change.
-type Unhealthy map[string]string
+type UnhealthyPods map[string]string
 
 // Rollback holds the cause and the progress of a rollback.
 type Rollback struct {
 	Reason string `json:"reason"`
 	// Blamed is false if something other than the revision caused the failure, such as a full disk.
-	Blame bool `json:"blame"`
+	Blamed bool `json:"blame"`
 	// Attempt is the highest perch/attempt from before the rollback.
 	Attempt int       `json:"attempt"`
 	Time    time.Time `json:"time"`
 	// KubeletRestarted is true once the rollback has restarted the kubelet.
-	Revived bool `json:"revived,omitempty"`
+	KubeletRestarted bool `json:"revived,omitempty"`
 	// DegradedReason explains why the old revision is also unhealthy. It is empty until its health check fails.
-	Degraded string `json:"degraded,omitempty"`
+	DegradedReason string `json:"degraded,omitempty"`
 	// Blameless is true if the revision is known not to be at fault, because an operator's request, etcd's quorum or a
 	// manual upgrade caused the rollback.
-	Asked bool `json:"asked,omitempty"`
+	Blameless bool `json:"asked,omitempty"`
 }
 
 // Clone returns a copy that can be modified without affecting the original.
 func (t Transaction) Clone() Transaction {
 	t.Adopted = slices.Clone(t.Adopted)
-	t.Left = slices.Clone(t.Left)
-	t.Blames = slices.Clone(t.Blames)
+	t.ReplacedDigests = slices.Clone(t.ReplacedDigests)
+	t.PendingBlocks = slices.Clone(t.PendingBlocks)
 	t.Overrides = slices.Clone(t.Overrides)
-	t.Before = maps.Clone(t.Before)
-	t.Back = clonePointer(t.Back)
-	t.Away = clonePointer(t.Away)
-	t.Keeps = clonePointer(t.Keeps)
+	t.Baseline = maps.Clone(t.Baseline)
+	t.Rollback = clonePointer(t.Rollback)
+	t.Downtime = clonePointer(t.Downtime)
+	t.PinnedRevision = clonePointer(t.PinnedRevision)
 	return t
 }
 
@@ -178,14 +178,14 @@ func clonePointer[T any](p *T) *T {
 }
 
 // IsRollingBack reports whether the change is being rolled back.
-func (t Transaction) RolledBack() bool { return t.Back != nil }
+func (t Transaction) IsRollingBack() bool { return t.Rollback != nil }
 
 // Problem returns the reason why the node is degraded, or an empty string.
 func (t Transaction) Problem() string {
-	if t.Back != nil {
-		return t.Back.Degraded
+	if t.Rollback != nil {
+		return t.Rollback.DegradedReason
 	}
-	return t.Stuck
+	return t.StuckReason
 }
 
 // Phase returns the current phase of the node.
@@ -193,7 +193,7 @@ func (s State) Phase() lifecycle.Phase {
 	switch {
 	case s.InProgress != nil && s.InProgress.Problem() != "":
 		return lifecycle.PhaseDegraded
-	case s.InProgress != nil && s.InProgress.RolledBack():
+	case s.InProgress != nil && s.InProgress.IsRollingBack():
 		return lifecycle.PhaseRollingBack
 	case s.InProgress != nil:
 		return lifecycle.PhaseChanging

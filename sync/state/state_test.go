@@ -48,7 +48,7 @@ func TestTheStateSurvivesANewProcess(t *testing.T) {
 	store := open(t, dir)
 	stored := store.State()
 	stored.Attempt = 7
-	stored.InProgress = &state.Transaction{To: state.Origin{Digest: "d"}, Back: &state.Rollback{Reason: "r", Blame: true}}
+	stored.InProgress = &state.Transaction{To: state.Origin{Digest: "d"}, Rollback: &state.Rollback{Reason: "r", Blamed: true}}
 	stored.Reject(state.Rejection{Origin: state.Origin{Digest: "x"}, Reason: "crashes"})
 	if err := store.Save(stored); err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestTheStateSurvivesANewProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := open(t, dir).State()
-	if again.Attempt != 7 || !again.InProgress.RolledBack() || again.Rejection("x").Reason != "crashes" || again.Rejection("y") != nil {
+	if again.Attempt != 7 || !again.InProgress.IsRollingBack() || again.Rejection("x").Reason != "crashes" || again.Rejection("y") != nil {
 		t.Errorf("%+v", again)
 	}
 }
@@ -66,14 +66,14 @@ func TestTheStateSurvivesANewProcess(t *testing.T) {
 func TestAfterASaveThatFailedTheNextAgentGoesByTheSame(t *testing.T) {
 	for name, refused := range map[string]int{"once": 1, "for good": 1000} {
 		t.Run(name, func(t *testing.T) {
-			defer func() { durable.Fault = nil }()
+			defer func() { durable.FaultHook = nil }()
 			dir := t.TempDir()
 			store := open(t, dir)
 			if err := store.Save(state.State{Confirmed: &state.Origin{Digest: "old"}}); err != nil {
 				t.Fatal(err)
 			}
 			left, renamed := refused, false
-			durable.Fault = func(path string) error {
+			durable.FaultHook = func(path string) error {
 				renamed = renamed || path == dir
 				if !renamed || left == 0 {
 					return nil
@@ -246,8 +246,8 @@ func TestWhatAReadOnlyDiskKeepsLetsTheNextAgentStart(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, ".state.json123456"), []byte("half"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { durable.Fault = nil }()
-	durable.Fault = func(path string) error {
+	defer func() { durable.FaultHook = nil }()
+	durable.FaultHook = func(path string) error {
 		if strings.HasPrefix(path, dir+"/") {
 			return syscall.EROFS
 		}
@@ -269,11 +269,11 @@ func TestRejectionsAreBoundedAndNewestLast(t *testing.T) {
 func TestACountOfTriesThatIsNoneStopsNobody(t *testing.T) {
 	now := time.Unix(1000, 0)
 	for _, tries := range []int{-1, math.MinInt, math.MaxInt} {
-		stored := state.State{Deferred: []state.Rejection{{Origin: state.Origin{Digest: "x"}, Tries: tries}}}
+		stored := state.State{Deferred: []state.Rejection{{Origin: state.Origin{Digest: "x"}, Failures: tries}}}
 		for range 2 {
 			stored.Defer(state.Rejection{Origin: state.Origin{Digest: "x"}, RejectedAt: now})
 		}
-		if d := stored.Deferral("x", now); d == nil || d.Tries < 2 || d.Until.Sub(now) > 6*time.Hour {
+		if d := stored.Deferral("x", now); d == nil || d.Failures < 2 || d.Until.Sub(now) > 6*time.Hour {
 			t.Errorf("%d tries: %+v", tries, d)
 		}
 	}

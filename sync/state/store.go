@@ -37,7 +37,7 @@ type Store struct {
 	lock  *flock.Flock
 	state State
 	// ownership is keyed by digest, and always has an entry for the confirmed revision.
-	ownership map[string]Own
+	ownership map[string]Ownership
 	// lastSync is the record that this store saved last, or nil.
 	lastSync *LastSync
 
@@ -65,7 +65,7 @@ func Open(dir string) (*Store, error) {
 	case !isLocked:
 		return nil, fmt.Errorf("lock state directory %s: %w", dir, ErrLocked)
 	}
-	store, err := View(dir)
+	store, err := OpenReadOnly(dir)
 	if err != nil {
 		return nil, errors.Join(err, lock.Unlock())
 	}
@@ -84,7 +84,7 @@ func Open(dir string) (*Store, error) {
 // removeTempFiles removes the incomplete files of a killed process. It ignores errors, because the files are harmless
 // and a read-only disk must not prevent the agent from starting.
 func removeTempFiles(dir string) {
-	durable.Sweep(dir, stateFile, acceptedFile, ownershipFile) //nolint:errcheck // The files are harmless.
+	durable.RemoveTempFiles(dir, stateFile, acceptedFile, ownershipFile) //nolint:errcheck // The files are harmless.
 	for _, subdir := range []string{revisionsDir, volumesDir} {
 		paths, _ := filepath.Glob(filepath.Join(dir, subdir, ".*"))
 		for _, path := range paths {
@@ -181,7 +181,7 @@ func newCorruptStateError(path string, err error) error {
 }
 
 // OpenReadOnly opens a store without taking the lock, so it can be used while an agent is running.
-func View(dir string) (*Store, error) {
+func OpenReadOnly(dir string) (*Store, error) {
 	state, err := readStateFile(dir)
 	if err != nil {
 		return nil, err

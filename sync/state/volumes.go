@@ -20,7 +20,7 @@ const volumesDir = "volumes"
 
 // SaveVolumes stores the volumes of the given manifests. Manifests that were loaded from the store carry no volumes,
 // because those are already stored.
-func (s *Store) KeepVolumes(manifests render.Manifests) error {
+func (s *Store) SaveVolumes(manifests render.Manifests) error {
 	seen := map[string]bool{} // Volumes that differ only in their recipients are stored once.
 	for _, manifest := range manifests {
 		for _, volume := range manifest.Volumes {
@@ -30,7 +30,7 @@ func (s *Store) KeepVolumes(manifests render.Manifests) error {
 			}
 			seen[digest] = true
 			// The digest does not cover the recipients, so the content is compared too.
-			if stored, err := s.Volume(digest); err == nil && bytes.Equal(stored.Encode(), volume.Encode()) {
+			if stored, err := s.LoadVolume(digest); err == nil && bytes.Equal(stored.Encode(), volume.Encode()) {
 				continue
 			}
 			if err := s.writeVolume(digest, volume); err != nil {
@@ -41,7 +41,7 @@ func (s *Store) KeepVolumes(manifests render.Manifests) error {
 	return nil
 }
 
-func (s *Store) writeVolume(digest string, volume configmap.Folder) error {
+func (s *Store) writeVolume(digest string, volume configmap.Directory) error {
 	err := os.Mkdir(filepath.Join(s.dir, volumesDir), 0o700)
 	if err == nil {
 		err = durable.SyncDir(s.dir)
@@ -53,10 +53,10 @@ func (s *Store) writeVolume(digest string, volume configmap.Folder) error {
 }
 
 // LoadVolume returns the stored volume with the given digest.
-func (s *Store) Volume(digest string) (configmap.Folder, error) {
+func (s *Store) LoadVolume(digest string) (configmap.Directory, error) {
 	data, err := os.ReadFile(s.volumePath(digest))
 	if err != nil {
-		return configmap.Folder{}, err
+		return configmap.Directory{}, err
 	}
 	volume, err := configmap.Decode(digest, data)
 	if err != nil {
@@ -74,7 +74,7 @@ func (s *Store) HasVolumes() bool {
 func (s *Store) volumePath(digest string) string { return filepath.Join(s.dir, volumesDir, digest) }
 
 // UnreferencedVolumes returns the digests of the stored volumes that no stored revision refers to.
-func (s *Store) UnnamedVolumes() ([]string, error) {
+func (s *Store) UnreferencedVolumes() ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(s.dir, volumesDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -100,7 +100,7 @@ func (s *Store) referencedVolumes() (digests []string, err error) {
 			return err
 		}
 		data, err := os.ReadFile(path)
-		digests = append(digests, configmap.Named(data)...)
+		digests = append(digests, configmap.ReferencedDigests(data)...)
 		return err
 	})
 	if err != nil {
@@ -110,4 +110,4 @@ func (s *Store) referencedVolumes() (digests []string, err error) {
 }
 
 // RemoveVolume removes the stored copy of a volume.
-func (s *Store) DropVolume(digest string) error { return durable.Remove(s.volumePath(digest)) }
+func (s *Store) RemoveVolume(digest string) error { return durable.Remove(s.volumePath(digest)) }

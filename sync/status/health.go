@@ -25,12 +25,12 @@ type Reporter func(context.Context, render.Manifests) (health.Report, error)
 
 // ObservePods adds the current state of all Pods in the manifest directory, managed or not, and any upgrade advice. It
 // returns those Pods. report is nil if health.mode is none.
-func (n *Node) Look(ctx context.Context, staticPodPath string, report Reporter) (pods render.Manifests) {
-	defer func() { n.Judge(report != nil) }()
+func (n *Node) ObservePods(ctx context.Context, staticPodPath string, report Reporter) (pods render.Manifests) {
+	defer func() { n.UpdateHealth(report != nil) }()
 	scan, err := manifestdir.New(staticPodPath).Scan()
 	if err == nil {
 		pods = scan.Pods()
-		n.Upgrade = guard.BeforeUpgrade(pods)
+		n.UpgradeAdvice = guard.UpgradeAdvice(pods)
 	}
 	if report == nil {
 		return pods
@@ -40,26 +40,26 @@ func (n *Node) Look(ctx context.Context, staticPodPath string, report Reporter) 
 		live, err = report(ctx, pods)
 	}
 	if err != nil {
-		n.Unseen = err.Error()
+		n.LiveError = err.Error()
 	} else {
-		n.Now = &live
+		n.Live = &live
 	}
 	return pods
 }
 
 // UpdateHealth sets Health from the live Pods if ObservePods has been called, and otherwise from the last health check.
 // If checks are disabled, Health is NotChecked regardless of earlier results.
-func (n *Node) Judge(checksEnabled bool) {
+func (n *Node) UpdateHealth(checksEnabled bool) {
 	switch {
 	case n.Confirmed == nil && n.InProgress == nil:
 		n.Health = ""
 	case !checksEnabled:
 		n.Health = NotChecked
-	case n.InProgress != nil && !n.Changes():
+	case n.InProgress != nil && !n.IsChanging():
 		n.Health = Unhealthy
-	case n.Now != nil:
-		n.Health = aggregateHealth(n.Now.Pods)
-	case n.Unseen == "" && n.InProgress == nil && n.Evidence != "":
+	case n.Live != nil:
+		n.Health = aggregateHealth(n.Live.Pods)
+	case n.LiveError == "" && n.InProgress == nil && n.Evidence != "":
 		n.Health = Healthy
 	default:
 		n.Health = Unknown

@@ -16,7 +16,7 @@ func TestWhetherANodeIsHealthy(t *testing.T) {
 	runs := state.State{Confirmed: &state.Origin{}, Evidence: "kubelet Pods API"}
 	found := state.State{Confirmed: &state.Origin{}}
 	changing := state.State{Confirmed: &state.Origin{}, Evidence: "kubelet Pods API", InProgress: &state.Transaction{}}
-	degraded := state.State{Confirmed: &state.Origin{}, Evidence: "kubelet Pods API", InProgress: &state.Transaction{Stuck: "no disk"}}
+	degraded := state.State{Confirmed: &state.Origin{}, Evidence: "kubelet Pods API", InProgress: &state.Transaction{StuckReason: "no disk"}}
 	for _, c := range []struct {
 		name   string
 		state  state.State
@@ -36,9 +36,9 @@ func TestWhetherANodeIsHealthy(t *testing.T) {
 		{"it changes", changing, nil, "", true, status.Unknown},
 		{"it is degraded, and its Pods are ready by now", degraded, pods(true, true), "", true, status.Unhealthy},
 	} {
-		n := status.Of(c.state, state.Holds{}, nil)
-		n.Now, n.Unseen = c.now, c.unseen
-		if n.Judge(c.checks); n.Health != c.want {
+		n := status.New(c.state, state.Holds{}, nil)
+		n.Live, n.LiveError = c.now, c.unseen
+		if n.UpdateHealth(c.checks); n.Health != c.want {
 			t.Errorf("%s: %q, want %q", c.name, n.Health, c.want)
 		}
 	}

@@ -21,16 +21,16 @@ type Node struct {
 	Name  string          `json:"node"`
 	State lifecycle.Phase `json:"state"`
 	// AgentRunning is true if an agent is running and has responded.
-	Agent bool `json:"agent"`
+	AgentRunning bool `json:"agent"`
 	// Newest is the newest commit in Git, even if this node cannot use it.
-	Newest *state.Newest `json:"newest,omitempty"`
+	Newest *state.NewestCommit `json:"newest,omitempty"`
 	// Desired is the newest revision that this node can use.
-	Wanted *state.Origin `json:"wanted"`
+	Desired *state.Origin `json:"wanted"`
 	// Confirmed is the revision that the node runs or would roll back to.
 	Confirmed *state.Origin `json:"confirmed"`
 	// Wait explains why the desired revision has not been applied.
-	Waits *state.Waits `json:"waits,omitempty"`
-	Held  *state.Hold  `json:"held,omitempty"`
+	Wait *state.Wait `json:"waits,omitempty"`
+	Held *state.Hold `json:"held,omitempty"`
 	// HeldPods holds the Pod holds, keyed by namespace/name.
 	HeldPods   map[string]state.Hold `json:"heldPods,omitempty"`
 	InProgress *state.Transaction    `json:"inFlight"`
@@ -45,11 +45,11 @@ type Node struct {
 	// Progress is the current step of a change in progress.
 	Progress *state.Progress `json:"progress,omitempty"`
 	// Live is the current state of the Pods. It is nil if health.mode is none.
-	Now *health.Report `json:"now,omitempty"`
+	Live *health.Report `json:"now,omitempty"`
 	// LiveError explains why Live could not be determined.
-	Unseen string `json:"unseen,omitempty"`
+	LiveError string `json:"unseen,omitempty"`
 	// UpgradeAdvice is the action to take before an upgrade by another tool, such as kubeadm.
-	Upgrade string `json:"beforeUpgrade,omitempty"`
+	UpgradeAdvice string `json:"beforeUpgrade,omitempty"`
 
 	// Certificates lists the certificates that this node depends on, ordered by renewal urgency.
 	Certificates []certificates.Certificate `json:"certificates,omitempty"`
@@ -64,7 +64,7 @@ type Node struct {
 
 // Summary is the result of the last sync that affected the node's status. It is shown in notifications and annotations.
 // Most syncs do not change it.
-type Standing struct {
+type Summary struct {
 	// Outcome is Waiting, Confirmed, RolledBack, Refused, Degraded, or the phase of a change in progress. It is empty
 	// until the outcome is known.
 	Outcome lifecycle.Outcome `json:"outcome"`
@@ -89,21 +89,21 @@ type Rejection struct {
 }
 
 // New builds the status from a node's stored state. last is nil before the first sync.
-func Of(stored state.State, holds state.Holds, last *state.LastSync) Node {
+func New(stored state.State, holds state.Holds, last *state.LastSync) Node {
 	n := Node{State: stored.Phase(), Confirmed: stored.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: stored.InProgress,
 		Rejected: convertRejections(stored.Rejected), Deferred: convertRejections(stored.Deferred), LastSync: last, Evidence: stored.Evidence, Records: stored.Records}
 	n.Facts = stored.Facts
 	if last != nil {
 		n.Newest = last.Newest
-		n.Wanted = last.Wanted
-		n.Waits = last.Waits
+		n.Desired = last.Desired
+		n.Wait = last.Wait
 		if last.Time.IsZero() {
 			// The first sync is still in progress.
 			n.LastSync = nil
 		}
 	}
-	if n.hasWaitEnded(n.Waits) {
-		n.Waits = nil
+	if n.hasWaitEnded(n.Wait) {
+		n.Wait = nil
 	}
 	return n
 }
@@ -115,7 +115,7 @@ func Read(dir, holdFile string) (Node, error) {
 		return Node{}, err
 	}
 	last, err := state.ReadLastSync(dir)
-	n := Of(stored, state.ReadHolds(dir, holdFile), last)
+	n := New(stored, state.ReadHolds(dir, holdFile), last)
 	n.Progress = state.ReadProgress(dir)
 	return n, err
 }
@@ -129,50 +129,52 @@ func convertRejections(stored []state.Rejection) []Rejection {
 }
 
 // hasWaitEnded reports whether a recorded wait has ended. The next sync may take minutes to record that.
-func (n Node) hasWaitEnded(waits *state.Waits) bool {
+func (n Node) hasWaitEnded(waits *state.Wait) bool {
 	if waits == nil {
 		return false
 	}
-	isNodeReleased := waits.For == "hold" && n.Held == nil
-	arePodsReleased := waits.For == "podHold" && len(n.HeldPods) == 0
-	return n.Changes() || isNodeReleased || arePodsReleased
+	isNodeReleased := waits.Check == "hold" && n.Held == nil
+	arePodsReleased := waits.Check == "podHold" && len(n.HeldPods) == 0
+	return n.IsChanging() || isNodeReleased || arePodsReleased
 }
 
 // IsChanging reports whether a change or a rollback is in progress. A change that has left the node degraded does not
 // count.
-func (n Node) Changes() bool { return n.InProgress != nil && n.InProgress.Problem() == "" }
+func (n Node) IsChanging() bool { return n.InProgress != nil && n.InProgress.Problem() == "" }
 
 // IsIdle reports whether the node has no unfinished change, meaning that it is not changing, degraded or interrupted.
-func (n Node) AtRest() bool {
+func (n Node) IsIdle() bool {
 	return n.InProgress == nil && (n.LastSync == nil || n.LastSync.Outcome != lifecycle.Interrupted)
 }
 
 // NeedsFix reports whether the newest commit was refused or has failed, which requires an operator to intervene.
 func (n Node) NeedsFix() bool {
-	if n.Changes() || n.LastSync == nil {
+	if n.IsChanging() || n.LastSync == nil {
 		return false
 	}
 	return n.LastSync.Outcome == lifecycle.Refused || n.LastSync.Outcome == lifecycle.Failed
 }
 
 // IsDesiredConfirmed reports whether the node is confirmed to run its desired revision.
-func (n Node) Runs() bool {
-	return n.Wanted != nil && n.Confirmed != nil && n.Wanted.Digest == n.Confirmed.Digest
+func (n Node) IsDesiredConfirmed() bool {
+	return n.Desired != nil && n.Confirmed != nil && n.Desired.Digest == n.Confirmed.Digest
 }
 
 // IsUpToDate reports whether the node runs the newest commit that it has fetched and has no unfinished change.
-func (n Node) UpToDate() bool { return n.Runs() && n.Unusable() == "" && n.InProgress == nil }
+func (n Node) IsUpToDate() bool {
+	return n.IsDesiredConfirmed() && n.UnusableReason() == "" && n.InProgress == nil
+}
 
 // UnusableReason returns the reason this node cannot use the newest commit in Git, or "" if it can.
-func (n Node) Unusable() string {
+func (n Node) UnusableReason() string {
 	if n.Newest == nil {
 		return ""
 	}
-	return n.Newest.Unusable
+	return n.Newest.UnusableReason
 }
 
 // FindRejection returns the rejection of a revision, whether it is blocked or backing off, or nil.
-func (n Node) Rejection(digest string) *Rejection {
+func (n Node) FindRejection(digest string) *Rejection {
 	for _, r := range slices.Concat(n.Rejected, n.Deferred) {
 		if r.Digest == digest {
 			return &r
@@ -182,11 +184,11 @@ func (n Node) Rejection(digest string) *Rejection {
 }
 
 // ActiveBackoff returns the rejection of the desired revision if the node is currently backing off from it, or nil.
-func (n Node) BacksOff(now time.Time) *Rejection {
-	if n.Wanted == nil || n.Unusable() != "" {
+func (n Node) ActiveBackoff(now time.Time) *Rejection {
+	if n.Desired == nil || n.UnusableReason() != "" {
 		return nil
 	}
-	r := n.Rejection(n.Wanted.Digest)
+	r := n.FindRejection(n.Desired.Digest)
 	// A rejection time in the future comes from a clock that was ahead, and is ignored.
 	if r == nil || !now.Before(r.Until) || now.Before(r.Time) {
 		return nil

@@ -11,7 +11,7 @@ import (
 func TestWhatTheLastSyncWaitedForIsSaidOnlyAsLongAsItIsSo(t *testing.T) {
 	held := state.Holds{Node: &state.Hold{}, Pods: map[string]state.Hold{"kube-system/etcd": {}}}
 	changing := state.State{InProgress: &state.Transaction{}}
-	degraded := state.State{InProgress: &state.Transaction{Stuck: "slow"}}
+	degraded := state.State{InProgress: &state.Transaction{StuckReason: "slow"}}
 	for _, c := range []struct {
 		name  string
 		what  string
@@ -27,11 +27,11 @@ func TestWhatTheLastSyncWaitedForIsSaidOnlyAsLongAsItIsSo(t *testing.T) {
 		{"a window that has opened, and it has begun", "window", changing, state.Holds{}, false},
 		{"a node that is unhealthy, and left alone", "hold", degraded, held, true},
 	} {
-		if got := status.Of(c.state, c.holds, &state.LastSync{Waits: &state.Waits{For: c.what}}).Waits; (got != nil) != c.want {
+		if got := status.New(c.state, c.holds, &state.LastSync{Wait: &state.Wait{Check: c.what}}).Wait; (got != nil) != c.want {
 			t.Errorf("%s: %+v", c.name, got)
 		}
 	}
-	if got := status.Of(state.State{}, held, nil).Waits; got != nil {
+	if got := status.New(state.State{}, held, nil).Wait; got != nil {
 		t.Errorf("without a sync: %+v", got)
 	}
 }

@@ -16,7 +16,7 @@ type Edit struct {
 
 // Edits returns the edited files of a volume for display. It omits the files of Secrets, and added files, which may be
 // editor backups of a Secret. It does not modify the volume.
-func (d *Dir) Edits(f configmap.Folder) (edits []Edit, err error) {
+func (d *Dir) Edits(f configmap.Directory) (edits []Edit, err error) {
 	if !d.Has(f.Digest()) {
 		return nil, nil
 	}

@@ -19,7 +19,7 @@ func must(t *testing.T, err error) {
 }
 
 // newSecretDir returns a volumes directory, and a volume with a Secret that it can decrypt.
-func newSecretDir(t *testing.T) (*volumes.Dir, configmap.Folder) {
+func newSecretDir(t *testing.T) (*volumes.Dir, configmap.Directory) {
 	t.Helper()
 	f, _ := encrypted(t)
 	identity := filepath.Join(t.TempDir(), "age.txt")
@@ -31,14 +31,14 @@ func TestDir_RestoresModeBeforeWriting(t *testing.T) {
 	d, secret := newSecretDir(t)
 	must(t, d.Write(folder))
 	writes := 0
-	durable.Fault = func(path string) error {
+	durable.FaultHook = func(path string) error {
 		writes++
 		if info, err := os.Stat(d.Path("")); err != nil || info.Mode().Perm() != 0o700 {
 			t.Errorf("%s is written while the directory has mode %v, %v", path, info.Mode(), err)
 		}
 		return nil
 	}
-	defer func() { durable.Fault = nil }()
+	defer func() { durable.FaultHook = nil }()
 	for _, operation := range []string{"create", "repair"} {
 		writes = 0
 		must(t, os.Chmod(d.Path(""), 0o755))
@@ -71,7 +71,7 @@ func TestDir_WritesNoSecretIntoDirectoryOfAnotherUser(t *testing.T) {
 func TestDir_StaysInsideItsDirectory(t *testing.T) {
 	for name, run := range map[string]func(t *testing.T, d *volumes.Dir, outside string){
 		"mount points stored by an earlier version": func(t *testing.T, d *volumes.Dir, _ string) {
-			f := configmap.Folder{Folders: []string{".", "../sibling", "../../x"}, Files: folder.Files}
+			f := configmap.Directory{MountPoints: []string{".", "../sibling", "../../x"}, Files: folder.Files}
 			must(t, d.Write(f))
 			must(t, d.Write(f))
 			if found, _, err := d.Differences(f); len(found) > 0 || err != nil {
@@ -80,7 +80,7 @@ func TestDir_StaysInsideItsDirectory(t *testing.T) {
 		},
 		"a file outside the volume": func(t *testing.T, d *volumes.Dir, _ string) {
 			for _, path := range []string{"../../outside/new", "../" + folder.Digest() + "/new"} {
-				if err := d.Write(configmap.Folder{Files: []configmap.File{{Path: path, Mode: 0o644}}}); err == nil {
+				if err := d.Write(configmap.Directory{Files: []configmap.File{{Path: path, Mode: 0o644}}}); err == nil {
 					t.Errorf("%s was accepted", path)
 				}
 			}
@@ -135,8 +135,8 @@ func TestDir_ComparingWritesNothing(t *testing.T) {
 	must(t, os.Mkdir(d.Path(".new-"+folder.Digest()), 0o755))
 	before := tree(t, d.Path(""))
 	for _, reader := range []*volumes.Dir{d, volumes.New(d.Path(""))} {
-		reader.Differences(secret) //nolint:errcheck // The second reader has no key.
-		reader.CanOpen(secret)     //nolint:errcheck // The second reader has no key.
+		reader.Differences(secret)      //nolint:errcheck // The second reader has no key.
+		reader.CheckDecryptable(secret) //nolint:errcheck // The second reader has no key.
 	}
 	if got := tree(t, d.Path("")); got != before {
 		t.Errorf("the directory holds\n%swant\n%s", got, before)

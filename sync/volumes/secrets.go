@@ -11,7 +11,7 @@ import (
 
 // IsEncrypted reports whether a volume has a file that is encrypted with sops. The plaintext of such a file exists only
 // in the volume's directory.
-func IsEncrypted(f configmap.Folder) bool { return slices.ContainsFunc(f.Files, isEncrypted) }
+func IsEncrypted(f configmap.Directory) bool { return slices.ContainsFunc(f.Files, isEncrypted) }
 
 func isEncrypted(file configmap.File) bool { return file.Encrypted != nil }
 
@@ -19,7 +19,7 @@ func isSecret(file configmap.File) bool { return file.Secret || isEncrypted(file
 
 // CheckDecryptable returns an error if Write would fail to decrypt a volume's files. Files that are intact on disk are
 // not decrypted again, so a node that has lost its key can still use them.
-func (d *Dir) CanOpen(f configmap.Folder) error {
+func (d *Dir) CheckDecryptable(f configmap.Directory) error {
 	if !IsEncrypted(f) {
 		return nil
 	}
@@ -95,7 +95,7 @@ type keyChecks map[[sha256.Size]byte]error
 // CheckKeys tests the node's identities against encrypted volumes, whether or not their files are on disk. It is cheap
 // enough to call on every poll: it always reads the identity files, but decrypts only if they or the encrypted files
 // have changed.
-func (d *Dir) CheckKeys(volumes []configmap.Folder) KeyReport {
+func (d *Dir) CheckKeys(volumes []configmap.Directory) KeyReport {
 	report := KeyReport{VolumeErrors: map[string]error{}}
 	var identities []sops.Identity
 	var recipients []byte

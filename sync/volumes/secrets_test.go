@@ -16,7 +16,7 @@ import (
 const sopsFiles = "../../internal/sops/testdata/"
 
 // encrypted is a folder with a file that the real sops has written, and what it holds.
-func encrypted(t *testing.T) (configmap.Folder, string) {
+func encrypted(t *testing.T) (configmap.Directory, string) {
 	t.Helper()
 	var texts [2][]byte
 	for i, folder := range []string{"encrypted/", "plain/"} {
@@ -25,8 +25,8 @@ func encrypted(t *testing.T) (configmap.Folder, string) {
 			t.Fatal(err)
 		}
 	}
-	return configmap.Folder{Files: []configmap.File{
-		{Path: "config.yaml", Mode: 0o400, Secret: true, Encrypted: &configmap.Encrypted{Digest: "abc", Name: "o/encryption.yaml", Text: texts[0]}},
+	return configmap.Directory{Files: []configmap.File{
+		{Path: "config.yaml", Mode: 0o400, Secret: true, Encrypted: &configmap.EncryptedFile{Digest: "abc", Name: "o/encryption.yaml", Text: texts[0]}},
 		{Path: "policy.yaml", Mode: 0o644, Data: []byte("rules: []\n")},
 	}}, string(texts[1])
 }
@@ -47,11 +47,11 @@ func TestAFolderIsCheckedWithoutTheKey(t *testing.T) {
 	f, want := encrypted(t)
 	dir, identity := t.TempDir(), filepath.Join(t.TempDir(), "age.txt")
 	d := volumes.New(dir, identity)
-	if err := d.CanOpen(f); err == nil || !strings.Contains(err.Error(), identity) {
+	if err := d.CheckDecryptable(f); err == nil || !strings.Contains(err.Error(), identity) {
 		t.Errorf("without the key: %v", err)
 	}
 	key(t, identity, "other.txt")
-	if err := d.CanOpen(f); err == nil || !strings.Contains(err.Error(), `"o/encryption.yaml" is encrypted for age1`) {
+	if err := d.CheckDecryptable(f); err == nil || !strings.Contains(err.Error(), `"o/encryption.yaml" is encrypted for age1`) {
 		t.Errorf("with another key: %v", err)
 	}
 	if err := d.Write(f); err == nil {
@@ -61,7 +61,7 @@ func TestAFolderIsCheckedWithoutTheKey(t *testing.T) {
 		t.Errorf("that leaves %v, %v", left, err)
 	}
 	key(t, identity, "age.txt")
-	if err := d.CanOpen(f); err != nil {
+	if err := d.CheckDecryptable(f); err != nil {
 		t.Error(err)
 	}
 	if err := d.Write(f); err != nil {
@@ -79,7 +79,7 @@ func TestAFolderIsCheckedWithoutTheKey(t *testing.T) {
 	if err := os.Remove(identity); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.CanOpen(f); err != nil {
+	if err := d.CheckDecryptable(f); err != nil {
 		t.Errorf("what is there is to be opened again: %v", err)
 	}
 	if found, _, err := d.Differences(f); len(found) > 0 || err != nil {
@@ -143,10 +143,10 @@ func TestADiskThatFailsLeavesNoSecretWithoutItsChecksum(t *testing.T) {
 	f, _ := encrypted(t)
 	identity, lost := filepath.Join(t.TempDir(), "age.txt"), filepath.Join(t.TempDir(), "none")
 	key(t, identity, "age.txt")
-	defer func() { durable.Fault = nil }()
+	defer func() { durable.FaultHook = nil }()
 	for fails, failed := 1, true; failed; fails++ {
 		dir, n := t.TempDir(), 0
-		durable.Fault = func(string) error {
+		durable.FaultHook = func(string) error {
 			if n++; n == fails {
 				return syscall.ENOSPC
 			}
@@ -154,7 +154,7 @@ func TestADiskThatFailsLeavesNoSecretWithoutItsChecksum(t *testing.T) {
 		}
 		d := volumes.New(dir, identity)
 		failed = d.Write(f) != nil
-		durable.Fault = nil
+		durable.FaultHook = nil
 		if d.Has(f.Digest()) {
 			if found, _, err := volumes.New(dir, lost).Differences(f); len(found) > 0 || err != nil {
 				t.Errorf("after failure %d it cannot be checked without the key: %q, %v", fails, found, err)
@@ -177,9 +177,9 @@ func TestARemovalThatFailedIsFinishedByTheNext(t *testing.T) {
 	if err := d.Write(f); err != nil {
 		t.Fatal(err)
 	}
-	durable.Fault = func(string) error { return syscall.EIO }
+	durable.FaultHook = func(string) error { return syscall.EIO }
 	err := d.Remove(f.Digest())
-	durable.Fault = nil
+	durable.FaultHook = nil
 	if err == nil {
 		t.Fatal("nothing has failed")
 	}

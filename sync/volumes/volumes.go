@@ -36,13 +36,13 @@ func New(path string, identityFiles ...string) *Dir {
 }
 
 // Write durably creates a volume, or repairs all drift in an existing one.
-func (d *Dir) Write(f configmap.Folder) error { return d.write(f, (*volume).repair) }
+func (d *Dir) Write(f configmap.Directory) error { return d.write(f, (*volume).repair) }
 
 // Create creates a volume if its directory is missing. It does not modify the files of an existing volume.
-func (d *Dir) Create(f configmap.Folder) error { return d.write(f, (*volume).restoreChecksums) }
+func (d *Dir) Create(f configmap.Directory) error { return d.write(f, (*volume).restoreChecksums) }
 
 // write creates a volume, or calls update if it exists.
-func (d *Dir) write(f configmap.Folder, update func(*volume) error) error {
+func (d *Dir) write(f configmap.Directory, update func(*volume) error) error {
 	v, err := d.newVolume(f)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (d *Dir) write(f configmap.Folder, update func(*volume) error) error {
 
 // Differences describes the drift in a volume and reports whether its whole directory is missing. It is read-only, so
 // it is safe to call while an agent is running.
-func (d *Dir) Differences(f configmap.Folder) (descriptions []string, missing bool, err error) {
+func (d *Dir) Differences(f configmap.Directory) (descriptions []string, missing bool, err error) {
 	if !d.Has(f.Digest()) {
 		return []string{"the directory is missing"}, true, nil
 	}
@@ -79,7 +79,7 @@ func (d *Dir) Differences(f configmap.Folder) (descriptions []string, missing bo
 }
 
 // read opens an existing volume and passes it to inspect.
-func (d *Dir) read(f configmap.Folder, inspect func(*volume) error) error {
+func (d *Dir) read(f configmap.Directory, inspect func(*volume) error) error {
 	v, err := d.newVolume(f)
 	if err != nil {
 		return err

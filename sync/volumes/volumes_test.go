@@ -18,7 +18,7 @@ import (
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
-var folder = configmap.Folder{Folders: []string{"certs"}, Files: []configmap.File{
+var folder = configmap.Directory{MountPoints: []string{"certs"}, Files: []configmap.File{
 	{Path: "conf/haproxy.cfg", Mode: 0o444, Data: []byte("global\n")},
 	{Path: "empty", Mode: 0o600},
 	{Path: "policy.yaml", Mode: 0o644, Data: []byte("rules: []\n")},
@@ -146,7 +146,7 @@ func TestAFolderThatIsGoneIsWrittenAgain(t *testing.T) {
 func TestAFolderThatTheRuntimeHasMadeMeanwhileIsFilled(t *testing.T) {
 	d := volumes.New(t.TempDir())
 	var made fs.FileInfo
-	durable.Fault = func(string) error { // in the middle of writing it
+	durable.FaultHook = func(string) error { // in the middle of writing it
 		if made == nil {
 			if err := os.Mkdir(d.Path(folder.Digest()), 0o755); err != nil {
 				t.Error(err)
@@ -155,7 +155,7 @@ func TestAFolderThatTheRuntimeHasMadeMeanwhileIsFilled(t *testing.T) {
 		}
 		return nil
 	}
-	defer func() { durable.Fault = nil }()
+	defer func() { durable.FaultHook = nil }()
 	if err := d.Write(folder); err != nil {
 		t.Fatal(err)
 	}
@@ -192,14 +192,14 @@ func TestNobodySeesAPartOfAFolder(t *testing.T) {
 	failures := 0
 	for fails := 1; ; fails++ {
 		n := 0
-		durable.Fault = func(string) error {
+		durable.FaultHook = func(string) error {
 			if n++; n == fails {
 				return syscall.ENOSPC
 			}
 			return nil
 		}
 		err := d.Write(folder)
-		durable.Fault = nil
+		durable.FaultHook = nil
 		if d.Has(folder.Digest()) && tree(t, d.Path(folder.Digest())) != whole {
 			t.Errorf("after failure %d there is a part of it", fails)
 		}
@@ -225,7 +225,7 @@ func TestAGroupReadsTheFilesOfItsPod(t *testing.T) {
 		t.Skip("only root can start a process of another group")
 	}
 	group := int64(65532)
-	f := configmap.Folder{Group: &group, Files: []configmap.File{{Path: "a/key", Mode: 0o440, Data: []byte("text")}}}
+	f := configmap.Directory{Group: &group, Files: []configmap.File{{Path: "a/key", Mode: 0o440, Data: []byte("text")}}}
 	d := volumes.New(filepath.Join(t.TempDir(), "volumes"))
 	if err := d.Write(f); err != nil {
 		t.Fatal(err)

@@ -23,14 +23,14 @@ type volume struct {
 	// root is the opened volumes directory.
 	root    *os.Root
 	digest  string
-	desired configmap.Folder
+	desired configmap.Directory
 	// directories lists "." and all subdirectories, each after its parent.
 	directories []string
 }
 
 // newVolume returns a volume after validating that all of its paths stay inside its directory. The caller must set
 // root.
-func (d *Dir) newVolume(f configmap.Folder) (*volume, error) {
+func (d *Dir) newVolume(f configmap.Directory) (*volume, error) {
 	v := &volume{dir: d, digest: f.Digest(), desired: f}
 	for _, file := range f.Files {
 		if !isLocalPath(file.Path) {
@@ -40,7 +40,7 @@ func (d *Dir) newVolume(f configmap.Folder) (*volume, error) {
 	// Earlier versions stored mount points such as "../x" for a mountPath with "..". No container needs them, and the
 	// files of
 	// such a revision must still be written.
-	f.Folders = slices.DeleteFunc(slices.Clone(f.Folders), func(name string) bool { return !isLocalPath(name) })
+	f.MountPoints = slices.DeleteFunc(slices.Clone(f.MountPoints), func(name string) bool { return !isLocalPath(name) })
 	v.directories = append([]string{"."}, f.Directories()...)
 	return v, nil
 }

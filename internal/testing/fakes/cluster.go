@@ -17,8 +17,8 @@ import (
 
 // These constants are the API paths of the collections that a Cluster can list.
 const (
-	Nodes  = "/api/v1/nodes"
-	Leases = "/apis/coordination.k8s.io/v1/namespaces/perch-system/leases"
+	NodesPath  = "/api/v1/nodes"
+	LeasesPath = "/apis/coordination.k8s.io/v1/namespaces/perch-system/leases"
 )
 
 // Cluster is a fake API server. Each change gets a new resourceVersion, and an update with an outdated one is rejected.
@@ -44,7 +44,7 @@ func NewCluster(nodes ...string) *Cluster {
 func (c *Cluster) Register(name string, index int) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	if key := Nodes + "/" + name; c.objects[key] == nil {
+	if key := NodesPath + "/" + name; c.objects[key] == nil {
 		c.put(key, map[string]any{"metadata": map[string]any{"name": name}, "status": map[string]any{
 			"conditions": []any{map[string]any{"type": "Ready", "status": "True"}},
 			"addresses":  []any{map[string]any{"type": "InternalIP", "address": fmt.Sprintf("192.0.2.%d", index+1)}}}})
@@ -128,7 +128,7 @@ func (c *Cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	key := r.URL.Path
 	object := c.objects[key]
 	switch {
-	case r.Method == http.MethodGet && (key == Nodes || key == Leases):
+	case r.Method == http.MethodGet && (key == NodesPath || key == LeasesPath):
 		c.list(w, r)
 		return
 	case r.Method == http.MethodPost && path.Base(key) == "selfsubjectreviews":

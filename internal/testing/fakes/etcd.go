@@ -117,7 +117,7 @@ func (e *Etcd) findLeader() uint64 {
 }
 
 // RefuseConnection is a dial function that refuses every connection, because the fake members have no sockets.
-func Refuse(_ context.Context, network, _ string) (net.Conn, error) {
+func RefuseConnection(_ context.Context, network, _ string) (net.Conn, error) {
 	return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 }
 

@@ -34,7 +34,7 @@ func (s *ObjectStore) storeObject(kind, content string) string {
 	if hash, ok := s.hashes.Load(key); ok {
 		return hash.(string)
 	}
-	hash := s.repo.Store(kind, content)
+	hash := s.repo.StoreObject(kind, content)
 	s.hashes.Store(key, hash)
 	return hash
 }
@@ -98,7 +98,7 @@ func (g *Git) createCommit(subject string, content map[string]string, parents []
 	}
 	signature := fmt.Sprintf("Ada <ada@example.com> %d +0000\n", time.Now().Unix())
 	root, subtrees := g.store.storeTree(content)
-	hash := g.store.repo.Store("commit", "tree "+root+"\n"+parentLines+"author "+signature+"committer "+signature+"\n"+subject+"\n")
+	hash := g.store.repo.StoreObject("commit", "tree "+root+"\n"+parentLines+"author "+signature+"committer "+signature+"\n"+subject+"\n")
 	g.main = hash
 	g.parents[hash] = parents
 	g.trees[hash] = subtrees

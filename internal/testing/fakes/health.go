@@ -28,7 +28,7 @@ var (
 // pullDuration is how long it takes to pull the images of one Pod.
 const pullDuration = 12 * time.Second
 
-// Pull fakes images.Puller.Ensure.
+// Pull fakes images.Puller.EnsureImages.
 func (k *Kubelet) Pull(ctx context.Context, manifests render.Manifests) error {
 	k.addActivePulls(1)
 	defer k.addActivePulls(-1)
@@ -56,8 +56,8 @@ func (k *Kubelet) Pull(ctx context.Context, manifests render.Manifests) error {
 	return nil
 }
 
-// Answers returns an error if the kubelet is stopped or the node is shutting down.
-func (k *Kubelet) Answers(context.Context, render.Manifests) error {
+// CheckReachable returns an error if the kubelet is stopped or the node is shutting down.
+func (k *Kubelet) CheckReachable(context.Context, render.Manifests) error {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
 	switch {
@@ -71,7 +71,7 @@ func (k *Kubelet) Answers(context.Context, render.Manifests) error {
 
 // UnhealthyPods returns, by file, why each of the given Pods is unhealthy.
 func (k *Kubelet) UnhealthyPods(ctx context.Context, manifests render.Manifests) (map[string]string, error) {
-	if err := k.Answers(ctx, nil); err != nil {
+	if err := k.CheckReachable(ctx, nil); err != nil {
 		return nil, err
 	}
 	unhealthy := map[string]string{}
@@ -96,16 +96,16 @@ func (k *Kubelet) checkPod(manifest render.Manifest) error {
 }
 
 // Wait blocks until the desired Pods have been healthy for soakDuration, or a timeout expires.
-func (k *Kubelet) Wait(ctx context.Context, want health.Want) error {
-	maxUnhealthy := healthTimeout + want.Ending
+func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
+	maxUnhealthy := healthTimeout + want.TerminationTimeout
 	maxUnreachable := unreachableTimeout
-	if want.Patience > 0 {
-		maxUnhealthy = want.Patience + want.Ending
+	if want.Timeout > 0 {
+		maxUnhealthy = want.Timeout + want.TerminationTimeout
 		maxUnreachable = maxUnhealthy
 	}
 	var unhealthyFor, unreachableFor, healthyFor time.Duration
 	for {
-		problem := k.Answers(ctx, nil)
+		problem := k.CheckReachable(ctx, nil)
 		if problem != nil {
 			unreachableFor += checkInterval
 			healthyFor = 0
@@ -129,13 +129,13 @@ func (k *Kubelet) Wait(ctx context.Context, want health.Want) error {
 	}
 }
 
-func (k *Kubelet) checkPods(want health.Want) error {
+func (k *Kubelet) checkPods(want health.DesiredState) error {
 	for _, manifest := range want.Running {
 		if err := k.checkPod(manifest); err != nil {
 			return err
 		}
 	}
-	for _, manifest := range want.Gone {
+	for _, manifest := range want.Removed {
 		if found, _ := k.RunningManifest(manifest.File); found.Digest == manifest.Digest && found.Stamp == manifest.Stamp {
 			return fmt.Errorf("the old Pod %s has not terminated", manifest)
 		}
@@ -143,8 +143,8 @@ func (k *Kubelet) checkPods(want health.Want) error {
 	return nil
 }
 
-// Ending calls write, which replaces a Pod's manifest, and reports whether the old Pod was seen to terminate.
-func (k *Kubelet) Ending(ctx context.Context, old render.Manifest, write func() error) (bool, error) {
+// ReplaceAndAwaitTermination calls write, which replaces a Pod's manifest, and reports whether the old Pod was seen to terminate.
+func (k *Kubelet) ReplaceAndAwaitTermination(ctx context.Context, old render.Manifest, write func() error) (bool, error) {
 	found, _ := k.RunningManifest(old.File)
 	if err := write(); err != nil || found.Stamp != old.Stamp {
 		return false, err
@@ -154,6 +154,6 @@ func (k *Kubelet) Ending(ctx context.Context, old render.Manifest, write func() 
 	case <-ctx.Done():
 		return false, nil
 	case <-time.After(terminationDelay + k.ExtraDelay):
-		return k.Answers(ctx, nil) == nil, nil
+		return k.CheckReachable(ctx, nil) == nil, nil
 	}
 }

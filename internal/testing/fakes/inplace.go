@@ -44,7 +44,7 @@ func firstImage(m render.Manifest) string { return m.Pod.Spec.Containers[0].Imag
 
 // UpdatableUID returns the UID of the Pod that runs the given manifest, or an error if it cannot be updated in place.
 func (k *Kubelet) UpdatableUID(ctx context.Context, inPlace render.Manifest) (string, error) {
-	if err := k.Answers(ctx, nil); err != nil {
+	if err := k.CheckReachable(ctx, nil); err != nil {
 		return "", err
 	}
 	k.mutex.Lock()

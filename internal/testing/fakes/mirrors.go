@@ -69,8 +69,8 @@ func (k *Kubelet) getMirror(file string) mirror {
 // Mirrors implements rollout.Mirrors with the permissions that a kubelet's credential has on its mirror Pods.
 type Mirrors struct{ Kubelet *Kubelet }
 
-// Renewable implements rollout.Mirrors.
-func (Mirrors) Renewable() error { return nil }
+// CheckRenewable implements rollout.Mirrors.
+func (Mirrors) CheckRenewable() error { return nil }
 
 // Find implements rollout.Mirrors. It fails while an API server on the same node is unhealthy.
 func (m Mirrors) Find(_ context.Context, manifest render.Manifest) (uid, digest string, err error) {

@@ -12,18 +12,18 @@ import (
 
 // Network is an http.RoundTripper that delivers requests to a handler without a socket.
 type Network struct {
-	To http.Handler
+	Handler http.Handler
 	// Latency is how long a request is in flight. Concurrent clients need different latencies, because the order of
 	// simultaneous requests is not deterministic.
 	Latency time.Duration
 	// InjectFault, if not nil, returns the fault that affects a request.
-	Fate func(*http.Request) Fate
+	InjectFault func(*http.Request) Fault
 }
 
 // Fault describes how the network mishandles one request. The zero value delivers the request and its response.
-type Fate struct {
+type Fault struct {
 	// RequestLost drops the request.
-	Lost bool
+	RequestLost bool
 	// ResponseLost delivers the request, but drops its response.
 	ResponseLost bool
 	// Delay is added to the latency. It must not exceed MaxDelay.
@@ -38,14 +38,14 @@ var errConnectionReset = errors.New("connection reset by peer")
 // RoundTrip implements http.RoundTripper.
 func (n Network) RoundTrip(r *http.Request) (*http.Response, error) {
 	time.Sleep(n.Latency)
-	var fault Fate
-	if n.Fate != nil {
-		fault = n.Fate(r)
+	var fault Fault
+	if n.InjectFault != nil {
+		fault = n.InjectFault(r)
 	}
 	if err := r.Context().Err(); err != nil {
 		return nil, err
 	}
-	if fault.Lost {
+	if fault.RequestLost {
 		return nil, errConnectionReset
 	}
 	response, err := n.deliver(r, fault.Delay)
@@ -85,6 +85,6 @@ func (n Network) deliver(r *http.Request, delay time.Duration) (*http.Response, 
 
 func (n Network) serve(r *http.Request) *http.Response {
 	recorder := httptest.NewRecorder()
-	n.To.ServeHTTP(recorder, r)
+	n.Handler.ServeHTTP(recorder, r)
 	return recorder.Result()
 }

@@ -28,20 +28,20 @@ func (k *Kubelet) LoseNormalPod(duration time.Duration, isAPIServerDown bool) {
 
 // NormalPodState returns the state of the normal Pod, even while the kubelet is stopped, and the time at which the
 // kubelet first lost its API server.
-func (k *Kubelet) NormalPodState() (facts standin.Facts, firstOutage time.Time) {
+func (k *Kubelet) NormalPodState() (facts standin.Observation, firstOutage time.Time) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
 	isRunning := !time.Now().Before(k.normalPod.missingUntil)
-	return standin.Facts{Kept: isRunning, Ready: isRunning, Away: !isRunning && k.normalPod.isAPIServerDown}, k.normalPod.firstOutage
+	return standin.Observation{Active: isRunning, Ready: isRunning, APIServerDown: !isRunning && k.normalPod.isAPIServerDown}, k.normalPod.firstOutage
 }
 
-// NormalPods fakes health.Node.NormalPods. While the normal Pod is running, only the container runtime is needed.
-func (k *Kubelet) NormalPods(context.Context, standin.Rule, bool) (standin.Facts, error) {
+// InspectNormalPods fakes health.Node.InspectNormalPods. While the normal Pod is running, only the container runtime is needed.
+func (k *Kubelet) InspectNormalPods(context.Context, standin.Rule, bool) (standin.Observation, error) {
 	facts, _ := k.NormalPodState()
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
-	if k.isStopped && !facts.Kept {
-		return standin.Facts{}, errKubeletUnreachable
+	if k.isStopped && !facts.Active {
+		return standin.Observation{}, errKubeletUnreachable
 	}
 	return facts, nil
 }

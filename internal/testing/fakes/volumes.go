@@ -20,13 +20,13 @@ func (k *Kubelet) terminatePod(p *pod, now time.Time) {
 	if p == nil {
 		return
 	}
-	if mounts := configmap.Named(p.Data); len(mounts) > 0 {
+	if mounts := configmap.ReferencedDigests(p.Data); len(mounts) > 0 {
 		k.terminating = append(k.terminating, sandbox{now.Add(terminationDelay), mounts})
 	}
 }
 
-// Volumes returns the digests of the volumes that running or terminating Pods mount.
-func (k *Kubelet) Volumes(context.Context) (digests []string, err error) {
+// VolumesInUse returns the digests of the volumes that running or terminating Pods mount.
+func (k *Kubelet) VolumesInUse(context.Context) (digests []string, err error) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
 	k.syncPods()
@@ -36,7 +36,7 @@ func (k *Kubelet) Volumes(context.Context) (digests []string, err error) {
 		digests = append(digests, s.volumes...)
 	}
 	for _, p := range k.pods {
-		digests = append(digests, configmap.Named(p.Data)...)
+		digests = append(digests, configmap.ReferencedDigests(p.Data)...)
 	}
 	return digests, nil
 }

@@ -39,13 +39,13 @@ func (r *Repo) Backend(version int) http.Handler {
 }
 
 // Serve runs a real HTTP server on a free port until the test ends.
-func Serve(t testing.TB, ip string, h http.Handler) (url string, wire *Wire) {
+func Serve(t testing.TB, ip string, h http.Handler) (url string, wire *TrafficCounter) {
 	t.Helper()
 	l, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	wire = &Wire{}
+	wire = &TrafficCounter{}
 	s := &httptest.Server{Listener: countingListener{l, wire}, Config: &http.Server{Handler: h, ErrorLog: log.New(io.Discard, "", 0)}}
 	s.Start()
 	t.Cleanup(func() { s.CloseClientConnections(); s.Close() })
@@ -53,7 +53,7 @@ func Serve(t testing.TB, ip string, h http.Handler) (url string, wire *Wire) {
 }
 
 // Serve serves the repository over HTTP, and returns its URL and its traffic counter.
-func (r *Repo) Serve(ip string) (url string, wire *Wire) {
+func (r *Repo) Serve(ip string) (url string, wire *TrafficCounter) {
 	r.T.Helper()
 	url, wire = Serve(r.T, ip, r.Backend(2))
 	return url + "/fleet/.git", wire

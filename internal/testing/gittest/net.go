@@ -41,7 +41,7 @@ func Trickle(text string) func(net.Conn) {
 }
 
 // AssertErrorContains fails the test unless the error's message contains all the substrings.
-func ErrorSays(t testing.TB, err error, substrings ...string) {
+func AssertErrorContains(t testing.TB, err error, substrings ...string) {
 	t.Helper()
 	if err == nil {
 		t.Fatalf("got no error, want one that contains %q", substrings)

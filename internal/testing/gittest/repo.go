@@ -53,20 +53,20 @@ func New(t testing.TB) *Repo {
 }
 
 // WithEnv returns a handle to the same repository that runs git with additional environment variables.
-func (r *Repo) With(env ...string) *Repo {
+func (r *Repo) WithEnv(env ...string) *Repo {
 	return &Repo{r.T, r.Dir, append(slices.Clip(r.Env), env...)}
 }
 
 // Git runs git in the working tree and returns its trimmed output. It fails the test on an error.
 func (r *Repo) Git(args ...string) string {
 	r.T.Helper()
-	return r.GitIn("", args...)
+	return r.GitWithInput("", args...)
 }
 
 // GitWithInput is like Git, but passes stdin to the command.
-func (r *Repo) GitIn(stdin string, args ...string) string {
+func (r *Repo) GitWithInput(stdin string, args ...string) string {
 	r.T.Helper()
-	out, err := r.Try(stdin, args...)
+	out, err := r.TryGit(stdin, args...)
 	if err != nil {
 		r.T.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func (r *Repo) GitIn(stdin string, args ...string) string {
 }
 
 // TryGit runs git and returns its exact output. An error includes the command's standard error.
-func (r *Repo) Try(stdin string, args ...string) (string, error) {
+func (r *Repo) TryGit(stdin string, args ...string) (string, error) {
 	cmd := exec.Command(Binary, args...)
 	cmd.Dir = r.Dir
 	cmd.Stdin = strings.NewReader(stdin)
@@ -158,7 +158,7 @@ func (r *Repo) Head() string {
 var zlibWriters = sync.Pool{New: func() any { return zlib.NewWriter(nil) }}
 
 // StoreObject writes a loose object without validating its content, and returns its hash.
-func (r *Repo) Store(kind, content string) string {
+func (r *Repo) StoreObject(kind, content string) string {
 	r.T.Helper()
 	object := fmt.Appendf(nil, "%s %d\x00%s", kind, len(content), content)
 	hash := fmt.Sprintf("%x", sha1.Sum(object))

@@ -21,9 +21,9 @@ type SSHD struct {
 	Addr, User string
 	HostKey    ssh.PublicKey
 	// ClientKey is the private key that is authorized to log in.
-	Client ed25519.PrivateKey
+	ClientKey ed25519.PrivateKey
 	// AuthorizedKeysFile is the path of the server's authorized_keys file.
-	Authorized string
+	AuthorizedKeysFile string
 	*sessions
 }
 
@@ -54,28 +54,28 @@ func StartSSHD(t testing.TB, version int) *SSHD {
 	if version == 2 {
 		config += "AcceptEnv GIT_PROTOCOL\n"
 	}
-	writeFile(t, filepath.Join(dir, "host"), PEM(t, hostKey))
+	writeFile(t, filepath.Join(dir, "host"), EncodePEM(t, hostKey))
 	authorized := filepath.Join(dir, "authorized")
 	writeFile(t, authorized, string(ssh.MarshalAuthorizedKey(client.PublicKey())))
 	d := ServeSSH(t, config)
 	d.HostKey = host.PublicKey()
-	d.Client = clientKey
-	d.Authorized = authorized
+	d.ClientKey = clientKey
+	d.AuthorizedKeysFile = authorized
 	return d
 }
 
 // KnownHostsLine returns the server's entry for a known_hosts file.
-func (d *SSHD) KnownHost() string {
+func (d *SSHD) KnownHostsLine() string {
 	host, port, _ := net.SplitHostPort(d.Addr)
 	return fmt.Sprintf("[%s]:%s %s", host, port, ssh.MarshalAuthorizedKey(d.HostKey))
 }
 
 // WriteClientFiles creates a directory with the client's private key in "key" and the host key in "known_hosts".
-func (d *SSHD) Files(t testing.TB) (dir string) {
+func (d *SSHD) WriteClientFiles(t testing.TB) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	writeFile(t, filepath.Join(dir, "key"), PEM(t, d.Client))
-	writeFile(t, filepath.Join(dir, "known_hosts"), d.KnownHost())
+	writeFile(t, filepath.Join(dir, "key"), EncodePEM(t, d.ClientKey))
+	writeFile(t, filepath.Join(dir, "known_hosts"), d.KnownHostsLine())
 	return dir
 }
 
@@ -174,7 +174,7 @@ func NewKey(t testing.TB) (ssh.Signer, ed25519.PrivateKey) {
 }
 
 // EncodePEM returns a private key in the OpenSSH file format.
-func PEM(t testing.TB, key ed25519.PrivateKey) string {
+func EncodePEM(t testing.TB, key ed25519.PrivateKey) string {
 	t.Helper()
 	block, err := ssh.MarshalPrivateKey(key, "")
 	if err != nil {

@@ -7,16 +7,16 @@ import (
 
 // TrafficCounter counts the connections of one server and their TCP payload. The payload includes TLS, SSH and HTTP
 // headers, but not TCP and IP headers.
-type Wire struct{ bytes, connections atomic.Int64 }
+type TrafficCounter struct{ bytes, connections atomic.Int64 }
 
 // Bytes returns the number of bytes transferred so far in both directions.
-func (w *Wire) Bytes() int64 { return w.bytes.Load() }
+func (w *TrafficCounter) Bytes() int64 { return w.bytes.Load() }
 
 // Connections returns the number of connections accepted so far.
-func (w *Wire) Connections() int64 { return w.connections.Load() }
+func (w *TrafficCounter) Connections() int64 { return w.connections.Load() }
 
 // Count counts a connection, and returns a wrapper that counts its bytes.
-func (w *Wire) Count(c net.Conn) CountedConn {
+func (w *TrafficCounter) Count(c net.Conn) CountedConn {
 	w.connections.Add(1)
 	return CountedConn{c, w}
 }
@@ -24,7 +24,7 @@ func (w *Wire) Count(c net.Conn) CountedConn {
 // countingListener counts the connections that it accepts.
 type countingListener struct {
 	net.Listener
-	wire *Wire
+	wire *TrafficCounter
 }
 
 func (l countingListener) Accept() (net.Conn, error) {
@@ -38,7 +38,7 @@ func (l countingListener) Accept() (net.Conn, error) {
 // CountedConn is a server-side connection whose bytes are counted.
 type CountedConn struct {
 	net.Conn
-	wire *Wire
+	wire *TrafficCounter
 }
 
 func (c CountedConn) Read(p []byte) (int, error) {

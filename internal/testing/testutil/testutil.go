@@ -31,7 +31,7 @@ func (b *Buffer) String() string {
 }
 
 // AssertNoGoroutineLeak waits until the number of goroutines has dropped to before, and fails the test if it does not.
-func NoGoroutinesLeak(t testing.TB, before int) {
+func AssertNoGoroutineLeak(t testing.TB, before int) {
 	t.Helper()
 	// The goroutines of network clients take a moment to exit.
 	for range 3000 {

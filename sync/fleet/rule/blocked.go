@@ -10,13 +10,13 @@ import (
 
 // checkBlockedEarly refuses a blocked commit before past rollbacks have been read. This saves requests, since every
 // node in the fleet keeps retrying until a fix is pushed.
-func checkBlockedEarly(w Want, f *Fleet, d *Decision) error {
-	if f.Read&PartRollbacks != 0 {
+func checkBlockedEarly(w Request, f *Fleet, d *Decision) error {
+	if f.Loaded&PartRollbacks != 0 {
 		return nil
 	}
 	err := checkBlocked(w, f, d)
 	// The commit may have succeeded since, which only the past rollbacks can show.
-	if !errors.As(err, new(*Refused)) {
+	if !errors.As(err, new(*RefusedError)) {
 		return nil
 	}
 	return err
@@ -32,25 +32,25 @@ func checkBlockedEarly(w Want, f *Fleet, d *Decision) error {
 //
 // A node that applies a fix does not wait for other nodes to render the commit. It compares its own digest with their
 // blocks instead.
-func checkBlocked(w Want, f *Fleet, _ *Decision) error {
+func checkBlocked(w Request, f *Fleet, _ *Decision) error {
 	blocking := f.Blocked
-	if len(f.RolledBack)+len(f.Broken) > 0 {
-		blocking = slices.Concat(f.Blocked, f.RolledBack, f.Broken)
+	if len(f.RolledBack)+len(f.Departed) > 0 {
+		blocking = slices.Concat(f.Blocked, f.RolledBack, f.Departed)
 	}
 	var waitErr error
 	for _, node := range blocking {
 		if node.Name == w.Node {
 			continue
 		}
-		for _, block := range node.AllBlocked() {
+		for _, block := range node.ActiveBlocks() {
 			isBackingOff := !block.Until.IsZero()
 			isSameRevision := block.Commit == w.Commit || (w.IsFix && block.Digest == w.Digest)
-			mustEvaluate := node.Ready && node.Group != "" && node.Wanted != w.Commit && !block.Replaced
+			mustEvaluate := node.Ready && node.Group != "" && node.DesiredCommit != w.Commit && !block.Replaced
 			switch {
 			case f.Control.isLiftedFor(node.Name, block, w.Commit):
-			case isSameRevision && isBackingOff && (w.Again || hasSucceededSince(blocking, block)):
+			case isSameRevision && isBackingOff && (w.IsRetry || hasSucceededSince(blocking, block)):
 			case isSameRevision && (!isBackingOff || block.Replaced):
-				return &Refused{Reason: describeCommit(w, block) + " was rolled back on node " + node.Name + " at " + block.Time.UTC().Format(time.RFC3339) +
+				return &RefusedError{Reason: describeCommit(w, block) + " was rolled back on node " + node.Name + " at " + block.Time.UTC().Format(time.RFC3339) +
 					" and will not be rolled out further: push a fix or, if the commit was not the cause, run " + retryCommand(w.Commit) + ". Rollback reason: " + block.Reason}
 			case waitErr != nil:
 			case isSameRevision:
@@ -69,7 +69,7 @@ func checkBlocked(w Want, f *Fleet, _ *Decision) error {
 }
 
 // describeCommit names the requested commit, and also the blocked commit if they differ.
-func describeCommit(w Want, block Block) string {
+func describeCommit(w Request, block Block) string {
 	if block.Commit == w.Commit {
 		return fmt.Sprintf("commit %.12s", w.Commit)
 	}
@@ -83,13 +83,13 @@ func retryCommand(commit string) string {
 
 // ActiveBlocks returns the commits that have failed on a node and have not succeeded there since. After a downgrade to
 // the first release of perch, the list on the Node may be outdated.
-func (n Node) AllBlocked() []Block {
+func (n Node) ActiveBlocks() []Block {
 	var blocks []Block
 	if n.Blocked != nil {
 		blocks = append(blocks, *n.Blocked)
 	}
 	for _, rollback := range n.RolledBack {
-		if rollback.Ran.IsZero() && rollback.Commit != n.Commit {
+		if rollback.SucceededAt.IsZero() && rollback.Commit != n.Commit {
 			rollback.Replaced = true
 			blocks = append(blocks, rollback.Block)
 		}
@@ -98,7 +98,7 @@ func (n Node) AllBlocked() []Block {
 }
 
 // IsBackingOff reports whether a node has rolled back a commit and will retry it automatically.
-func (n Node) BacksOff(commit string) bool {
+func (n Node) IsBackingOff(commit string) bool {
 	return n.Blocked != nil && n.Blocked.Commit == commit && !n.Blocked.Until.IsZero()
 }
 
@@ -108,7 +108,7 @@ func hasSucceededSince(nodes []Node, block Block) bool {
 	first := cmp.Or(block.Since, block.Time)
 	for _, node := range nodes {
 		for _, rollback := range node.RolledBack {
-			if rollback.Commit == block.Commit && rollback.Ran.After(first) {
+			if rollback.Commit == block.Commit && rollback.SucceededAt.After(first) {
 				return true
 			}
 		}

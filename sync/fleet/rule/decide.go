@@ -34,7 +34,7 @@ const (
 // Fleet holds the parts of a fleet's state that have been read. It is not safe for concurrent use.
 type Fleet struct {
 	// Loaded is the set of parts that have been read. All other parts are unknown.
-	Read    Part
+	Loaded  Part
 	Now     time.Time
 	Control Control
 	// Blocked lists the nodes that have blocked a commit. In a complete fleet, it also includes the nodes that have
@@ -43,7 +43,7 @@ type Fleet struct {
 	// RolledBack lists the nodes that have rolled back a commit.
 	RolledBack []Node
 	// Departed lists the deleted nodes whose blocks are recorded in slots.
-	Broken []Node
+	Departed []Node
 	// Lagging is a sample of the nodes in earlier groups that do not run the commit.
 	Lagging []Node
 	// Groups holds, by name, the node's own group and the earlier groups that have been read in full.
@@ -51,7 +51,7 @@ type Fleet struct {
 	// Slots holds the slots of all groups.
 	Slots []Slot
 	// DeletedHolders is the set of slot holders whose Nodes have been deleted.
-	Gone map[string]bool
+	DeletedHolders map[string]bool
 	// EligibleSince records when each node ahead in the queue became eligible for a slot. A node that is stopped or
 	// polls only daily must not stall the rollout.
 	EligibleSince map[string]time.Time
@@ -66,7 +66,7 @@ type Group struct {
 }
 
 // IndexByGroup groups nodes and slots by their group name.
-func Groups(nodes []Node, slots []Slot) map[string]Group {
+func IndexByGroup(nodes []Node, slots []Slot) map[string]Group {
 	groups := map[string]Group{}
 	for _, node := range nodes {
 		group := groups[node.Group]
@@ -86,7 +86,7 @@ type Decision struct {
 	// Missing is the part that must be read before a decision can be made.
 	Missing Part
 	// Err is a *RetryAfterError or a *RefusedError that explains why the node cannot proceed.
-	No error
+	Err error
 	// Part is the part that caused Err.
 	Part Part
 	// Group is the earlier group that the node is waiting for, if any.
@@ -102,7 +102,7 @@ type Decision struct {
 // rules lists the checks in evaluation order, each with the part that it requires.
 var rules = []struct {
 	part Part
-	rule func(Want, *Fleet, *Decision) error
+	rule func(Request, *Fleet, *Decision) error
 }{
 	{PartControl, checkPaused},
 	{PartBlocked, checkBlockedEarly},
@@ -116,21 +116,21 @@ var rules = []struct {
 	{PartRecheck, checkNothing}, // The first three rules evaluate the refreshed data.
 }
 
-func checkNothing(Want, *Fleet, *Decision) error { return nil }
+func checkNothing(Request, *Fleet, *Decision) error { return nil }
 
 // Decide determines whether a node may acquire a rollout slot. A single part may be enough to stop a node, but all
 // relevant parts must have been read before it may proceed.
-func Decide(w Want, f *Fleet) Decision {
+func Decide(w Request, f *Fleet) Decision {
 	var d Decision
 	for _, r := range rules {
 		if !w.needsPart(r.part) {
 			continue
 		}
-		if f.Read&r.part == 0 {
+		if f.Loaded&r.part == 0 {
 			return Decision{Missing: r.part}
 		}
-		d.No = r.rule(w, f, &d)
-		if d.No != nil {
+		d.Err = r.rule(w, f, &d)
+		if d.Err != nil {
 			d.Part = r.part
 			return d
 		}
@@ -138,7 +138,7 @@ func Decide(w Want, f *Fleet) Decision {
 	return d
 }
 
-func (w Want) needsPart(part Part) bool {
+func (w Request) needsPart(part Part) bool {
 	if w.IsFix {
 		// The slots hold the blocks of deleted Nodes.
 		return part&(PartControl|PartBlocked|PartRollbacks|PartSlots) != 0
@@ -147,15 +147,15 @@ func (w Want) needsPart(part Part) bool {
 	case PartLagging, PartNearestGroups:
 		return len(w.Place.Before) > 0
 	case PartOtherGroups:
-		return len(w.Place.Before) > 0 || w.Etcd || w.Again
+		return len(w.Place.Before) > 0 || w.ChangesEtcd || w.IsRetry
 	}
 	return true
 }
 
 // NewCompleteFleet returns a copy of f that is marked as fully read. Decide caches results that many nodes share, so
 // the fleet must not be modified afterward.
-func Whole(f Fleet) *Fleet {
-	f.Read = AllParts
+func NewCompleteFleet(f Fleet) *Fleet {
+	f.Loaded = AllParts
 	f.queues = map[queueKey]*slotQueue{}
 	return &f
 }

@@ -38,7 +38,7 @@ func anyFleet(r *rand.Rand) (most int, f *Fleet) {
 			holder = "-" // nobody takes two
 		}
 		if some(2) {
-			g.Slots = append(g.Slots, Slot{Index: i, Holder: strings.Trim(holder, "-"), Version: "1"})
+			g.Slots = append(g.Slots, Slot{Index: i, Holder: strings.Trim(holder, "-"), ResourceVersion: "1"})
 		}
 		if !slices.ContainsFunc(g.Members, func(n Node) bool { return n.Name == holder }) && some(2) {
 			gone[holder] = true
@@ -46,7 +46,7 @@ func anyFleet(r *rand.Rand) (most int, f *Fleet) {
 	}
 	r.Shuffle(len(g.Members), func(i, j int) { g.Members[i], g.Members[j] = g.Members[j], g.Members[i] })
 	r.Shuffle(len(g.Slots), func(i, j int) { g.Slots[i], g.Slots[j] = g.Slots[j], g.Slots[i] })
-	return most, in(g, func(f *Fleet) { f.Gone, f.EligibleSince = gone, chances })
+	return most, in(g, func(f *Fleet) { f.DeletedHolders, f.EligibleSince = gone, chances })
 }
 
 // others are those of a group that hold a slot or are not ready, but for one, which minds the latter only if it is ready itself; told apart
@@ -58,7 +58,7 @@ func others(f *Fleet, self string) map[string]bool {
 		unhealthy[n.Name] = !n.Ready
 	}
 	for _, slot := range g.Slots {
-		busy[slot.Holder] = slot.Holder != "" && !f.Gone[slot.Holder]
+		busy[slot.Holder] = slot.Holder != "" && !f.DeletedHolders[slot.Holder]
 	}
 	for _, n := range g.Members {
 		busy[n.Name] = busy[n.Name] || unhealthy[n.Name] && !unhealthy[self]
@@ -93,8 +93,8 @@ func keepsToItsRules(t *testing.T, seed uint64) {
 		if alone.queues = nil; fmt.Sprint(Decide(wants(n.Name, most), &alone)) != fmt.Sprint(d) {
 			t.Errorf("who asks about all nodes of a group is told something else of %s: %+v", n.Name, d)
 		}
-		held := Held(n.Name, g.Slots)
-		if kind, _ := answer(t, d.No); kind == "wait" {
+		held := FindHeldSlot(n.Name, g.Slots)
+		if kind, _ := answer(t, d.Err); kind == "wait" {
 			if len(d.Ahead) > most {
 				t.Errorf("%s waits for the chance of %v", n.Name, d.Ahead)
 			}
@@ -118,15 +118,15 @@ func keepsToItsRules(t *testing.T, seed uint64) {
 		}
 		i := slices.IndexFunc(g.Slots, func(s Slot) bool { return s.Index == d.Slot.Index })
 		switch {
-		case i < 0 && d.Slot.Version != "":
+		case i < 0 && d.Slot.ResourceVersion != "":
 			t.Errorf("%s takes slot %v, which does not exist", n.Name, d.Slot)
-		case i >= 0 && (!reflect.DeepEqual(d.Slot, g.Slots[i]) || d.Slot.Holder != "" && !f.Gone[d.Slot.Holder]):
+		case i >= 0 && (!reflect.DeepEqual(d.Slot, g.Slots[i]) || d.Slot.Holder != "" && !f.DeletedHolders[d.Slot.Holder]):
 			t.Errorf("%s takes slot %v, which is %v", n.Name, d.Slot, g.Slots[i])
 		}
 	}
 	waits := slices.DeleteFunc(could, func(name string) bool {
 		n := g.Members[slices.IndexFunc(g.Members, func(n Node) bool { return n.Name == name })]
-		return n.Wanted == wanted && (n.Waits != ForSlot || n.Blocked != nil && n.Blocked.Commit == wanted) // says itself that it does not want to
+		return n.DesiredCommit == wanted && (n.WaitingFor != WaitingForSlot || n.Blocked != nil && n.Blocked.Commit == wanted) // says itself that it does not want to
 	})
 	if len(goes) == 0 && len(waits) > 0 {
 		t.Errorf("there is a place, %v could go, and each waits for another", waits)
@@ -139,11 +139,11 @@ func FuzzByName(f *testing.F) {
 	f.Add("x9y", "x10", "x9")
 	f.Fuzz(func(t *testing.T, a, b, c string) {
 		switch {
-		case ByName(a, b) != -ByName(b, a):
+		case CompareNames(a, b) != -CompareNames(b, a):
 			t.Errorf("%q and %q are both before the other one", a, b)
-		case ByName(a, b) == 0 && a != b:
+		case CompareNames(a, b) == 0 && a != b:
 			t.Errorf("%q and %q are the same", a, b)
-		case ByName(a, b) < 0 && ByName(b, c) < 0 && ByName(a, c) >= 0:
+		case CompareNames(a, b) < 0 && CompareNames(b, c) < 0 && CompareNames(a, c) >= 0:
 			t.Errorf("%q < %q < %q", a, b, c)
 		}
 	})

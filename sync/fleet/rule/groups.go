@@ -19,7 +19,7 @@ const (
 const PriorityTimeout = time.Minute
 
 // checkPaused returns an error if the rollout is paused by an operator or in the fleet file.
-func checkPaused(w Want, f *Fleet, _ *Decision) error {
+func checkPaused(w Request, f *Fleet, _ *Decision) error {
 	group := w.Place.Group
 	c := f.Control
 	if w.IsFix {
@@ -39,7 +39,7 @@ func checkPaused(w Want, f *Fleet, _ *Decision) error {
 
 // checkLaggingNodes waits for Ready nodes in earlier groups that do not run the commit yet. A small sample of them is
 // enough to decide.
-func checkLaggingNodes(w Want, f *Fleet, d *Decision) error {
+func checkLaggingNodes(w Request, f *Fleet, d *Decision) error {
 	for _, group := range w.Place.Before {
 		for i := range f.Lagging {
 			if f.Lagging[i].Group != group.Name {
@@ -56,8 +56,8 @@ func checkLaggingNodes(w Want, f *Fleet, d *Decision) error {
 
 // checkNodeUpdated waits for one node in an earlier group. A node that is retrying the commit does not wait for a node
 // that is waiting for a slot, because that node is itself waiting for the retry.
-func checkNodeUpdated(w Want, group nodeselect.Group, node *Node) error {
-	isWaitingForRetry := w.Again && node.Wanted == w.Commit && node.Waits == ForSlot
+func checkNodeUpdated(w Request, group nodeselect.Group, node *Node) error {
+	isWaitingForRetry := w.IsRetry && node.DesiredCommit == w.Commit && node.WaitingFor == WaitingForSlot
 	if !node.Ready || node.Commit == w.Commit || isWaitingForRetry {
 		return nil
 	}
@@ -67,15 +67,15 @@ func checkNodeUpdated(w Want, group nodeselect.Group, node *Node) error {
 // describeDelay returns a message suffix that explains why a node is not running a commit.
 func describeDelay(node *Node, commit string) string {
 	switch {
-	case node.Wanted != commit && node.Waits == ForFix:
+	case node.DesiredCommit != commit && node.WaitingFor == WaitingForFix:
 		return ", and failed to apply the newest commit that it fetched; run `perch status` on that node for details"
-	case node.Wanted != commit:
+	case node.DesiredCommit != commit:
 		return " and has not evaluated it; if perch no longer runs on that node, run `kubectl label node " + node.Name + " perch/group-` to remove it from the group"
 	// A node reports this reason until its change has finished.
-	case node.Waits == ForSlot:
+	case node.WaitingFor == WaitingForSlot:
 		return " (it is changing or waiting for a rollout slot)"
-	case node.Waits != "":
-		return " (waiting for: " + node.Waits + ")"
+	case node.WaitingFor != "":
+		return " (waiting for: " + node.WaitingFor + ")"
 	case node.Outcome != "":
 		return " (" + string(node.Outcome) + ")"
 	}
@@ -84,8 +84,8 @@ func describeDelay(node *Node, commit string) string {
 
 // checkEarlierGroups waits for the earlier groups that have been read in full. A later group may finish before an
 // earlier one, because nodes that a commit does not affect confirm it immediately.
-func checkEarlierGroups(w Want, f *Fleet, d *Decision) error {
-	for _, check := range []func(Want, *Fleet, nodeselect.Group) error{checkGroupUpdated, checkGroupSoaked, checkSlotsReleased} {
+func checkEarlierGroups(w Request, f *Fleet, d *Decision) error {
+	for _, check := range []func(Request, *Fleet, nodeselect.Group) error{checkGroupUpdated, checkGroupSoaked, checkSlotsReleased} {
 		for _, group := range w.Place.Before {
 			if _, isLoaded := f.Groups[group.Name]; !isLoaded {
 				continue
@@ -99,7 +99,7 @@ func checkEarlierGroups(w Want, f *Fleet, d *Decision) error {
 	return nil
 }
 
-func checkGroupUpdated(w Want, f *Fleet, group nodeselect.Group) error {
+func checkGroupUpdated(w Request, f *Fleet, group nodeselect.Group) error {
 	members := f.Groups[group.Name].Members
 	for i := range members {
 		if err := checkNodeUpdated(w, group, &members[i]); err != nil {
@@ -112,7 +112,7 @@ func checkGroupUpdated(w Want, f *Fleet, group nodeselect.Group) error {
 // checkGroupSoaked checks a group whose Ready nodes all run the commit. At most maxUnavailable nodes may be unready,
 // and the others must have run the commit for the soak time. An empty group is accepted only after PriorityTimeout,
 // because a re-registered Node has no group label until its agent polls.
-func checkGroupSoaked(w Want, f *Fleet, group nodeselect.Group) error {
+func checkGroupSoaked(w Request, f *Fleet, group nodeselect.Group) error {
 	members := f.Groups[group.Name].Members
 	if len(members) == 0 {
 		if f.Now.Sub(w.Since) < PriorityTimeout {
@@ -137,15 +137,15 @@ func checkGroupSoaked(w Want, f *Fleet, group nodeselect.Group) error {
 	if maxUnavailable := group.Most(len(members)); len(unready) > maxUnavailable {
 		return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting for earlier group %q: %s not ready, but maxUnavailable is %d", w.Commit, group.Name, formatNamesWithVerb(unready), maxUnavailable)
 	}
-	if remaining := Soaks(group, members, f.Now); remaining > 0 {
-		return &NotNow{Soaks: true, After: remaining, Reason: fmt.Sprintf("commit %.12s is waiting for group %q to soak: its most recently updated node, %s, has been running it since %s, and the soak time is %s",
+	if remaining := RemainingSoak(group, members, f.Now); remaining > 0 {
+		return &RetryAfterError{IsSoaking: true, After: remaining, Reason: fmt.Sprintf("commit %.12s is waiting for group %q to soak: its most recently updated node, %s, has been running it since %s, and the soak time is %s",
 			w.Commit, group.Name, newest.Name, newest.RunningSince.UTC().Format(time.RFC3339), group.Soak.Duration)}
 	}
 	return nil
 }
 
 // RemainingSoak returns the remaining soak time of a group whose nodes all run a commit.
-func Soaks(group nodeselect.Group, members []Node, now time.Time) time.Duration {
+func RemainingSoak(group nodeselect.Group, members []Node, now time.Time) time.Duration {
 	soak := group.Soak.Duration
 	remaining := time.Duration(0)
 	for i := range members {
@@ -158,9 +158,9 @@ func Soaks(group nodeselect.Group, members []Node, now time.Time) time.Duration 
 
 // checkSlotsReleased waits for nodes in an earlier group that hold a slot, regardless of their status, because an
 // unready node may have failed on this commit.
-func checkSlotsReleased(w Want, f *Fleet, group nodeselect.Group) error {
+func checkSlotsReleased(w Request, f *Fleet, group nodeselect.Group) error {
 	for _, slot := range f.Groups[group.Name].Slots {
-		if slot.Holder != "" && !f.Gone[slot.Holder] {
+		if slot.Holder != "" && !f.DeletedHolders[slot.Holder] {
 			return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting for earlier group %q: node %s has held a rollout slot since %s", w.Commit, group.Name, slot.Holder, slot.Since.UTC().Format(time.RFC3339))
 		}
 	}
@@ -170,14 +170,14 @@ func checkSlotsReleased(w Want, f *Fleet, group nodeselect.Group) error {
 // checkExclusiveChanges allows only one node across all groups to change its etcd member at a time, because two
 // concurrent changes would each pass the quorum check. Likewise, only one node at a time may retry a commit that
 // several nodes have rolled back.
-func checkExclusiveChanges(w Want, f *Fleet, _ *Decision) error {
+func checkExclusiveChanges(w Request, f *Fleet, _ *Decision) error {
 	for _, slot := range f.Slots {
 		since := slot.Since.UTC().Format(time.RFC3339)
 		switch {
-		case slot.Holder == "" || slot.Holder == w.Node || f.Gone[slot.Holder]:
-		case w.Etcd && slot.Etcd:
+		case slot.Holder == "" || slot.Holder == w.Node || f.DeletedHolders[slot.Holder]:
+		case w.ChangesEtcd && slot.ChangesEtcd:
 			return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting because it changes etcd: node %s in group %q is also changing etcd and has held a rollout slot since %s", w.Commit, slot.Holder, slot.Group, since)
-		case w.Again && slot.Again && slot.Commit == w.Commit:
+		case w.IsRetry && slot.IsRetry && slot.Commit == w.Commit:
 			return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting because it was rolled back on this node: node %s in group %q also rolled it back "+
 				"and has been retrying it since %s", w.Commit, slot.Holder, slot.Group, since)
 		}

@@ -25,21 +25,21 @@ func group(name string, most int, soak time.Duration) nodeselect.Group {
 }
 
 // wants is what a node of group cp asks for.
-func wants(node string, most int) Want {
-	return Want{Node: node, Commit: wanted, Place: nodeselect.Place{Group: group("cp", most, 0)}}
+func wants(node string, most int) Request {
+	return Request{Node: node, Commit: wanted, Place: nodeselect.Place{Group: group("cp", most, 0)}}
 }
 
 // no is what there is against a node by a part of its fleet.
-func no(w Want, read Part, f Fleet) error {
-	f.Read = read
-	return Decide(w, &f).No
+func no(w Request, read Part, f Fleet) error {
+	f.Loaded = read
+	return Decide(w, &f).Err
 }
 
 // answer says what kind of answer an error is, for how long it lets wait, and its words.
 func answer(t *testing.T, err error) (kind string, after time.Duration) {
 	t.Helper()
-	var wait *NotNow
-	var refused *Refused
+	var wait *RetryAfterError
+	var refused *RefusedError
 	switch {
 	case err == nil:
 		return "go", 0
@@ -65,7 +65,7 @@ func says(t *testing.T, err error, words ...string) {
 }
 
 func TestARolloutThatIsPaused(t *testing.T) {
-	mark := Mark{By: "ann", Time: noon, Reason: "the disks are swapped"}
+	mark := OperatorAction{By: "ann", Time: noon, Reason: "the disks are swapped"}
 	paused := group("cp", 1, 0)
 	paused.Pause = true
 	for name, c := range map[string]struct {
@@ -76,14 +76,14 @@ func TestARolloutThatIsPaused(t *testing.T) {
 	}{
 		"goes on if nobody has said anything":                 {group("cp", 1, 0), Control{}, "go", nil},
 		"waits if all of it is paused":                        {group("cp", 1, 0), Control{Paused: &mark}, "wait", []string{"commit cccccccccccc is waiting: the rollout was paused by ann at 2026-03-01T12:00:00Z: the disks are swapped", "run `perch fleet resume` to"}},
-		"waits if its group is":                               {group("cp", 1, 0), Control{Groups: map[string]Mark{"cp": mark}}, "wait", []string{`group "cp" was paused by ann`, "`perch fleet resume --group cp`"}},
-		"goes on if another group is":                         {group("cp", 1, 0), Control{Groups: map[string]Mark{"edge": mark}}, "go", nil},
+		"waits if its group is":                               {group("cp", 1, 0), Control{Groups: map[string]OperatorAction{"cp": mark}}, "wait", []string{`group "cp" was paused by ann`, "`perch fleet resume --group cp`"}},
+		"goes on if another group is":                         {group("cp", 1, 0), Control{Groups: map[string]OperatorAction{"edge": mark}}, "go", nil},
 		"waits if its fleet file says so":                     {paused, Control{}, "wait", []string{"`pause: true` for group \"cp\"", "push a commit that removes it"}},
-		"needs no reason to be paused":                        {group("cp", 1, 0), Control{Paused: &Mark{By: "ann", Time: noon}}, "wait", []string{"at 2026-03-01T12:00:00Z; run `perch"}},
-		"names the pause of all first, which is to end first": {paused, Control{Paused: &mark, Groups: map[string]Mark{"cp": mark}}, "wait", []string{"the rollout was paused"}},
+		"needs no reason to be paused":                        {group("cp", 1, 0), Control{Paused: &OperatorAction{By: "ann", Time: noon}}, "wait", []string{"at 2026-03-01T12:00:00Z; run `perch"}},
+		"names the pause of all first, which is to end first": {paused, Control{Paused: &mark, Groups: map[string]OperatorAction{"cp": mark}}, "wait", []string{"the rollout was paused"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := no(Want{Node: "a", Commit: wanted, Place: nodeselect.Place{Group: c.group}}, PartControl, Fleet{Control: c.control})
+			err := no(Request{Node: "a", Commit: wanted, Place: nodeselect.Place{Group: c.group}}, PartControl, Fleet{Control: c.control})
 			if got, _ := answer(t, err); got != c.want {
 				t.Errorf("%s: %v", got, err)
 			}
@@ -97,20 +97,20 @@ const blocks = PartControl | PartBlocked | PartRollbacks
 
 func TestACommitOfWhichANodeHasBlockedWhatItMakesOfIt(t *testing.T) {
 	on := func(name, commit, looked string, ready bool) Node {
-		return Node{Name: name, Ready: ready, Group: "masters", Wanted: looked, Blocked: &Block{Commit: commit, Reason: "etcd does not start", Time: noon}}
+		return Node{Name: name, Ready: ready, Group: "masters", DesiredCommit: looked, Blocked: &Block{Commit: commit, Reason: "etcd does not start", Time: noon}}
 	}
 	retry := func(commit string, at time.Time) Control {
-		return Control{Retry: &Retry{Commit: commit, Mark: Mark{Time: at}}}
+		return Control{Retry: &Retry{Commit: commit, OperatorAction: OperatorAction{Time: at}}}
 	}
 	saw := func(node string, at, clock time.Time) Control { // whatever his own clock says
-		return Control{Retry: &Retry{Commit: wanted, Mark: Mark{Time: clock}, Seen: map[string]time.Time{node: at}}}
+		return Control{Retry: &Retry{Commit: wanted, OperatorAction: OperatorAction{Time: clock}, Seen: map[string]time.Time{node: at}}}
 	}
 	early, late := noon.Add(-time.Hour), noon.Add(time.Hour)
 	with := func(n Node, change func(*Block)) Node { change(n.Blocked); return n }
 	outside := func(n Node) Node { n.Group = ""; return n }
 	backsOff := func(v *Block) { v.Until = late }
 	before := func(name, commit string, ran time.Time) Node { // another commit runs there by now, or that one at last
-		return Node{Name: name, Ready: true, Wanted: older, RolledBack: []RolledBack{{Block: Block{Commit: commit, Reason: "etcd does not start", Time: noon}, Ran: ran}}}
+		return Node{Name: name, Ready: true, DesiredCommit: older, RolledBack: []Rollback{{Block: Block{Commit: commit, Reason: "etcd does not start", Time: noon}, SucceededAt: ran}}}
 	}
 	for name, c := range map[string]struct {
 		condemning []Node
@@ -165,9 +165,9 @@ func TestACommitOfWhichANodeHasBlockedWhatItMakesOfIt(t *testing.T) {
 
 // Who was hit itself may find out whether that was by chance; others may not.
 func TestACommitThatWasRolledBackOnSeveralNodes(t *testing.T) {
-	off := []Node{{Name: "b", Ready: true, Wanted: wanted, Blocked: &Block{Commit: wanted, Time: noon, Until: noon}}}
+	off := []Node{{Name: "b", Ready: true, DesiredCommit: wanted, Blocked: &Block{Commit: wanted, Time: noon, Until: noon}}}
 	again := wants("a", 2)
-	again.Again = true
+	again.IsRetry = true
 	if err := no(again, blocks, Fleet{Blocked: off}); err != nil {
 		t.Errorf("who backs off itself is kept from trying it again: %v", err)
 	}
@@ -175,16 +175,16 @@ func TestACommitThatWasRolledBackOnSeveralNodes(t *testing.T) {
 	if kind, _ := answer(t, no(again, blocks, Fleet{Blocked: off})); kind != "refuse" {
 		t.Errorf("where another node knows that it is to blame: %s", kind)
 	}
-	held := []Slot{{Holder: "b", Group: "cp", Commit: wanted, Again: true, Since: noon}}
-	oneAgain := func(w Want, held []Slot, gone map[string]bool) error {
-		w.Again = true
-		return no(w, AllParts, Fleet{Slots: held, Gone: gone, Groups: map[string]Group{"cp": {Members: []Node{waiting("a")}}}})
+	held := []Slot{{Holder: "b", Group: "cp", Commit: wanted, IsRetry: true, Since: noon}}
+	oneAgain := func(w Request, held []Slot, gone map[string]bool) error {
+		w.IsRetry = true
+		return no(w, AllParts, Fleet{Slots: held, DeletedHolders: gone, Groups: map[string]Group{"cp": {Members: []Node{waiting("a")}}}})
 	}
 	says(t, oneAgain(again, held, nil), `node b in group "cp" also rolled it back and has been retrying it since 2026-03-01T12:00:00Z`)
 	for name, err := range map[string]error{
-		"itself":                      oneAgain(again, []Slot{{Holder: "a", Commit: wanted, Again: true}}, nil),
+		"itself":                      oneAgain(again, []Slot{{Holder: "a", Commit: wanted, IsRetry: true}}, nil),
 		"one that is gone":            oneAgain(again, held, set("b")),
-		"one that has another":        oneAgain(again, []Slot{{Holder: "b", Commit: older, Again: true}}, nil),
+		"one that has another":        oneAgain(again, []Slot{{Holder: "b", Commit: older, IsRetry: true}}, nil),
 		"one to which it is new":      oneAgain(again, []Slot{{Holder: "b", Commit: wanted}}, nil),
 		"one, though it is new to it": no(wants("a", 2), AllParts, Fleet{Slots: held, Groups: map[string]Group{"cp": {Members: []Node{waiting("a")}}}}),
 	} {
@@ -199,9 +199,9 @@ func TestWhatRepairsANodeIsKeptBackByNothingButNodesThatHaveTriedIt(t *testing.T
 	w := wants("a", 1)
 	w.IsFix, w.Digest = true, "d1"
 	w.Place.Group.Pause, w.Place.Before = true, []nodeselect.Group{{Name: "canary"}}
-	paused, retried := Control{Paused: &Mark{Time: noon}}, Control{Retry: &Retry{Commit: wanted, Mark: Mark{Time: noon.Add(time.Second)}}}
+	paused, retried := Control{Paused: &OperatorAction{Time: noon}}, Control{Retry: &Retry{Commit: wanted, OperatorAction: OperatorAction{Time: noon.Add(time.Second)}}}
 	on := func(commit, digest string, until time.Time) []Node {
-		return []Node{{Name: "b", Ready: true, Wanted: older, Blocked: &Block{Commit: commit, Digest: digest, Reason: "etcd does not start", Time: noon, Until: until}}}
+		return []Node{{Name: "b", Ready: true, DesiredCommit: older, Blocked: &Block{Commit: commit, Digest: digest, Reason: "etcd does not start", Time: noon, Until: until}}}
 	}
 	for name, c := range map[string]struct {
 		Fleet
@@ -210,7 +210,7 @@ func TestWhatRepairsANodeIsKeptBackByNothingButNodesThatHaveTriedIt(t *testing.T
 	}{
 		"there are none":                        {Fleet{Control: paused}, "go", nil},
 		"one has blocked it":                    {Fleet{Blocked: on(wanted, "d2", time.Time{})}, "refuse", []string{"commit cccccccccccc was rolled back on node b"}},
-		"one has, and is no Node any more":      {Fleet{Broken: on(wanted, "d2", time.Time{})}, "refuse", nil},
+		"one has, and is no Node any more":      {Fleet{Departed: on(wanted, "d2", time.Time{})}, "refuse", nil},
 		"one has, and an operator wants it":     {Fleet{Blocked: on(wanted, "d2", time.Time{}), Control: retried}, "go", nil},
 		"one has blocked what it makes of it":   {Fleet{Blocked: on(older, "d1", time.Time{})}, "refuse", []string{"commit cccccccccccc renders the same manifests for this node as commit aaaaaaaaaaaa, which was rolled back on node b"}},
 		"one has blocked another one":           {Fleet{Blocked: on(older, "d2", time.Time{})}, "go", nil},
@@ -226,7 +226,7 @@ func TestWhatRepairsANodeIsKeptBackByNothingButNodesThatHaveTriedIt(t *testing.T
 			says(t, err, c.words...)
 		})
 	}
-	if d := Decide(w, &Fleet{Read: blocks | PartSlots}); d.Missing != 0 {
+	if d := Decide(w, &Fleet{Loaded: blocks | PartSlots}); d.Missing != 0 {
 		t.Errorf("it is to read %b of the fleet as well", d.Missing)
 	}
 }
@@ -243,7 +243,7 @@ func TestAllGroupsThatComeFirstAreAskedFor(t *testing.T) {
 			w.Place.Before = append(w.Place.Before, g)
 			var of []Node
 			for j := range random.IntN(4) {
-				n := Node{Name: fmt.Sprint(g.Name, "-", j), Group: g.Name, Ready: random.IntN(6) > 0, Commit: wanted, Wanted: wanted, RunningSince: noon.Add(-2 * time.Hour)}
+				n := Node{Name: fmt.Sprint(g.Name, "-", j), Group: g.Name, Ready: random.IntN(6) > 0, Commit: wanted, DesiredCommit: wanted, RunningSince: noon.Add(-2 * time.Hour)}
 				if random.IntN(8) == 0 {
 					n.Commit = older
 				}
@@ -270,15 +270,15 @@ const before = blocks | PartLagging | PartNearestGroups
 func after(group nodeselect.Group, is Group, gone map[string]bool) error {
 	w := wants("a", 1)
 	w.Place.Before = []nodeselect.Group{group}
-	return no(w, before, Fleet{Groups: map[string]Group{group.Name: is}, Gone: gone, Now: noon})
+	return no(w, before, Fleet{Groups: map[string]Group{group.Name: is}, DeletedHolders: gone, Now: noon})
 }
 
 func TestAGroupThatComesFirst(t *testing.T) {
 	runs := func(name string, ago time.Duration) Node {
-		return Node{Name: name, Ready: true, Commit: wanted, Wanted: wanted, RunningSince: noon.Add(-ago)}
+		return Node{Name: name, Ready: true, Commit: wanted, DesiredCommit: wanted, RunningSince: noon.Add(-ago)}
 	}
 	old := func(name string, ready bool) Node {
-		return Node{Name: name, Ready: ready, Commit: older, Wanted: wanted}
+		return Node{Name: name, Ready: ready, Commit: older, DesiredCommit: wanted}
 	}
 	for name, c := range map[string]struct {
 		group   nodeselect.Group
@@ -290,9 +290,9 @@ func TestAGroupThatComesFirst(t *testing.T) {
 		"has no nodes":                        {group("canary", 1, time.Hour), nil, "go", 0, nil},
 		"runs it":                             {group("canary", 1, 0), []Node{runs("x", 0), runs("y", 0)}, "go", 0, nil},
 		"does not run it all":                 {group("canary", 1, 0), []Node{runs("x", 0), old("y", true)}, "wait", groupRetryInterval, []string{`is waiting for earlier group "canary": node y is not running it yet`}},
-		"has looked at it and says why not":   {group("canary", 1, 0), []Node{{Name: "y", Ready: true, Wanted: wanted, Waits: "etcd"}}, "wait", groupRetryInterval, []string{"(waiting for: etcd)"}},
-		"has looked at it and is not healthy": {group("canary", 1, 0), []Node{{Name: "y", Ready: true, Wanted: wanted, Outcome: "Degraded"}}, "wait", groupRetryInterval, []string{"(Degraded)"}},
-		"has not looked at it":                {group("canary", 1, 0), []Node{{Name: "y", Ready: true, Wanted: older, Outcome: "Confirmed"}}, "wait", groupRetryInterval, []string{"and has not evaluated it"}},
+		"has looked at it and says why not":   {group("canary", 1, 0), []Node{{Name: "y", Ready: true, DesiredCommit: wanted, WaitingFor: "etcd"}}, "wait", groupRetryInterval, []string{"(waiting for: etcd)"}},
+		"has looked at it and is not healthy": {group("canary", 1, 0), []Node{{Name: "y", Ready: true, DesiredCommit: wanted, Outcome: "Degraded"}}, "wait", groupRetryInterval, []string{"(Degraded)"}},
+		"has not looked at it":                {group("canary", 1, 0), []Node{{Name: "y", Ready: true, DesiredCommit: older, Outcome: "Confirmed"}}, "wait", groupRetryInterval, []string{"and has not evaluated it"}},
 		"may miss as many as are allowed":     {group("canary", 1, 0), []Node{runs("x", 0), old("y", false)}, "go", 0, nil},
 		"misses more than are allowed":        {group("canary", 1, 0), []Node{runs("x", 0), old("y", false), old("z", false)}, "wait", groupRetryInterval, []string{"y, z are not ready, but maxUnavailable is 1"}},
 		"misses one that runs it":             {group("canary", 1, 0), []Node{runs("x", 0), old("y", false), {Name: "z", Commit: wanted}}, "wait", groupRetryInterval, []string{"y, z are not ready"}},
@@ -310,9 +310,9 @@ func TestAGroupThatComesFirst(t *testing.T) {
 				t.Errorf("%s after %s: %v", got, after, err)
 			}
 			says(t, err, c.words...)
-			var wait *NotNow
-			if errors.As(err, &wait) && wait.Soaks != strings.Contains(wait.Reason, "to soak") {
-				t.Errorf("soaks: %v, %s", wait.Soaks, wait.Reason)
+			var wait *RetryAfterError
+			if errors.As(err, &wait) && wait.IsSoaking != strings.Contains(wait.Reason, "to soak") {
+				t.Errorf("soaks: %v, %s", wait.IsSoaking, wait.Reason)
 			}
 			w := wants("a", 1)
 			w.Place.Before = []nodeselect.Group{c.group}

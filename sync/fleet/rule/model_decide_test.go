@@ -9,8 +9,8 @@ import (
 
 func nameOf(i int) string { return string(rune('a' + i)) }
 
-func (s *setting) want(i int) Want {
-	w := Want{Node: nameOf(i), Commit: wanted, Place: nodeselect.Place{Group: group(fmt.Sprint(s.group[i]), s.most[s.group[i]], 0), Index: s.group[i]}}
+func (s *setting) want(i int) Request {
+	w := Request{Node: nameOf(i), Commit: wanted, Place: nodeselect.Place{Group: group(fmt.Sprint(s.group[i]), s.most[s.group[i]], 0), Index: s.group[i]}}
 	for g := range s.group[i] {
 		w.Place.Before = append(w.Place.Before, group(fmt.Sprint(g), s.most[g], 0))
 	}
@@ -20,20 +20,20 @@ func (s *setting) want(i int) Want {
 // against is what a node is told by what it reads at this moment, when it has found a slot and nothing else that it has read was in its way.
 func (s *setting) against(i int, again bool, f Fleet) error {
 	want := s.want(i)
-	want.Again = again
+	want.IsRetry = again
 	if f.Groups == nil {
 		f.Groups = map[string]Group{}
 	}
 	f.Groups[want.Place.Group.Name] = Group{Members: []Node{{Name: want.Node, Ready: true}}, Slots: []Slot{{Holder: want.Node}}}
-	f.Read, f.Now = AllParts, noon
-	return Decide(want, &f).No
+	f.Loaded, f.Now = AllParts, noon
+	return Decide(want, &f).Err
 }
 
 // blocked is what it is told of what nodes have blocked.
 func (s *setting) blocked(w world, i int) error {
 	var f Fleet
 	for j, a := range w.agents {
-		says := Node{Name: nameOf(j), Ready: a.ready, Wanted: wanted}
+		says := Node{Name: nameOf(j), Ready: a.ready, DesiredCommit: wanted}
 		switch {
 		case !a.exists:
 			continue
@@ -42,7 +42,7 @@ func (s *setting) blocked(w world, i int) error {
 		case a.saysOff && !s.without.backingOff:
 			says.Blocked = &Block{Commit: wanted, Until: noon}
 		case a.saysRuns && a.recovered:
-			says.RolledBack = []RolledBack{{Block: Block{Commit: wanted, Until: noon}, Ran: noon}}
+			says.RolledBack = []Rollback{{Block: Block{Commit: wanted, Until: noon}, SucceededAt: noon}}
 		default:
 			continue
 		}
@@ -66,7 +66,7 @@ func (s *setting) done(w world, i int) error {
 	var first Group
 	for j, a := range w.agents {
 		if a.exists && s.group[j] == 0 {
-			first.Members = append(first.Members, Node{Name: nameOf(j), Ready: a.ready, Commit: commitOf(a.saysRuns), Wanted: wanted, Waits: ForSlot})
+			first.Members = append(first.Members, Node{Name: nameOf(j), Ready: a.ready, Commit: commitOf(a.saysRuns), DesiredCommit: wanted, WaitingFor: WaitingForSlot})
 		}
 	}
 	return s.against(i, w.agents[i].off, Fleet{Groups: map[string]Group{"0": first}})
@@ -83,7 +83,7 @@ func (s *setting) released(w world, i int) error {
 			gone[name] = !w.agents[holder-1].exists
 		}
 	}
-	return s.against(i, w.agents[i].off, Fleet{Groups: map[string]Group{"0": first}, Gone: gone})
+	return s.against(i, w.agents[i].off, Fleet{Groups: map[string]Group{"0": first}, DeletedHolders: gone})
 }
 
 // firstChanges says that a second group goes on while the first one is at it.
@@ -123,24 +123,24 @@ func (s *setting) choose(i int, was, up, ran, gone uint8, seen [most2]uint8, to 
 // place returns the slots that a node may take: if nobody has had his chance, and if all have; -1 if it has to wait.
 func (s *setting) place(i int, seen [most2]uint8, was, up, ran, gone uint8) (slots [2]int) {
 	var own Group
-	f := Fleet{Read: AllParts, Now: noon, Gone: map[string]bool{}, EligibleSince: map[string]time.Time{}}
+	f := Fleet{Loaded: AllParts, Now: noon, DeletedHolders: map[string]bool{}, EligibleSince: map[string]time.Time{}}
 	for slot, holder := range seen[:s.most[s.group[i]]] {
-		own.Slots = append(own.Slots, Slot{Index: slot, Version: "1"})
+		own.Slots = append(own.Slots, Slot{Index: slot, ResourceVersion: "1"})
 		if holder != none {
 			own.Slots[slot].Holder = nameOf(int(holder) - 1)
 		}
 	}
 	for j := range most3 {
 		if was>>j&1 == 1 {
-			own.Members = append(own.Members, Node{Name: nameOf(j), Ready: up>>j&1 == 1, Commit: commitOf(ran>>j&1 == 1), Wanted: wanted, Waits: ForSlot})
+			own.Members = append(own.Members, Node{Name: nameOf(j), Ready: up>>j&1 == 1, Commit: commitOf(ran>>j&1 == 1), DesiredCommit: wanted, WaitingFor: WaitingForSlot})
 		}
-		f.Gone[nameOf(j)] = gone>>j&1 == 1
+		f.DeletedHolders[nameOf(j)] = gone>>j&1 == 1
 	}
 	want := s.want(i)
 	f.Groups = map[string]Group{want.Place.Group.Name: own}
 	for passed := range slots {
 		d := Decide(want, &f)
-		if slots[passed] = d.Slot.Index; d.No != nil {
+		if slots[passed] = d.Slot.Index; d.Err != nil {
 			slots[passed] = -1
 		}
 		for j := range most3 {

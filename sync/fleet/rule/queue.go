@@ -51,19 +51,19 @@ func (f *Fleet) getQueue(q queueKey) *slotQueue {
 
 // isEligible reports whether a node may request a slot for the commit, now or after it has evaluated the commit.
 func (l *slotQueue) isEligible(node Node) bool {
-	hasOtherWait := node.Wanted == l.commit && node.Waits != "" && node.Waits != ForSlot
+	hasOtherWait := node.DesiredCommit == l.commit && node.WaitingFor != "" && node.WaitingFor != WaitingForSlot
 	isBlocked := node.Blocked != nil && node.Blocked.Commit == l.commit
 	since, wasEligible := l.fleet.EligibleSince[node.Name]
 	hasTimedOut := wasEligible && l.fleet.Now.Sub(since) > PriorityTimeout
 	needsCommit := node.Ready && node.Commit != l.commit
 	isSkipped := hasOtherWait || isBlocked || hasTimedOut
-	return needsCommit && !isSkipped && Held(node.Name, l.Slots) == nil
+	return needsCommit && !isSkipped && FindHeldSlot(node.Name, l.Slots) == nil
 }
 
 // nodesAhead returns the nodes that precede self, in order. A node that is retrying the commit goes first, because the
 // others are waiting for its result.
 func (l *slotQueue) nodesAhead(self *Node) []string {
-	if self.BacksOff(l.commit) {
+	if self.IsBackingOff(l.commit) {
 		return nil
 	}
 	return l.names[:sort.Search(len(l.nodes), func(i int) bool { return compareQueueOrder(l.nodes[i], *self, l.apiClients) >= 0 })]
@@ -72,7 +72,7 @@ func (l *slotQueue) nodesAhead(self *Node) []string {
 // compareQueueOrder sorts unhealthy nodes first, since changing them costs the least availability. Next come the nodes
 // whose API server has the fewest agents as clients. Ties are broken by name.
 func compareQueueOrder(a, b Node, apiClients map[string]int) int {
-	return cmp.Or(cmp.Compare(healthRank(a), healthRank(b)), cmp.Compare(apiClients[a.Name], apiClients[b.Name]), ByName(a.Name, b.Name))
+	return cmp.Or(cmp.Compare(healthRank(a), healthRank(b)), cmp.Compare(apiClients[a.Name], apiClients[b.Name]), CompareNames(a.Name, b.Name))
 }
 
 func healthRank(n Node) int {
@@ -103,7 +103,7 @@ func countAPIClients(members []Node) map[string]int {
 }
 
 // CompareNames compares names in natural order, so cp-2 sorts before cp-10.
-func ByName(a, b string) int {
+func CompareNames(a, b string) int {
 	for a != "" && b != "" {
 		digitsA, digitsB := countLeadingDigits(a), countLeadingDigits(b)
 		if digitsA > 0 && digitsB > 0 {

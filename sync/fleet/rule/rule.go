@@ -18,7 +18,7 @@ import (
 )
 
 // Request is a node's request for a rollout slot.
-type Want struct {
+type Request struct {
 	// Node is the name of the requesting node.
 	Node   string
 	Commit string
@@ -26,9 +26,9 @@ type Want struct {
 	Digest string
 	Place  nodeselect.Place
 	// ChangesEtcd is true if the commit changes the node's etcd member.
-	Etcd bool
+	ChangesEtcd bool
 	// IsRetry is true if the commit was previously rolled back on this node and may now be retried.
-	Again bool
+	IsRetry bool
 	// Since is the time of the first request for this commit. The zero value means long ago or unknown.
 	Since time.Time
 
@@ -50,9 +50,9 @@ type Node struct {
 	// RunningSince is the time at which the node started running Commit.
 	RunningSince time.Time
 	// DesiredCommit is the newest commit that the node has evaluated.
-	Wanted string
+	DesiredCommit string
 	// WaitingFor is the reason DesiredCommit has not been applied. It is empty if the node is not waiting.
-	Waits string
+	WaitingFor string
 	// Outcome is the outcome of the last sync.
 	Outcome lifecycle.Outcome
 	// APIServer is the host:port of the API server that the agent uses.
@@ -60,7 +60,7 @@ type Node struct {
 	// Blocked is the node's current block, if any.
 	Blocked *Block
 	// RolledBack lists the node's earlier rollbacks.
-	RolledBack []RolledBack
+	RolledBack []Rollback
 }
 
 // Block records a commit that has failed on a node. The node does not retry its digest, or not before Until. Released
@@ -81,10 +81,10 @@ type Block struct {
 }
 
 // Rollback is an earlier rollback on a node that has since moved to another commit.
-type RolledBack struct {
+type Rollback struct {
 	Block
 	// SucceededAt is the time at which the commit was later observed running on the node, or zero.
-	Ran time.Time `json:"ran,omitzero"`
+	SucceededAt time.Time `json:"ran,omitzero"`
 }
 
 // Slot is a rollout slot, which is stored as one of a group's Leases.
@@ -98,39 +98,39 @@ type Slot struct {
 	Commit string
 	Since  time.Time
 	// ChangesEtcd is true if the holder is changing its etcd member.
-	Etcd bool
+	ChangesEtcd bool
 	// IsRetry is true if the holder is retrying a commit that it had rolled back.
-	Again bool
+	IsRetry bool
 	// Blocked lists the blocks of the slot's holders, newest first. They apply if those Nodes have been deleted.
-	Blocked []BlockedBy
+	Blocked []NodeBlock
 	// ResourceVersion is the Lease's resource version, which an update must match.
-	Version string
+	ResourceVersion string
 }
 
 // NodeBlock is a block together with the node that recorded it.
-type BlockedBy struct {
+type NodeBlock struct {
 	Node string `json:"node"`
 	Block
 	// Earlier lists the blocks of other commits, newest first.
-	Before []BlockedBy `json:"before,omitempty"`
+	Earlier []NodeBlock `json:"before,omitempty"`
 }
 
 // Control holds the pauses and the retry that operators have set for the fleet.
 type Control struct {
-	Paused *Mark           // Paused is set if the entire fleet is paused.
-	Groups map[string]Mark // Groups holds the paused groups by name.
+	Paused *OperatorAction           // Paused is set if the entire fleet is paused.
+	Groups map[string]OperatorAction // Groups holds the paused groups by name.
 	Retry  *Retry
 }
 
 // OperatorAction records who performed an action, when, and why.
-type Mark struct {
+type OperatorAction struct {
 	By     string    `json:"by"`
 	Time   time.Time `json:"time"`
 	Reason string    `json:"reason"`
 }
 
 // String formats the action as "by USER at TIME: REASON".
-func (m Mark) String() string {
+func (m OperatorAction) String() string {
 	text := fmt.Sprintf("by %s at %s", m.By, m.Time.UTC().Format(time.RFC3339))
 	if m.Reason != "" {
 		text += ": " + m.Reason
@@ -141,7 +141,7 @@ func (m Mark) String() string {
 // Retry allows a commit that a node has blocked to be retried.
 type Retry struct {
 	Commit string `json:"commit"`
-	Mark
+	OperatorAction
 	// Seen holds the time of each node's newest block, by that node's clock. A later block is not covered by the retry,
 	// regardless of clock skew.
 	Seen map[string]time.Time `json:"seen,omitempty"`
@@ -160,24 +160,24 @@ func (c Control) isLiftedFor(node string, block Block, commit string) bool {
 }
 
 // IsLifted reports whether an operator has requested that the node retry its blocked commit.
-func (c Control) Lifted(node string, block Block) bool {
+func (c Control) IsLifted(node string, block Block) bool {
 	return c.isLiftedFor(node, block, block.Commit)
 }
 
 // RetryAfterError reports why a node must wait, and when it should retry.
-type NotNow struct {
-	Reason string
-	After  time.Duration // After is the delay before the next attempt.
-	Soaks  bool          // IsSoaking is true if all required nodes run the commit and only the soak time remains.
+type RetryAfterError struct {
+	Reason    string
+	After     time.Duration // After is the delay before the next attempt.
+	IsSoaking bool          // IsSoaking is true if all required nodes run the commit and only the soak time remains.
 }
 
-func (e *NotNow) Error() string { return e.Reason }
+func (e *RetryAfterError) Error() string { return e.Reason }
 
 // RefusedError reports why a commit must not be applied on this node.
-type Refused struct{ Reason string }
+type RefusedError struct{ Reason string }
 
-func (e *Refused) Error() string { return e.Reason }
+func (e *RefusedError) Error() string { return e.Reason }
 
 func newRetryAfterError(after time.Duration, format string, args ...any) error {
-	return &NotNow{Reason: fmt.Sprintf(format, args...), After: after}
+	return &RetryAfterError{Reason: fmt.Sprintf(format, args...), After: after}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // checkOwnGroup requires that the node is a member of its group and that a slot is free.
-func checkOwnGroup(w Want, f *Fleet, d *Decision) error {
+func checkOwnGroup(w Request, f *Fleet, d *Decision) error {
 	group := w.Place.Group.Name
 	members := f.Groups[group].Members
 	slots := f.Groups[group].Slots
@@ -19,7 +19,7 @@ func checkOwnGroup(w Want, f *Fleet, d *Decision) error {
 		return newRetryAfterError(minRetryDelay, "commit %.12s is waiting for a rollout slot: Node %s was deleted or re-registered, and does not have this agent's status yet", w.Commit, w.Node)
 	}
 	q := queueKey{group, w.Commit, w.Place.Group.Most(len(members))}
-	held := Held(w.Node, slots)
+	held := FindHeldSlot(w.Node, slots)
 	if held == nil {
 		return f.getQueue(q).assignSlot(self, d)
 	}
@@ -59,7 +59,7 @@ func (l *slotQueue) assignSlot(self *Node, d *Decision) error {
 func (l *slotQueue) availableSlots() []Slot {
 	var free []Slot
 	for _, slot := range l.Slots {
-		if l.fleet.Gone[slot.Holder] && slot.Index < l.maxUnavailable {
+		if l.fleet.DeletedHolders[slot.Holder] && slot.Index < l.maxUnavailable {
 			free = append(free, slot)
 		}
 	}
@@ -76,7 +76,7 @@ func (l *slotQueue) availableSlots() []Slot {
 }
 
 // FindHeldSlot returns the slot that a node holds, or nil.
-func Held(node string, slots []Slot) *Slot {
+func FindHeldSlot(node string, slots []Slot) *Slot {
 	for i := range slots {
 		if slots[i].Holder == node {
 			return &slots[i]
@@ -113,7 +113,7 @@ func (l *slotQueue) findUnavailable(self *Node) unavailableNodes {
 		return found
 	}
 	for _, slot := range l.Slots {
-		if slot.Holder != "" && !l.fleet.Gone[slot.Holder] {
+		if slot.Holder != "" && !l.fleet.DeletedHolders[slot.Holder] {
 			found.names = append(found.names, slot.Holder)
 		}
 	}
@@ -134,7 +134,7 @@ func (l *slotQueue) findUnavailable(self *Node) unavailableNodes {
 func (l *slotQueue) describeUnavailable(names []string) string {
 	var parts []string
 	for _, name := range names[:min(len(names), maxListedNodes)] {
-		if slot := Held(name, l.Slots); slot != nil {
+		if slot := FindHeldSlot(name, l.Slots); slot != nil {
 			parts = append(parts, "node "+name+" has held a rollout slot since "+slot.Since.UTC().Format(time.RFC3339)+l.describeStuckHolder(*slot))
 			continue
 		}
@@ -156,7 +156,7 @@ func (l *slotQueue) describeStuckHolder(slot Slot) string {
 		return " and is not ready (restore it, or see `perch fleet unlock --help`)"
 	case node.Outcome == lifecycle.Degraded:
 		return " and is degraded (repair it, or see `perch fleet unlock --help`)"
-	case slot.Overdue(l.fleet.Now):
+	case slot.IsOverdue(l.fleet.Now):
 		return ", which is unusually long (start perch on that node if it is not running, or see `perch fleet unlock --help`)"
 	}
 	return ""
@@ -164,13 +164,13 @@ func (l *slotQueue) describeStuckHolder(slot Slot) string {
 
 // These are the wait reasons that a node publishes. Released agents read the values.
 const (
-	ForSlot = "turn"
-	ForFix  = "fix" // The node has refused a commit or failed to apply it.
+	WaitingForSlot = "turn"
+	WaitingForFix  = "fix" // The node has refused a commit or failed to apply it.
 )
 
 // IsOverdue reports whether a slot has been held long enough that an operator should investigate. Most changes take
 // only minutes.
-func (s Slot) Overdue(now time.Time) bool {
+func (s Slot) IsOverdue(now time.Time) bool {
 	return !s.Since.IsZero() && now.Sub(s.Since) > 30*time.Minute
 }
 

@@ -10,7 +10,7 @@ import (
 
 // waiting is a node of group cp that is ready and waits for a slot, but for what is changed of it.
 func waiting(name string, change ...func(*Node)) Node {
-	n := Node{Name: name, Ready: true, Group: "cp", Commit: older, Wanted: wanted, Waits: ForSlot}
+	n := Node{Name: name, Ready: true, Group: "cp", Commit: older, DesiredCommit: wanted, WaitingFor: WaitingForSlot}
 	for _, c := range change {
 		c(&n)
 	}
@@ -20,8 +20,8 @@ func waiting(name string, change ...func(*Node)) Node {
 func notReady(n *Node)  { n.Ready = false }
 func degraded(n *Node)  { n.Outcome = "Degraded" }
 func runsIt(n *Node)    { n.Commit = wanted }
-func notLooked(n *Node) { n.Wanted, n.Waits = older, "window" }
-func holdsPod(n *Node)  { n.Waits = "podHold" }
+func notLooked(n *Node) { n.DesiredCommit, n.WaitingFor = older, "window" }
+func holdsPod(n *Node)  { n.WaitingFor = "podHold" }
 func hasBlocked(commit string) func(*Node) {
 	return func(n *Node) { n.Blocked = &Block{Commit: commit} }
 }
@@ -36,7 +36,7 @@ func slots(holders ...string) []Slot {
 	var all []Slot
 	for i, holder := range holders {
 		if holder != "" {
-			all = append(all, Slot{Index: i, Name: fmt.Sprint("cp-", i), Holder: strings.Trim(holder, "-"), Version: fmt.Sprint(100 + i), Since: noon})
+			all = append(all, Slot{Index: i, Name: fmt.Sprint("cp-", i), Holder: strings.Trim(holder, "-"), ResourceVersion: fmt.Sprint(100 + i), Since: noon})
 		}
 	}
 	return all
@@ -56,10 +56,10 @@ func in(g Group, change ...func(*Fleet)) *Fleet {
 	for _, c := range change {
 		c(&f)
 	}
-	return Whole(f)
+	return NewCompleteFleet(f)
 }
 
-func gone(names ...string) func(*Fleet) { return func(f *Fleet) { f.Gone = set(names...) } }
+func gone(names ...string) func(*Fleet) { return func(f *Fleet) { f.DeletedHolders = set(names...) } }
 func passed(name string) func(*Fleet) {
 	return func(f *Fleet) { f.EligibleSince = map[string]time.Time{name: noon.Add(-PriorityTimeout - 1)} }
 }
@@ -117,10 +117,10 @@ func TestWhoMayGo(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := Decide(wants(c.node, c.most), c.fleet)
-			got := fmt.Sprintf("slot %d, %s", d.Slot.Index, cmp.Or(d.Slot.Version, "new"))
-			if d.No != nil {
-				answer(t, d.No)
-				got = d.No.Error()
+			got := fmt.Sprintf("slot %d, %s", d.Slot.Index, cmp.Or(d.Slot.ResourceVersion, "new"))
+			if d.Err != nil {
+				answer(t, d.Err)
+				got = d.Err.Error()
 			}
 			if !strings.Contains(got, c.want) {
 				t.Errorf("got %s\nwant %s", got, c.want)
@@ -140,7 +140,7 @@ func TestWhoIsFarBehindAsksLessOften(t *testing.T) {
 		for i := range held {
 			held[i].Since = now.Add(-had)
 		}
-		_, after := answer(t, Decide(wants(node, most), in(Group{Members: members, Slots: held}, at(now))).No)
+		_, after := answer(t, Decide(wants(node, most), in(Group{Members: members, Slots: held}, at(now))).Err)
 		return after
 	}
 	for name, c := range map[string]struct {
@@ -173,8 +173,8 @@ func TestNobodyRacesForASlot(t *testing.T) {
 	taken := map[int]bool{}
 	for i := range 10 {
 		d := Decide(wants(fmt.Sprint("n-", i), 10), in(Group{Members: members, Slots: slots("-", "-", "-")}))
-		if d.No != nil {
-			t.Fatal(d.No)
+		if d.Err != nil {
+			t.Fatal(d.Err)
 		}
 		taken[d.Slot.Index] = true
 	}
@@ -187,7 +187,7 @@ func TestNamesAreInTheOrderOfTheirNumbers(t *testing.T) {
 	sorted := []string{"", "a", "a-", "a-0", "a-1", "a-1b", "a-01", "a-2", "a-2-9", "a-2-10", "a-10", "a-99999999999999999999", "a-100000000000000000000", "a-x", "b", "b1"}
 	for i, a := range sorted {
 		for j, b := range sorted {
-			if got, want := ByName(a, b), cmp.Compare(i, j); got != want {
+			if got, want := CompareNames(a, b), cmp.Compare(i, j); got != want {
 				t.Errorf("%q, %q: %d, want %d", a, b, got, want)
 			}
 		}
@@ -195,10 +195,10 @@ func TestNamesAreInTheOrderOfTheirNumbers(t *testing.T) {
 }
 
 func TestWhoHoldsASlot(t *testing.T) {
-	if slot := Held("b", slots("a", "b")); slot == nil || slot.Index != 1 {
+	if slot := FindHeldSlot("b", slots("a", "b")); slot == nil || slot.Index != 1 {
 		t.Errorf("b: %v", slot)
 	}
-	if slot := Held("c", slots("a", "-")); slot != nil {
+	if slot := FindHeldSlot("c", slots("a", "-")); slot != nil {
 		t.Errorf("c: %v", slot)
 	}
 }

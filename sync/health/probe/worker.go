@@ -39,7 +39,7 @@ func (w *worker) run(ctx context.Context) {
 func (w *worker) probePeriodically(ctx context.Context, name string, spec *corev1.Probe, untilSuccess bool) bool {
 	period := w.resetResults(name, spec)
 	delay := time.Duration(spec.InitialDelaySeconds) * time.Second
-	if !wait.For(ctx, min(delay-time.Since(w.target.Created), delay)) {
+	if !wait.Sleep(ctx, min(delay-time.Since(w.target.Created), delay)) {
 		return false
 	}
 	ticker := time.NewTicker(period)

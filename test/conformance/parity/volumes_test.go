@@ -32,8 +32,8 @@ func (c configMaps) Get(_, _, name string) *configmap.Object {
 	}
 	return nil
 }
-func (c configMaps) Others(string, string, string) string { return "" }
-func (c configMaps) SkipOptional(_, _, _, _ string)       {}
+func (c configMaps) DescribeAlternatives(string, string, string) string { return "" }
+func (c configMaps) SkipOptional(_, _, _, _ string)                     {}
 
 var known = configMaps{
 	"a": {Data: map[string]string{"text": "a: b\n", "empty": ""}, BinaryData: map[string][]byte{"binary": {0, 255}}},

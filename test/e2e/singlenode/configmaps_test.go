@@ -57,7 +57,7 @@ const policyFile = "components/audit/policy.yaml"
 // mounted is the folder that a Pod mounts in place of a ConfigMap, as this process finds it.
 func (r *rig) mounted(pod string) string {
 	r.Helper()
-	named := configmap.Named([]byte(r.manifests()[pod+".yaml"]))
+	named := configmap.ReferencedDigests([]byte(r.manifests()[pod+".yaml"]))
 	if len(named) != 1 {
 		r.Fatalf("%s.yaml names the folders %q", pod, named)
 	}

@@ -28,7 +28,9 @@ func TestImagesAreOnTheNodeBeforehand(t *testing.T) {
 	}
 	t.Cleanup(func() { machine.Close() }) //nolint:errcheck // the test is over
 	registry := node.StartRegistry(t)
-	p := &pulls{n: n, start: func() *images.Puller { return images.New(machine.Runtime(), n.RootDir, images.Verification{}) }, registry: registry}
+	p := &pulls{n: n, start: func() *images.Puller {
+		return images.New(machine.RuntimeConn(), n.RootDir, images.VerificationConfig{})
+	}, registry: registry}
 	p.puller = p.start()
 	for _, part := range []struct {
 		name string
@@ -83,7 +85,7 @@ func (p *pulls) push(t *testing.T, name string) string {
 
 func (p *pulls) ensure(t *testing.T, progress func(images.Progress), image, policy string) error {
 	t.Helper()
-	return p.puller.Ensure(t.Context(), podWith(t, image, policy), progress)
+	return p.puller.EnsureImages(t.Context(), podWith(t, image, policy), progress)
 }
 
 func podWith(t *testing.T, image, policy string) render.Manifests {
@@ -147,7 +149,7 @@ func absent(t *testing.T, p *pulls) {
 	if first == nil || second == nil || !strings.Contains(first.Error(), "not found") || strings.Contains(first.Error(), "config.json") {
 		t.Fatalf("got %v and %v", first, second)
 	}
-	if first.Error() != second.Error() || first.Image != image || first.Pod != "kube-system/app" || first.User != "container app" {
+	if first.Error() != second.Error() || first.Image != image || first.Pod != "kube-system/app" || first.UsedBy != "container app" {
 		t.Errorf("got %#v and %#v", first, second)
 	}
 	t.Log(first)
@@ -227,7 +229,7 @@ func ended(t *testing.T, p *pulls) {
 	defer p.registry.Delay(0)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	err := p.puller.Ensure(ctx, podWith(t, image, ""), nil) // or it takes that hour
+	err := p.puller.EnsureImages(ctx, podWith(t, image, ""), nil) // or it takes that hour
 	if !errors.Is(err, context.DeadlineExceeded) || unavailable(err) != nil {
 		t.Error(err)
 	}

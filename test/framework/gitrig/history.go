@@ -42,7 +42,7 @@ func NewHistory(t testing.TB, manifests int, given map[string]string) *History {
 	for i := range h.versions {
 		file(&stream, manifestPath(i), manifest(i, 0))
 	}
-	h.GitIn(stream.String(), "fast-import", "--quiet", "--force")
+	h.GitWithInput(stream.String(), "fast-import", "--quiet", "--force")
 	return h
 }
 
@@ -66,7 +66,7 @@ func (h *History) Commit(n int) string {
 			}
 		}
 	}
-	h.GitIn(stream.String(), "fast-import", "--quiet", "--force")
+	h.GitWithInput(stream.String(), "fast-import", "--quiet", "--force")
 	return h.Head()
 }
 

@@ -21,14 +21,14 @@ func TestGitAndTheFetcherGetTheSameCommitsFromBothServers(t *testing.T) {
 	for _, c := range []struct {
 		name, url   string
 		environment []string
-		wire        *gittest.Wire
+		wire        *gittest.TrafficCounter
 	}{
 		{"http", web, nil, webWire},
 		{"ssh", shell, environment, shellWire},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			clone := filepath.Join(t.TempDir(), "clone")
-			counts(t, c.wire, func() { h.With(c.environment...).Git("clone", "-q", c.url, clone) })
+			counts(t, c.wire, func() { h.WithEnv(c.environment...).Git("clone", "-q", c.url, clone) })
 			if got := h.Git("-C", clone, "rev-parse", "HEAD"); got != h.Head() {
 				t.Errorf("git got %s, want %s", got, h.Head())
 			}
@@ -43,7 +43,7 @@ func TestGitAndTheFetcherGetTheSameCommitsFromBothServers(t *testing.T) {
 	}
 }
 
-func counts(t *testing.T, w *gittest.Wire, do func()) {
+func counts(t *testing.T, w *gittest.TrafficCounter, do func()) {
 	t.Helper()
 	before := w.Bytes()
 	do()

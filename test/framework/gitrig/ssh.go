@@ -11,12 +11,12 @@ import (
 
 // ServeSSH serves a repository with OpenSSH's server, behind a relay that counts. The environment lets git in, and names the
 // folder of what lets perch in.
-func ServeSSH(t testing.TB, r *gittest.Repo) (url string, wire *gittest.Wire, environment []string) {
+func ServeSSH(t testing.TB, r *gittest.Repo) (url string, wire *gittest.TrafficCounter, environment []string) {
 	t.Helper()
-	d, wire := gittest.StartSSHD(t, 2), &gittest.Wire{}
+	d, wire := gittest.StartSSHD(t, 2), &gittest.TrafficCounter{}
 	to := d.Addr
 	d.Addr = gittest.Listen(t, func(client net.Conn) { pass(wire.Count(client), to) })
-	dir := d.Files(t)
+	dir := d.WriteClientFiles(t)
 	return d.URL(r.Dir), wire, []string{
 		"SSH_FILES=" + dir,
 		"GIT_SSH_COMMAND=ssh -F none -o BatchMode=yes -o IdentityAgent=none -o IdentitiesOnly=yes -i " + dir + "/key" +

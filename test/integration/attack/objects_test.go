@@ -41,7 +41,7 @@ func (r *repository) put(kind string, data []byte) hash {
 	o := object{kind, data}
 	h := o.hash()
 	if _, err := os.Stat(filepath.Join(r.Dir, ".git/objects", string(h[:2]), string(h[2:]))); err != nil {
-		r.Store(kind, string(data))
+		r.StoreObject(kind, string(data))
 		r.made = append(r.made, o)
 	}
 	return h

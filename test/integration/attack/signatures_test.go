@@ -125,7 +125,7 @@ func forgeries(k *trust) []attack {
 		return func(a *arena) {
 			r := a.repository
 			signed := k.ssh.commit(r, a.fleet().write(r), "honest", a.confirmed)
-			raw, err := r.Try("", "cat-file", "commit", string(signed))
+			raw, err := r.TryGit("", "cat-file", "commit", string(signed))
 			if err != nil {
 				a.t.Fatal(err)
 			}

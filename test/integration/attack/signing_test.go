@@ -75,13 +75,13 @@ func (s signer) commit(r *repository, tree hash, subject string, parents ...hash
 	for _, p := range parents {
 		args = append(args, "-p", string(p))
 	}
-	return hash(r.With(append(r.dates(), s.env...)...).Git(append(args, string(tree))...))
+	return hash(r.WithEnv(append(r.dates(), s.env...)...).Git(append(args, string(tree))...))
 }
 
 // tag has the real git make and sign a tag.
 func (s signer) tag(r *repository, name string, of hash) hash {
 	r.T.Helper()
-	r.With(append(r.dates(), s.env...)...).Git(append(s.arguments(), "tag", "-f", "-s", "-m", "release", name, string(of))...)
+	r.WithEnv(append(r.dates(), s.env...)...).Git(append(s.arguments(), "tag", "-f", "-s", "-m", "release", name, string(of))...)
 	return r.at("refs/tags/" + name)
 }
 

@@ -38,14 +38,14 @@ func startSSHD(t testing.TB) *sshd {
 	d := &sshd{t: t, SSHD: gittest.StartSSHD(t, 2)}
 	d.gate = newGate(t, d.Addr)
 	d.Addr = d.gate.addr
-	d.dir, d.known = d.Files(t), d.KnownHost()
-	authorized, err := os.ReadFile(d.Authorized)
+	d.dir, d.known = d.WriteClientFiles(t), d.KnownHostsLine()
+	authorized, err := os.ReadFile(d.AuthorizedKeysFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.authorized = string(authorized)
 	other, _ := gittest.NewKey(t)
-	d.stranger = (&gittest.SSHD{Addr: d.Addr, HostKey: other.PublicKey()}).KnownHost()
+	d.stranger = (&gittest.SSHD{Addr: d.Addr, HostKey: other.PublicKey()}).KnownHostsLine()
 	return d
 }
 
@@ -121,7 +121,7 @@ func (d *sshd) sessions() (rows []misbehaviour) {
 
 // authorize says who is let in, by a key that is not used before the agent connects anew.
 func (d *sshd) authorize(line string) {
-	write(d.t, d.Authorized, line+"\n")
+	write(d.t, d.AuthorizedKeysFile, line+"\n")
 	d.gate.hangUp()
 }
 

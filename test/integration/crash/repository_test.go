@@ -29,7 +29,7 @@ type repository struct {
 func makeRepository(t *testing.T) repository {
 	t.Helper()
 	const date = "2026-01-01T00:00:00Z"
-	r := repository{gittest.New(t).With("GIT_AUTHOR_DATE="+date, "GIT_COMMITTER_DATE="+date), map[string]string{}}
+	r := repository{gittest.New(t).WithEnv("GIT_AUTHOR_DATE="+date, "GIT_COMMITTER_DATE="+date), map[string]string{}}
 	r.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: pods, nodeSelector: {}}]\n")
 	for _, name := range []string{"old", "good", "bad"} {
 		var files []string

@@ -18,7 +18,7 @@ func (m *member) back(t *testing.T, within time.Duration) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
-	return m.cluster.perch().Back(ctx, m.pod(), func() {})
+	return m.cluster.perch().WaitForRejoin(ctx, m.pod(), func() {})
 }
 
 // notBack wants the end of the wait to say what is missing.

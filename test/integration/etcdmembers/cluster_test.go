@@ -259,7 +259,7 @@ func eventually(t *testing.T, what string, is func() error) {
 }
 
 // perch looks after the members, with less patience than on a node.
-func (c *cluster) perch(edit ...func(*etcd.Config)) *etcd.Etcd {
+func (c *cluster) perch(edit ...func(*etcd.Config)) *etcd.Client {
 	config := etcd.Config{Dir: filepath.Join(c.dir, "snapshots"), Timeout: patience}
 	for _, e := range edit {
 		e(&config)

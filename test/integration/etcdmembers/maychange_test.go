@@ -20,10 +20,10 @@ import (
 )
 
 // mayChange has what speaks against it as an error.
-func mayChange(t *testing.T, perch *etcd.Etcd, old, next *corev1.Pod) error {
+func mayChange(t *testing.T, perch *etcd.Client, old, next *corev1.Pod) error {
 	t.Helper()
-	objections, err := perch.MayChange(t.Context(), old, next)
-	return errors.Join(err, guard.Refusal(objections))
+	objections, err := perch.CheckRestart(t.Context(), old, next)
+	return errors.Join(err, guard.NewError(objections))
 }
 
 // may wants the member to be spared, for which there is a minute.
@@ -148,7 +148,7 @@ func TestMembersOfTwoVersions(t *testing.T) {
 		m.version = "3.7"
 		m.start(t)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		if err := c.perch().Back(ctx, m.pod(), func() {}); err != nil {
+		if err := c.perch().WaitForRejoin(ctx, m.pod(), func() {}); err != nil {
 			t.Fatal(err)
 		}
 		cancel()

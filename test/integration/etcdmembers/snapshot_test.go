@@ -98,7 +98,7 @@ func TestASnapshotIsRestoredByEtcdsOwnTool(t *testing.T) {
 
 func TestTheNewestSnapshotsAreKept(t *testing.T) {
 	c := newCluster(t, "3.7")
-	perch := c.perch(func(c *etcd.Config) { c.Keep = 2 })
+	perch := c.perch(func(c *etcd.Config) { c.MaxSnapshots = 2 })
 	dir := filepath.Join(c.dir, "snapshots")
 	others := []string{"backup.db", "etcd-events-20200101T000000Z-cp-1.db", "other_etcd-20200101T000000Z-cp-1.db"}
 	for _, name := range append([]string{"etcd-20200101T000000Z-cp-1.db"}, others...) {

@@ -119,7 +119,7 @@ func (s *site) watching() {
 	s.eventually("a first look", says("0 of 3 nodes updated"))
 	a := s.agents["cp-1"]
 	a.runs(newCommit)
-	a.now.Waits = nil
+	a.now.Wait = nil
 	s.settle("cp-1", true)
 	s.eventually("a second look", says("1 of 3 nodes updated"))
 	if err := command.Process.Signal(os.Interrupt); err != nil {
@@ -143,7 +143,7 @@ func (s *site) unlocking() {
 	if !strings.Contains(said, "Node cp-2 (Ready, outcome unknown) may still be changing") || strings.Contains(said, "Failed to create an Event") {
 		s.t.Errorf("%s", said)
 	}
-	var mark rule.Mark
+	var mark rule.OperatorAction
 	if err := json.Unmarshal([]byte(s.annotations("rest-0")["perch/unlocked"]), &mark); err != nil || !strings.HasPrefix(mark.By, "olga on ") || mark.Reason != "it was looked at" || time.Since(mark.Time) > time.Minute {
 		s.t.Errorf("%+v, %v", mark, err)
 	}
@@ -154,7 +154,7 @@ func (s *site) unlocking() {
 	if len(events.Items) != 1 || events.Items[0].Reason != "TurnTakenAway" || !strings.Contains(events.Items[0].Message, "it was looked at") {
 		s.t.Errorf("events %+v", events)
 	}
-	s.agents["cp-2"].now.Waits.For = rule.ForFix // it is off: nobody waits for it
+	s.agents["cp-2"].now.Wait.Check = rule.WaitingForFix // it is off: nobody waits for it
 	s.settle("cp-2", false)
 	s.takes("cp-3")
 	s.settle("cp-3", true)
@@ -165,10 +165,10 @@ func (s *site) unlocking() {
 
 // staleLook is of an operator who has looked before the slot was given back and taken anew: he meant another change.
 func (s *site) staleLook() {
-	c := fleet.Config{Kubeconfig: s.operator, Operator: true, Namespace: "perch-system"}
-	var changed *fleet.ChangedError
+	c := fleet.Config{Kubeconfig: s.operator, IsOperator: true, Namespace: "perch-system"}
+	var changed *fleet.SlotChangedError
 	for _, was := range []rule.Slot{{Name: "rest-0", Group: "rest", Holder: "cp-2", Since: time.Now().Add(-time.Hour)}, {Name: "rest-0", Group: "rest", Holder: "cp-3"}, {Name: "rest-7", Holder: "cp-2"}} {
-		if _, err := fleet.Unlock(s.t.Context(), c, was, rule.Mark{By: "x", Time: time.Now()}); !errors.As(err, &changed) {
+		if _, err := fleet.Unlock(s.t.Context(), c, was, rule.OperatorAction{By: "x", Time: time.Now()}); !errors.As(err, &changed) {
 			s.t.Errorf("%+v was unlocked: %v", was, err)
 		}
 	}
@@ -176,11 +176,11 @@ func (s *site) staleLook() {
 
 // atOnce has operators write into one Lease at the same time: none of it is lost.
 func (s *site) atOnce() {
-	c := fleet.Config{Kubeconfig: s.operator, Operator: true, Namespace: "perch-system"}
+	c := fleet.Config{Kubeconfig: s.operator, IsOperator: true, Namespace: "perch-system"}
 	var all sync.WaitGroup
 	for i := range 5 {
 		all.Go(func() {
-			if _, err := fleet.Pause(s.t.Context(), c, fmt.Sprint("g", i), rule.Mark{By: "x", Time: time.Now()}); err != nil {
+			if _, err := fleet.Pause(s.t.Context(), c, fmt.Sprint("g", i), rule.OperatorAction{By: "x", Time: time.Now()}); err != nil {
 				s.t.Error(err)
 			}
 		})
@@ -203,7 +203,7 @@ func (s *site) retrying() {
 	bad.runs(oldCommit)
 	bad.rejects(time.Now().Add(time.Hour))
 	s.settle("cp-1", true)
-	var refused *rule.Refused
+	var refused *rule.RefusedError
 	if err := s.take("cp-3"); !errors.As(err, &refused) {
 		s.t.Errorf("%v, want a refusal", err)
 	}

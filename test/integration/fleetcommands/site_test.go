@@ -59,7 +59,7 @@ func (a *agent) runs(commit string) { a.now.Confirmed = &state.Origin{Commit: co
 
 // rejects has the new commit be rolled back on its node.
 func (a *agent) rejects(at time.Time) {
-	a.now.Rejected = []status.Rejection{{Digest: a.now.Wanted.Digest, Commit: newCommit, Reason: "etcd crashes", Time: at.UTC().Truncate(time.Second)}}
+	a.now.Rejected = []status.Rejection{{Digest: a.now.Desired.Digest, Commit: newCommit, Reason: "etcd crashes", Time: at.UTC().Truncate(time.Second)}}
 }
 
 var collections = map[string]string{
@@ -108,7 +108,7 @@ func (s *site) node(name string, place nodeselect.Place) {
 		s.t.Fatalf("create node %s: %d", name, code)
 	}
 	s.Kubeconfig(s.t, "agent-"+name, pkix.Name{CommonName: "perch:node:" + name, Organization: []string{"perch:nodes"}})
-	a := &agent{s.restarted(name, s.t.TempDir()), status.Node{Place: &place, Wanted: &state.Origin{Commit: newCommit, Digest: "d"}, Waits: &state.Waits{For: rule.ForSlot}}}
+	a := &agent{s.restarted(name, s.t.TempDir()), status.Node{Place: &place, Desired: &state.Origin{Commit: newCommit, Digest: "d"}, Wait: &state.Wait{Check: rule.WaitingForSlot}}}
 	a.runs(oldCommit)
 	s.agents[name] = a
 }
@@ -140,7 +140,7 @@ func (s *site) take(name string) error {
 func (s *site) waits(name, reason string) {
 	s.t.Helper()
 	err := s.take(name)
-	var wait *rule.NotNow
+	var wait *rule.RetryAfterError
 	if !errors.As(err, &wait) || !strings.Contains(err.Error(), reason) {
 		s.t.Errorf("node %s: %v, want it to wait: %s", name, err, reason)
 	}
@@ -159,7 +159,7 @@ func (s *site) settle(name string, healthy bool) time.Duration {
 	if !healthy {
 		now.InProgress = &state.Transaction{}
 	}
-	return s.agents[name].Settle(s.t.Context(), now)
+	return s.agents[name].SyncStatus(s.t.Context(), now)
 }
 
 func (s *site) eventually(what string, is func() bool) {

@@ -86,7 +86,7 @@ func (s *site) join(t *testing.T, name string, group int) {
 	config := fleet.Config{Kubeconfig: s.kubeconfig, Node: name, Namespace: namespace, Version: "v0", Log: quiet}
 	place := &nodeselect.Place{Group: rollout[group], Index: group, Before: rollout[:group]}
 	runs := &state.Origin{Commit: before}
-	a := &agent{fleet.New(config, t.TempDir()), status.Node{Place: place, Wanted: runs, Confirmed: runs}}
+	a := &agent{fleet.New(config, t.TempDir()), status.Node{Place: place, Desired: runs, Confirmed: runs}}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() { defer close(ended); a.Serve(ctx) }()
@@ -100,8 +100,8 @@ func (s *site) join(t *testing.T, name string, group int) {
 func (a *agent) became(commit, outcome string, away state.Seconds, reason string) {
 	ended := time.Now()
 	about := state.Origin{Commit: commit}
-	a.Report(status.Standing{Outcome: lifecycle.Outcome(outcome), Confirmed: about, Since: ended, Message: reason})
-	a.now.Records = append(a.now.Records, state.Record{Origin: about, Outcome: lifecycle.Outcome(outcome), Started: ended.Add(-42 * time.Second), Ended: ended, Reason: reason, Away: &state.Away{Total: away}})
+	a.Report(status.Summary{Outcome: lifecycle.Outcome(outcome), Confirmed: about, Since: ended, Message: reason})
+	a.now.Records = append(a.now.Records, state.Record{Origin: about, Outcome: lifecycle.Outcome(outcome), Started: ended.Add(-42 * time.Second), Ended: ended, Reason: reason, Downtime: &state.Downtime{Total: away}})
 }
 
 // settle makes known where an agent stands, and releases its slot if its node is healthy.
@@ -111,7 +111,7 @@ func (s *site) settle(t *testing.T, name string, healthy bool) {
 	if !healthy {
 		now.InProgress = &state.Transaction{}
 	}
-	if s.agents[name].Settle(t.Context(), now) != 0 {
+	if s.agents[name].SyncStatus(t.Context(), now) != 0 {
 		t.Fatalf("node %s could not say where it stands", name)
 	}
 }
@@ -120,7 +120,7 @@ func (s *site) settle(t *testing.T, name string, healthy bool) {
 func (s *site) pushed(t *testing.T, commit string) {
 	t.Helper()
 	for name, a := range s.agents {
-		a.now.Wanted, a.now.Waits = &state.Origin{Commit: commit, Digest: "d"}, &state.Waits{For: "turn"}
+		a.now.Desired, a.now.Wait = &state.Origin{Commit: commit, Digest: "d"}, &state.Wait{Check: "turn"}
 		s.settle(t, name, false)
 	}
 }
@@ -131,7 +131,7 @@ func (s *site) takes(t *testing.T, name string) {
 	if err := s.agents[name].Acquire(t.Context(), s.agents[name].now, false); err != nil {
 		t.Fatalf("node %s gets no slot: %v", name, err)
 	}
-	s.agents[name].now.Waits = nil
+	s.agents[name].now.Wait = nil
 	s.settle(t, name, false)
 }
 
@@ -139,7 +139,7 @@ func (s *site) takes(t *testing.T, name string) {
 func (s *site) confirms(t *testing.T, name, commit string, away state.Seconds) {
 	t.Helper()
 	a := s.agents[name]
-	a.now.Confirmed, a.now.Wanted, a.now.Waits = &state.Origin{Commit: commit}, &state.Origin{Commit: commit}, nil
+	a.now.Confirmed, a.now.Desired, a.now.Wait = &state.Origin{Commit: commit}, &state.Origin{Commit: commit}, nil
 	a.became(commit, "Confirmed", away, "")
 	s.settle(t, name, true)
 }
@@ -167,10 +167,10 @@ func (s *site) crowd(t *testing.T) {
 			commit = after
 		}
 		object.Labels = map[string]string{fleet.LabelGroup: fmt.Sprintf("zone-%d", group), fleet.LabelCommit: commit}
-		object.Annotations = map[string]string{fleet.AnnotationWanted: after, fleet.AnnotationWaits: "turn", fleet.AnnotationOutcome: "Waiting",
+		object.Annotations = map[string]string{fleet.AnnotationDesired: after, fleet.AnnotationWaitingFor: "turn", fleet.AnnotationOutcome: "Waiting",
 			fleet.AnnotationPlace: fmt.Sprintf(`{"index":%d,"maxUnavailable":"10%%","soak":"5m0s"}`, group+3), fleet.AnnotationHistory: changes(i)}
 		if commit == after {
-			object.Annotations[fleet.AnnotationWaits], object.Annotations[fleet.AnnotationOutcome] = "", "Confirmed"
+			object.Annotations[fleet.AnnotationWaitingFor], object.Annotations[fleet.AnnotationOutcome] = "", "Confirmed"
 		}
 		if i%97 == 5 {
 			object.Status.Conditions[0].Status = corev1.ConditionFalse

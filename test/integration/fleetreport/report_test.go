@@ -100,7 +100,7 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 	}
 	own := c.KubeletConf(t, "cp-1")
 	r, out, stop := reporter(t, own, "cp-1")
-	stored := status.Standing{Outcome: "RolledBack", Message: "etcd crashes", Confirmed: state.Origin{Commit: "c1", Digest: "d1"}, Since: began}
+	stored := status.Summary{Outcome: "RolledBack", Message: "etcd crashes", Confirmed: state.Origin{Commit: "c1", Digest: "d1"}, Since: began}
 	r.Report(stored, fleet.Event{ID: "1", Reason: "RolledBack", Warning: true, Message: "commit c2: etcd crashes", Time: time.Now()})
 
 	t.Run("annotations and events appear", func(t *testing.T) {
@@ -187,11 +187,11 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 		worst := time.Duration(0)
 		for i := range 200 {
 			started := time.Now()
-			r.Report(status.Standing{Outcome: "Degraded", Message: fmt.Sprint("old ", i), Since: began}, fleet.Event{ID: fmt.Sprint("x", i), Reason: "Degraded", Warning: true, Message: fmt.Sprint("old ", i), Time: time.Now()})
+			r.Report(status.Summary{Outcome: "Degraded", Message: fmt.Sprint("old ", i), Since: began}, fleet.Event{ID: fmt.Sprint("x", i), Reason: "Degraded", Warning: true, Message: fmt.Sprint("old ", i), Time: time.Now()})
 			worst = max(worst, time.Since(started))
 			time.Sleep(20 * time.Millisecond)
 		}
-		r.Report(status.Standing{Outcome: "Confirmed", Confirmed: state.Origin{Commit: "c3", Digest: "d3"}, Since: began}, fleet.Event{ID: "y", Reason: "Recovered", Message: "Recovered", Time: time.Now()})
+		r.Report(status.Summary{Outcome: "Confirmed", Confirmed: state.Origin{Commit: "c3", Digest: "d3"}, Since: began}, fleet.Event{ID: "y", Reason: "Recovered", Message: "Recovered", Time: time.Now()})
 		if worst > 5*time.Second { // a request would be waited for twice as long
 			t.Errorf("to report took up to %s", worst)
 		}
@@ -215,7 +215,7 @@ func TestAClusterIsToldWhatBecomesOfItsNode(t *testing.T) {
 	})
 	t.Run("a rotated credential is found", func(t *testing.T) {
 		c.KubeletConf(t, "cp-1") // a new key pair under the same names
-		r.Report(status.Standing{Outcome: "Confirmed", Confirmed: state.Origin{Commit: "c4", Digest: "d4"}, Since: began})
+		r.Report(status.Summary{Outcome: "Confirmed", Confirmed: state.Origin{Commit: "c4", Digest: "d4"}, Since: began})
 		eventually(t, "a newer state", func() bool { return c.node(t, "cp-1").Annotations[fleet.AnnotationCommit] == "c4" })
 	})
 	stop()

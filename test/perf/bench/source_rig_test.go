@@ -33,7 +33,7 @@ images: [{name: docker.io/library/haproxy, newTag: v1}]
 type origin struct {
 	*gitrig.History
 	url  string
-	wire *gittest.Wire
+	wire *gittest.TrafficCounter
 }
 
 func newOrigin(b *testing.B, manifests int) *origin {

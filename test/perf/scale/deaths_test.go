@@ -89,7 +89,7 @@ func (s *site) withDeaths(t *testing.T, commit string) deaths {
 // mended. It returns those that are deleted.
 func (s *site) tend(t *testing.T, done <-chan struct{}) []string {
 	t.Helper()
-	c := fleet.Config{Kubeconfig: s.Kubeconfig(t, "operator", pkix.Name{CommonName: "operator", Organization: []string{"system:masters"}}), Operator: true, Namespace: "perch-system", Version: "v0"}
+	c := fleet.Config{Kubeconfig: s.Kubeconfig(t, "operator", pkix.Name{CommonName: "operator", Organization: []string{"system:masters"}}), IsOperator: true, Namespace: "perch-system", Version: "v0"}
 	var deleted []string
 	for n := 0; ; {
 		select {
@@ -97,7 +97,7 @@ func (s *site) tend(t *testing.T, done <-chan struct{}) []string {
 			return deleted
 		case <-time.After(10 * time.Second):
 		}
-		seen, err := fleet.Look(t.Context(), c)
+		seen, err := fleet.Inspect(t.Context(), c)
 		if err != nil {
 			t.Errorf("the operator sees nothing: %v", err)
 			continue
@@ -115,7 +115,7 @@ func (s *site) tend(t *testing.T, done <-chan struct{}) []string {
 				deleted = append(deleted, slot.Holder)
 				continue
 			}
-			if _, err := fleet.Unlock(t.Context(), c, slot, rule.Mark{By: "operator", Time: time.Now(), Reason: "it is off, and is mended"}); err != nil {
+			if _, err := fleet.Unlock(t.Context(), c, slot, rule.OperatorAction{By: "operator", Time: time.Now(), Reason: "it is off, and is mended"}); err != nil {
 				t.Errorf("unlock %s: %v", slot.Name, err)
 			}
 		}

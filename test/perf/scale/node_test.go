@@ -99,20 +99,20 @@ func (n *node) run(ctx context.Context, cluster *fleet.Cluster) {
 
 // sync returns when to ask again, if before the next poll of Git.
 func (n *node) sync(ctx context.Context, cluster *fleet.Cluster, wanted string) time.Duration {
-	now := status.Node{Place: &n.place, Wanted: revision(wanted), Records: n.past.Records, Facts: n.past.Facts}
+	now := status.Node{Place: &n.place, Desired: revision(wanted), Records: n.past.Records, Facts: n.past.Facts}
 	if running := n.running.Load(); running != nil {
 		now.Confirmed = revision(*running)
 	} else { // who runs nothing yet asks nobody
 		n.changing.Store(true)
 	}
 	var again time.Duration
-	if !now.Runs() || n.changing.Load() {
+	if !now.IsDesiredConfirmed() || n.changing.Load() {
 		again = n.change(ctx, cluster, &now)
 	}
 	if ctx.Err() != nil || n.changing.Load() {
 		return again
 	}
-	if settles := cluster.Settle(ctx, now); settles != 0 && (again == 0 || settles < again) {
+	if settles := cluster.SyncStatus(ctx, now); settles != 0 && (again == 0 || settles < again) {
 		again = settles
 	}
 	return again
@@ -126,9 +126,9 @@ func revision(commit string) *state.Origin {
 func (n *node) change(ctx context.Context, cluster *fleet.Cluster, now *status.Node) time.Duration {
 	began := time.Now()
 	if !n.changing.Load() {
-		now.Waits = &state.Waits{For: rule.ForSlot}
+		now.Wait = &state.Wait{Check: rule.WaitingForSlot}
 		err := cluster.Acquire(ctx, *now, false)
-		var wait *rule.NotNow
+		var wait *rule.RetryAfterError
 		if errors.As(err, &wait) {
 			return wait.After
 		}
@@ -140,25 +140,25 @@ func (n *node) change(ctx context.Context, cluster *fleet.Cluster, now *status.N
 		}
 		n.changing.Store(true)
 	}
-	now.Waits = nil
+	now.Wait = nil
 	if now.Confirmed != nil && !sleep(ctx, n.push.upgrade*9/10+rand.N(n.push.upgrade/5)) {
 		return 0
 	}
 	if now.Confirmed != nil && n.number%10 == 3 { // is not healthy at first
 		unhealthy := *now
 		unhealthy.InProgress = &state.Transaction{}
-		cluster.Settle(ctx, unhealthy)
+		cluster.SyncStatus(ctx, unhealthy)
 		if !sleep(ctx, n.push.upgrade) {
 			return 0
 		}
 	}
-	n.running.Store(&now.Wanted.Commit)
+	n.running.Store(&now.Desired.Commit)
 	ended := time.Now().UTC().Truncate(time.Second) // as an agent records it; a later one would count as another change, after which the node soaks anew
-	n.past.Add(state.Record{Origin: *now.Wanted, Outcome: lifecycle.Confirmed, Started: began.UTC(), Ended: ended})
+	n.past.AddRecord(state.Record{Origin: *now.Desired, Outcome: lifecycle.Confirmed, Started: began.UTC(), Ended: ended})
 	n.changing.Store(false)
-	now.Confirmed, now.Records, now.Facts = now.Wanted, n.past.Records, n.past.Facts
-	commit := now.Wanted.Commit
-	cluster.Report(status.Standing{Outcome: lifecycle.Confirmed, Confirmed: *now.Wanted, Since: time.Now()},
+	now.Confirmed, now.Records, now.Facts = now.Desired, n.past.Records, n.past.Facts
+	commit := now.Desired.Commit
+	cluster.Report(status.Summary{Outcome: lifecycle.Confirmed, Confirmed: *now.Desired, Since: time.Now()},
 		fleet.Event{ID: n.name + commit, Reason: string(lifecycle.Confirmed), Message: "commit " + commit[:12] + " runs", Time: time.Now()})
 	return 0
 }

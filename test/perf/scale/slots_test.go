@@ -41,22 +41,22 @@ func (s *site) askers(nodes []*node) []*asker {
 }
 
 func (a *asker) at(running, wanted string) status.Node {
-	return status.Node{Place: &a.place, Confirmed: revision(running), Wanted: revision(wanted)}
+	return status.Node{Place: &a.place, Confirmed: revision(running), Desired: revision(wanted)}
 }
 
 // ask returns whether it holds a slot now.
 func (a *asker) ask(t *testing.T, running, wanted string) bool {
 	t.Helper()
-	return a.askAs(t, running, wanted, rule.ForSlot)
+	return a.askAs(t, running, wanted, rule.WaitingForSlot)
 }
 
 // askAs asks as somebody who says that he waits for something; who waits for something else than a slot keeps nobody back.
 func (a *asker) askAs(t *testing.T, running, wanted, waits string) bool {
 	t.Helper()
 	now := a.at(running, wanted)
-	now.Waits = &state.Waits{For: waits}
+	now.Wait = &state.Wait{Check: waits}
 	err := a.Acquire(t.Context(), now, false)
-	var wait *rule.NotNow
+	var wait *rule.RetryAfterError
 	if err != nil && (!errors.As(err, &wait) || strings.Contains(err.Error(), "failed to request a rollout slot")) {
 		t.Errorf("node %s: %v", a.name, err)
 	}
@@ -97,7 +97,7 @@ func TestSlots(t *testing.T) {
 	old, next, last := s.push.is(0), s.push.is(1), s.push.is(2)
 	settle := func(a *asker, running, wanted string) {
 		t.Helper()
-		if a.Settle(context.Background(), a.at(running, wanted)) != 0 {
+		if a.SyncStatus(context.Background(), a.at(running, wanted)) != 0 {
 			t.Errorf("node %s could not say where it stands", a.name)
 		}
 	}

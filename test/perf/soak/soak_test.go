@@ -71,7 +71,7 @@ func soak(t *testing.T, h *gitrig.History, program, url string, environment []st
 		}
 		fmt.Printf("%s: %d polls, %d commits: at most %s\n", t.Name(), w.done, w.made, most)
 		most.compare(t, first)
-		most.compareDisk(t, h.With(environment...), url)
+		most.compareDisk(t, h.WithEnv(environment...), url)
 	}
 	if w.made != commits {
 		t.Errorf("%d commits were made, want %d", w.made, commits)

@@ -15,24 +15,24 @@ import (
 )
 
 // LoadConfig loads the agent configuration. An invalid configuration is a usage error.
-func (o *Options) Load() (config.AgentConfiguration, error) {
-	c, err := config.Load(o.Config)
-	return c, Exit(ExitUsage, err)
+func (o *Options) LoadConfig() (config.AgentConfiguration, error) {
+	c, err := config.Load(o.ConfigPath)
+	return c, WithExitCode(ExitUsage, err)
 }
 
 // LoadPartialConfig loads the agent configuration for commands that need only the socket and the state directory.
 // Errors in other settings are printed as a warning: the agent keeps running with its last valid configuration, and
 // an operator should not have to fix a file in order to stop a change during an incident.
 func (o *Options) LoadPartialConfig(cmd *cobra.Command) (config.AgentConfiguration, error) {
-	c, err := config.Load(o.Config)
+	c, err := config.Load(o.ConfigPath)
 	if err == nil {
 		return c, nil
 	}
 	if errors.Is(err, os.ErrNotExist) {
-		return c, Exit(ExitUsage, err)
+		return c, WithExitCode(ExitUsage, err)
 	}
 	if !hasValidAgentPaths(err) && !canConnect(c.Socket) {
-		return c, Exit(ExitUsage, err)
+		return c, WithExitCode(ExitUsage, err)
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "perch: %v\nperch: continuing anyway; a running agent keeps its last valid configuration\n", err) //nolint:errcheck // A failed write to stderr cannot be reported.
 	return c, nil

@@ -39,10 +39,10 @@ func (e *ExitError) Error() string {
 func (e *ExitError) Unwrap() error { return e.Err }
 
 // WrapFailure wraps err in an ExitError with the code ExitFailed. It returns nil if err is nil.
-func Failed(err error) error { return Exit(ExitFailed, err) }
+func WrapFailure(err error) error { return WithExitCode(ExitFailed, err) }
 
 // WithExitCode wraps err in an ExitError with the given code. It returns nil if err is nil.
-func Exit(code int, err error) error {
+func WithExitCode(code int, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -44,7 +44,7 @@ func AddLogFormatFlag(o *Options, cmd *cobra.Command) {
 
 // NewLogger returns a logger that writes to out. Unless --log-format is set, it logs text, except that the daemon logs
 // JSON if out is not a terminal.
-func (o *Options) Logger(out io.Writer) *logrus.Logger {
+func (o *Options) NewLogger(out io.Writer) *logrus.Logger {
 	format := o.LogFormat
 	if format == "" && o.Daemon && !terminal.IsTerminal(out) {
 		format = LogFormatJSON

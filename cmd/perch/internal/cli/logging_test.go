@@ -29,7 +29,7 @@ func TestOptions_LogFormat(t *testing.T) {
 				t.Fatal(err)
 			}
 			var out bytes.Buffer
-			o.Logger(&out).WithField("error", override).Error("refused")
+			o.NewLogger(&out).WithField("error", override).Error("refused")
 			if isJSON := json.Valid(out.Bytes()); isJSON != tt.wantJSON {
 				t.Errorf("JSON: got %t, want %t: %s", isJSON, tt.wantJSON, &out)
 			}

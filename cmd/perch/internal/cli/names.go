@@ -10,7 +10,7 @@ import (
 var displayNames = map[string]string{
 	string(lifecycle.PhaseRollingBack): "RollingBack",
 	string(lifecycle.Healed):           "Repaired",
-	rule.ForSlot:                       "slot",
+	rule.WaitingForSlot:                "slot",
 }
 
 // DisplayName returns the name under which text output shows a phase, an outcome or a wait reason. JSON and YAML

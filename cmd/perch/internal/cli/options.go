@@ -4,7 +4,7 @@ package cli
 // Options holds the flags that are common to all commands.
 type Options struct {
 	// ConfigPath is the path of the agent configuration.
-	Config string
+	ConfigPath string
 	// Output is the output format.
 	Output string
 	// Verbose enables debug logging.

@@ -13,7 +13,7 @@ import (
 
 // WithOutputFlag adds the --output flag to cmd and returns cmd. The flag accepts text, json, yaml and extraFormats,
 // and is validated before the command runs.
-func WithOutput(o *Options, cmd *cobra.Command, extraFormats ...string) *cobra.Command {
+func WithOutputFlag(o *Options, cmd *cobra.Command, extraFormats ...string) *cobra.Command {
 	formats := slices.Concat([]string{"text", "json"}, extraFormats)
 	choices := strings.Join(formats, ", ") + " or yaml"
 	formats = append(formats, "yaml")
@@ -23,7 +23,7 @@ func WithOutput(o *Options, cmd *cobra.Command, extraFormats ...string) *cobra.C
 		if slices.Contains(formats, o.Output) {
 			return nil
 		}
-		return Exit(ExitUsage, fmt.Errorf("invalid --output %q: must be %s", o.Output, choices))
+		return WithExitCode(ExitUsage, fmt.Errorf("invalid --output %q: must be %s", o.Output, choices))
 	}
 	return cmd
 }

@@ -12,7 +12,7 @@ import (
 
 // NewCommandGroup configures cmd as a parent of subcommands and returns it. An unknown subcommand is an error that
 // suggests similar names.
-func Group(cmd *cobra.Command) *cobra.Command {
+func NewCommandGroup(cmd *cobra.Command) *cobra.Command {
 	cmd.SuggestionsMinimumDistance = 2
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {

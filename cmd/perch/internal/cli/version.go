@@ -42,14 +42,14 @@ type VersionInfo struct {
 
 // NewVersionCommand returns the version command.
 func NewVersionCommand(o *Options) *cobra.Command {
-	return WithOutput(o, &cobra.Command{
+	return WithOutputFlag(o, &cobra.Command{
 		Use:     "version",
 		Short:   "Print the perch version and the Kubernetes version used to validate Pods",
 		Example: `  perch version -o json`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v := VersionInfo{Version, Commit, kubernetesVersion(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
-			return Failed(o.Print(cmd.OutOrStdout(), v, func(out io.Writer) error {
+			return WrapFailure(o.Print(cmd.OutOrStdout(), v, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "perch %s (commit %s, Kubernetes %s, %s, %s)\n", v.Version, v.Commit, v.Kubernetes, v.Go, v.Platform)
 				return err
 			}))

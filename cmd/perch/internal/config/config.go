@@ -66,9 +66,9 @@ type AgentConfiguration struct {
 	// HoldFile is the path of the file named "hold" next to the configuration. The node is held while it exists.
 	HoldFile string `json:"-"`
 	// RunningKubelet is the kubelet process whose flags were read. It is zero if no kubelet was running.
-	Started kubelet.Instance `json:"-"`
+	RunningKubelet kubelet.Instance `json:"-"`
 	// Raw is the unparsed content of the file.
-	Text []byte `json:"-"`
+	Raw []byte `json:"-"`
 }
 
 // Kubelet locates the kubelet's settings and optionally overrides them.
@@ -94,7 +94,7 @@ type Kubelet struct {
 	API kubelet.APIConfig `json:"api,omitempty"`
 
 	// FileCheckInterval is the kubelet's fileCheckFrequency.
-	FileCheck time.Duration `json:"-"`
+	FileCheckInterval time.Duration `json:"-"`
 	// Rules holds the kubelet's settings for admitting Pods and pulling images.
 	Rules PodRules `json:"-"`
 	// Kubeconfig is the path of the kubelet's kubeconfig. It is empty if the kubelet runs standalone, and nil if the
@@ -224,25 +224,25 @@ func load(path string, checkHost func(*AgentConfiguration) strictyaml.Problems) 
 func parse(path string, data []byte, checkHost func(*AgentConfiguration) strictyaml.Problems) (c AgentConfiguration, err error) {
 	problems := rejectFleetFile(data)
 	if problems == nil {
-		problems = strictyaml.DecodeRest(data, &c)
+		problems = strictyaml.DecodePartial(data, &c)
 	}
 	for i, p := range problems {
 		problems[i].Message += fieldHints[p.Field]
 	}
 	isEmpty := reflect.ValueOf(c).IsZero()
-	c.Text = data
+	c.Raw = data
 	c.setDefaults()
 	if c.HoldFile, err = filepath.Abs(filepath.Join(filepath.Dir(path), "hold")); err != nil {
 		return c, err
 	}
 	if isEmpty && len(problems) > 0 {
-		return c, strictyaml.FileProblems{File: path, Problems: problems}
+		return c, strictyaml.FileError{File: path, Problems: problems}
 	}
 	decodeProblems := problems
 	for _, p := range append(c.validate(), checkHost(&c)...) {
 		// A field that failed to decode is not also reported as missing.
-		if !decodeProblems.About(p.Field) {
-			p.Line = strictyaml.Line(data, p.Field)
+		if !decodeProblems.HasProblemAt(p.Field) {
+			p.Line = strictyaml.FindLine(data, p.Field)
 			problems = append(problems, p)
 		}
 	}
@@ -254,7 +254,7 @@ func parse(path string, data []byte, checkHost func(*AgentConfiguration) stricty
 	slices.SortStableFunc(problems, func(a, b strictyaml.Problem) int {
 		return cmp.Compare(min(b.Line, 1), min(a.Line, 1))
 	})
-	return c, strictyaml.FileProblems{File: path, Problems: problems}
+	return c, strictyaml.FileError{File: path, Problems: problems}
 }
 
 // fieldHints suggests the correct field when the file uses another tool's field name or omits a level of nesting.
@@ -272,7 +272,7 @@ var fieldHints = map[string]string{
 
 // rejectFleetFile returns a problem if data is a fleet file rather than an agent configuration.
 func rejectFleetFile(data []byte) strictyaml.Problems {
-	doc, _ := strictyaml.Single(data) // Syntax errors are reported by DecodeRest.
+	doc, _ := strictyaml.ParseSingle(data) // Syntax errors are reported by DecodeRest.
 	if kind, _ := doc.Scalar("kind"); kind != nodeselect.Kind {
 		return nil
 	}

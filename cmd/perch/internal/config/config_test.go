@@ -273,7 +273,7 @@ func TestEachFileThatIsNamedIsLookedFor(t *testing.T) {
 	name(reflect.ValueOf(&c).Elem(), "", &fields)
 	missing := c.checkFiles()
 	for _, field := range fields {
-		if !missing.About(field) {
+		if !missing.HasProblemAt(field) {
 			t.Errorf("%s names a file that is missing, and nothing says so", field)
 		}
 	}
@@ -293,7 +293,7 @@ func TestFilesOfNoUseAreNamed(t *testing.T) {
 	}
 	for text, want := range map[string]string{"https://hooks.example.com/x": "", "hooks.example.com/x": "must be a URL"} {
 		found := AgentConfiguration{Notifications: []notify.Config{{URLFile: write(text)}}}.checkFiles()
-		if found.About("notifications[0].urlFile") != (want != "") || want != "" && !strings.Contains(found.Err().Error(), want) {
+		if found.HasProblemAt("notifications[0].urlFile") != (want != "") || want != "" && !strings.Contains(found.Err().Error(), want) {
 			t.Errorf("%q: %v", text, found)
 		}
 	}
@@ -302,7 +302,7 @@ func TestFilesOfNoUseAreNamed(t *testing.T) {
 		if err := os.Chmod(certificate, mode); err != nil {
 			t.Fatal(err)
 		}
-		if found := (AgentConfiguration{Webhook: webhook.Config{CertificateFile: certificate}}).checkFiles(); found.About("webhook.certificateFile") != refused {
+		if found := (AgentConfiguration{Webhook: webhook.Config{CertificateFile: certificate}}).checkFiles(); found.HasProblemAt("webhook.certificateFile") != refused {
 			t.Errorf("a certificate of mode %v: %v", mode, found)
 		}
 	}

@@ -75,13 +75,13 @@ func (c AgentConfiguration) checkFiles() (problems strictyaml.Problems) {
 			continue
 		}
 		_, err := f.read(f.path)
-		problems.Note(f.field, err)
+		problems.AddError(f.field, err)
 	}
-	if c.Source.Verify.Mode == signature.Required {
-		problems.Note("source.verify", signature.New(c.Source.Verify).Ready())
+	if c.Source.Verify.Mode == signature.ModeRequired {
+		problems.AddError("source.verify", signature.New(c.Source.Verify).CheckTrustFiles())
 	}
 	if dir := c.Kubelet.StaticPodPath; dir != "" {
-		problems.Note("kubelet.staticPodPath", manifestdir.New(dir).Check())
+		problems.AddError("kubelet.staticPodPath", manifestdir.New(dir).CheckExists())
 	}
 	return problems
 }

@@ -48,7 +48,7 @@ func FuzzLoad(f *testing.F) {
 			t.Errorf("loaded as %+v, %v, and then as %+v, %v", c, err, again, errAgain)
 		}
 		if err != nil {
-			var fp strictyaml.FileProblems
+			var fp strictyaml.FileError
 			if !errors.As(err, &fp) || fp.File != path || len(fp.Problems) == 0 {
 				t.Errorf("refused without problems of the file: %v", err)
 			}
@@ -92,7 +92,7 @@ func usable(t *testing.T, c AgentConfiguration) {
 	if err := c.Node.Validate(); err != nil {
 		t.Errorf("the node: %v", err)
 	}
-	if c.Kubelet.FileCheck == 0 {
+	if c.Kubelet.FileCheckInterval == 0 {
 		t.Error("the kubelet's folder is never looked at")
 	}
 }
@@ -110,7 +110,7 @@ func survives(t *testing.T, path string, c AgentConfiguration) {
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.Text = text
+	c.Raw = text
 	if again, err := Load(path); err != nil || !reflect.DeepEqual(c, again) {
 		t.Errorf("written as\n%s\nit is loaded as %+v, %v, and was %+v", text, again, err, c)
 	}

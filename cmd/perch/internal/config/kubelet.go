@@ -23,10 +23,10 @@ func (c *AgentConfiguration) completeFromKubelet() strictyaml.Problems {
 	problems := c.applyKubeletSettings(fileFlags, false)
 	if running, err := original.findRunningKubelet(c.Kubelet.Healthz); err == nil {
 		*c = original
-		c.Started = running
+		c.RunningKubelet = running
 		return c.applyKubeletSettings(c.parseRunningFlags(running, fileFlags), true)
 	}
-	problems.Note("kubelet.flags", readErr)
+	problems.AddError("kubelet.flags", readErr)
 	return problems
 }
 
@@ -66,7 +66,7 @@ func (c *AgentConfiguration) applyKubeletSettings(flags kubeletFlags, isRunning 
 		c.Kubelet.Config = configFlag
 	}
 	file, err := c.readKubeletConfig(flags)
-	problems.Note("kubelet.config", err)
+	problems.AddError("kubelet.config", err)
 	if _, isSet := flags.values["pod-manifest-path"]; isSet {
 		// The flag overrides the file even if its value is empty.
 		file.StaticPodPath = flags.resolvePath("pod-manifest-path")
@@ -84,12 +84,12 @@ func (c *AgentConfiguration) applyKubeletSettings(flags kubeletFlags, isRunning 
 	setDefault(&c.Runtime.Endpoint, "unix:///run/containerd/containerd.sock")
 	setAPIDefaults(&c.Kubelet.API, file, flags)
 	c.Kubelet.Rules = newPodRules(file, flags.values)
-	c.Kubelet.FileCheck = resolveFileCheckInterval(file, flags)
+	c.Kubelet.FileCheckInterval = resolveFileCheckInterval(file, flags)
 	if isRunning {
 		c.Kubelet.Kubeconfig = new(flags.resolvePath("kubeconfig"))
 	}
 	c.Node.Name, err = resolveNodeName(c.Node.Name, flags)
-	problems.Note("node.name", err)
+	problems.AddError("node.name", err)
 	setDefault(&c.Kubelet.NodeIP, resolveNodeIP(c.Node.Name, flags))
 	return problems
 }

@@ -26,13 +26,13 @@ func TestTheRunningKubeletTakesPrecedenceOverItsFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, got := range map[string]string{"cp-1": c.Node.Name, filepath.Join(folder, "kubelet.yaml"): c.Kubelet.Config, filepath.Join(folder, "manifests"): c.Kubelet.StaticPodPath,
-		filepath.Join(folder, "data"): c.Kubelet.RootDir, "5s": c.Kubelet.FileCheck.String(), "192.0.2.7": c.Kubelet.NodeIP} {
+		filepath.Join(folder, "data"): c.Kubelet.RootDir, "5s": c.Kubelet.FileCheckInterval.String(), "192.0.2.7": c.Kubelet.NodeIP} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if !c.Started.IsRunning() {
-		t.Errorf("%+v does not run", c.Started)
+	if !c.RunningKubelet.IsRunning() {
+		t.Errorf("%+v does not run", c.RunningKubelet)
 	}
 	c, _, err = loadWith(t, "source: {url: /x}\nnode: {name: mine}\nkubelet: {config: FILES/config.yaml, healthz: \"http://"+address+"/healthz\", staticPodPath: /s, rootDir: /r}\n", map[string]string{"config.yaml": kubeadmKubelet})
 	if err != nil || c.Node.Name != "mine" || filepath.Base(c.Kubelet.Config) != "config.yaml" || c.Kubelet.StaticPodPath != "/s" || c.Kubelet.RootDir != "/r" {

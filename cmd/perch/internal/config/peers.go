@@ -9,12 +9,12 @@ import (
 
 // NewEtcd returns the client for this node's etcd member, or nil if the agent configuration disables it. The caller
 // sets only the log and the connection functions in settings, all of which are optional.
-func (c AgentConfiguration) NewEtcd(settings etcd.Config) *etcd.Etcd {
+func (c AgentConfiguration) NewEtcd(settings etcd.Config) *etcd.Client {
 	if c.Health.Mode == HealthNone || c.Etcd.Mode == HealthNone {
 		return nil
 	}
 	settings.Dir = c.Etcd.Snapshots
-	settings.Keep = c.Etcd.Keep
+	settings.MaxSnapshots = c.Etcd.Keep
 	settings.Endpoint = c.Etcd.Endpoint
 	settings.CertificateAuthority = c.Etcd.CertificateAuthority
 	settings.ClientCertificate = c.Etcd.ClientCertificate
@@ -23,7 +23,7 @@ func (c AgentConfiguration) NewEtcd(settings etcd.Config) *etcd.Etcd {
 }
 
 // NewReadOnlyPeerTracker returns a peer tracker that writes no files, so that a command can use it alongside the agent.
-func (c AgentConfiguration) ViewPeers() *peers.Tracker {
+func (c AgentConfiguration) NewReadOnlyPeerTracker() *peers.Tracker {
 	return c.NewPeerTracker(peers.Config{Etcd: c.NewEtcd(etcd.Config{}), ReadOnly: true})
 }
 

@@ -18,7 +18,7 @@ import (
 // CheckDirectories reports the configured directories that the agent cannot write to, with instructions for granting
 // access. The systemd unit allows writes to only a few paths (packaging/perch.service), so without this check a change
 // could fail midway with "read-only file system".
-func Unwritable(c AgentConfiguration, checkWritable func(dir string) error) (problems strictyaml.Problems) {
+func CheckDirectories(c AgentConfiguration, checkWritable func(dir string) error) (problems strictyaml.Problems) {
 	metricsDir := ""
 	if c.Metrics.Textfile != "" {
 		metricsDir = filepath.Dir(c.Metrics.Textfile)
@@ -59,10 +59,10 @@ func Unwritable(c AgentConfiguration, checkWritable func(dir string) error) (pro
 }
 
 // CheckWritable returns an error unless dir is writable. If dir does not exist, its closest existing ancestor is checked.
-func Writable(dir string) error {
+func CheckWritable(dir string) error {
 	err := unix.Access(dir, unix.W_OK)
 	if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
-		return Writable(filepath.Dir(dir))
+		return CheckWritable(filepath.Dir(dir))
 	}
 	return err
 }

@@ -19,7 +19,7 @@ type PodRules struct {
 	Features map[string]bool
 	// StaticPodURL is the kubelet's staticPodURL, if it has one.
 	StaticPodURL string
-	Verification images.Verification
+	Verification images.VerificationConfig
 }
 
 func newPodRules(file kubeletv1beta1.KubeletConfiguration, flags map[string]string) PodRules {
@@ -27,9 +27,9 @@ func newPodRules(file kubeletv1beta1.KubeletConfiguration, flags map[string]stri
 		Labels:       parseKeyValuePairs(flags["node-labels"]),
 		Features:     map[string]bool{},
 		StaticPodURL: cmp.Or(flags["manifest-url"], file.StaticPodURL),
-		Verification: images.Verification{
-			Policy:  string(file.ImagePullCredentialsVerificationPolicy),
-			Allowed: file.PreloadedImagesVerificationAllowlist,
+		Verification: images.VerificationConfig{
+			Policy:    string(file.ImagePullCredentialsVerificationPolicy),
+			Allowlist: file.PreloadedImagesVerificationAllowlist,
 		},
 	}
 	maps.Copy(rules.Features, file.FeatureGates)
@@ -57,5 +57,5 @@ func parseKeyValuePairs(text string) map[string]string {
 // KubeletNode returns the properties, other than the version, that determine which Pods this node's kubelet runs.
 func (c AgentConfiguration) KubeletNode() guard.Node {
 	rules := c.Kubelet.Rules
-	return guard.Node{Name: c.Node.Name, Labels: rules.Labels, Features: rules.Features, HasURL: rules.StaticPodURL != ""}
+	return guard.Node{Name: c.Node.Name, Labels: rules.Labels, FeatureGates: rules.Features, HasStaticPodURL: rules.StaticPodURL != ""}
 }

@@ -14,19 +14,19 @@ func TestPodRules(t *testing.T) {
 		file, flags string
 		node        guard.Node
 		url         string
-		verifies    images.Verification
+		verifies    images.VerificationConfig
 	}{
-		"nothing is set": {node: guard.Node{Name: "cp-1", Labels: map[string]string{}, Features: map[string]bool{}}},
+		"nothing is set": {node: guard.Node{Name: "cp-1", Labels: map[string]string{}, FeatureGates: map[string]bool{}}},
 		"by its file": {
 			file: "featureGates: {A: true, B: false}\nstaticPodURL: http://u.test/pods\nimagePullCredentialsVerificationPolicy: NeverVerifyAllowlistedImages\npreloadedImagesVerificationAllowlist: [r.test/*]\n",
-			node: guard.Node{Name: "cp-1", Labels: map[string]string{}, Features: map[string]bool{"A": true, "B": false}, HasURL: true}, url: "http://u.test/pods",
-			verifies: images.Verification{Policy: "NeverVerifyAllowlistedImages", Allowed: []string{"r.test/*"}}},
+			node: guard.Node{Name: "cp-1", Labels: map[string]string{}, FeatureGates: map[string]bool{"A": true, "B": false}, HasStaticPodURL: true}, url: "http://u.test/pods",
+			verifies: images.VerificationConfig{Policy: "NeverVerifyAllowlistedImages", Allowlist: []string{"r.test/*"}}},
 		"flags win": {file: "featureGates: {A: true, B: false}\nstaticPodURL: http://u.test/pods\n",
 			flags: "--feature-gates=B=true,KubeletEnsureSecretPulledImages=false --node-labels=disk=ssd,role= --manifest-url=http://v.test/",
-			node:  guard.Node{Name: "cp-1", Labels: map[string]string{"disk": "ssd", "role": ""}, Features: map[string]bool{"A": true, "B": true, "KubeletEnsureSecretPulledImages": false}, HasURL: true},
-			url:   "http://v.test/", verifies: images.Verification{Policy: "NeverVerify"}},
+			node:  guard.Node{Name: "cp-1", Labels: map[string]string{"disk": "ssd", "role": ""}, FeatureGates: map[string]bool{"A": true, "B": true, "KubeletEnsureSecretPulledImages": false}, HasStaticPodURL: true},
+			url:   "http://v.test/", verifies: images.VerificationConfig{Policy: "NeverVerify"}},
 		"each flag adds to those before": {flags: "--node-labels=disk=ssd,rack=1 --feature-gates=A=true --feature-gates B=true --node-labels=rack=2,edge",
-			node: guard.Node{Name: "cp-1", Labels: map[string]string{"disk": "ssd", "rack": "2", "edge": ""}, Features: map[string]bool{"A": true, "B": true}}},
+			node: guard.Node{Name: "cp-1", Labels: map[string]string{"disk": "ssd", "rack": "2", "edge": ""}, FeatureGates: map[string]bool{"A": true, "B": true}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, _, err := loadWith(t, agent, map[string]string{"config.yaml": kubeadmKubelet + tt.file, "flags": "X=\"" + tt.flags + "\"\n"})

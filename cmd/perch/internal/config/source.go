@@ -84,7 +84,7 @@ func (s *Source) setDefaults() {
 }
 
 // GitConfig converts the source to a gitsrc.Config that uses cacheDir as its cache.
-func (c AgentConfiguration) Repository(cacheDir string) gitsrc.Config {
+func (c AgentConfiguration) GitConfig(cacheDir string) gitsrc.Config {
 	s := c.Source
 	g := gitsrc.Config{
 		URL:           s.URL,
@@ -100,7 +100,7 @@ func (c AgentConfiguration) Repository(cacheDir string) gitsrc.Config {
 		Limits:        s.Limits,
 		Mirrors:       s.Mirrors,
 	}
-	if s.Verify.Mode == signature.Required {
+	if s.Verify.Mode == signature.ModeRequired {
 		g.Verify = signature.New(s.Verify)
 	}
 	return g

@@ -131,6 +131,6 @@ func (c AgentConfiguration) validateResolved() strictyaml.Problems {
 		problems.Add("kubelet.staticPodPath", "is not set in the agent configuration or in %s, so the kubelet runs no static Pods",
 			cmp.Or(c.Kubelet.Config, "the kubelet's flags"))
 	}
-	problems.Note("node", c.Node.Validate())
+	problems.AddError("node", c.Node.Validate())
 	return problems
 }

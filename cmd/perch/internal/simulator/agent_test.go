@@ -110,14 +110,14 @@ func (p *process) newOptions(source *fakes.Source) assembly.Options {
 			Source:      source,
 			Kubelet:     kubelet{Kubelet: n.kubelet},
 			Mirrors:     fakes.Mirrors{Kubelet: n.kubelet},
-			DialEtcd:    fakes.Refuse,
+			DialEtcd:    fakes.RefuseConnection,
 			ConnectEtcd: w.etcd.Connect(n.index),
 			ClusterTransport: clusterTransport{
-				loop:   fakes.Network{To: http.HandlerFunc(n.serve), Latency: n.takes(5 * time.Millisecond), Fate: p.asksAPIServer},
-				events: fakes.Network{To: w.cluster, Latency: n.takes(7300 * time.Microsecond), Fate: p.asksAPIServer},
+				loop:   fakes.Network{Handler: http.HandlerFunc(n.serve), Latency: n.takes(5 * time.Millisecond), InjectFault: p.asksAPIServer},
+				events: fakes.Network{Handler: w.cluster, Latency: n.takes(7300 * time.Microsecond), InjectFault: p.asksAPIServer},
 			},
 			PeerTransport:         n.newPeerTransport(),
-			NotificationTransport: fakes.Network{To: http.HandlerFunc(n.hear), Latency: n.takes(3100 * time.Microsecond), Fate: p.notifies},
+			NotificationTransport: fakes.Network{Handler: http.HandlerFunc(n.hear), Latency: n.takes(3100 * time.Microsecond), InjectFault: p.notifies},
 			PollRandom:            n.chance(3),
 			ClusterRandom:         n.chance(1),
 			WatchManifests:        n.watch,
@@ -151,11 +151,11 @@ func (p *process) observeStatus(now status.Node, synced bool) {
 	p.node.checkKeyIsReported(now)
 }
 
-func (p *process) store() *state.Store       { return p.agent.Store }
-func (p *process) state() state.State        { return p.store().State() }
-func (p *process) failing() *rollout.Failing { return p.agent.Rollout.Failing() }
-func (p *process) recheckHolds()             { p.agent.Requests.RecheckHolds() }
-func (p *process) retryImages()              { p.agent.Requests.RetryImages() }
+func (p *process) store() *state.Store            { return p.agent.Store }
+func (p *process) state() state.State             { return p.store().State() }
+func (p *process) failing() *rollout.RollbackInfo { return p.agent.Rollout.ActiveRollback() }
+func (p *process) recheckHolds()                  { p.agent.Requests.RecheckHolds() }
+func (p *process) retryImages()                   { p.agent.Requests.RetryImages() }
 
 // clusterTransport gives Events another latency than the requests of the agent's loop, so that their order is fixed.
 type clusterTransport struct{ loop, events fakes.Network }
@@ -168,18 +168,20 @@ func (t clusterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // kubelet completes the fake kubelet with no-op implementations of the methods that it does not model. It does not embed
-// rollout.Unchecked, which would silently replace a method of the fake whose name no longer matches.
+// rollout.UncheckedNode, which would silently replace a method of the fake whose name no longer matches.
 type kubelet struct{ *fakes.Kubelet }
 
-func (kubelet) Evidence() string                                                    { return "" }
-func (kubelet) KubeletVersion(context.Context) (string, error)                      { return "", nil }
-func (kubelet) APIServerVersion(context.Context, render.Manifest) (string, error)   { return "", nil }
-func (kubelet) FromURL(context.Context, render.Manifests) (render.Manifests, error) { return nil, nil }
-func (kubelet) Notice(context.Context, render.Manifests)                            {}
-func (kubelet) Interrupt(context.Context, render.Manifest) error                    { return nil }
+func (kubelet) Evidence() string                                                  { return "" }
+func (kubelet) KubeletVersion(context.Context) (string, error)                    { return "", nil }
+func (kubelet) APIServerVersion(context.Context, render.Manifest) (string, error) { return "", nil }
+func (kubelet) FindURLConflicts(context.Context, render.Manifests) (render.Manifests, error) {
+	return nil, nil
+}
+func (kubelet) ObserveKubelet(context.Context, render.Manifests)      {}
+func (kubelet) KillContainers(context.Context, render.Manifest) error { return nil }
 
-func (kubelet) MeterAPIServer(context.Context, bool, ...render.Manifests) func() health.Away {
-	return func() health.Away { return health.Away{} }
+func (kubelet) MeasureAPIServerDowntime(context.Context, bool, ...render.Manifests) func() health.Downtime {
+	return func() health.Downtime { return health.Downtime{} }
 }
 
 // asksLess has a node that has asked others a few times whether it may change ask them ever less often, in most of the worlds: else most of what a fleet does is to
@@ -193,12 +195,12 @@ type asksLess struct {
 
 func (c *asksLess) Acquire(ctx context.Context, now status.Node, etcd bool) error {
 	err := c.Fleet.Acquire(ctx, now, etcd)
-	if c.commit != now.Wanted.Commit {
-		c.commit, c.times = now.Wanted.Commit, 0
+	if c.commit != now.Desired.Commit {
+		c.commit, c.times = now.Desired.Commit, 0
 	}
 	const few = 4
 	c.node.patient.Store(false)
-	if wait, is := errors.AsType[*rule.NotNow](err); is {
+	if wait, is := errors.AsType[*rule.RetryAfterError](err); is {
 		if c.times++; c.times > few {
 			c.node.patient.Store(true)
 			later := *wait // it may be remembered

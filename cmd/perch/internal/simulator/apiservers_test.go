@@ -64,10 +64,10 @@ func (n *simNode) isAPIServerReady() bool { return n.kubelet.CheckHealth(apiServ
 func (n *simNode) checkAPIServerRestart(p *process, file string) {
 	w := n.world
 	change := p.state().InProgress
-	if change == nil || change.RolledBack() || p.failing() != nil || !n.isAPIServerReady() {
+	if change == nil || change.IsRollingBack() || p.failing() != nil || !n.isAPIServerReady() {
 		return
 	}
-	endsRollback := change.From.Digest == change.To.Digest && len(change.Left) > 0
+	endsRollback := change.From.Digest == change.To.Digest && len(change.ReplacedDigests) > 0
 	hasStalled := n.drags("manifests/"+file) > 0 || n.drags("state/state.json") > 0 // then the write comes long after the check
 	member, _ := n.kubelet.RunningManifest("etcd.yaml")
 	if endsRollback || hasStalled || member.Pod == nil {
@@ -80,7 +80,7 @@ func (n *simNode) checkAPIServerRestart(p *process, file string) {
 		if other == n || !wasStopped || !w.etcd.IsMember(other.index) || !w.etcd.IsMember(n.index) {
 			continue
 		}
-		if since := time.Since(stoppedAt); since < peers.GoneAfter && !other.isAPIServerReady() {
+		if since := time.Since(stoppedAt); since < peers.UnreadyTimeout && !other.isAPIServerReady() {
 			w.fault("available: node %s changes %s while the API server of %s, which was restarted %s ago, is not ready", n.name, file, other.name, since.Round(time.Second))
 		}
 	}
@@ -177,7 +177,7 @@ func TestFleet_StopsWaitingForAnAPIServerThatIsGone(t *testing.T) {
 		}
 
 		push("3")
-		time.Sleep(peers.GoneAfter - time.Second)
+		time.Sleep(peers.UnreadyTimeout - time.Second)
 		wantVersion("1")
 		time.Sleep(3 * time.Minute)
 		wantVersion("3")

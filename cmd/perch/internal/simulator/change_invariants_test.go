@@ -26,12 +26,12 @@ func (n *simNode) begins(p *process, file string) {
 		return
 	}
 	key := inProgress.To.Digest + inProgress.Started.String()
-	if n.changing == key || inProgress.RolledBack() || p.failing() != nil {
+	if n.changing == key || inProgress.IsRollingBack() || p.failing() != nil {
 		return
 	}
 	n.changing = key
 	p.bequeaths()
-	heals, asked := inProgress.From.Digest == inProgress.To.Digest, inProgress.Kept
+	heals, asked := inProgress.From.Digest == inProgress.To.Digest, inProgress.FromStore
 	holds := state.ReadHolds(n.state(), "")
 	if hold := holds.Node; hold != nil && !heals && hold.Revision != inProgress.To.Digest && hold.Since.Before(inProgress.Started) {
 		w.fault("held: node %s begins revision %s while it is held", n.name, inProgress.To.Short())
@@ -66,7 +66,7 @@ func (n *simNode) begins(p *process, file string) {
 	if begun != "" && !w.git.IsDescendant(inProgress.To.Commit, begun) {
 		w.fault("accepted: node %s begins commit %s, which does not descend from %s", n.name, inProgress.To.Commit, begun)
 	}
-	if accepted, err := p.store().Accepted(fakes.MainRef); err == nil && !w.git.IsDescendant(accepted.Commit, inProgress.To.Commit) {
+	if accepted, err := p.store().LoadAccepted(fakes.MainRef); err == nil && !w.git.IsDescendant(accepted.Commit, inProgress.To.Commit) {
 		w.fault("accepted: node %s begins commit %s, and has accepted %s", n.name, inProgress.To.Commit, accepted.Commit)
 	}
 	w.mutex.Lock()

@@ -65,7 +65,7 @@ func (n *simNode) refusesNewest() bool {
 	same := func(commit string) bool {
 		return maps.Equal(n.world.names(commit).on(n.name), n.world.content.on(n.name))
 	}
-	return !n.world.content.on(n.name).controls() || stored.InProgress != nil && stored.InProgress.RolledBack() && same(stored.InProgress.To.Commit) ||
+	return !n.world.content.on(n.name).controls() || stored.InProgress != nil && stored.InProgress.IsRollingBack() && same(stored.InProgress.To.Commit) ||
 		slices.ContainsFunc(stored.Rejected, func(r state.Rejection) bool { return same(r.Commit) })
 }
 
@@ -95,7 +95,7 @@ func (n *simNode) mends() {
 			f.flaky, f.loses = time.Now().Add(5*time.Minute), loses
 		}
 	})
-	if err := state.ChangeHolds(n.state(), func(h *state.Holds) { *h = state.Holds{} }); err != nil {
+	if err := state.UpdateHolds(n.state(), func(h *state.Holds) { *h = state.Holds{} }); err != nil {
 		n.world.t.Error(err)
 	}
 	n.tidy()  // this wakes the agent, which must not race with the steps above
@@ -201,7 +201,7 @@ func (n *simNode) check(last string) {
 			w.fault("runs: node %s runs %s %q, want %q: %v", n.name, pod, got, want, err)
 		}
 	}
-	if seen, err := state.ReadLastSync(n.state()); err != nil || seen == nil || seen.Error != "" || seen.Waits != nil || len(seen.Drift) > 0 {
+	if seen, err := state.ReadLastSync(n.state()); err != nil || seen == nil || seen.Error != "" || seen.Wait != nil || len(seen.Drift) > 0 {
 		w.fault("status: all faults have ended, and node %s says %+v, %v", n.name, seen, err)
 	}
 	if n.isStandInInPlace() {
@@ -247,7 +247,7 @@ func (w *world) freed() {
 	holder, err := "", error(nil)
 	for range 30 { // what is flaky gets better, and who is not sure to hold one waits for that
 		var seen fleet.Fleet
-		seen, err = fleet.Look(w.ctx, w.fleet())
+		seen, err = fleet.Inspect(w.ctx, w.fleet())
 		holder = ""
 		for _, slot := range seen.Slots {
 			holder += slot.Holder
@@ -337,7 +337,7 @@ func (w *world) returns() {
 // keepsQuorum reports whether a node waits with its member of etcd, since another one has gone back to a revision without any.
 func (n *simNode) keepsQuorum() bool {
 	seen, err := state.ReadLastSync(n.state())
-	return err == nil && seen != nil && seen.Waits != nil && seen.Waits.For == rollout.ForEtcd && slices.ContainsFunc(n.world.nodes, func(other *simNode) bool {
+	return err == nil && seen != nil && seen.Wait != nil && seen.Wait.Check == rollout.CheckEtcd && slices.ContainsFunc(n.world.nodes, func(other *simNode) bool {
 		runs, _ := other.kubelet.RunningManifest("etcd.yaml")
 		return runs.Pod == nil
 	})

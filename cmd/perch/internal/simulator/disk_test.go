@@ -115,7 +115,7 @@ func (n *simNode) inherits() {
 	n.jumps(time.Until(storedAt))
 	n.memory = newMemory()
 	n.unsure = pods
-	store, err := state.View(n.state())
+	store, err := state.OpenReadOnly(n.state())
 	if err != nil {
 		n.world.t.Fatal(err)
 	}

@@ -84,13 +84,13 @@ func (n *simNode) ask() {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	if n.process != nil {
-		wait.End(n.process.asked)
+		wait.Wake(n.process.asked)
 	}
 }
 
 // deleted says in the cluster that the machine is gone for good.
 func (n *simNode) deleted() {
-	n.world.cluster.Delete(fakes.Nodes + "/" + n.name)
+	n.world.cluster.Delete(fakes.NodesPath + "/" + n.name)
 	n.loseSlot()
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
@@ -147,7 +147,7 @@ func (w *world) retryCommit(commit string) {
 
 // fleet is how an operator reaches it.
 func (w *world) fleet() fleet.Config {
-	return fleet.Config{Namespace: "perch-system", Transport: fakes.Network{To: w.cluster, Latency: 4 * time.Millisecond, Fate: func(*http.Request) fakes.Fate { return fakes.Fate{Lost: !w.answers()} }}}
+	return fleet.Config{Namespace: "perch-system", Transport: fakes.Network{Handler: w.cluster, Latency: 4 * time.Millisecond, InjectFault: func(*http.Request) fakes.Fault { return fakes.Fault{RequestLost: !w.answers()} }}}
 }
 
 // resume ends all pauses.
@@ -170,5 +170,5 @@ func (n *simNode) stopKubelet(off bool) {
 	}
 	n.mutex.Unlock()
 	n.kubelet.SetStopped(off)
-	n.world.cluster.Patch(fakes.Nodes+"/"+n.name, map[string]any{"status": map[string]any{"conditions": []any{map[string]any{"type": "Ready", "status": map[bool]string{true: "Unknown", false: "True"}[off]}}}})
+	n.world.cluster.Patch(fakes.NodesPath+"/"+n.name, map[string]any{"status": map[string]any{"conditions": []any{map[string]any{"type": "Ready", "status": map[bool]string{true: "Unknown", false: "True"}[off]}}}})
 }

@@ -37,7 +37,7 @@ func (n *simNode) inject(change func(*faults)) {
 }
 
 // asksAPIServer says whether the API server gets a request of an agent, and the agent the answer.
-func (p *process) asksAPIServer(r *http.Request) fakes.Fate {
+func (p *process) asksAPIServer(r *http.Request) fakes.Fault {
 	n := p.node
 	up := n.world.answers()
 	n.mutex.Lock()
@@ -51,11 +51,11 @@ func (p *process) asksAPIServer(r *http.Request) fakes.Fate {
 	if !up {
 		n.unserved = time.Now()
 	}
-	return fakes.Fate{Lost: !up || n.cut || p.dead || flaky && n.asked%n.loses == 0, ResponseLost: unheard || flaky && n.asked%n.loses == n.loses/2, Delay: n.late}
+	return fakes.Fault{RequestLost: !up || n.cut || p.dead || flaky && n.asked%n.loses == 0, ResponseLost: unheard || flaky && n.asked%n.loses == n.loses/2, Delay: n.late}
 }
 
 // notifies says that nobody hears of a dead agent any more.
-func (p *process) notifies(*http.Request) fakes.Fate { return fakes.Fate{Lost: p.isDead()} }
+func (p *process) notifies(*http.Request) fakes.Fault { return fakes.Fault{RequestLost: p.isDead()} }
 
 // isAlone is asked at each poll.
 func (n *simNode) isAlone() bool {

@@ -32,7 +32,7 @@ func (n *simNode) isNext(inProgress state.Transaction) {
 // holdsSlot sees that who begins a change has a rollout slot. What mends a node needs none, nor does the first revision of an empty one.
 func (n *simNode) holdsSlot(inProgress state.Transaction) {
 	w, empty := n.world, render.Manifests(nil).Digest()
-	if len(w.nodes) == 1 || len(inProgress.Left) > 0 || inProgress.From.Digest == empty || w.lost(n.name) || inProgress.Started.Before(n.unlockedAt().Add(time.Minute)) {
+	if len(w.nodes) == 1 || len(inProgress.ReplacedDigests) > 0 || inProgress.From.Digest == empty || w.lost(n.name) || inProgress.Started.Before(n.unlockedAt().Add(time.Minute)) {
 		return
 	}
 	if !w.cluster.HoldsLease(n.name) {
@@ -43,22 +43,22 @@ func (n *simNode) holdsSlot(inProgress state.Transaction) {
 // besides sees that no other node of the group is in the middle of a change, and that none has anything against this one. Who mends himself waits for nobody.
 func (n *simNode) besides(inProgress state.Transaction, other *simNode, theirs state.State) {
 	w, change := n.world, theirs.InProgress
-	if change != nil && change.RolledBack() && !change.Back.Asked && change.To.Digest == inProgress.To.Digest && w.warned(other, inProgress.Started) &&
-		!w.lifts(other, state.Rejection{Origin: change.To, RejectedAt: change.Back.Time}) {
+	if change != nil && change.IsRollingBack() && !change.Rollback.Blameless && change.To.Digest == inProgress.To.Digest && w.warned(other, inProgress.Started) &&
+		!w.lifts(other, state.Rejection{Origin: change.To, RejectedAt: change.Rollback.Time}) {
 		w.fault("warned: node %s begins revision %s, from which %s is just returning", n.name, inProgress.To.Short(), other.name)
 	}
-	repairsAlone := change != nil && len(change.Left) > 0 && !w.cluster.HoldsLease(other.name) // after a heal that has left it degraded
-	if change != nil && !repairsAlone && change.From.Digest != change.To.Digest && len(inProgress.Left) == 0 && !(w.begin.wide && w.groupOf(n.name) == "then") && !change.Kept && !w.lost(other.name) && change.Started.After(other.unlockedAt()) && w.groupOf(other.name) == w.groupOf(n.name) {
+	repairsAlone := change != nil && len(change.ReplacedDigests) > 0 && !w.cluster.HoldsLease(other.name) // after a heal that has left it degraded
+	if change != nil && !repairsAlone && change.From.Digest != change.To.Digest && len(inProgress.ReplacedDigests) == 0 && !(w.begin.wide && w.groupOf(n.name) == "then") && !change.FromStore && !w.lost(other.name) && change.Started.After(other.unlockedAt()) && w.groupOf(other.name) == w.groupOf(n.name) {
 		w.fault("at once: node %s begins while %s changes", n.name, other.name)
 	}
 	for _, r := range theirs.Rejected {
 		runs := func(c state.Record) bool { return c.Outcome == lifecycle.Confirmed && c.Ended.After(r.RejectedAt) }
-		reverted := theirs.Confirmed != nil && theirs.Confirmed.Time.After(r.Time)                         // which changes nothing there, and leaves no record
-		looks := !w.lost(other.name) && !reverted && !slices.ContainsFunc(theirs.Records, runs)            // at another commit first
-		compares := len(inProgress.Left) > 0 || other.getsTheSame(r.Commit, w.names(inProgress.To.Commit)) // only a repair goes by its own digest
+		reverted := theirs.Confirmed != nil && theirs.Confirmed.Time.After(r.Time)                                    // which changes nothing there, and leaves no record
+		looks := !w.lost(other.name) && !reverted && !slices.ContainsFunc(theirs.Records, runs)                       // at another commit first
+		compares := len(inProgress.ReplacedDigests) > 0 || other.getsTheSame(r.Commit, w.names(inProgress.To.Commit)) // only a repair goes by its own digest
 		same := r.Commit == inProgress.To.Commit || r.Digest == inProgress.To.Digest && looks && compares
 		heard := w.waitsFor(n, other) && !w.lost(other.name) || !other.lags()
-		if len(inProgress.Left) > 0 { // a repair asks, but waits for no answer
+		if len(inProgress.ReplacedDigests) > 0 { // a repair asks, but waits for no answer
 			heard = inProgress.Started.Sub(r.RejectedAt) > time.Minute && w.speaks(n) && w.speaks(other)
 		}
 		if same && heard && r.RejectedAt.Before(inProgress.Started) && !w.lifts(other, r) {
@@ -148,7 +148,7 @@ func (w *world) warned(n *simNode, until time.Time) bool {
 func (n *simNode) comes(inProgress state.Transaction) {
 	first := n.world.nodes[0]
 	stored, err := first.stores()
-	if n.world.begin.groups != oneFirst || n.name == "n1" || len(inProgress.Left) > 0 || err != nil {
+	if n.world.begin.groups != oneFirst || n.name == "n1" || len(inProgress.ReplacedDigests) > 0 || err != nil {
 		return
 	}
 	tried := func(r state.Record) bool { // by this or another commit that makes the same of the node
@@ -160,7 +160,7 @@ func (n *simNode) comes(inProgress state.Transaction) {
 	first.mutex.Lock()
 	defer first.mutex.Unlock()
 	ran := first.ran[inProgress.To.Commit] || stored.Confirmed != nil && stored.Confirmed.Commit == inProgress.To.Commit
-	if !ran && n.world.cluster.Label(fakes.Nodes+"/"+first.name, "perch/group") != "" && !first.off && !first.gone && time.Since(first.missed) > 10*time.Minute {
+	if !ran && n.world.cluster.Label(fakes.NodesPath+"/"+first.name, "perch/group") != "" && !first.off && !first.gone && time.Since(first.missed) > 10*time.Minute {
 		n.world.fault("order: node %s begins commit %s before %s runs it, whose group comes first", n.name, inProgress.To.ShortCommit(), first.name)
 	}
 }

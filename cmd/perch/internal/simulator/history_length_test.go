@@ -70,14 +70,14 @@ type manifestWrites struct {
 // recordManifestWrites extends the lab's disk hook. The lab must play one world at a time.
 func recordManifestWrites(l *lab) *manifestWrites {
 	writes := &manifestWrites{t: l.t, byNode: map[string][]string{}}
-	next := durable.Fault
-	durable.Fault = func(path string) error {
+	next := durable.FaultHook
+	durable.FaultHook = func(path string) error {
 		if filepath.Base(path) == "manifests" { // the directory is synced after each rename or removal
 			writes.record(path)
 		}
 		return next(path)
 	}
-	l.t.Cleanup(func() { durable.Fault = next })
+	l.t.Cleanup(func() { durable.FaultHook = next })
 	return writes
 }
 

@@ -69,7 +69,7 @@ func (n *simNode) edit(pod, version string) {
 
 // claims reports whether a change takes a Pod over, or replaces one that did.
 func (n *simNode) claims(change *state.Transaction, pod string) bool {
-	return change != nil && (n.world.names(change.To.Commit).on(n.name)[pod] != "" || len(change.Left) > 0 && slices.Contains(change.Adopted, pod+".yaml"))
+	return change != nil && (n.world.names(change.To.Commit).on(n.name)[pod] != "" || len(change.ReplacedDigests) > 0 && slices.Contains(change.Adopted, pod+".yaml"))
 }
 
 // mayBeClaiming reports whether the agent is in the middle of a write, and its target names a Pod. It may be recording the change that takes that Pod over:
@@ -79,7 +79,7 @@ func (n *simNode) mayBeClaiming(pod string) bool {
 		return false
 	}
 	last, err := state.ReadLastSync(n.state())
-	return err == nil && last != nil && last.Wanted != nil && n.world.names(last.Wanted.Commit).on(n.name)[pod] != ""
+	return err == nil && last != nil && last.Desired != nil && n.world.names(last.Desired.Commit).on(n.name)[pod] != ""
 }
 
 // spoil leaves half of a manifest, as an editor does that dies. What is not perch's nobody else would mend.

@@ -14,7 +14,7 @@ import (
 )
 
 // operate is what a command does besides: the agent hears of it at once.
-func (n *simNode) operate(done control.Done, err error) {
+func (n *simNode) operate(done control.CommandResult, err error) {
 	if err != nil {
 		n.world.say(n.name, "  refused: %v", err)
 		return
@@ -53,11 +53,11 @@ func (n *simNode) heeds(p *process, target state.Origin, late bool) {
 	n.mutex.Lock()
 	same := n.process == p && !p.dead && n.held.IsZero() && !n.off && !n.full && n.slow == 0 && len(n.copies) == 0 && len(holds.Pods) == 0
 	n.mutex.Unlock()
-	if inProgress := stored.InProgress; inProgress != nil && inProgress.RolledBack() && inProgress.To.Digest == target.Digest && inProgress.Problem() == "" {
+	if inProgress := stored.InProgress; inProgress != nil && inProgress.IsRollingBack() && inProgress.To.Digest == target.Digest && inProgress.Problem() == "" {
 		time.AfterFunc(patience+aside, func() { n.heeds(p, target, false) }) // what is on its way back comes to its end
 		return
 	}
-	if err != nil || !same || n.world.ctx.Err() != nil || hold == nil || hold.Revision != target.Digest || stored.Reaches(target.Digest) || stored.Phase() == lifecycle.PhaseDegraded {
+	if err != nil || !same || n.world.ctx.Err() != nil || hold == nil || hold.Revision != target.Digest || stored.IsConvergingTo(target.Digest) || stored.Phase() == lifecycle.PhaseDegraded {
 		return // where somebody has worked on a degraded node by hand it is left to him
 	}
 	tried := func(r state.Rejection) bool { return r.Digest == target.Digest && !r.RejectedAt.Before(hold.Since) } // it was under way as he wanted it, or just given up
@@ -82,7 +82,7 @@ func (n *simNode) heeds(p *process, target state.Origin, late bool) {
 func refused(n *simNode) bool {
 	seen, err := state.ReadLastSync(n.state())
 	says := func(why string) bool { return strings.Contains(seen.Error, why) }
-	if err == nil && seen != nil && seen.Refused != nil && seen.Refused.Reason == state.ReasonSecret {
+	if err == nil && seen != nil && seen.Refusal != nil && seen.Refusal.Reason == state.ReasonSecret {
 		return true
 	}
 	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both use host port", "conflicts with Pod", "the registry is unavailable", "input/output error"}, says)
@@ -130,7 +130,7 @@ func (n *simNode) rollsBack(e event) {
 		return
 	}
 	to, held := "", state.ReadHolds(n.state(), "").Node
-	if kept, err := state.Kept(n.state()); err == nil && len(kept) > 0 && e.a%2 == 0 {
+	if kept, err := state.ListRevisions(n.state()); err == nil && len(kept) > 0 && e.a%2 == 0 {
 		to = kept[e.b%len(kept)].Digest
 		if commit := kept[e.b%len(kept)].Commit; e.a%4 == 0 && commit != "" {
 			to = commit
@@ -143,7 +143,7 @@ func (n *simNode) rollsBack(e event) {
 		n.mutex.Unlock()
 	}
 	n.operate(done, err)
-	nothing := to == "" && stored.Before() == render.Manifests(nil).Digest() // was on the node: nobody goes back there
+	nothing := to == "" && stored.PreviousDigest() == render.Manifests(nil).Digest() // was on the node: nobody goes back there
 	if err != nil && !nothing && (strings.Contains(err.Error(), "not found on this node") || strings.Contains(err.Error(), "use a longer prefix")) {
 		n.world.fault("kept: node %s refuses to go back to %q, where it was: %v", n.name, to, err)
 	}

@@ -54,8 +54,8 @@ var loadSecrets = sync.OnceValue(func() []secret {
 		if err != nil {
 			panic(err)
 		}
-		file := configmap.File{Path: "version", Mode: 0o644, Secret: true, Encrypted: &configmap.Encrypted{Digest: digest}}
-		s.digest = configmap.Folder{Files: []configmap.File{file}}.Digest()
+		file := configmap.File{Path: "version", Mode: 0o644, Secret: true, Encrypted: &configmap.EncryptedFile{Digest: digest}}
+		s.digest = configmap.Directory{Files: []configmap.File{file}}.Digest()
 		secrets = append(secrets, s)
 	}
 	return secrets
@@ -122,11 +122,11 @@ func (n *simNode) checkKeyIsReported(now status.Node) {
 	n.syncsWithKey++
 	n.mutex.Unlock()
 	last := now.LastSync
-	if last.Refused != nil && last.Refused.Reason == state.ReasonSecret && !key.wasKeyUnusable {
+	if last.Refusal != nil && last.Refusal.Reason == state.ReasonSecret && !key.wasKeyUnusable {
 		n.world.fault("key: node %s has the right key, but refuses a Secret: %s", n.name, last.Error)
 	}
 	// The first sync may have begun before the key changed.
-	if key.syncsWithKey == 0 || last.Polled != "unchanged" {
+	if key.syncsWithKey == 0 || last.PollResult != "unchanged" {
 		return
 	}
 	warns := slices.ContainsFunc(last.Warnings, func(w state.Warning) bool { return w.Kind == state.WarningSecrets })

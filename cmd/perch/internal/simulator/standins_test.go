@@ -61,9 +61,9 @@ func (n *simNode) checkStandInStart() {
 	}
 	facts, firstOutage := n.kubelet.NormalPodState()
 	switch {
-	case !facts.Away:
+	case !facts.APIServerDown:
 		n.world.fault("stand-in: node %s starts the stand-in, which is not needed: %+v", n.name, facts)
-	case time.Since(firstOutage) < standin.Patience:
+	case time.Since(firstOutage) < standin.StartDelay:
 		n.world.fault("stand-in: node %s starts the stand-in only %s after the outage began", n.name, time.Since(firstOutage))
 	}
 }
@@ -77,12 +77,12 @@ func (n *simNode) watchStandIn() {
 	var last *process
 	var lastProblem string
 	var since time.Time
-	for wait.For(n.world.ctx, interval) {
+	for wait.Sleep(n.world.ctx, interval) {
 		problem := ""
 		switch facts, _ := n.kubelet.NormalPodState(); {
-		case facts.Away && !n.isStandInInPlace():
+		case facts.APIServerDown && !n.isStandInInPlace():
 			problem = "started"
-		case facts.Kept && n.isStandInInPlace():
+		case facts.Active && n.isStandInInPlace():
 			problem = "stopped"
 		}
 		var p *process

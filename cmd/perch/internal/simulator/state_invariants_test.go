@@ -60,20 +60,20 @@ func (n *simNode) learns(stored state.State) {
 			n.put[d.Digest] = d
 		}
 	}
-	if inProgress := stored.InProgress; inProgress != nil && inProgress.Stuck != "" {
+	if inProgress := stored.InProgress; inProgress != nil && inProgress.StuckReason != "" {
 		n.hopeless[inProgress.To.Digest+inProgress.Started.String()] = true
 	}
-	if inProgress := stored.InProgress; inProgress == nil || !inProgress.RolledBack() {
+	if inProgress := stored.InProgress; inProgress == nil || !inProgress.IsRollingBack() {
 		n.returned = time.Time{}
 	} else {
 		if n.returned.IsZero() {
 			n.returned = time.Now()
 		}
-		if left := n.left[inProgress.To.Digest]; !slices.Contains(left, inProgress.Back.Time) {
-			n.left[inProgress.To.Digest] = append(left, inProgress.Back.Time)
+		if left := n.left[inProgress.To.Digest]; !slices.Contains(left, inProgress.Rollback.Time) {
+			n.left[inProgress.To.Digest] = append(left, inProgress.Rollback.Time)
 		}
 		key := inProgress.To.Digest + inProgress.Started.String()
-		n.hopeless[key], n.called[key] = inProgress.Problem() != "", inProgress.Back.Asked
+		n.hopeless[key], n.called[key] = inProgress.Problem() != "", inProgress.Rollback.Blameless
 	}
 	if stored.Confirmed == nil {
 		return
@@ -83,14 +83,14 @@ func (n *simNode) learns(stored state.State) {
 		n.runs = append(n.runs, stored.Confirmed.Digest)
 		changed := n.manifests.Load()
 		n.moved, n.began = changed != n.began, changed
-		if n.last.Trigger.Kind == state.ByRollback && n.last.Outcome == lifecycle.Confirmed {
+		if n.last.Trigger.Kind == state.TriggerRollback && n.last.Outcome == lifecycle.Confirmed {
 			n.findsAgain(stored.Confirmed.Digest)
 		}
 	}
 	asked := false // by an operator, who makes nothing perch's that was not
 	for _, r := range slices.Backward(stored.Records) {
 		if r.Outcome == lifecycle.Confirmed {
-			asked = r.Commit == stored.Confirmed.Commit && r.Trigger.Kind == state.ByRollback
+			asked = r.Commit == stored.Confirmed.Commit && r.Trigger.Kind == state.TriggerRollback
 			break
 		}
 	}
@@ -123,7 +123,7 @@ func (n *simNode) doubts(pods ...string) {
 
 // findsAgain notes that an operator has brought back Pods as perch had found them: by themselves, or beside those of a commit.
 func (n *simNode) findsAgain(digest string) {
-	store, err := state.View(n.state())
+	store, err := state.OpenReadOnly(n.state())
 	if err != nil {
 		n.world.t.Error(err)
 		return
@@ -168,7 +168,7 @@ func (n *simNode) recalls(stored state.State) {
 		if stored.Deferred.Has(digest) {
 			continue
 		}
-		asked := n.flew.To.Digest == digest && n.flew.Back != nil && n.flew.Back.Asked // by an operator, and nothing stands against it since
+		asked := n.flew.To.Digest == digest && n.flew.Rollback != nil && n.flew.Rollback.Blameless // by an operator, and nothing stands against it since
 		if !runs(digest) && !asked && stored.Rejection(digest) == nil && n.pardoned[digest].IsZero() && n.pardoned[""].IsZero() {
 			n.world.fault("remembered: node %s has forgotten that it backs off from revision %.12s", n.name, digest)
 		}
@@ -241,7 +241,7 @@ func (p *process) bequeaths() {
 	if p.unsure {
 		return
 	}
-	next, err := state.View(n.state())
+	next, err := state.OpenReadOnly(n.state())
 	if err != nil {
 		n.world.fault("state: what an agent has left cannot be read: %v", err)
 		return
@@ -255,6 +255,6 @@ func (p *process) bequeaths() {
 func known(store *state.Store) string {
 	stored := store.State()
 	stored.APIVersion, stored.Kind = "", ""
-	text, _ := json.Marshal([]any{stored, store.Own()})
+	text, _ := json.Marshal([]any{stored, store.Ownership()})
 	return string(text)
 }

@@ -29,7 +29,7 @@ func (w *world) hastens() {
 				continue
 			}
 			holds, failing := state.ReadHolds(n.state(), ""), p.failing()
-			if failing == nil || holds.Node != nil || len(holds.Pods) > 0 || failing.Change.Problem() != "" || !failing.Change.Back.Time.Before(pushed) || failing.Change.From.Commit == "" {
+			if failing == nil || holds.Node != nil || len(holds.Pods) > 0 || failing.Change.Problem() != "" || !failing.Change.Rollback.Time.Before(pushed) || failing.Change.From.Commit == "" {
 				continue
 			}
 			triedElsewhere := slices.ContainsFunc(w.nodes, func(other *simNode) bool {
@@ -56,7 +56,7 @@ func (w *world) hastens() {
 
 // hasTried reports whether the node has rolled back what some content makes of it, or is doing so. No other node aborts a rollback for that.
 func (n *simNode) hasTried(stored state.State, next content) bool {
-	if change := stored.InProgress; change != nil && change.RolledBack() && n.getsTheSame(change.To.Commit, next) {
+	if change := stored.InProgress; change != nil && change.IsRollingBack() && n.getsTheSame(change.To.Commit, next) {
 		return true
 	}
 	return slices.ContainsFunc(slices.Concat(stored.Rejected, []state.Rejection(stored.Deferred)), func(r state.Rejection) bool { return n.getsTheSame(r.Commit, next) })
@@ -94,7 +94,7 @@ func (n *simNode) soaks(inProgress state.Transaction) {
 	}
 	canary := n.world.nodes[1]
 	stored, err := canary.stores()
-	if n == canary || len(inProgress.Left) > 0 || err != nil {
+	if n == canary || len(inProgress.ReplacedDigests) > 0 || err != nil {
 		return
 	}
 	canary.mutex.Lock()

@@ -111,11 +111,11 @@ func (n *simNode) traceState() {
 func (n *simNode) traceOutcome(last state.LastSync) {
 	n.record(func(t *nodeTrace) {
 		line := fmt.Sprintf("outcome %s", last.Outcome)
-		if last.Waits != nil {
-			line += fmt.Sprintf(" waits=%s", last.Waits.For)
+		if last.Wait != nil {
+			line += fmt.Sprintf(" waits=%s", last.Wait.Check)
 		}
-		if last.Refused != nil {
-			line += fmt.Sprintf(" refused=%s", last.Refused.Reason)
+		if last.Refusal != nil {
+			line += fmt.Sprintf(" refused=%s", last.Refusal.Reason)
 		}
 		if len(t.lines) == 0 || t.lines[len(t.lines)-1] != line {
 			t.lines = append(t.lines, line)

@@ -32,8 +32,8 @@ func mounting(version string, withSecret bool) (pod, kustomization string) {
 	return fmt.Sprintf("    volumeMounts: [%s]\n  volumes: [%s]\n", mounts, volumes), kustomization
 }
 
-func filesOf(version string) configmap.Folder {
-	return configmap.Folder{Files: []configmap.File{{Path: "version", Mode: 0o644, Data: []byte(version)}}}
+func filesOf(version string) configmap.Directory {
+	return configmap.Directory{Files: []configmap.File{{Path: "version", Mode: 0o644, Data: []byte(version)}}}
 }
 
 // mountedOf is the Pod as perch has rendered it once.
@@ -42,7 +42,7 @@ func mountedOf(version string) (render.Manifest, error) {
 	text := strings.Replace(manifestOf(withFiles, version), "annotations: {", fmt.Sprintf("annotations: {%s: %q, ", configmap.Annotation, folder.Digest()), 1)
 	text += fmt.Sprintf("    volumeMounts: [{name: v, mountPath: /v, readOnly: true}]\n  volumes: [{name: v, hostPath: {path: %s, type: Directory}}]\n", folder.Path())
 	manifest, err := fakes.Parse(withFiles+".yaml", []byte(text))
-	manifest.Volumes = []configmap.Folder{folder}
+	manifest.Volumes = []configmap.Directory{folder}
 	return manifest, err
 }
 
@@ -51,7 +51,7 @@ func (n *simNode) volumes() string { return filepath.Join(n.disk(), "volumes") }
 // mounts are the digests of the folders that the manifest in place names.
 func (n *simNode) mounts() []string {
 	manifest, _ := os.ReadFile(filepath.Join(n.folder(), withFiles+".yaml")) // there may be none
-	return configmap.Named(manifest)
+	return configmap.ReferencedDigests(manifest)
 }
 
 // spoilFiles is what somebody does to them by hand: they are gone, or say something else.
@@ -83,7 +83,7 @@ func (n *simNode) isWhole(digest string) bool {
 // keepsFiles sees that the files are there of the Pod that the kubelet is to run, and of all whose containers may start again. What somebody has spoiled by hand counts
 // from when it was put right.
 func (n *simNode) keepsFiles() {
-	running, _ := n.kubelet.Volumes(context.Background()) // it never fails
+	running, _ := n.kubelet.VolumesInUse(context.Background()) // it never fails
 	for _, digest := range slices.Concat(n.mounts(), running) {
 		whole := n.isWhole(digest)
 		n.mutex.Lock()

@@ -297,7 +297,7 @@ var worlds sync.Map
 
 // watchDisks has each world hear of what its agents write.
 func watchDisks(root string) {
-	durable.Fault = func(path string) error {
+	durable.FaultHook = func(path string) error {
 		inside, ours := strings.CutPrefix(path, root+"/")
 		if !ours {
 			return nil

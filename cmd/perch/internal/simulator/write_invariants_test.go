@@ -20,12 +20,12 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 	n.kubelet.TakeLatePulls() // whatever was put there by hand
 	n.pods = n.kubelet.CountPods()
 	n.leavesHeld(inProgress, pod)
-	if pod == "etcd" && inProgress != nil && (inProgress.RolledBack() || n.world.lost(n.name)) { // a way back asks nobody, and whoever has taken its slot may ask at this very moment
+	if pod == "etcd" && inProgress != nil && (inProgress.IsRollingBack() || n.world.lost(n.name)) { // a way back asks nobody, and whoever has taken its slot may ask at this very moment
 		n.mutex.Lock()
 		n.ended = time.Now()
 		n.mutex.Unlock()
 	}
-	if inProgress == nil || inProgress.RolledBack() || p.failing() != nil { // the last says so where the disk could not be told
+	if inProgress == nil || inProgress.IsRollingBack() || p.failing() != nil { // the last says so where the disk could not be told
 		return
 	}
 	if hold, held := state.ReadHolds(n.state(), "").Pods["kube-system/"+pod]; held && hold.Since.Before(inProgress.Started) {
@@ -34,14 +34,14 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 	if inProgress.From.Digest == inProgress.To.Digest {
 		return
 	}
-	if pod == "etcd" && len(inProgress.Left) == 0 { // what mends a node waits for no copy
+	if pod == "etcd" && len(inProgress.ReplacedDigests) == 0 { // what mends a node waits for no copy
 		n.snapshots(*inProgress)
 	}
-	if pod == "etcd" && n.world.hasSlots() && !inProgress.Kept && len(inProgress.Left) == 0 && n.changesEtcd(*inProgress) {
+	if pod == "etcd" && n.world.hasSlots() && !inProgress.FromStore && len(inProgress.ReplacedDigests) == 0 && n.changesEtcd(*inProgress) {
 		n.oneMember(inProgress.Started)
 	}
 	n.waits(*inProgress, pod)
-	if !inProgress.Kept && stalled < 10*time.Second { // else the kubelet has started the Pod before the second write of its manifest, which was to save that wait
+	if !inProgress.FromStore && stalled < 10*time.Second { // else the kubelet has started the Pod before the second write of its manifest, which was to save that wait
 		n.leaves(*inProgress, pod)
 	}
 }
@@ -53,7 +53,7 @@ func (n *simNode) spares(p *process) {
 	if slices.ContainsFunc(n.world.nodes, (*simNode).justEnded) {
 		return
 	}
-	if inProgress != nil && !inProgress.RolledBack() && p.failing() == nil && n.world.etcd.IsNeededForQuorum(n.index) {
+	if inProgress != nil && !inProgress.IsRollingBack() && p.failing() == nil && n.world.etcd.IsNeededForQuorum(n.index) {
 		n.world.fault("quorum: node %s takes down a member of etcd that a quorum rests on", n.name)
 	}
 }
@@ -74,7 +74,7 @@ func (n *simNode) snapshots(inProgress state.Transaction) {
 	if full || starts || inProgress.Started.After(time.Now()) { // the latter by a clock that was ahead
 		return
 	}
-	if _, err := n.kubelet.RunningManifest("etcd.yaml"); err != nil || inProgress.Before["etcd.yaml"] != "" || n.kubelet.BrokenUntil().After(soon) {
+	if _, err := n.kubelet.RunningManifest("etcd.yaml"); err != nil || inProgress.Baseline["etcd.yaml"] != "" || n.kubelet.BrokenUntil().After(soon) {
 		return
 	}
 	if taken := n.world.etcd.LastSnapshotTime(n.index); taken.Before(soon) {
@@ -88,7 +88,7 @@ func (n *simNode) oneMember(started time.Time) {
 	for _, other := range n.world.nodes {
 		stored, err := other.stores()
 		theirs := stored.InProgress
-		if other == n || err != nil || theirs == nil || theirs.Kept || len(theirs.Left) > 0 || theirs.From.Digest == theirs.To.Digest || !theirs.Started.After(other.unlockedAt()) || !started.After(n.unlockedAt()) {
+		if other == n || err != nil || theirs == nil || theirs.FromStore || len(theirs.ReplacedDigests) > 0 || theirs.From.Digest == theirs.To.Digest || !theirs.Started.After(other.unlockedAt()) || !started.After(n.unlockedAt()) {
 			continue
 		}
 		if runs, _ := other.kubelet.RunningManifest("etcd.yaml"); runs.Pod != nil && runs.Stamp.Attempt > theirs.Attempt && other.changesEtcd(*theirs) {
@@ -104,7 +104,7 @@ func (n *simNode) changesEtcd(change state.Transaction) bool {
 
 // waits sees that a change goes no further while a Pod is unhealthy that it has brought. A fix that cannot be rolled back goes on to a Pod that is down anyway.
 func (n *simNode) waits(inProgress state.Transaction, next string) {
-	if runs, _ := n.kubelet.RunningManifest(next + ".yaml"); runs.Pod != nil && n.kubelet.CheckHealth(next+".yaml") != nil && len(inProgress.Left) > 0 && inProgress.From.Digest == render.Manifests(nil).Digest() {
+	if runs, _ := n.kubelet.RunningManifest(next + ".yaml"); runs.Pod != nil && n.kubelet.CheckHealth(next+".yaml") != nil && len(inProgress.ReplacedDigests) > 0 && inProgress.From.Digest == render.Manifests(nil).Digest() {
 		return
 	}
 	brings := n.world.names(inProgress.To.Commit).on(n.name)
@@ -131,7 +131,7 @@ func (n *simNode) carried(p *process) {
 	}
 	inProgress := p.state().InProgress
 	late := slices.DeleteFunc(n.kubelet.TakeLatePulls(), func(file string) bool { return file == standInFile }) // A stand-in starts whenever it is needed.
-	if inProgress != nil && !inProgress.RolledBack() && inProgress.From.Digest != inProgress.To.Digest && len(late) > 0 {
+	if inProgress != nil && !inProgress.IsRollingBack() && inProgress.From.Digest != inProgress.To.Digest && len(late) > 0 {
 		n.world.fault("pulled: node %s has ended a Pod before it had the images for the next one, of %s", n.name, late[0])
 	}
 	sudden := time.Since(time.Unix(n.lessened.Load(), 0)) < n.drags("manifests/")+time.Second // somebody has spoiled the other Pod within this very write

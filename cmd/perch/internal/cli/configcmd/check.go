@@ -19,7 +19,7 @@ import (
 
 // NewConfig returns the config command and its subcommands.
 func NewConfig(o *cli.Options) *cobra.Command {
-	cmd := cli.Group(&cobra.Command{
+	cmd := cli.NewCommandGroup(&cobra.Command{
 		Use:   "config",
 		Short: "Check the agent configuration or print its defaults",
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -31,7 +31,7 @@ func NewConfig(o *cli.Options) *cobra.Command {
 }
 
 // CheckResult is the output of perch config check.
-type Check struct {
+type CheckResult struct {
 	File      string              `json:"file"`
 	Valid     bool                `json:"valid"`
 	Node      string              `json:"node,omitempty"`    // Node is the kubelet's node name.
@@ -42,7 +42,7 @@ type Check struct {
 
 func newConfigCheck(o *cli.Options) *cobra.Command {
 	var ifSet, offline bool
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "check",
 		Short: "Validate the agent configuration",
 		Long: `Validate the agent configuration, the kubelet settings that it depends on, and the files that it refers to. Every
@@ -64,19 +64,19 @@ is skipped on a node that is not set up but fails on a node with a broken config
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if ifSet {
-				return cli.Failed(config.CheckSourceSet(o.Config))
+				return cli.WrapFailure(config.CheckSourceSet(o.ConfigPath))
 			}
 			checkService := func(c config.AgentConfiguration) strictyaml.Problems {
-				return config.Unwritable(c, config.NewServiceWriteCheck(cmd.Context()))
+				return config.CheckDirectories(c, config.NewServiceWriteCheck(cmd.Context()))
 			}
 			if offline {
 				checkService = nil
 			}
-			loaded, err := config.Check(o.Config, checkService)
+			loaded, err := config.Check(o.ConfigPath, checkService)
 			if err != nil && o.Output == "text" {
-				return cli.Exit(cli.ExitUsage, err)
+				return cli.WithExitCode(cli.ExitUsage, err)
 			}
-			check := newCheckResult(o.Config, loaded, err)
+			check := newCheckResult(o.ConfigPath, loaded, err)
 			if check.Valid && !offline {
 				check.Warnings = collectPeerWarnings(cmd.Context(), loaded)
 			}
@@ -84,7 +84,7 @@ is skipped on a node that is not set up but fails on a node with a broken config
 			if err == nil && !check.Valid {
 				return &cli.ExitError{Code: cli.ExitUsage}
 			}
-			return cli.Failed(err)
+			return cli.WrapFailure(err)
 		},
 	})
 	cmd.Flags().BoolVar(&offline, "offline", false, "skip the checks of this machine's kubelet, files and systemd unit")
@@ -94,7 +94,7 @@ is skipped on a node that is not set up but fails on a node with a broken config
 
 // collectPeerWarnings returns the warnings about this node's coordination with other control-plane nodes.
 func collectPeerWarnings(ctx context.Context, c config.AgentConfiguration) []state.Warning {
-	tracker := c.ViewPeers()
+	tracker := c.NewReadOnlyPeerTracker()
 	scan, err := manifestdir.New(c.Kubelet.StaticPodPath).Scan()
 	if tracker == nil || err != nil {
 		return nil
@@ -102,8 +102,8 @@ func collectPeerWarnings(ctx context.Context, c config.AgentConfiguration) []sta
 	return tracker.Warnings(ctx, scan.Pods())
 }
 
-func newCheckResult(file string, c config.AgentConfiguration, err error) Check {
-	check := Check{File: file, Valid: err == nil, Problems: strictyaml.Problems{}}
+func newCheckResult(file string, c config.AgentConfiguration, err error) CheckResult {
+	check := CheckResult{File: file, Valid: err == nil, Problems: strictyaml.Problems{}}
 	switch problems, hasProblems := errors.AsType[strictyaml.Problems](err); {
 	case err == nil:
 		check.Node = c.Node.Name
@@ -116,7 +116,7 @@ func newCheckResult(file string, c config.AgentConfiguration, err error) Check {
 	return check
 }
 
-func (c Check) printText(out io.Writer) error {
+func (c CheckResult) printText(out io.Writer) error {
 	node := "the node" // The name may be unknown in offline mode.
 	if c.Node != "" {
 		node = "node " + c.Node
@@ -140,7 +140,7 @@ or with an example if it has no default. The same text is in perch.yaml(5).`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := io.WriteString(cmd.OutOrStdout(), packaging.Configuration)
-			return cli.Failed(err)
+			return cli.WrapFailure(err)
 		},
 	}
 }

@@ -10,14 +10,14 @@ import (
 )
 
 func TestWhatConfigCheckPrints(t *testing.T) {
-	c := Check{File: "/etc/perch/perch.yaml", Valid: true, Node: "cp-1", SourceURL: "https://git.example.com/fleet.git", Problems: strictyaml.Problems{}}
-	golden.Answer(t, "config-check", c, c.printText)
+	c := CheckResult{File: "/etc/perch/perch.yaml", Valid: true, Node: "cp-1", SourceURL: "https://git.example.com/fleet.git", Problems: strictyaml.Problems{}}
+	golden.AssertOutput(t, "config-check", c, c.printText)
 	c.Node = ""
-	golden.Answer(t, "config-check-offline", c, c.printText)
-	bad := Check{File: c.File, Problems: strictyaml.Problems{{Line: 7, Field: "source.urll", Message: "unknown field"}}}
+	golden.AssertOutput(t, "config-check-offline", c, c.printText)
+	bad := CheckResult{File: c.File, Problems: strictyaml.Problems{{Line: 7, Field: "source.urll", Message: "unknown field"}}}
 	var out bytes.Buffer // the text is the error's own
 	if err := (&cli.Options{Output: "json"}).Print(&out, bad, nil); err != nil {
 		t.Fatal(err)
 	}
-	golden.File(t, "config-check-bad.json.golden", out.Bytes())
+	golden.AssertFile(t, "config-check-bad.json.golden", out.Bytes())
 }

@@ -33,9 +33,9 @@ type Downtime struct {
 	Seconds int64 `json:"seconds"`
 
 	// SuggestedFlag is a flag that would reduce the downtime and that the new Pod does not set.
-	ShortenedBy string `json:"shortenedBy,omitempty"`
+	SuggestedFlag string `json:"shortenedBy,omitempty"`
 	// ReducedSeconds is the downtime in seconds of later restarts once that flag is set.
-	ShortenedTo int64 `json:"shortenedTo,omitempty"`
+	ReducedSeconds int64 `json:"shortenedTo,omitempty"`
 }
 
 func (d Downtime) String() string {
@@ -44,33 +44,33 @@ func (d Downtime) String() string {
 		subject += " (and every API server that depends on it)"
 	}
 	text := fmt.Sprintf("%s is down for up to %d s plus its startup time", subject, d.Seconds)
-	if d.ShortenedBy != "" {
-		text += fmt.Sprintf("; %s would reduce later restarts to %d s", d.ShortenedBy, d.ShortenedTo)
+	if d.SuggestedFlag != "" {
+		text += fmt.Sprintf("; %s would reduce later restarts to %d s", d.SuggestedFlag, d.ReducedSeconds)
 	}
 	return text
 }
 
 // EstimateDowntimes returns the downtimes that the changes cause. The estimate is based on the old manifest, which
 // determines how the Pod shuts down. The suggested flag is based on the new manifest.
-func Downtimes(changes []manifestdir.Change) []Downtime {
+func EstimateDowntimes(changes []manifestdir.Change) []Downtime {
 	var downtimes []Downtime
 	for _, change := range changes {
 		if !isRestart(change) {
 			continue
 		}
-		for _, server := range controlplane.Of(change.Old.Pod) {
+		for _, server := range controlplane.Detect(change.Old.Pod) {
 			estimateShutdown, ok := shutdownEstimators[server.Name]
 			if !ok {
 				continue
 			}
 			d := Downtime{Pod: change.Pod(), Server: server.Name, Seconds: estimateShutdown(server, gracePeriodSeconds(change.Old.Pod))}
-			if server.Name == controlplane.Etcd && !change.GoesInPlace() {
+			if server.Name == controlplane.Etcd && !change.CanUpdateInPlace() {
 				d.Seconds += mirrorPodDeletionSeconds
 			}
 			if newServer, ok := controlplane.Find(change.New.Pod, server.Name); ok {
 				if flag, seconds := suggestShutdownFlag(newServer); seconds < d.Seconds {
-					d.ShortenedBy = flag
-					d.ShortenedTo = seconds
+					d.SuggestedFlag = flag
+					d.ReducedSeconds = seconds
 				}
 			}
 			downtimes = append(downtimes, d)
@@ -129,7 +129,7 @@ func suggestShutdownFlag(server controlplane.Component) (flag string, seconds in
 	// Older API servers do not support the flag and would fail to start with it.
 	v := server.Version()
 	isSupported := v != nil && v.AtLeast(version.MajorMinor(1, 27))
-	isUnset := server.Hidden == "" && server.Get(watchGraceFlag) == ""
+	isUnset := server.IncompleteReason == "" && server.Get(watchGraceFlag) == ""
 	if isSupported && isUnset {
 		return "--" + watchGraceFlag + "=2s", 2
 	}

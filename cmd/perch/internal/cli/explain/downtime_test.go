@@ -47,8 +47,8 @@ func TestForHowLongAServerIsDown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := manifest(t, tt.image, tt.grace, tt.command)
-			got := Downtimes([]manifestdir.Change{{Action: manifestdir.Replace, Old: m, New: m}})
-			if len(got) != 1 || got[0].Seconds != tt.want || (got[0].ShortenedBy != "") != tt.advised {
+			got := EstimateDowntimes([]manifestdir.Change{{Action: manifestdir.Replace, Old: m, New: m}})
+			if len(got) != 1 || got[0].Seconds != tt.want || (got[0].SuggestedFlag != "") != tt.advised {
 				t.Errorf("got %+v", got)
 			}
 		})
@@ -78,7 +78,7 @@ func TestTheOldPodSaysHowLongAndTheNewOneWhatIsMissing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := ""
-			for _, d := range Downtimes([]manifestdir.Change{tt.change}) {
+			for _, d := range EstimateDowntimes([]manifestdir.Change{tt.change}) {
 				text += d.String()
 			}
 			if text != tt.want {

@@ -18,7 +18,7 @@ type Change struct {
 	Wave   int                `json:"wave,omitempty"`
 	// Restart is true if a running Pod is terminated and a new one is started.
 	Restart bool   `json:"restarts"`
-	Why     string `json:"why"`
+	Reason  string `json:"why"`
 	Diff    string `json:"diff"`
 
 	// standby is true if the Pod is a stand-in that does not run after the change.
@@ -26,7 +26,7 @@ type Change struct {
 }
 
 // DescribeChange returns the effect of a manifest change on its Pod, with the reason and a diff.
-func Of(change manifestdir.Change) Change {
+func DescribeChange(change manifestdir.Change) Change {
 	c := Change{
 		Pod:     change.Pod(),
 		File:    change.File,
@@ -46,19 +46,19 @@ func Of(change manifestdir.Change) Change {
 	c.Diff = udiff.Unified("a/"+change.File, "b/"+change.File, before, after) + filesDiff
 	switch {
 	case c.standby && !isStandIn(change.Old):
-		c.Why = StandInReason
+		c.Reason = StandInReason
 	case change.Early:
-		c.Why = "new on this node; if it has to wait for the Pod that it replaces, its manifest is rewritten afterward"
+		c.Reason = "new on this node; if it has to wait for the Pod that it replaces, its manifest is rewritten afterward"
 	case change.Action == manifestdir.Add && change.Old != nil:
-		c.Why = "restored after its temporary removal"
+		c.Reason = "restored after its temporary removal"
 	case change.Action == manifestdir.Add:
-		c.Why = "new on this node"
+		c.Reason = "new on this node"
 	case change.Action == manifestdir.Remove && change.New != nil:
-		c.Why = "temporarily removed so that another Pod can take over its port or directory"
+		c.Reason = "temporarily removed so that another Pod can take over its port or directory"
 	case change.Action == manifestdir.Remove:
-		c.Why = "no longer in the repository for this node"
+		c.Reason = "no longer in the repository for this node"
 	default:
-		c.Why = explainReplacement(change.Old, change.New, changedFiles)
+		c.Reason = explainReplacement(change.Old, change.New, changedFiles)
 	}
 	return c
 }

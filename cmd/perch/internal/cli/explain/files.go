@@ -22,7 +22,7 @@ func listMountedFiles(m *render.Manifest) map[string]string {
 	if m == nil {
 		return files
 	}
-	dirsByPath := map[string]configmap.Folder{}
+	dirsByPath := map[string]configmap.Directory{}
 	for _, dir := range m.Volumes {
 		dirsByPath[dir.Path()] = dir
 	}

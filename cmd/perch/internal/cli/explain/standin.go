@@ -13,7 +13,7 @@ func isStandIn(m *render.Manifest) bool {
 	if m == nil {
 		return false
 	}
-	_, ok := standin.Of(m.Pod)
+	_, ok := standin.RuleFor(m.Pod)
 	return ok
 }
 

@@ -32,9 +32,9 @@ func TestWhatAChangeDoesToAStandIn(t *testing.T) {
 		if c.old == nil {
 			change.Action = manifestdir.Add
 		}
-		e := Of(change)
-		if e.Effect() != c.effect || e.Restart != (c.effect == "restarts") || !strings.Contains(e.Why, c.why) {
-			t.Errorf("%s: %s, restarts %v: %s", c.name, e.Effect(), e.Restart, e.Why)
+		e := DescribeChange(change)
+		if e.Effect() != c.effect || e.Restart != (c.effect == "restarts") || !strings.Contains(e.Reason, c.why) {
+			t.Errorf("%s: %s, restarts %v: %s", c.name, e.Effect(), e.Restart, e.Reason)
 		}
 	}
 }

@@ -38,9 +38,9 @@ type ClusterFlags struct {
 type Result struct {
 	Message string `json:"message"`
 	// Mark records who made the modification, when and why.
-	Mark *rule.Mark `json:"mark,omitempty"`
+	Mark *rule.OperatorAction `json:"mark,omitempty"`
 	// Previous is the mark that was replaced or removed.
-	Previous *rule.Mark `json:"before,omitempty"`
+	Previous *rule.OperatorAction `json:"before,omitempty"`
 	// Notes lists further information, such as conditions that still block the fleet.
 	Notes []string `json:"still,omitempty"`
 }
@@ -48,7 +48,7 @@ type Result struct {
 // NewFleetCommand returns the fleet command and its subcommands.
 func NewFleetCommand(o *cli.Options) *cobra.Command {
 	cluster := &ClusterFlags{}
-	parent := cli.Group(&cobra.Command{
+	parent := cli.NewCommandGroup(&cobra.Command{
 		Use:   "fleet",
 		Short: "Manage fleet rollouts",
 		Long: `Nodes that have kubernetes.kubeconfig set roll out each commit group by group, in
@@ -92,12 +92,12 @@ func (f ClusterFlags) ToReadConfig(o *cli.Options) (fleet.Config, error) { retur
 // toConfig returns the client configuration. It considers the agent's kubeconfig only if readOnly is true, because an
 // agent's credentials must not be able to modify the whole fleet.
 func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, error) {
-	agentConfig, err := config.Load(o.Config)
+	agentConfig, err := config.Load(o.ConfigPath)
 	if err != nil {
 		// Only nodes have an agent configuration.
 		agentConfig = config.AgentConfiguration{}
 	}
-	c := fleet.Config{Operator: true, Version: cli.Version}
+	c := fleet.Config{IsOperator: true, Version: cli.Version}
 	c.Namespace = cmp.Or(f.Namespace, agentConfig.Kubernetes.Namespace, config.DefaultNamespace)
 	c.Kubeconfig = cmp.Or(f.Kubeconfig, os.Getenv("KUBECONFIG"))
 	if c.Kubeconfig != "" {
@@ -118,7 +118,7 @@ func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, err
 			return c, nil
 		}
 	}
-	return c, cli.Exit(cli.ExitUsage, fmt.Errorf("no readable kubeconfig found (tried %s); set --kubeconfig or $KUBECONFIG", strings.Join(candidates, ", ")))
+	return c, cli.WithExitCode(cli.ExitUsage, fmt.Errorf("no readable kubeconfig found (tried %s); set --kubeconfig or $KUBECONFIG", strings.Join(candidates, ", ")))
 }
 
 // modifyFleet calls modify with the operator's credentials and prints the result.
@@ -131,7 +131,7 @@ func modifyFleet(cmd *cobra.Command, o *cli.Options, cluster *ClusterFlags, modi
 	if err != nil {
 		return err
 	}
-	return cli.Failed(o.Print(cmd.OutOrStdout(), result, result.printText))
+	return cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, result.printText))
 }
 
 func (r Result) printText(out io.Writer) error {
@@ -143,13 +143,13 @@ func (r Result) printText(out io.Writer) error {
 }
 
 func wrapClusterError(c fleet.Config, err error) error {
-	return cli.Failed(fmt.Errorf("access cluster with kubeconfig %s: %w", c.Kubeconfig, err))
+	return cli.WrapFailure(fmt.Errorf("access cluster with kubeconfig %s: %w", c.Kubeconfig, err))
 }
 
 // identifyOperator returns the user and host to record for a modification. It prefers the Kubernetes user name to the
 // local one.
 func identifyOperator(ctx context.Context, c fleet.Config) string {
-	name := cmp.Or(fleet.Who(ctx, c), control.Operator(), "unknown user")
+	name := cmp.Or(fleet.LookupUser(ctx, c), control.CurrentUser(), "unknown user")
 	if host, err := os.Hostname(); err == nil && host != "" {
 		name += " on " + host
 	}
@@ -159,7 +159,7 @@ func identifyOperator(ctx context.Context, c fleet.Config) string {
 // requireReason returns a usage error if reason is blank. Other operators need the reason to understand a modification.
 func requireReason(command, reason string) error {
 	if sanitize.OneLine(reason) == "" {
-		return cli.Exit(cli.ExitUsage, fmt.Errorf("%s: --reason is required", command))
+		return cli.WithExitCode(cli.ExitUsage, fmt.Errorf("%s: --reason is required", command))
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 
 func newPauseCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 	var group, reason string
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "pause --reason TEXT",
 		Short: "Pause the rollout for the fleet or for one group",
 		Long: `Prevent all nodes, or the nodes of one group, from starting new changes until
@@ -55,16 +55,16 @@ The user, time and reason are recorded in the perch/paused annotation of the
 func Pause(ctx context.Context, c fleet.Config, group, reason string) (Result, error) {
 	// Reject unknown groups, so that a typo does not look like a successful pause.
 	if group != "" {
-		f, err := fleet.Look(ctx, c)
+		f, err := fleet.Inspect(ctx, c)
 		if err != nil {
 			return Result{}, wrapClusterError(c, err)
 		}
 		if groups := ListGroups(f); !slices.Contains(groups, group) {
 			knownGroups := cmp.Or(strings.Join(groups, ", "), "none")
-			return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("group %q has no nodes (known groups: %s); nothing was paused", group, knownGroups))
+			return Result{}, cli.WithExitCode(cli.ExitRefused, fmt.Errorf("group %q has no nodes (known groups: %s); nothing was paused", group, knownGroups))
 		}
 	}
-	mark := rule.Mark{By: identifyOperator(ctx, c), Time: time.Now().UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)}
+	mark := rule.OperatorAction{By: identifyOperator(ctx, c), Time: time.Now().UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)}
 	previous, err := fleet.Pause(ctx, c, group, mark)
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)
@@ -81,7 +81,7 @@ func Pause(ctx context.Context, c fleet.Config, group, reason string) (Result, e
 
 func newResumeCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 	var group string
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "resume",
 		Short: "Resume a paused rollout",
 		Long: `Remove the fleet-wide pause or, with --group, the pause of one group. A group that
@@ -118,7 +118,7 @@ func Resume(ctx context.Context, c fleet.Config, group string) (Result, error) {
 		if len(remainingPauses) > 0 {
 			err = fmt.Errorf("%w; %s", err, sanitize.Text(strings.Join(remainingPauses, "; "), maxMessageBytes))
 		}
-		return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("%s %w", subject, err))
+		return Result{}, cli.WithExitCode(cli.ExitRefused, fmt.Errorf("%s %w", subject, err))
 	}
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)

@@ -43,13 +43,13 @@ func (r *RetryOptions) Validate(cmd *cobra.Command, args []string) error {
 	flags := cmd.Flags()
 	if r.Fleet {
 		if len(args) > 0 || flags.Changed("wait") {
-			return cli.Exit(cli.ExitUsage, errors.New("retry: --fleet cannot be combined with a digest or --wait; use --commit to select a commit"))
+			return cli.WithExitCode(cli.ExitUsage, errors.New("retry: --fleet cannot be combined with a digest or --wait; use --commit to select a commit"))
 		}
 		return requireReason("retry --fleet", r.reason)
 	}
 	for _, name := range []string{"commit", "reason", "kubeconfig", "namespace"} {
 		if flags.Changed(name) {
-			return cli.Exit(cli.ExitUsage, fmt.Errorf("retry: --%s requires --fleet", name))
+			return cli.WithExitCode(cli.ExitUsage, fmt.Errorf("retry: --%s requires --fleet", name))
 		}
 	}
 	return nil
@@ -64,18 +64,18 @@ func (r *RetryOptions) Run(cmd *cobra.Command, o *cli.Options) error {
 
 // RetryCommit unblocks a commit on all nodes. An empty prefix selects the most recently blocked commit.
 func RetryCommit(ctx context.Context, c fleet.Config, prefix, reason string) (Result, error) {
-	f, err := fleet.Look(ctx, c)
+	f, err := fleet.Inspect(ctx, c)
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
 	commit, err := findCommitToRetry(f, prefix)
 	if err != nil {
-		return Result{}, cli.Exit(cli.ExitRefused, err)
+		return Result{}, cli.WithExitCode(cli.ExitRefused, err)
 	}
 	retry := rule.Retry{
-		Commit: commit,
-		Mark:   rule.Mark{By: identifyOperator(ctx, c), Time: f.Time.UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)},
-		Seen:   map[string]time.Time{},
+		Commit:         commit,
+		OperatorAction: rule.OperatorAction{By: identifyOperator(ctx, c), Time: f.Time.UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)},
+		Seen:           map[string]time.Time{},
 	}
 	var nodes []string
 	for _, blocked := range fleetview.NewReport(f).Blocked {
@@ -89,9 +89,9 @@ func RetryCommit(ctx context.Context, c fleet.Config, prefix, reason string) (Re
 	if err := fleet.Retry(ctx, c, retry); err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
-	result := Result{Message: "commit " + sanitize.Hash(commit) + " may be rolled out regardless of earlier blocks", Mark: &retry.Mark}
+	result := Result{Message: "commit " + sanitize.ShortHash(commit) + " may be rolled out regardless of earlier blocks", Mark: &retry.OperatorAction}
 	if len(nodes) > 0 {
-		result.Message = "commit " + sanitize.Hash(commit) + " is unblocked, including on " + strings.Join(nodes, ", ") +
+		result.Message = "commit " + sanitize.ShortHash(commit) + " is unblocked, including on " + strings.Join(nodes, ", ") +
 			", where it was rolled back; nodes pick this up by their first poll after five minutes, or immediately if you run perch retry on them"
 	}
 	return result, nil
@@ -108,7 +108,7 @@ func findCommitToRetry(f fleet.Fleet, prefix string) (string, error) {
 	}
 	known := map[string]bool{}
 	for _, m := range f.Members {
-		known[m.Wanted] = true
+		known[m.DesiredCommit] = true
 		known[m.Commit] = true
 	}
 	for _, b := range blocked {

@@ -44,14 +44,14 @@ While the API server is down, the page shows the last known state and its age.
 				return err
 			}
 			server, err := fleetpage.Listen(address, func(ctx context.Context) (any, error) {
-				f, err := fleet.Look(ctx, c)
+				f, err := fleet.Inspect(ctx, c)
 				return fleetview.NewReport(f), err
 			})
 			if err != nil {
-				return cli.Exit(cli.ExitUsage, err)
+				return cli.WithExitCode(cli.ExitUsage, err)
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "Serving the fleet page at http://%s/\n", server.Addr()) //nolint:errcheck // A failed write to stderr cannot be reported.
-			return cli.Failed(server.Serve(cmd.Context()))
+			return cli.WrapFailure(server.Serve(cmd.Context()))
 		},
 	}
 	cmd.Flags().StringVar(&address, "listen", "127.0.0.1:9475", "loopback `address` and port to listen on; port 0 selects a free port")

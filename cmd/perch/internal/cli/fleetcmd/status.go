@@ -32,7 +32,7 @@ type Status struct{ fleetview.Report }
 
 func newStatusCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 	var watch bool
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "status",
 		Short: "Show the progress of the rollout",
 		Long: `Show the nodes of the fleet by group, in rollout order:
@@ -60,15 +60,15 @@ This command only reads Nodes and Leases.`,
 				return err
 			}
 			if watch {
-				return cli.Failed(watchFleet(o, cmd, c))
+				return cli.WrapFailure(watchFleet(o, cmd, c))
 			}
-			f, err := fleet.Look(cmd.Context(), c)
+			f, err := fleet.Inspect(cmd.Context(), c)
 			if err != nil {
 				return wrapClusterError(c, err)
 			}
 			status := Status{fleetview.NewReport(f)}
-			return cli.Failed(o.Print(cmd.OutOrStdout(), status, terminal.WithWidth(func(width int, out io.Writer) error {
-				return status.printText(out, terminal.NewPaint(out), width)
+			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), status, terminal.WithWidth(func(width int, out io.Writer) error {
+				return status.printText(out, terminal.NewColorizer(out), width)
 			})))
 		},
 	})
@@ -101,20 +101,20 @@ func watchFleet(o *cli.Options, cmd *cobra.Command, c fleet.Config) error {
 				return err
 			}
 		}
-		wait.For(ctx, refreshInterval)
+		wait.Sleep(ctx, refreshInterval)
 	}
 }
 
 // renderFrame reads the fleet and returns one update for --watch. Text is truncated to the terminal size of out.
 func renderFrame(ctx context.Context, o *cli.Options, c fleet.Config, out io.Writer) (string, error) {
-	f, err := fleet.Look(ctx, c)
+	f, err := fleet.Inspect(ctx, c)
 	if err != nil {
 		return "", err
 	}
 	status := Status{fleetview.NewReport(f)}
 	var frame strings.Builder
 	width, height := terminal.GetSize(out)
-	err = o.Print(&frame, status, func(w io.Writer) error { return status.printText(w, terminal.NewPaint(out), width) })
+	err = o.Print(&frame, status, func(w io.Writer) error { return status.printText(w, terminal.NewColorizer(out), width) })
 	if o.Output != "text" {
 		return frame.String(), err
 	}
@@ -144,7 +144,7 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		}
 	}
 	for _, c := range s.Blocked {
-		text := fmt.Sprintf("commit %s by node %s %s ago: %s", sanitize.Hash(c.Commit), c.Node, s.formatAge(c.Time), c.Reason)
+		text := fmt.Sprintf("commit %s by node %s %s ago: %s", sanitize.ShortHash(c.Commit), c.Node, s.formatAge(c.Time), c.Reason)
 		color := colors.Red
 		if !c.Until.IsZero() {
 			text += " (the node will retry automatically)"

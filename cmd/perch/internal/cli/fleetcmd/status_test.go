@@ -18,14 +18,14 @@ import (
 // about.
 func aFleet(change func(*fleet.Fleet)) fleet.Fleet {
 	node := func(name, group string, index int) fleet.Member {
-		return fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: golden.OldRevision.Commit, RunningSince: golden.TimeAgo(30 * time.Hour), Wanted: golden.NewRevision.Commit,
-			Waits: rule.ForSlot, Outcome: "Confirmed"}, Place: fleet.Place{Index: index, MaxUnavailable: "1"}, Since: golden.TimeAgo(30 * time.Hour)}
+		return fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: golden.OldRevision.Commit, RunningSince: golden.TimeAgo(30 * time.Hour), DesiredCommit: golden.NewRevision.Commit,
+			WaitingFor: rule.WaitingForSlot, Outcome: "Confirmed"}, Place: fleet.Place{Index: index, MaxUnavailable: "1"}, Since: golden.TimeAgo(30 * time.Hour)}
 	}
 	f := fleet.Fleet{Time: golden.Now, Members: []fleet.Member{node("w-1", "workers", 1), node("w-2", "workers", 1), node("cp-1", "control-plane", 0), node("cp-2", "control-plane", 0), node("cp-3", "control-plane", 0)},
-		Slots: []rule.Slot{{Name: "control-plane-0", Group: "control-plane", Holder: "cp-2", Commit: golden.NewRevision.Commit, Since: golden.TimeAgo(3 * time.Minute), Version: "7"}}}
+		Slots: []rule.Slot{{Name: "control-plane-0", Group: "control-plane", Holder: "cp-2", Commit: golden.NewRevision.Commit, Since: golden.TimeAgo(3 * time.Minute), ResourceVersion: "7"}}}
 	first := &f.Members[2]
-	first.Commit, first.RunningSince, first.Since, first.Waits = golden.NewRevision.Commit, golden.TimeAgo(5*time.Minute), golden.TimeAgo(5*time.Minute), ""
-	f.Members[3].Waits, f.Members[3].Outcome, f.Members[3].Since = "", "Changing", golden.TimeAgo(2*time.Minute)
+	first.Commit, first.RunningSince, first.Since, first.WaitingFor = golden.NewRevision.Commit, golden.TimeAgo(5*time.Minute), golden.TimeAgo(5*time.Minute), ""
+	f.Members[3].WaitingFor, f.Members[3].Outcome, f.Members[3].Since = "", "Changing", golden.TimeAgo(2*time.Minute)
 	change(&f)
 	return f
 }
@@ -37,29 +37,29 @@ var fleets = map[string]fleet.Fleet{
 		f.Slots[0].Holder = ""
 		for i := range f.Members {
 			m := &f.Members[i]
-			m.Commit, m.Waits, m.Outcome, m.Since = golden.NewRevision.Commit, "", "Confirmed", golden.TimeAgo(time.Hour)
+			m.Commit, m.WaitingFor, m.Outcome, m.Since = golden.NewRevision.Commit, "", "Confirmed", golden.TimeAgo(time.Hour)
 		}
 	}),
 	"refused": aFleet(func(f *fleet.Fleet) {
 		f.Slots[0].Holder = ""
 		for i := range f.Members {
 			m := &f.Members[i]
-			m.Commit, m.Waits, m.Outcome, m.Since = golden.NewRevision.Commit, rule.ForFix, "Refused", golden.TimeAgo(time.Minute)
+			m.Commit, m.WaitingFor, m.Outcome, m.Since = golden.NewRevision.Commit, rule.WaitingForFix, "Refused", golden.TimeAgo(time.Minute)
 			m.Message = "commit c0c0c0c0c0c0: overlays/" + m.Group + "/kustomization.yaml: no such file"
 		}
 	}),
 	"trouble": aFleet(func(f *fleet.Fleet) {
-		f.Control.Paused = &rule.Mark{By: "admin on ops-1", Time: golden.TimeAgo(time.Minute), Reason: "etcd of cp-2 is being looked at"}
-		f.Control.Groups = map[string]rule.Mark{"workers": {By: "admin on ops-1", Time: golden.TimeAgo(26 * time.Hour), Reason: "not on a Friday"}}
-		f.Control.Retry = &rule.Retry{Commit: golden.OldRevision.Commit, Mark: rule.Mark{By: "admin on ops-1", Time: golden.TimeAgo(time.Hour), Reason: "the registry was down"}}
-		f.Slots = append(f.Slots, rule.Slot{Name: "workers-0", Group: "workers", Holder: "w-9", Since: golden.TimeAgo(20 * time.Hour), Version: "3"})
-		f.Gone, f.Silent = map[string]bool{"w-9": true}, []string{"cp-4"}
+		f.Control.Paused = &rule.OperatorAction{By: "admin on ops-1", Time: golden.TimeAgo(time.Minute), Reason: "etcd of cp-2 is being looked at"}
+		f.Control.Groups = map[string]rule.OperatorAction{"workers": {By: "admin on ops-1", Time: golden.TimeAgo(26 * time.Hour), Reason: "not on a Friday"}}
+		f.Control.Retry = &rule.Retry{Commit: golden.OldRevision.Commit, OperatorAction: rule.OperatorAction{By: "admin on ops-1", Time: golden.TimeAgo(time.Hour), Reason: "the registry was down"}}
+		f.Slots = append(f.Slots, rule.Slot{Name: "workers-0", Group: "workers", Holder: "w-9", Since: golden.TimeAgo(20 * time.Hour), ResourceVersion: "3"})
+		f.DeletedHolders, f.Uncoordinated = map[string]bool{"w-9": true}, []string{"cp-4"}
 		for i, block := range map[int]rule.Block{0: {Commit: golden.OldRevision.Commit, Reason: "image x cannot be had", Time: golden.TimeAgo(2 * time.Hour)}, 3: {Commit: golden.NewRevision.Commit, Reason: golden.EtcdUnhealthy, Time: golden.TimeAgo(2 * time.Minute)}} {
 			f.Members[i].Blocked = &block
 		}
 		degradedNode := &f.Members[3]
 		degradedNode.Outcome, degradedNode.Message, degradedNode.Ready = lifecycle.Degraded, "kube-system/etcd does not get healthy: \x1b[2Jcontainer etcd waits: CrashLoopBackOff", false
-		f.Members[4].Wanted, f.Members[4].Waits = "", ""
+		f.Members[4].DesiredCommit, f.Members[4].WaitingFor = "", ""
 	}),
 }
 
@@ -69,7 +69,7 @@ func TestTheFleetInEveryState(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := Status{fleetview.NewReport(f)}
 			all[name] = s
-			golden.Answer(t, "fleet-"+name, s, func(out io.Writer) error { return s.printText(out, false, 0) })
+			golden.AssertOutput(t, "fleet-"+name, s, func(out io.Writer) error { return s.printText(out, false, 0) })
 		})
 	}
 	golden.AssertScreens(t, "fleet", all, func(s Status, width int, out io.Writer) error { return s.printText(out, false, width) })
@@ -103,7 +103,7 @@ func TestRetryFindsTheCommit(t *testing.T) {
 	if _, err := findCommitToRetry(aFleet(func(*fleet.Fleet) {}), ""); err == nil || !strings.Contains(err.Error(), "no node has blocked a commit") {
 		t.Errorf("%v", err)
 	}
-	twins := aFleet(func(f *fleet.Fleet) { f.Members[0].Wanted = golden.NewRevision.Commit[:39] + "f" })
+	twins := aFleet(func(f *fleet.Fleet) { f.Members[0].DesiredCommit = golden.NewRevision.Commit[:39] + "f" })
 	if _, err := findCommitToRetry(twins, "b0b0"); err == nil || !strings.Contains(err.Error(), "is ambiguous") {
 		t.Errorf("%v", err)
 	}
@@ -151,7 +151,7 @@ func TestWhetherAHolderWillReleaseItsSlot(t *testing.T) {
 func TestALongReasonKeepsItsAdvice(t *testing.T) {
 	f := aFleet(func(f *fleet.Fleet) {
 		f.Members[3].Blocked = &rule.Block{Commit: golden.NewRevision.Commit, Reason: strings.Repeat("the flag is not known ", 40), Time: golden.TimeAgo(0)}
-		f.Members[4].Waits = rule.ForFix
+		f.Members[4].WaitingFor = rule.WaitingForFix
 	})
 	var out bytes.Buffer
 	if err := (Status{fleetview.NewReport(f)}).printText(&out, false, 80); err != nil {

@@ -21,7 +21,7 @@ import (
 func newUnlockCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 	var reason string
 	var force bool
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "unlock NODE|SLOT --reason TEXT",
 		Short: "Free a rollout slot that a node does not release",
 		Long: `Free the slots held by a node, or a single slot such as GROUP-0, so that other nodes
@@ -72,22 +72,22 @@ Exit codes:
 // Unlock frees the slots that the named node holds, or the slot with that name. Unless force is true, it refuses to
 // unlock a node that may be alive.
 func Unlock(ctx context.Context, c fleet.Config, name, reason string, force bool) (Result, error) {
-	f, err := fleet.Look(ctx, c)
+	f, err := fleet.Inspect(ctx, c)
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
 	slots := findHeldSlots(f, name)
 	if len(slots) == 0 {
-		return Result{}, cli.Exit(cli.ExitRefused, errors.New(sanitize.Text(explainNothingToUnlock(f, name), maxMessageBytes)))
+		return Result{}, cli.WithExitCode(cli.ExitRefused, errors.New(sanitize.Text(explainNothingToUnlock(f, name), maxMessageBytes)))
 	}
 	holder := slots[0].Holder
 	alive, state := inspectHolder(f, holder)
 	state = sanitize.Text(state, maxMessageBytes)
 	if alive && !force {
-		return Result{}, cli.Exit(cli.ExitRefused, fmt.Errorf("node %s may be alive (%s) and in the middle of a change; if perch is running on it, "+
+		return Result{}, cli.WithExitCode(cli.ExitRefused, fmt.Errorf("node %s may be alive (%s) and in the middle of a change; if perch is running on it, "+
 			"it will release its slot once it is healthy. Nothing was unlocked; use --force to unlock anyway", holder, state))
 	}
-	mark := rule.Mark{By: identifyOperator(ctx, c), Time: time.Now().UTC(), Reason: sanitize.OneLine(reason)}
+	mark := rule.OperatorAction{By: identifyOperator(ctx, c), Time: time.Now().UTC(), Reason: sanitize.OneLine(reason)}
 	result := Result{Mark: &mark}
 	for _, slot := range slots {
 		eventCreated, err := fleet.Unlock(ctx, c, slot, mark)
@@ -95,8 +95,8 @@ func Unlock(ctx context.Context, c fleet.Config, name, reason string, force bool
 			// Slots that were already freed stay free, so the error must mention them.
 			err = fmt.Errorf("%s%w", result.Message, err)
 		}
-		if errors.As(err, new(*fleet.ChangedError)) {
-			return Result{}, cli.Exit(cli.ExitRefused, err)
+		if errors.As(err, new(*fleet.SlotChangedError)) {
+			return Result{}, cli.WithExitCode(cli.ExitRefused, err)
 		}
 		if err != nil {
 			return Result{}, wrapClusterError(c, err)
@@ -124,11 +124,11 @@ func explainCommitStillRefused(f fleet.Fleet, slot rule.Slot) string {
 		return ""
 	}
 	block := f.Members[i].Blocked
-	if block == nil || f.Control.Lifted(slot.Holder, *block) {
+	if block == nil || f.Control.IsLifted(slot.Holder, *block) {
 		return ""
 	}
 	return fmt.Sprintf("Other nodes refuse commit %[1]s because it failed on node %[2]s. "+
-		"If the commit is not at fault, run `perch hold` on %[2]s, then `perch retry --fleet --commit %[1]s`.", sanitize.Hash(block.Commit), slot.Holder)
+		"If the commit is not at fault, run `perch hold` on %[2]s, then `perch retry --fleet --commit %[1]s`.", sanitize.ShortHash(block.Commit), slot.Holder)
 }
 
 // explainGroupStillWaiting returns advice if the slot's group cannot continue because the holder is unavailable.
@@ -174,7 +174,7 @@ func findHeldSlots(f fleet.Fleet, name string) []rule.Slot {
 }
 
 func hasNode(f fleet.Fleet, name string) bool {
-	return slices.Contains(f.Silent, name) || slices.ContainsFunc(f.Members, func(m fleet.Member) bool { return m.Name == name })
+	return slices.Contains(f.Uncoordinated, name) || slices.ContainsFunc(f.Members, func(m fleet.Member) bool { return m.Name == name })
 }
 
 // explainNothingToUnlock returns the error message for a name that matches no held slot.
@@ -198,7 +198,7 @@ func explainNothingToUnlock(f fleet.Fleet, name string) string {
 func inspectHolder(f fleet.Fleet, holder string) (alive bool, state string) {
 	i := slices.IndexFunc(f.Members, func(m fleet.Member) bool { return m.Name == holder })
 	switch {
-	case f.Gone[holder]:
+	case f.DeletedHolders[holder]:
 		return false, "deleted from the cluster, so its slot would be taken over anyway"
 	case i < 0:
 		return true, "not in any group, so its state is unknown"

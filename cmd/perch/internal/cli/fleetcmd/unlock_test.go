@@ -56,7 +56,7 @@ func TestUnlockingADegradedNodeUnblocksNoCommit(t *testing.T) {
 	if says := explainCommitStillRefused(f, slot); !strings.Contains(says, "refuse commit b1b1b1b1b1b1") || !strings.Contains(says, "`perch hold` on "+slot.Holder+", then `perch retry --fleet --commit b1b1b1b1b1b1`") {
 		t.Errorf("%q", says)
 	}
-	f.Control.Retry = &rule.Retry{Commit: strings.Repeat("b1", 20), Mark: rule.Mark{Time: time.Now().Add(time.Minute)}}
+	f.Control.Retry = &rule.Retry{Commit: strings.Repeat("b1", 20), OperatorAction: rule.OperatorAction{Time: time.Now().Add(time.Minute)}}
 	if says := explainCommitStillRefused(f, slot); says != "" {
 		t.Errorf("an operator has said so already, and it says %q", says)
 	}
@@ -81,7 +81,7 @@ func TestANodeMayBeNamedLikeASlot(t *testing.T) {
 		t.Errorf("where no node has its name, slot cp-0 is %v", held)
 	}
 	silent := fleetOf("cp-1")
-	silent.Silent = []string{"cp-0"}
+	silent.Uncoordinated = []string{"cp-0"}
 	if held := findHeldSlots(silent, "cp-0"); len(held) != 0 {
 		t.Errorf("node cp-0, whose agent says nothing, holds %v", held)
 	}
@@ -90,19 +90,19 @@ func TestANodeMayBeNamedLikeASlot(t *testing.T) {
 // A node whose group was changed may hold a slot of each. If the cluster goes down between the two, one of them is free already.
 func TestUnlockSaysWhatItHasFreedBeforeItFailed(t *testing.T) {
 	cluster := fakes.NewCluster("cp-1")
-	cluster.Patch(fakes.Nodes+"/cp-1", map[string]any{"metadata": map[string]any{"labels": map[string]any{"perch/group": "cp"}}})
-	c := fleet.Config{Namespace: "perch-system", Transport: fakes.Network{To: cluster, Fate: func(r *http.Request) fakes.Fate {
-		return fakes.Fate{Lost: r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/old-0")}
+	cluster.Patch(fakes.NodesPath+"/cp-1", map[string]any{"metadata": map[string]any{"labels": map[string]any{"perch/group": "cp"}}})
+	c := fleet.Config{Namespace: "perch-system", Transport: fakes.Network{Handler: cluster, InjectFault: func(r *http.Request) fakes.Fault {
+		return fakes.Fault{RequestLost: r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/old-0")}
 	}}}
 	for _, group := range []string{"cp", "old"} {
 		lease := fmt.Sprintf(`{"metadata": {"name": "%[1]s-0", "labels": {"perch/group": %[1]q}}, "spec": {"holderIdentity": "cp-1"}}`, group)
-		answer, err := c.Transport.RoundTrip(httptest.NewRequest(http.MethodPost, fakes.Leases, strings.NewReader(lease)))
+		answer, err := c.Transport.RoundTrip(httptest.NewRequest(http.MethodPost, fakes.LeasesPath, strings.NewReader(lease)))
 		if err != nil || answer.StatusCode != http.StatusOK {
 			t.Fatal(answer, err)
 		}
 	}
 	_, err := Unlock(t.Context(), c, "cp-1", "its disk is gone", true)
-	if err == nil || !strings.Contains(err.Error(), "slot cp-0 of group cp is free") || !strings.Contains(err.Error(), "connection reset") || cluster.Holder(fakes.Leases+"/cp-0") != "" {
+	if err == nil || !strings.Contains(err.Error(), "slot cp-0 of group cp is free") || !strings.Contains(err.Error(), "connection reset") || cluster.Holder(fakes.LeasesPath+"/cp-0") != "" {
 		t.Error(err)
 	}
 }

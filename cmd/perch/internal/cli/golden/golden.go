@@ -23,7 +23,7 @@ import (
 var update = flag.Bool("update", false, "update the golden files")
 
 // AssertFile compares got with the golden file of the given name.
-func File(t *testing.T, file string, got []byte) {
+func AssertFile(t *testing.T, file string, got []byte) {
 	t.Helper()
 	path := filepath.Join("testdata", file)
 	if *update {
@@ -60,13 +60,13 @@ func AssertScreens[T any](t *testing.T, name string, states map[string]T, printT
 			}
 			fmt.Fprintf(&all, "%s %s\n\n%s\n", strings.Repeat("=", width-len(state)-1), state, &screen)
 		}
-		File(t, fmt.Sprintf("%s-%d.txt.golden", name, width), all.Bytes())
+		AssertFile(t, fmt.Sprintf("%s-%d.txt.golden", name, width), all.Bytes())
 	}
 }
 
 // AssertOutput compares the text and JSON output for data with golden files, and checks that the YAML output is
 // equivalent to the JSON.
-func Answer(t *testing.T, name string, data any, printText func(io.Writer) error) {
+func AssertOutput(t *testing.T, name string, data any, printText func(io.Writer) error) {
 	t.Helper()
 	printed := map[string]*bytes.Buffer{"text": {}, "json": {}, "yaml": {}}
 	for format, out := range printed {
@@ -75,8 +75,8 @@ func Answer(t *testing.T, name string, data any, printText func(io.Writer) error
 			t.Fatal(err)
 		}
 	}
-	File(t, name+".txt.golden", printed["text"].Bytes())
-	File(t, name+".json.golden", printed["json"].Bytes())
+	AssertFile(t, name+".txt.golden", printed["text"].Bytes())
+	AssertFile(t, name+".json.golden", printed["json"].Bytes())
 	fromYAML, err := yaml.YAMLToJSON(printed["yaml"].Bytes())
 	if err != nil {
 		t.Fatal(err)

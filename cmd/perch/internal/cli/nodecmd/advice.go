@@ -24,25 +24,25 @@ func (v statusView) describePhase() string {
 	case lifecycle.PhaseChanging:
 		return "a change has been in progress for " + v.formatAge(v.InProgress.Started)
 	case lifecycle.PhaseRollingBack:
-		return "rollback to the last good revision started " + v.formatAge(v.InProgress.Back.Time) + " ago"
+		return "rollback to the last good revision started " + v.formatAge(v.InProgress.Rollback.Time) + " ago"
 	case lifecycle.PhaseDegraded:
-		if v.Confirmed == nil && v.InProgress.Back == nil {
+		if v.Confirmed == nil && v.InProgress.Rollback == nil {
 			return "the node is unhealthy on its first revision, and has no revision to roll back to"
 		}
 		return "the node is unhealthy even on its last good revision"
 	}
 	var text string
 	switch {
-	case v.Unusable() != "":
+	case v.UnusableReason() != "":
 		text = "the node is running its last good revision because it cannot use the latest commit"
-	case v.Wanted == nil:
+	case v.Desired == nil:
 		text = "the node is running its last good revision"
-	case v.Runs():
+	case v.IsDesiredConfirmed():
 		text = "the node is up to date with Git"
 	default:
 		text = "the node is running its last good revision, not the desired one"
 	}
-	if !v.Agent {
+	if !v.AgentRunning {
 		text = "as last recorded, " + text
 	}
 	return text
@@ -61,16 +61,16 @@ func (v statusView) describeHealth() string {
 	text := strings.ToLower(string(v.Health))
 	evidence := v.Evidence
 	notReady := 0
-	if v.Now != nil {
-		evidence = v.Now.Evidence
-		for _, pod := range v.Now.Pods {
+	if v.Live != nil {
+		evidence = v.Live.Evidence
+		for _, pod := range v.Live.Pods {
 			if formatReadiness(pod) == "no" {
 				notReady++
 			}
 		}
 	}
 	if notReady > 0 {
-		text += fmt.Sprintf(", %d of %d Pods not ready", notReady, len(v.Now.Pods))
+		text += fmt.Sprintf(", %d of %d Pods not ready", notReady, len(v.Live.Pods))
 	}
 	if evidence != "" {
 		text += " (source: " + evidence + ")"
@@ -96,56 +96,56 @@ func (v statusView) suggestNextStep() string {
 	case isDegraded && v.Held != nil:
 		return "perch does not touch a held node: repair it, then run `" + v.releaseCommand() + "`"
 	case v.isRollbackPending():
-		return "the node has not reached revision " + sanitize.Hash(v.Held.Revision) + ": `perch rollback` retries and prints the reason; `perch release` cancels the rollback"
+		return "the node has not reached revision " + sanitize.ShortHash(v.Held.Revision) + ": `perch rollback` retries and prints the reason; `perch release` cancels the rollback"
 	case v.isHeldAtOtherRevision():
 		return "push a fix or a revert first, because `" + v.releaseCommand() + "` syncs the node to the latest commit"
 	case v.Held != nil:
 		return v.releaseCommand()
 	// Without the kubelet or the runtime the state of the Pods is unknown, so these cases precede any advice on Pods.
-	case v.Now != nil && !v.Now.Kubelet.Healthy:
+	case v.Live != nil && !v.Live.Kubelet.Healthy:
 		return "check why the kubelet is not responding: `journalctl -u kubelet -e`"
-	case v.Now != nil && !v.Now.Runtime.Healthy:
+	case v.Live != nil && !v.Live.Runtime.Healthy:
 		return "check why the container runtime is not responding, for example with `journalctl -u containerd -e`"
 	case isDegraded:
 		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
 	}
 	for _, r := range v.Rejected {
 		if v.isDesired(r) {
-			return "push a fix or a revert; if the revision was not at fault, run `perch retry " + sanitize.Hash(r.Digest) + "`"
+			return "push a fix or a revert; if the revision was not at fault, run `perch retry " + sanitize.ShortHash(r.Digest) + "`"
 		}
 	}
-	if r := v.BacksOff(v.now); r != nil {
-		return "the revision will be retried automatically; to retry now, run `perch retry " + sanitize.Hash(r.Digest) + "`"
+	if r := v.ActiveBackoff(v.now); r != nil {
+		return "the revision will be retried automatically; to retry now, run `perch retry " + sanitize.ShortHash(r.Digest) + "`"
 	}
-	if v.isWaitingFor(rollout.ForPodHold) {
+	if v.isWaitingFor(rollout.CheckPodHold) {
 		// Suggest releasing only the Pod that blocks the revision. Other operators may rely on the remaining holds.
 		for _, pod := range slices.Sorted(maps.Keys(v.HeldPods)) {
-			if command := "perch release --pod " + pod; strings.Contains(v.Waits.Reason, "`"+command+"`") {
+			if command := "perch release --pod " + pod; strings.Contains(v.Wait.Reason, "`"+command+"`") {
 				return command
 			}
 		}
 	}
 	switch {
-	case v.Unusable() != "":
+	case v.UnusableReason() != "":
 		return "follow the advice in the last error, or push a fix; the node stays unchanged until then"
-	case v.isWaitingFor(rollout.ForSlot):
+	case v.isWaitingFor(rollout.CheckSlot):
 		return "the change starts when a rollout slot is free; `perch fleet status` shows the current holders. If the API server is unreachable without this change, run `perch sync --alone`"
-	case v.isWaitingFor(rollout.ForPeers):
+	case v.isWaitingFor(rollout.CheckPeers):
 		return "the change starts when the other API servers are ready; to start it now, run `perch sync --alone`"
-	case v.isWaitingFor(rollout.ForEtcd):
+	case v.isWaitingFor(rollout.CheckEtcd):
 		return "fix the etcd problem shown above; the change then continues automatically"
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0:
 		return keepOrRepairAdvice + "; `perch plan` shows the diff"
-	case !v.Agent:
+	case !v.AgentRunning:
 		return "run `systemctl enable --now perch` or `perch once`"
-	case v.Health == status.Unhealthy && !v.Changes():
+	case v.Health == status.Unhealthy && !v.IsChanging():
 		return "for details, run `crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e`"
 	}
 	return ""
 }
 
 func (v statusView) isWaitingFor(reason string) bool {
-	return v.Waits != nil && v.Waits.For == reason
+	return v.Wait != nil && v.Wait.Check == reason
 }
 
 // isHeldAtRevision reports whether the node is held as the result of an operator's rollback.
@@ -155,7 +155,7 @@ func (v statusView) isHeldAtRevision() bool {
 
 // isHeldAtOtherRevision reports whether an operator has rolled the node back to a revision other than the desired one.
 func (v statusView) isHeldAtOtherRevision() bool {
-	return v.isHeldAtRevision() && v.Wanted != nil && v.Wanted.Digest != v.Held.Revision
+	return v.isHeldAtRevision() && v.Desired != nil && v.Desired.Digest != v.Held.Revision
 }
 
 // isRollbackPending reports whether an operator has requested a rollback that is neither done nor in progress.

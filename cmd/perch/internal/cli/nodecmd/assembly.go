@@ -13,7 +13,7 @@ import (
 // newAssemblyOptions returns the options for an agent that logs to the command's standard error.
 func newAssemblyOptions(o *cli.Options, cmd *cobra.Command) assembly.Options {
 	stderr := cmd.ErrOrStderr()
-	return assembly.Options{Version: cli.Version, Log: o.Logger(stderr), IsTerminal: terminal.IsTerminal(stderr)}
+	return assembly.Options{Version: cli.Version, Log: o.NewLogger(stderr), IsTerminal: terminal.IsTerminal(stderr)}
 }
 
 // toExitError adds an exit code to an error from package assembly, unless the error is nil or already has one.
@@ -22,8 +22,8 @@ func toExitError(err error) error {
 	case errors.As(err, new(*cli.ExitError)):
 		return err
 	case errors.As(err, new(*assembly.ConfigError)):
-		return cli.Exit(cli.ExitUsage, err)
+		return cli.WithExitCode(cli.ExitUsage, err)
 	default:
-		return cli.Failed(err)
+		return cli.WrapFailure(err)
 	}
 }

@@ -32,14 +32,14 @@ func (v statusView) printCertificates() {
 func (v statusView) printNextRenewal(c certificates.Certificate, due int) {
 	name := describeCertificate(c)
 	if due == 0 {
-		v.PrintField("Certificate", "next expiry is "+v.formatTime(c.Ends)+": "+name)
+		v.PrintField("Certificate", "next expiry is "+v.formatTime(c.NotAfter)+": "+name)
 		return
 	}
-	text := name + " expires " + v.formatTime(c.Ends)
+	text := name + " expires " + v.formatTime(c.NotAfter)
 	color := v.colors.Yellow
 	advice := suggestRenewal(c)
-	if v.now.After(c.Ends) {
-		text = name + " expired " + v.formatTime(c.Ends)
+	if v.now.After(c.NotAfter) {
+		text = name + " expired " + v.formatTime(c.NotAfter)
 		color = v.colors.Red
 		if advice == defaultRenewalAdvice {
 			advice += ". If the API server is down, run perch hold, move their manifests away for 20 s, and run perch release"
@@ -64,7 +64,7 @@ func suggestRenewal(c certificates.Certificate) string {
 		return "Replace the kubeconfig that LoadCredential= in the perch unit refers to (see examples/cluster/README.md in the perch documentation), then run systemctl restart perch"
 	case c.UsedBy == "perch":
 		return "Replace the kubeconfig (see examples/cluster/README.md in the perch documentation)"
-	case c.Authority:
+	case c.IsCA:
 		return "kubeadm does not renew CA certificates; see https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 	}
 	return defaultRenewalAdvice

@@ -13,7 +13,7 @@ import (
 
 // ending is a certificate of kubeadm that ends at this time after golden.Now.
 func ending(file, usedBy string, in time.Duration) certificates.Certificate {
-	return certificates.Certificate{File: file, UsedBy: usedBy, Ends: golden.Now.Add(in), RenewBy: golden.Now.Add(in - 30*24*time.Hour)}
+	return certificates.Certificate{File: file, UsedBy: usedBy, NotAfter: golden.Now.Add(in), RenewBy: golden.Now.Add(in - 30*24*time.Hour)}
 }
 
 func TestTheScreenSaysWhenACertificateEnds(t *testing.T) {
@@ -22,7 +22,7 @@ func TestTheScreenSaysWhenACertificateEnds(t *testing.T) {
 		return ending("/pki/apiserver.crt", "kube-system/kube-apiserver", in)
 	}
 	authority := ending("/pki/ca.crt", "kube-system/kube-apiserver", 29*day)
-	authority.Authority = true
+	authority.IsCA = true
 	for name, tt := range map[string]struct {
 		all   []certificates.Certificate
 		wants string
@@ -48,7 +48,7 @@ func TestTheScreenSaysWhenACertificateEnds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out strings.Builder
-			statusView{Node: status.Node{Certificates: tt.all}, FieldWriter: terminal.NewFieldWriter(&out, 0, ""), now: golden.Now, colors: terminal.NewPaint(&out)}.printCertificates()
+			statusView{Node: status.Node{Certificates: tt.all}, FieldWriter: terminal.NewFieldWriter(&out, 0, ""), now: golden.Now, colors: terminal.NewColorizer(&out)}.printCertificates()
 			if out.String() != tt.wants {
 				t.Errorf("got  %s\nwant %s", out.String(), tt.wants)
 			}

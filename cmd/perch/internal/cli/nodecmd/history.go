@@ -21,11 +21,11 @@ import (
 const minWideHistoryColumns = 120
 
 // historyEntry formats one change for the history table.
-type historyEntry state.PastChange
+type historyEntry state.HistoryEntry
 
 // NewHistoryCommand returns the history command.
 func NewHistoryCommand(o *cli.Options) *cobra.Command {
-	return cli.WithOutput(o, &cobra.Command{
+	return cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "history",
 		Short: "Show the revision history of this node",
 		Long: `List the changes on this node, newest first, with their commit, author, subject,
@@ -43,32 +43,32 @@ This command works without a running agent or an API server.`,
 			if err != nil {
 				return err
 			}
-			var history state.Past
-			if err := api.Dial(c.Socket).Get(cmd.Context(), "history", &history); err != nil {
-				if history, err = state.ReadPast(c.State.Dir, c.Node.Name); err != nil {
-					return cli.Failed(err)
+			var history state.History
+			if err := api.NewClient(c.Socket).Get(cmd.Context(), "history", &history); err != nil {
+				if history, err = state.ReadHistory(c.State.Dir, c.Node.Name); err != nil {
+					return cli.WrapFailure(err)
 				}
 			}
-			return cli.Failed(o.Print(cmd.OutOrStdout(), history, newHistoryPrinter(history)))
+			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), history, newHistoryPrinter(history)))
 		},
 	})
 }
 
 // newHistoryPrinter returns a function that prints the history at the terminal width of its output.
-func newHistoryPrinter(history state.Past) func(io.Writer) error {
+func newHistoryPrinter(history state.History) func(io.Writer) error {
 	return terminal.WithWidth(func(width int, out io.Writer) error { return printHistory(history, width, out) })
 }
 
 // printHistory prints the history as a table for a terminal of the given width. A width of zero means no limit.
-func printHistory(history state.Past, width int, out io.Writer) error {
+func printHistory(history state.History, width int, out io.Writer) error {
 	w := &terminal.Writer{Out: out}
-	if len(history.Revisions)+len(history.Kept) == 0 {
+	if len(history.Revisions)+len(history.Stored) == 0 {
 		w.Printf("No changes recorded for node %s.\n", history.Node)
 		return w.Err
 	}
 	rows := [][]string{{" ", "DIGEST", "COMMIT", "STARTED (UTC)", "KIND", "OUTCOME", "DURATION", "API DOWN", "AUTHOR", "SUBJECT"}}
 	var entries []historyEntry
-	for _, change := range slices.Concat(history.Revisions, history.Kept) {
+	for _, change := range slices.Concat(history.Revisions, history.Stored) {
 		e := historyEntry(change)
 		entries = append(entries, e)
 		rows = append(rows, e.formatRow())
@@ -85,7 +85,7 @@ func printHistory(history state.Past, width int, out io.Writer) error {
 			continue
 		}
 		e := entries[i-1]
-		for _, detail := range []string{sanitize.OneLine(e.Trigger.Text()), e.formatReason()} {
+		for _, detail := range []string{sanitize.OneLine(e.Trigger.Describe()), e.formatReason()} {
 			if detail != "" {
 				w.Printf("%s\n", truncateMiddle("     "+detail, width))
 			}
@@ -129,7 +129,7 @@ func (e historyEntry) formatMarker() string {
 	switch {
 	case e.Running:
 		return "*"
-	case e.Kept:
+	case e.Stored:
 		return " "
 	default:
 		return "x"
@@ -151,11 +151,11 @@ func (e historyEntry) formatDuration() string {
 }
 
 func (e historyEntry) formatDowntime() string {
-	if e.Away == nil {
+	if e.Downtime == nil {
 		return "-"
 	}
-	text := e.Away.Total.Duration().Round(100 * time.Millisecond).String()
-	if e.Away.Partly {
+	text := e.Downtime.Total.Duration().Round(100 * time.Millisecond).String()
+	if e.Downtime.Partial {
 		text = "≥" + text
 	}
 	return text
@@ -166,7 +166,7 @@ func truncateMiddle(line string, width int) string {
 	if width == 0 || utf8.RuneCountInString(line) <= width {
 		return line
 	}
-	return sanitize.Middle(line, width)
+	return sanitize.TruncateMiddle(line, width)
 }
 
 // truncateEnd shortens line to width characters by removing its end. A width of zero means no limit.

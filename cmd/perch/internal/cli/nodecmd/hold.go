@@ -14,7 +14,7 @@ import (
 // NewHoldCommand returns the hold command.
 func NewHoldCommand(o *cli.Options) *cobra.Command {
 	var request api.Request
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use: "hold",
 		// Flux and other tools call this operation "suspend".
 		Aliases: []string{"suspend"},
@@ -48,7 +48,7 @@ content does not matter. Both methods require root.`,
 				route:      "hold",
 				request:    request,
 				lockFree:   true,
-				runLocally: func(n control.Node) (control.Done, error) { return n.Hold(request.Pod, request.Reason) },
+				runLocally: func(n control.Node) (control.CommandResult, error) { return n.Hold(request.Pod, request.Reason) },
 			})
 		},
 	})
@@ -61,7 +61,7 @@ content does not matter. Both methods require root.`,
 func NewReleaseCommand(o *cli.Options) *cobra.Command {
 	var request api.Request
 	var wait bool
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:     "release",
 		Aliases: []string{"resume"},
 		Short:   "Resume changes after a hold or rollback",
@@ -86,7 +86,7 @@ With --wait, the exit codes of "perch sync --wait" also apply.`,
 				route:      "release",
 				request:    request,
 				wait:       wait,
-				runLocally: func(n control.Node) (control.Done, error) { return n.Release(request.Pod) },
+				runLocally: func(n control.Node) (control.CommandResult, error) { return n.Release(request.Pod) },
 			})
 		},
 	})

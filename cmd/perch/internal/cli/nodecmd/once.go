@@ -19,7 +19,7 @@ const statusFlushTimeout = 2 * time.Minute
 // NewOnceCommand returns the once command.
 func NewOnceCommand(o *cli.Options) *cobra.Command {
 	var alone, repairDrift bool
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "once",
 		Short: "Sync this node once and exit",
 		Long: `Run a single sync, as "perch run" does at each poll: resume any interrupted change,
@@ -43,7 +43,7 @@ Exit codes:
   perch once -o json | jq -r .outcome`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := o.Load()
+			c, err := o.LoadConfig()
 			if err != nil {
 				return err
 			}
@@ -60,7 +60,7 @@ Exit codes:
 			var result SyncResult
 			n.Agent.Publish = func(now status.Node, synced bool) {
 				if synced {
-					result = SyncResult(assembly.ResultOf(now))
+					result = SyncResult(assembly.NewSyncResult(now))
 				}
 			}
 			outcome, _ := n.Agent.Sync(cmd.Context()) // The agent has already logged the error.
@@ -73,7 +73,7 @@ Exit codes:
 			if code := cli.ExitCode(outcome); err == nil && code != cli.ExitOK {
 				return &cli.ExitError{Code: code} // The agent has already logged the error.
 			}
-			return cli.Failed(err)
+			return cli.WrapFailure(err)
 		},
 	})
 	addSyncFlags(cmd, &alone, &repairDrift)

@@ -28,7 +28,7 @@ type operation struct {
 	// wait is true if the command waits for the outcome of the next sync.
 	wait bool
 	// runLocally performs the operation when no agent is running.
-	runLocally func(control.Node) (control.Done, error)
+	runLocally func(control.Node) (control.CommandResult, error)
 	// lockFree is true if runLocally is idempotent and needs no lock, so that it can also bypass an unresponsive agent.
 	lockFree bool
 }
@@ -56,30 +56,30 @@ func rejectEmptyArgs(validate cobra.PositionalArgs) cobra.PositionalArgs {
 // runOperation sends op to the agent, or performs it locally if no agent is running. The error has the code
 // ExitRefused if the operation would not have the intended effect, and ExitFailed if it failed.
 func runOperation(cmd *cobra.Command, c config.AgentConfiguration, op operation) (OperationResult, error) {
-	client := api.Dial(c.Socket)
+	client := api.NewClient(c.Socket)
 	if op.wait {
 		defer showProgress(cmd.Context(), client, cmd.ErrOrStderr())()
 	}
 	response, err := client.Do(cmd.Context(), op.route, op.request, op.wait)
-	isUnresponsive := errors.Is(err, api.ErrSilent)
+	isUnresponsive := errors.Is(err, api.ErrNoResponse)
 	canRunLocally := errors.Is(err, api.ErrNoAgent) || op.lockFree && isUnresponsive
 	switch {
 	case err == nil:
 		return OperationResult{Response: response, Agent: true}, nil
 	case errors.Is(err, api.ErrRefused):
-		return OperationResult{}, cli.Exit(cli.ExitRefused, err)
+		return OperationResult{}, cli.WithExitCode(cli.ExitRefused, err)
 	case !canRunLocally:
-		return OperationResult{}, cli.Failed(err)
+		return OperationResult{}, cli.WrapFailure(err)
 	}
-	done, err := op.runLocally(assembly.SteerNode(c))
+	done, err := op.runLocally(assembly.NewControlNode(c))
 	if errors.As(err, new(*control.ConflictError)) {
 		// Wrap the error so that the message matches the one that an agent would return.
-		return OperationResult{}, cli.Exit(cli.ExitRefused, fmt.Errorf("%w: %w", api.ErrRefused, err))
+		return OperationResult{}, cli.WithExitCode(cli.ExitRefused, fmt.Errorf("%w: %w", api.ErrRefused, err))
 	}
 	if isUnresponsive {
 		done.Message += "; the agent is not responding and will honor this when it recovers (check systemctl status perch)"
 	}
-	return OperationResult{Response: api.Response{Done: done}, Agent: isUnresponsive}, cli.Failed(err)
+	return OperationResult{Response: api.Response{CommandResult: done}, Agent: isUnresponsive}, cli.WrapFailure(err)
 }
 
 func (r OperationResult) printText(out io.Writer) error {
@@ -110,11 +110,11 @@ func runAndPrintOperation(o *cli.Options, cmd *cobra.Command, op operation) erro
 	err = o.Print(cmd.OutOrStdout(), result, result.printText)
 	switch {
 	case err != nil:
-		return cli.Failed(err)
+		return cli.WrapFailure(err)
 	case result.Result != nil:
 		return SyncResult(*result.Result).toExitError()
 	case op.wait:
-		return cli.Failed(errors.New("the request was saved, but cannot wait for an outcome because no agent is running; run `perch once` to sync"))
+		return cli.WrapFailure(errors.New("the request was saved, but cannot wait for an outcome because no agent is running; run `perch once` to sync"))
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ import (
 
 // NewPlanCommand returns the plan command.
 func NewPlanCommand(o *cli.Options) *cobra.Command {
-	return cli.WithOutput(o, &cobra.Command{
+	return cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "plan",
 		Short: "Preview the changes that the next sync would make",
 		Long: `Fetch, render and validate the latest commit, and compare it with the manifests on
@@ -46,15 +46,15 @@ Exit codes:
   perch plan -o json | jq -r '.changes[] | select(.restarts) | .pod'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := o.Load()
+			c, err := o.LoadConfig()
 			if err != nil {
 				return err
 			}
 			p, err := makePreview(cmd.Context(), c, o, cmd.ErrOrStderr())
 			if err != nil {
-				return cli.Exit(cli.ExitCode(agent.OutcomeOf(err)), err)
+				return cli.WithExitCode(cli.ExitCode(agent.OutcomeOf(err)), err)
 			}
-			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), p, terminal.WithWidth(p.printText))), p.toExitError())
+			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), p, terminal.WithWidth(p.printText))), p.toExitError())
 		},
 	})
 }
@@ -63,7 +63,7 @@ Exit codes:
 func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Options, progressOut io.Writer) (p Preview, err error) {
 	meter := terminal.NewMeter(progressOut, "fetched %d of %d Git objects", 0)
 	defer meter.Clear()
-	n, err := assembly.Assemble(c, assembly.Options{Version: cli.Version, Log: o.Logger(io.Discard), ReadOnly: true, OnFetchProgress: meter.Set})
+	n, err := assembly.Assemble(c, assembly.Options{Version: cli.Version, Log: o.NewLogger(io.Discard), ReadOnly: true, OnFetchProgress: meter.Set})
 	if err != nil {
 		return p, err
 	}
@@ -78,7 +78,7 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 	}
 	p = newPreview(c.Node.Name, polled.Revision, planned)
 	var agentStatus status.Node
-	if err := api.Dial(c.Socket).Get(ctx, "status", &agentStatus); err == nil {
+	if err := api.NewClient(c.Socket).Get(ctx, "status", &agentStatus); err == nil {
 		p.addAgentState(agentStatus)
 	}
 	return p, nil
@@ -94,14 +94,14 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 		Outcome: planned.Outcome,
 		Changes: []explain.Change{},
 	}
-	if planned.Why != nil {
-		p.Error = planned.Why.Error()
+	if planned.Err != nil {
+		p.Error = planned.Err.Error()
 	}
-	for _, failure := range planned.Against {
+	for _, failure := range planned.Objections {
 		switch {
-		case failure.For == rollout.ForBlocked:
+		case failure.Check == rollout.CheckBlocked:
 			p.BlockReason = failure.Reason
-		case failure.Refuses != nil:
+		case failure.Refusal != nil:
 			p.RefusalReason = failure.Reason
 		case p.WaitReason == "":
 			// Report only the first wait reason, as the agent does.
@@ -112,15 +112,15 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 		p.VolumeDrift = append(p.VolumeDrift, newVolumeDrift(drift))
 	}
 	p.Warnings = planned.Warnings
-	p.UpgradeAdvice = guard.BeforeUpgrade(planned.InPlace)
+	p.UpgradeAdvice = guard.UpgradeAdvice(planned.InPlace)
 	for _, change := range planned.Changes {
-		description := explain.Of(change)
+		description := explain.DescribeChange(change)
 		if change.New == nil && revision.Manifests.Of(change.File) != nil {
-			description.Why = explain.StandInReason
+			description.Reason = explain.StandInReason
 		}
 		p.Changes = append(p.Changes, description)
 	}
-	p.Downtimes = explain.Downtimes(planned.Changes)
+	p.Downtimes = explain.EstimateDowntimes(planned.Changes)
 	return p
 }
 
@@ -132,16 +132,16 @@ func (p *Preview) addAgentState(agentStatus status.Node) {
 	}
 	last := agentStatus.LastSync
 	isSameCommit := last != nil && last.Commit == p.Commit
-	isSameRevision := agentStatus.Wanted != nil && agentStatus.Wanted.Digest == p.Digest
+	isSameRevision := agentStatus.Desired != nil && agentStatus.Desired.Digest == p.Digest
 	if !isSameCommit || !isSameRevision {
 		return
 	}
-	isRefusedRemotely := last.Refused != nil && (last.Refused.Reason == state.ReasonElsewhere || last.Refused.Reason == state.ReasonImage)
+	isRefusedRemotely := last.Refusal != nil && (last.Refusal.Reason == state.ReasonBlockedElsewhere || last.Refusal.Reason == state.ReasonImage)
 	switch {
-	case agentStatus.Waits != nil && rollout.DependsOnOtherNodes(*agentStatus.Waits):
+	case agentStatus.Wait != nil && rollout.DependsOnOtherNodes(*agentStatus.Wait):
 		p.Outcome = lifecycle.Held
 		p.Error = last.Error
-		p.WaitReason = agentStatus.Waits.Reason
+		p.WaitReason = agentStatus.Wait.Reason
 	case isRefusedRemotely:
 		p.Outcome = lifecycle.Refused
 		p.Error = last.Error

@@ -10,10 +10,10 @@ import (
 
 // printPods prints a table of the static Pods, followed by notes about them.
 func (v statusView) printPods() {
-	if v.Now == nil {
+	if v.Live == nil {
 		return
 	}
-	if len(v.Now.Pods) == 0 {
+	if len(v.Live.Pods) == 0 {
 		v.Printf("\nNo static Pods found.\n")
 		return
 	}
@@ -23,14 +23,14 @@ func (v statusView) printPods() {
 		digestColumn = 5
 	)
 	rows := [][]string{{"WAVE", "POD", "READY", "RESTARTS", "AGE", "DIGEST"}}
-	for _, pod := range v.Now.Pods {
+	for _, pod := range v.Live.Pods {
 		rows = append(rows, []string{
 			strconv.Itoa(pod.Wave),
 			pod.Pod,
 			formatReadiness(pod),
 			strconv.Itoa(int(pod.Restarts)),
 			v.formatAge(pod.Since),
-			state.Origin{Digest: pod.Wanted}.Short(),
+			state.Origin{Digest: pod.DesiredDigest}.Short(),
 		})
 	}
 	v.Printf("\n")
@@ -47,9 +47,9 @@ func (v statusView) printPods() {
 // listPodNotes returns the reasons why Pods are not ready, and any other notes about them, without duplicates.
 func (v statusView) listPodNotes() []string {
 	var reasons []terminal.Reason
-	for _, pod := range v.Now.Pods {
+	for _, pod := range v.Live.Pods {
 		reasons = append(reasons,
-			terminal.Reason{Subject: pod.Pod, Message: pod.Why},
+			terminal.Reason{Subject: pod.Pod, Message: pod.Reason},
 			terminal.Reason{Subject: pod.Pod, Message: formatPodNote(pod)})
 	}
 	return terminal.SummarizeReasons(reasons)
@@ -68,12 +68,12 @@ func formatReadiness(pod health.PodReport) string {
 
 // formatPodNote returns a note about a Pod that is unrelated to its readiness, or an empty string.
 func formatPodNote(pod health.PodReport) string {
-	runningDigest := state.Origin{Digest: pod.Running}.Short()
-	isOutdated := runningDigest != "" && pod.Running != pod.Wanted
+	runningDigest := state.Origin{Digest: pod.RunningDigest}.Short()
+	isOutdated := runningDigest != "" && pod.RunningDigest != pod.DesiredDigest
 	switch {
 	case !pod.Owned:
 		return "not written by perch"
-	case isOutdated && pod.Why == "":
+	case isOutdated && pod.Reason == "":
 		return "the running Pod has digest " + runningDigest
 	}
 	return pod.Note

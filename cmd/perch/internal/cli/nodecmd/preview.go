@@ -68,17 +68,17 @@ func (p Preview) listBlockers() []string {
 // last, so that a long diff does not push it off the screen.
 func (p Preview) printText(width int, out io.Writer) error {
 	w := &terminal.Writer{Out: out}
-	colors := terminal.NewPaint(out)
+	colors := terminal.NewColorizer(out)
 	printWrapped := func(format string, args ...any) {
 		for line := range strings.Lines(fmt.Sprintf(format, args...)) {
 			w.Printf("%s\n", strings.Join(terminal.Wrap(strings.TrimRight(line, "\n"), width), "\n"))
 		}
 	}
-	printWrapped("Commit %s  %s", sanitize.Hash(p.Commit), p.Subject)
-	printWrapped("Revision %s for node %s", sanitize.Hash(p.Digest), p.Node)
+	printWrapped("Commit %s  %s", sanitize.ShortHash(p.Commit), p.Subject)
+	printWrapped("Revision %s for node %s", sanitize.ShortHash(p.Digest), p.Node)
 	for _, drift := range p.VolumeDrift {
 		printWrapped("\n%s", drift.summary)
-		w.Printf("%s", colors.Diff(drift.Diff))
+		w.Printf("%s", colors.ColorizeDiff(drift.Diff))
 	}
 	var restarts, starts, stops int
 	files := map[string]bool{}
@@ -93,8 +93,8 @@ func (p Preview) printText(width int, out io.Writer) error {
 			starts++
 		}
 		files[change.File] = true
-		printWrapped("\n%s: Pod %s %s; %s", change.File, change.Pod, change.Effect(), change.Why)
-		w.Printf("%s", colors.Diff(change.Diff))
+		printWrapped("\n%s: Pod %s %s; %s", change.File, change.Pod, change.Effect(), change.Reason)
+		w.Printf("%s", colors.ColorizeDiff(change.Diff))
 	}
 	switch {
 	case len(p.Changes) > 0:

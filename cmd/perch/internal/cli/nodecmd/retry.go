@@ -17,7 +17,7 @@ import (
 func NewRetryCommand(o *cli.Options) *cobra.Command {
 	var wait bool
 	var fleetOptions fleetcmd.RetryOptions
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "retry [DIGEST]",
 		Short: "Retry rolled-back revisions",
 		Long: `Clear the block, backoff or image pull failure of a revision on this node, or of
@@ -59,7 +59,7 @@ With --wait, the exit codes of "perch sync --wait" also apply.`,
 				route:      "retry",
 				request:    request,
 				wait:       wait,
-				runLocally: func(n control.Node) (control.Done, error) { return retryLocally(n, request.Digest) },
+				runLocally: func(n control.Node) (control.CommandResult, error) { return retryLocally(n, request.Digest) },
 			})
 		},
 	})
@@ -69,8 +69,8 @@ With --wait, the exit codes of "perch sync --wait" also apply.`,
 }
 
 // retryLocally unblocks revisions by updating the stored state directly, while holding the agent's lock.
-func retryLocally(n control.Node, digestPrefix string) (done control.Done, err error) {
-	digest, done, err := n.Retriable(digestPrefix)
+func retryLocally(n control.Node, digestPrefix string) (done control.CommandResult, err error) {
+	digest, done, err := n.FindRetriable(digestPrefix)
 	if err != nil {
 		return done, err
 	}

@@ -23,7 +23,7 @@ func NewRollbackCommand(o *cli.Options) *cobra.Command {
 	var request api.Request
 	var overrides []string
 	var wait bool
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "rollback [DIGEST]",
 		Short: "Roll back to a retained revision and hold the node there",
 		Long: `Roll this node back to the previous revision, or to the retained revision whose
@@ -70,13 +70,13 @@ Exit codes:
 				request.To = args[0]
 			}
 			if request.Overrides, err = parseOverrides(overrides); err != nil {
-				return cli.Exit(cli.ExitUsage, err)
+				return cli.WithExitCode(cli.ExitUsage, err)
 			}
 			result, err := runOperation(cmd, c, operation{
 				route:   "rollback",
 				request: request,
 				wait:    wait,
-				runLocally: func(n control.Node) (control.Done, error) {
+				runLocally: func(n control.Node) (control.CommandResult, error) {
 					return n.Rollback(request.To, request.Reason, request.Overrides)
 				},
 			})
@@ -85,7 +85,7 @@ Exit codes:
 			}
 			if !result.Agent {
 				if result.Result, err = rollBackLocally(o, cmd); err != nil {
-					return cli.Failed(fmt.Errorf("%w; the request was saved (%s) and the agent will apply it on its next sync; to cancel it, run `perch release`", err, result.Message))
+					return cli.WrapFailure(fmt.Errorf("%w; the request was saved (%s) and the agent will apply it on its next sync; to cancel it, run `perch release`", err, result.Message))
 				}
 			}
 			return printRollback(o, cmd, result)
@@ -116,7 +116,7 @@ func parseOverrides(values []string) ([]nodeselect.Override, error) {
 
 // rollBackLocally performs the saved rollback request in this process. It is used when no agent is running.
 func rollBackLocally(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
-	c, err := o.Load() // A change requires a fully valid configuration.
+	c, err := o.LoadConfig() // A change requires a fully valid configuration.
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func rollBackLocally(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 	if result.Err != nil {
 		now.LastSync.Error = result.Err.Error()
 	}
-	return new(assembly.ResultOf(now)), cli.Failed(n.Close())
+	return new(assembly.NewSyncResult(now)), cli.WrapFailure(n.Close())
 }
 
 // printRollback prints the result of a rollback. It returns nil if the node is running the requested revision,
@@ -145,7 +145,7 @@ func printRollback(o *cli.Options, cmd *cobra.Command, result OperationResult) e
 	}
 	err := o.Print(cmd.OutOrStdout(), result, result.printText)
 	if err != nil || syncResult == nil {
-		return cli.Failed(err)
+		return cli.WrapFailure(err)
 	}
 	// During an unfinished change, the confirmed revision may be one that the node has not returned to yet.
 	isUnfinished := syncResult.Outcome == lifecycle.Degraded || syncResult.Outcome == lifecycle.Interrupted
@@ -154,5 +154,5 @@ func printRollback(o *cli.Options, cmd *cobra.Command, result OperationResult) e
 	}
 	return cmp.Or(
 		SyncResult(*syncResult).toExitError(),
-		cli.Failed(errors.New("the node is not running the requested revision; run `perch status` for details")))
+		cli.WrapFailure(errors.New("the node is not running the requested revision; run `perch status` for details")))
 }

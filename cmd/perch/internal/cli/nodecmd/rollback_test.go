@@ -18,7 +18,7 @@ func TestAnInterruptedRollbackIsNoSuccess(t *testing.T) {
 	cmd := &cobra.Command{}
 	cmd.SetOut(io.Discard)
 	target := golden.OldRevision
-	a := OperationResult{Response: api.Response{Done: control.Done{Target: &target}, Result: &api.Result{Outcome: "Interrupted", Digest: target.Digest, Error: "stopped in the middle"}}}
+	a := OperationResult{Response: api.Response{CommandResult: control.CommandResult{Target: &target}, Result: &api.Result{Outcome: "Interrupted", Digest: target.Digest, Error: "stopped in the middle"}}}
 	coded, is := errors.AsType[*cli.ExitError](printRollback(&cli.Options{Output: "text"}, cmd, a))
 	if !is || coded.Code != cli.ExitFailed {
 		t.Errorf("%+v", coded)

@@ -37,7 +37,7 @@ systemd. Use --log-format to override this.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Daemon = true
-			service := &assembly.Service{ConfigPath: o.Config, LoadConfig: o.Load, Options: newAssemblyOptions(o, cmd)}
+			service := &assembly.Service{ConfigPath: o.ConfigPath, LoadConfig: o.LoadConfig, Options: newAssemblyOptions(o, cmd)}
 			return toExitError(service.Run(cmd.Context()))
 		},
 	}

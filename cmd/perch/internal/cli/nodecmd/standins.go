@@ -24,22 +24,22 @@ func (v statusView) printStandIns() {
 func (v statusView) describeStandIn(s state.StandIn) (string, terminal.ColorFunc) {
 	switch {
 	case s.Problem != "":
-		return s.Pod + " for " + s.For + ": " + s.Problem, v.colors.Red
-	case s.Runs && v.isStandInUnhealthy(s):
-		return s.Pod + " is standing in for " + s.For + " and is unhealthy. Push a fix, and run `systemctl restart kubelet` once it is applied: " +
+		return s.Pod + " for " + s.Selector + ": " + s.Problem, v.colors.Red
+	case s.Running && v.isStandInUnhealthy(s):
+		return s.Pod + " is standing in for " + s.Selector + " and is unhealthy. Push a fix, and run `systemctl restart kubelet` once it is applied: " +
 			"a kubelet that started without its API server does not terminate Pods", v.colors.Red
-	case s.Runs:
-		return s.Pod + " is standing in for " + s.For + " until the regular Pod is back", v.colors.Yellow
+	case s.Running:
+		return s.Pod + " is standing in for " + s.Selector + " until the regular Pod is back", v.colors.Yellow
 	default:
-		return s.Pod + " is ready to stand in for " + s.For, terminal.NoColor
+		return s.Pod + " is ready to stand in for " + s.Selector, terminal.NoColor
 	}
 }
 
 func (v statusView) isStandInUnhealthy(s state.StandIn) bool {
-	if v.Now == nil {
+	if v.Live == nil {
 		return false
 	}
-	return slices.ContainsFunc(v.Now.Pods, func(pod health.PodReport) bool {
+	return slices.ContainsFunc(v.Live.Pods, func(pod health.PodReport) bool {
 		return pod.Pod == s.Pod && formatReadiness(pod) == "no"
 	})
 }

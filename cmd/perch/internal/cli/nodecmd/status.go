@@ -26,7 +26,7 @@ const watchRetryDelay = 2 * time.Second
 // NewStatusCommand returns the status command.
 func NewStatusCommand(o *cli.Options) *cobra.Command {
 	var watch bool
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "status",
 		Short: "Show the status of this node",
 		Long: `Show the running and desired revisions, the health of the node, the change in
@@ -52,13 +52,13 @@ runs exactly that manifest and is healthy.`,
 				return err
 			}
 			if watch {
-				return cli.Failed(watchStatus(o, cmd, c))
+				return cli.WrapFailure(watchStatus(o, cmd, c))
 			}
 			current, err := getStatus(cmd.Context(), c)
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
-			return cli.Failed(o.Print(cmd.OutOrStdout(), current, newStatusPrinter(current)))
+			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), current, newStatusPrinter(current)))
 		},
 	})
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "print the status again whenever it changes, until interrupted")
@@ -68,7 +68,7 @@ runs exactly that manifest and is healthy.`,
 // getStatus requests the status from the agent, and falls back to the state on disk if no agent responds.
 func getStatus(ctx context.Context, c config.AgentConfiguration) (status.Node, error) {
 	var current status.Node
-	if err := api.Dial(c.Socket).Get(ctx, "status", &current); err == nil {
+	if err := api.NewClient(c.Socket).Get(ctx, "status", &current); err == nil {
 		return current, nil
 	}
 	if ctx.Err() != nil {
@@ -100,7 +100,7 @@ func watchStatus(o *cli.Options, cmd *cobra.Command, c config.AgentConfiguration
 		return o.Print(out, current, newStatusPrinter(current))
 	}
 	for ctx.Err() == nil {
-		err := api.Dial(c.Socket).Watch(ctx, func(data json.RawMessage) error {
+		err := api.NewClient(c.Socket).Watch(ctx, func(data json.RawMessage) error {
 			var current status.Node
 			if err := json.Unmarshal(data, &current); err != nil {
 				return err
@@ -108,7 +108,7 @@ func watchStatus(o *cli.Options, cmd *cobra.Command, c config.AgentConfiguration
 			return printUpdate(current)
 		})
 		// An unresponsive agent either stops or recovers, so the next attempt handles it.
-		if !errors.Is(err, api.ErrSilent) {
+		if !errors.Is(err, api.ErrNoResponse) {
 			current, err := getStatus(ctx, c)
 			if err == nil {
 				err = printUpdate(current)
@@ -117,7 +117,7 @@ func watchStatus(o *cli.Options, cmd *cobra.Command, c config.AgentConfiguration
 				return err
 			}
 		}
-		wait.For(ctx, watchRetryDelay)
+		wait.Sleep(ctx, watchRetryDelay)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 		Node:        node,
 		FieldWriter: terminal.NewFieldWriter(out, width, "perch status -o json"),
 		now:         now,
-		colors:      terminal.NewPaint(out),
+		colors:      terminal.NewColorizer(out),
 	}
 	v.PrintField("Node", v.Name)
 	v.printPhase()
@@ -60,7 +60,7 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 	v.printStaticPodURL()
 	v.printStandIns()
 	v.printCertificates()
-	v.PrintColoredField("Upgrades", v.Upgrade, v.colors.Yellow)
+	v.PrintColoredField("Upgrades", v.UpgradeAdvice, v.colors.Yellow)
 	v.PrintColoredField("Next", v.suggestNextStep(), v.colors.Yellow)
 	v.printPods()
 	return v.Err
@@ -80,8 +80,8 @@ func (v statusView) isUsingMirror() bool {
 }
 
 func (v statusView) phaseColor() terminal.ColorFunc {
-	isUpToDate := v.Unusable() == "" && (v.Wanted == nil || v.Runs())
-	isLive := v.Agent && !v.isUsingMirror()
+	isUpToDate := v.UnusableReason() == "" && (v.Desired == nil || v.IsDesiredConfirmed())
+	isLive := v.AgentRunning && !v.isUsingMirror()
 	switch {
 	case v.State == lifecycle.PhaseDegraded, v.State == lifecycle.PhaseRollingBack:
 		return v.colors.Red
@@ -104,25 +104,25 @@ func (v statusView) printRevisions() {
 		v.PrintField(confirmedLabel, formatRevision(*v.Confirmed))
 	}
 	switch {
-	case v.Unusable() != "":
-		commit := strings.TrimSpace("commit " + sanitize.Hash(v.Newest.Commit) + "  " + v.Newest.Subject)
+	case v.UnusableReason() != "":
+		commit := strings.TrimSpace("commit " + sanitize.ShortHash(v.Newest.Commit) + "  " + v.Newest.Subject)
 		v.PrintColoredField("Target", commit+" (unusable on this node)", v.colors.Red)
-	case v.Wanted == nil:
+	case v.Desired == nil:
 		v.PrintField("Target", "not known yet")
-	case v.Runs() && v.Wanted.Commit == v.Confirmed.Commit:
+	case v.IsDesiredConfirmed() && v.Desired.Commit == v.Confirmed.Commit:
 		v.PrintField("Target", "same revision")
-	case v.Runs():
-		v.PrintField("Target", "same revision, from commit "+v.Wanted.ShortCommit()+"  "+v.Wanted.Subject)
+	case v.IsDesiredConfirmed():
+		v.PrintField("Target", "same revision, from commit "+v.Desired.ShortCommit()+"  "+v.Desired.Subject)
 	default:
-		v.PrintField("Target", formatRevision(*v.Wanted))
+		v.PrintField("Target", formatRevision(*v.Desired))
 	}
 	change := v.InProgress
 	if change == nil {
 		return
 	}
-	if v.Wanted == nil || v.Wanted.Digest != change.To.Digest {
+	if v.Desired == nil || v.Desired.Digest != change.To.Digest {
 		label := "Applying"
-		if change.Back != nil {
+		if change.Rollback != nil {
 			label = "Attempted"
 		}
 		v.PrintField(label, formatRevision(change.To))
@@ -146,17 +146,17 @@ func (v statusView) printHolds() {
 }
 
 func (v statusView) printWaitReason() {
-	if v.Waits == nil {
+	if v.Wait == nil {
 		return
 	}
-	reason := v.Waits.Reason
-	isNodeHold := v.isWaitingFor(rollout.ForHold) && v.Held != nil
-	if isNodeHold && v.Wanted != nil {
+	reason := v.Wait.Reason
+	isNodeHold := v.isWaitingFor(rollout.CheckHold) && v.Held != nil
+	if isNodeHold && v.Desired != nil {
 		// The Held field already shows the reason for the hold.
-		reason = "revision " + v.Wanted.Short() + " is waiting for the hold to be released"
+		reason = "revision " + v.Desired.Short() + " is waiting for the hold to be released"
 	}
-	if remaining := v.Waits.Until.Sub(v.now); !v.Waits.Until.IsZero() && remaining > 0 {
-		reason += ", in " + window.Span(remaining)
+	if remaining := v.Wait.Until.Sub(v.now); !v.Wait.Until.IsZero() && remaining > 0 {
+		reason += ", in " + window.FormatDuration(remaining)
 	}
 	v.PrintColoredField("Waiting", reason, v.colors.Yellow)
 }
@@ -164,7 +164,7 @@ func (v statusView) printWaitReason() {
 func (v statusView) formatHold(h state.Hold) string {
 	var parts []string
 	if h.Revision != "" {
-		parts = append(parts, "at revision "+sanitize.Hash(h.Revision))
+		parts = append(parts, "at revision "+sanitize.ShortHash(h.Revision))
 	}
 	if h.File != "" {
 		parts = append(parts, "by "+h.File)
@@ -188,11 +188,11 @@ func (v statusView) printChange() {
 	if change == nil {
 		return
 	}
-	if change.Back != nil {
-		v.PrintField("Rolled back", v.formatTime(change.Back.Time)+": "+change.Back.Reason)
+	if change.Rollback != nil {
+		v.PrintField("Rolled back", v.formatTime(change.Rollback.Time)+": "+change.Rollback.Reason)
 	}
-	for _, file := range slices.Sorted(maps.Keys(change.Before)) {
-		v.PrintField("Baseline", file+" was already unhealthy: "+change.Before[file])
+	for _, file := range slices.Sorted(maps.Keys(change.Baseline)) {
+		v.PrintField("Baseline", file+" was already unhealthy: "+change.Baseline[file])
 	}
 	if problem := change.Problem(); problem != "" {
 		v.PrintColoredField("Unhealthy", problem, v.colors.Red)
@@ -211,7 +211,7 @@ func (v statusView) printRejections() {
 					continue
 				}
 			}
-			v.PrintField(label, sanitize.Hash(r.Digest)+"  commit "+sanitize.Hash(r.Commit)+"  "+r.Subject+"  "+formatTime(r)+": "+r.Reason)
+			v.PrintField(label, sanitize.ShortHash(r.Digest)+"  commit "+sanitize.ShortHash(r.Commit)+"  "+r.Subject+"  "+formatTime(r)+": "+r.Reason)
 		}
 	}
 	printList(v.Rejected, "Blocked", func(r status.Rejection) string { return v.formatTime(r.Time) })
@@ -223,11 +223,11 @@ func (v statusView) printRejections() {
 
 // isDesired reports whether r refers to the desired revision.
 func (v statusView) isDesired(r status.Rejection) bool {
-	return v.Wanted != nil && v.Wanted.Digest == r.Digest
+	return v.Desired != nil && v.Desired.Digest == r.Digest
 }
 
 func (v statusView) printLastSync() {
-	if !v.Agent {
+	if !v.AgentRunning {
 		v.PrintColoredField("Agent", "not responding, showing the state on disk; check `systemctl status perch` and `journalctl -u perch -e`", v.colors.Red)
 	}
 	last := v.LastSync
@@ -235,7 +235,7 @@ func (v statusView) printLastSync() {
 		v.PrintField("Last sync", "never")
 		return
 	}
-	text := v.formatTime(last.Time) + "  " + cli.DisplayName(last.Outcome) + "  commit " + sanitize.Hash(last.Commit)
+	text := v.formatTime(last.Time) + "  " + cli.DisplayName(last.Outcome) + "  commit " + sanitize.ShortHash(last.Commit)
 	if last.Signer != "" {
 		text += "  signed by " + last.Signer
 	}
@@ -259,14 +259,14 @@ func (v statusView) printLastSync() {
 func (v statusView) isShownElsewhere(errorMessage string) bool {
 	var reasons []string
 	// Use the wait reason of the last sync, because v.Waits is nil once the wait has ended.
-	if v.LastSync.Waits != nil {
-		reasons = append(reasons, v.LastSync.Waits.Reason)
+	if v.LastSync.Wait != nil {
+		reasons = append(reasons, v.LastSync.Wait.Reason)
 	}
 	if v.InProgress != nil {
 		reasons = append(reasons, v.InProgress.Problem())
 	}
-	if v.Wanted != nil {
-		if r := v.Rejection(v.Wanted.Digest); r != nil {
+	if v.Desired != nil {
+		if r := v.FindRejection(v.Desired.Digest); r != nil {
 			reasons = append(reasons, r.Reason)
 		}
 	}
@@ -277,39 +277,39 @@ func (v statusView) isShownElsewhere(errorMessage string) bool {
 
 // printUnhealthyComponents prints the kubelet, the container runtime and the API server if they are unhealthy.
 func (v statusView) printUnhealthyComponents() {
-	if v.Unseen != "" {
-		v.PrintColoredField("Pods", "unknown: "+v.Unseen, v.colors.Red)
+	if v.LiveError != "" {
+		v.PrintColoredField("Pods", "unknown: "+v.LiveError, v.colors.Red)
 	}
-	if v.Now == nil {
+	if v.Live == nil {
 		return
 	}
 	for _, component := range []struct {
 		label  string
-		health *health.Witness
+		health *health.EndpointStatus
 	}{
-		{"Kubelet", &v.Now.Kubelet},
-		{"Runtime", &v.Now.Runtime},
-		{"API server", v.Now.APIServer},
+		{"Kubelet", &v.Live.Kubelet},
+		{"Runtime", &v.Live.Runtime},
+		{"API server", v.Live.APIServer},
 	} {
 		if component.health != nil && !component.health.Healthy {
-			v.PrintColoredField(component.label, "unhealthy: "+component.health.Why, v.colors.Red)
+			v.PrintColoredField(component.label, "unhealthy: "+component.health.Reason, v.colors.Red)
 		}
 	}
 }
 
 // printStaticPodURL prints the Pods that the kubelet loads from its staticPodURL. perch does not manage these Pods.
 func (v statusView) printStaticPodURL() {
-	if v.Now == nil || v.Now.StaticPodURL == nil {
+	if v.Live == nil || v.Live.StaticPodURL == nil {
 		return
 	}
-	source := v.Now.StaticPodURL
+	source := v.Live.StaticPodURL
 	text := "none"
 	if len(source.Pods) > 0 {
 		text = strings.Join(source.Pods, ", ")
 	}
 	v.PrintField("URL Pods", text+" (from the kubelet's staticPodURL "+source.Address+")")
 	if !source.Healthy {
-		v.PrintColoredField("", source.Why, v.colors.Red)
+		v.PrintColoredField("", source.Reason, v.colors.Red)
 	}
 }
 
@@ -317,7 +317,7 @@ func (v statusView) printStaticPodURL() {
 func (v statusView) formatTime(t time.Time) string {
 	timestamp := t.UTC().Format(time.RFC3339)
 	if t.After(v.now) {
-		return timestamp + " (in " + window.Span(t.Sub(v.now)) + ")"
+		return timestamp + " (in " + window.FormatDuration(t.Sub(v.now)) + ")"
 	}
 	return timestamp + " (" + v.formatAge(t) + " ago)"
 }

@@ -28,7 +28,7 @@ type SyncResult api.Result
 func NewSyncCommand(o *cli.Options) *cobra.Command {
 	var socket string
 	var wait, alone, repairDrift bool
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "sync",
 		Short: "Trigger an immediate sync in the running agent",
 		Long: `Request that the agent on this node poll Git now instead of at the next scheduled
@@ -75,7 +75,7 @@ Exit codes:
 				}
 				socket = c.Socket
 			}
-			client := api.Dial(socket)
+			client := api.NewClient(socket)
 			if wait {
 				if terminal.IsTerminal(cmd.ErrOrStderr()) {
 					fmt.Fprintln(cmd.ErrOrStderr(), "waiting until the agent has polled Git; Ctrl-C stops waiting but does not cancel the sync")
@@ -84,21 +84,21 @@ Exit codes:
 			}
 			var syncOptions []string
 			if alone {
-				syncOptions = append(syncOptions, api.Alone)
+				syncOptions = append(syncOptions, api.OptionSkipSlot)
 			}
 			if repairDrift {
-				syncOptions = append(syncOptions, api.PutBack)
+				syncOptions = append(syncOptions, api.OptionRepairDrift)
 			}
 			response, err := client.Sync(cmd.Context(), wait, syncOptions...)
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
 			if response == nil {
 				accepted := SyncAccepted{Accepted: true}
-				return cli.Failed(o.Print(cmd.OutOrStdout(), accepted, accepted.printText))
+				return cli.WrapFailure(o.Print(cmd.OutOrStdout(), accepted, accepted.printText))
 			}
 			result := SyncResult(*response)
-			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), result, result.printText)), result.toExitError())
+			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, result.printText)), result.toExitError())
 		},
 	})
 	cmd.Flags().StringVar(&socket, "socket", "", "`path` to the agent's socket (default: from the agent configuration)")
@@ -123,10 +123,10 @@ func (SyncAccepted) printText(out io.Writer) error {
 }
 
 func (r SyncResult) printText(out io.Writer) error {
-	text := "the last good revision of this node is " + sanitize.Hash(r.Digest)
+	text := "the last good revision of this node is " + sanitize.ShortHash(r.Digest)
 	switch r.Outcome {
 	case lifecycle.Confirmed, lifecycle.Unchanged:
-		text = "this node runs revision " + sanitize.Hash(r.Digest)
+		text = "this node runs revision " + sanitize.ShortHash(r.Digest)
 		switch r.Health {
 		case status.Healthy:
 			text += " and is healthy"
@@ -134,7 +134,7 @@ func (r SyncResult) printText(out io.Writer) error {
 			text += "; its health is not checked (health.mode: none)"
 		}
 	case lifecycle.RolledBack:
-		text = "this node is back on its last good revision, " + sanitize.Hash(r.Digest)
+		text = "this node is back on its last good revision, " + sanitize.ShortHash(r.Digest)
 	}
 	if r.Digest == "" {
 		text = "no revision from Git has been confirmed on this node yet"

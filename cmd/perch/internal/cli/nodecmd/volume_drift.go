@@ -19,11 +19,11 @@ type VolumeDrift struct {
 }
 
 func newVolumeDrift(drift rollout.VolumeDrift) VolumeDrift {
-	d := VolumeDrift{Path: drift.Path, Pods: drift.Pods, Differences: drift.Differences, KeepReason: drift.KeptBecause}
-	if drift.KeptBecause == "" {
+	d := VolumeDrift{Path: drift.Path, Pods: drift.Pods, Differences: drift.Differences, KeepReason: drift.KeepReason}
+	if drift.KeepReason == "" {
 		d.summary = drift.String() + ". The next sync will try to restore the files."
 	} else {
-		d.summary = drift.String() + ". The edit is kept because " + drift.KeptBecause + "."
+		d.summary = drift.String() + ". The edit is kept because " + drift.KeepReason + "."
 	}
 	for _, edit := range drift.Edits {
 		d.Diff += explain.DiffFile(edit.Path, edit.Actual, edit.Desired)

@@ -88,7 +88,7 @@ func (c *Comparison) addChange(node string, change manifestdir.Change, indexByKe
 	if !ok {
 		i = len(c.Changes)
 		indexByKey[key] = i
-		c.Changes = append(c.Changes, comparedChange{Change: explain.Of(change)})
+		c.Changes = append(c.Changes, comparedChange{Change: explain.DescribeChange(change)})
 	}
 	c.Changes[i].Nodes = append(c.Changes[i].Nodes, node)
 }
@@ -105,7 +105,7 @@ func (c Comparison) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	w.Printf("From %s\nTo   %s\n", c.From, c.To)
 	for _, change := range c.Changes {
-		w.Printf("\n%s: Pod %s %s %s; %s\n%s", change.File, change.Pod, change.Effect(), describeNodes(change.Nodes, c.Nodes), change.Why, terminal.NewPaint(out).Diff(change.Diff))
+		w.Printf("\n%s: Pod %s %s %s; %s\n%s", change.File, change.Pod, change.Effect(), describeNodes(change.Nodes, c.Nodes), change.Reason, terminal.NewColorizer(out).ColorizeDiff(change.Diff))
 	}
 	w.Printf("\n")
 	printFindings(w, "", c.Refusals, c.Nodes)
@@ -120,7 +120,7 @@ func (r comparedRevision) String() string {
 	if r.Commit == "" {
 		return r.Revision + "  " + r.Subject
 	}
-	return r.Revision + "  " + sanitize.Hash(r.Commit) + "  " + r.Subject
+	return r.Revision + "  " + sanitize.ShortHash(r.Commit) + "  " + r.Subject
 }
 
 // summary returns a one-line summary of the comparison.
@@ -128,19 +128,19 @@ func (c Comparison) summary() string {
 	text := "No changes."
 	if len(c.Changes) > 0 {
 		text = fmt.Sprintf("%d of %s would change. Pods to restart: %d, to start: %d, to stop: %d.",
-			c.ChangedNodes, terminal.Plural(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
+			c.ChangedNodes, terminal.FormatCount(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
 	} else if len(c.NotCompared)+len(c.Errors) > 0 {
 		text = "No changes on the nodes that could be compared."
 	}
 	if n := len(c.NotCompared); n > 0 {
 		text += fmt.Sprintf(" %s (%s) cannot be compared because %s is invalid for them.",
-			terminal.Plural(n, "node"), abbreviateList(c.NotCompared), c.From.Revision)
+			terminal.FormatCount(n, "node"), abbreviateList(c.NotCompared), c.From.Revision)
 	}
 	if n := len(c.Refusals); n > 0 {
-		text += fmt.Sprintf(" %s would be refused.", terminal.Plural(n, "change"))
+		text += fmt.Sprintf(" %s would be refused.", terminal.FormatCount(n, "change"))
 	}
 	if n := len(c.Errors); n > 0 {
-		text += fmt.Sprintf(" %s is invalid: %s.", c.To.Revision, terminal.Plural(n, "error"))
+		text += fmt.Sprintf(" %s is invalid: %s.", c.To.Revision, terminal.FormatCount(n, "error"))
 	}
 	return text
 }

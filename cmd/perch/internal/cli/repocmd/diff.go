@@ -27,7 +27,7 @@ type diffFlags struct {
 // NewDiff returns the diff command.
 func NewDiff(o *cli.Options) *cobra.Command {
 	var flags diffFlags
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "diff REV1 REV2 [DIR]",
 		Short: "Show which Pods would restart on which nodes between two revisions of a fleet repository",
 		Long: `Render every node of an inventory at two revisions of the Git repository in DIR, and show which Pods would restart,
@@ -61,13 +61,13 @@ invalid for it. If REV2 is invalid, it reports the errors as perch validate does
 			}
 			c, err := runDiff(cmd, rev1, rev2, dir, flags)
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
 			show := c.printText
 			if o.Output == "markdown" {
 				show = c.printMarkdown
 			}
-			return cmp.Or(cli.Failed(o.Print(cmd.OutOrStdout(), c, show)), c.exitError())
+			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), c, show)), c.exitError())
 		},
 	}, "markdown")
 	cmd.Flags().StringVar(&flags.inventoryPath, "nodes", "", "inventory `file` that lists the nodes (required)")
@@ -209,7 +209,7 @@ func compareFleets(nodes []nodeselect.Node, old, next *renderedFleet) Comparison
 		for _, change := range changes {
 			c.addChange(node.Name, change, indexByKey)
 		}
-		c.Downtimes = addDowntimes(c.Downtimes, node.Name, explain.Downtimes(changes))
+		c.Downtimes = addDowntimes(c.Downtimes, node.Name, explain.EstimateDowntimes(changes))
 		if len(changes) > 0 {
 			c.ChangedNodes++
 		}

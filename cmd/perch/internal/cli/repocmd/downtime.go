@@ -34,7 +34,7 @@ func addDowntimes(all []sharedDowntime, node string, found []explain.Downtime) [
 // downtimes of future restarts that a setting could reduce.
 func estimateDowntimes(old map[string]render.Manifests, name string, set render.Manifests) []explain.Downtime {
 	if old != nil {
-		return explain.Downtimes(diffManifests(old[name], set))
+		return explain.EstimateDowntimes(diffManifests(old[name], set))
 	}
 	return findReducibleDowntimes(set)
 }
@@ -45,7 +45,7 @@ func findReducibleDowntimes(set render.Manifests) []explain.Downtime {
 	for i, m := range set {
 		changes = append(changes, manifestdir.Change{Action: manifestdir.Replace, File: m.File, Old: &set[i], New: &set[i]})
 	}
-	return slices.DeleteFunc(explain.Downtimes(changes), func(d explain.Downtime) bool { return d.ShortenedBy == "" })
+	return slices.DeleteFunc(explain.EstimateDowntimes(changes), func(d explain.Downtime) bool { return d.SuggestedFlag == "" })
 }
 
 // downtimeFindings converts downtimes to findings for printing.

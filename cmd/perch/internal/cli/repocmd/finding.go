@@ -66,7 +66,7 @@ func (s *findingSet) getOrAdd(key string, f finding) *finding {
 // addError records a finding for each problem in err. The node name may be empty.
 func (s *findingSet) addError(node string, err error) {
 	var renderProblems render.Problems
-	var fileProblems strictyaml.FileProblems
+	var fileProblems strictyaml.FileError
 	switch {
 	case errors.As(err, &renderProblems):
 		for _, p := range renderProblems {
@@ -104,7 +104,7 @@ func (f finding) String() string {
 	if f.Revision != "" {
 		text = "at " + f.Revision + ": " + text
 	}
-	return sanitize.Middle(text, strictyaml.MaxLine)
+	return sanitize.TruncateMiddle(text, strictyaml.MaxLineBytes)
 }
 
 // describeScope describes the affected overlays and nodes. It returns "" if there are none.

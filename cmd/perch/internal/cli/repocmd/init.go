@@ -46,7 +46,7 @@ type initOptions struct {
 // NewInit returns the init command. It calls findPod to look up the Pod given with --pod.
 func NewInit(o *cli.Options, findPod PodFinder) *cobra.Command {
 	var i initOptions
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "init DIR",
 		Short: "Create a fleet repository from this node's manifests",
 		Long: `Create a fleet repository in DIR from the static Pod manifests of this node. The repository consists of a base with
@@ -89,14 +89,14 @@ would restart the Pod. The generated README.md explains how to make that change 
 			if i.pod != "" {
 				return runInitStandIn(cmd, o, findPod, i.pod, args[0], i.allowedSecrets)
 			}
-			if err := errors.Join(i.complete(o.Config), i.validateTargetDir(args[0])); err != nil {
-				return cli.Exit(cli.ExitUsage, err)
+			if err := errors.Join(i.complete(o.ConfigPath), i.validateTargetDir(args[0])); err != nil {
+				return cli.WithExitCode(cli.ExitUsage, err)
 			}
 			result, err := i.run(cmd.Context(), args[0])
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
-			return cli.Failed(o.Print(cmd.OutOrStdout(), result, result.printText))
+			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, result.printText))
 		},
 	})
 	flags := cmd.Flags()
@@ -156,13 +156,13 @@ func (i *initOptions) validateTargetDir(dir string) error {
 	}
 }
 
-func (i *initOptions) run(ctx context.Context, dir string) (_ Initialised, err error) {
+func (i *initOptions) run(ctx context.Context, dir string) (_ InitResult, err error) {
 	source := i.manifestDir
 	if i.staticPodURL != "" {
 		mergedDir, err := scaffold.MergeSources(ctx, i.manifestDir, i.staticPodURL)
 		defer os.RemoveAll(mergedDir) //nolint:errcheck // The directory is a temporary copy.
 		if err != nil {
-			return Initialised{}, fmt.Errorf("%w\nnothing was written", err)
+			return InitResult{}, fmt.Errorf("%w\nnothing was written", err)
 		}
 		i.staticPodURL = scaffold.RedactURL(i.staticPodURL)
 		source = i.manifestDir + " and " + i.staticPodURL
@@ -175,21 +175,21 @@ func (i *initOptions) run(ctx context.Context, dir string) (_ Initialised, err e
 		}()
 	}
 	if _, err := os.Stat(i.manifestDir); errors.Is(err, fs.ErrNotExist) {
-		return Initialised{}, fmt.Errorf("%w; specify the kubelet's manifest directory with --manifests DIRECTORY", err)
+		return InitResult{}, fmt.Errorf("%w; specify the kubelet's manifest directory with --manifests DIRECTORY", err)
 	}
 	scanned, err := scaffold.ScanDir(i.manifestDir, i.node.Name, i.leaveOut)
 	if err != nil {
-		return Initialised{}, err
+		return InitResult{}, err
 	}
 	if err := scaffold.CheckSecrets(i.manifestDir, scanned.Manifests, i.allowedSecrets); err != nil {
-		return Initialised{}, err
+		return InitResult{}, err
 	}
 	if len(scanned.Manifests) == 0 {
-		return Initialised{}, fmt.Errorf("%s contains no static Pods to import%s", i.manifestDir, formatSkippedFiles(scanned.SkippedFiles))
+		return InitResult{}, fmt.Errorf("%s contains no static Pods to import%s", i.manifestDir, formatSkippedFiles(scanned.SkippedFiles))
 	}
 	repository, err := i.buildRepository(ctx, dir, scanned)
 	if err != nil {
-		return Initialised{}, fmt.Errorf("%w\nnothing was written", err)
+		return InitResult{}, fmt.Errorf("%w\nnothing was written", err)
 	}
 	var mounted []scaffold.MountedFile
 	// With --node the manifests may be a copy from another node, so the local files may not belong to them.
@@ -198,17 +198,17 @@ func (i *initOptions) run(ctx context.Context, dir string) (_ Initialised, err e
 	}
 	if i.withFiles {
 		if err := repository.AddFiles(ctx, i.node, mounted); err != nil {
-			return Initialised{}, fmt.Errorf("%w\nnothing was written; run init without --with-files", err)
+			return InitResult{}, fmt.Errorf("%w\nnothing was written; run init without --with-files", err)
 		}
 	}
 	digest, err := i.verify(ctx, repository, scanned.Manifests)
 	if err != nil {
-		return Initialised{}, fmt.Errorf("%w\nnothing was written", err)
+		return InitResult{}, fmt.Errorf("%w\nnothing was written", err)
 	}
 	if err := repository.Write(dir); err != nil {
-		return Initialised{}, fmt.Errorf("write repository: %w", err)
+		return InitResult{}, fmt.Errorf("write repository: %w", err)
 	}
-	result := Initialised{
+	result := InitResult{
 		Dir:              dir,
 		Node:             i.node.Name,
 		Overlay:          repository.Overlay,
@@ -291,7 +291,7 @@ func isExpectedChange(repository scaffold.Repository, change manifestdir.Change)
 	if change.Action != manifestdir.Add {
 		return slices.Contains(repository.PendingPods, change.Pod())
 	}
-	_, isStandIn := standin.Of(change.New.Pod)
+	_, isStandIn := standin.RuleFor(change.New.Pod)
 	return isStandIn || slices.Contains(repository.PodsToStart, change.Pod())
 }
 
@@ -309,13 +309,13 @@ func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository
 	if err != nil {
 		return "", err
 	}
-	problems := []error{scan.InTheWay(set, nil)}
+	problems := []error{scan.CheckConflicts(set, nil)}
 	for _, change := range scan.Plan(set, nil) {
 		if isExpectedChange(repository, change) {
 			continue
 		}
-		e := explain.Of(change)
-		problems = append(problems, fmt.Errorf("%s: rendered Pod %s differs from the running Pod; %s", filepath.Join(i.manifestDir, e.File), e.Pod, e.Why))
+		e := explain.DescribeChange(change)
+		problems = append(problems, fmt.Errorf("%s: rendered Pod %s differs from the running Pod; %s", filepath.Join(i.manifestDir, e.File), e.Pod, e.Reason))
 	}
 	for _, m := range scanned {
 		if set.Of(m.File) == nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // printOmissions lists the items that are in the repository but missing on the node, and explains how to restore them.
-func (r Initialised) printOmissions(w *terminal.Writer) {
+func (r InitResult) printOmissions(w *terminal.Writer) {
 	var lines []string
 	for _, part := range []struct {
 		kind  string

@@ -19,13 +19,13 @@ type repairResult struct {
 func runInitRepair(cmd *cobra.Command, o *cli.Options, dir string) error {
 	changed, err := scaffold.Repair(dir)
 	if err != nil {
-		return cli.Failed(err)
+		return cli.WrapFailure(err)
 	}
 	r := repairResult{Dir: dir, ChangedPaths: changed}
-	return cli.Failed(o.Print(cmd.OutOrStdout(), r, func(out io.Writer) error {
+	return cli.WrapFailure(o.Print(cmd.OutOrStdout(), r, func(out io.Writer) error {
 		w := &terminal.Writer{Out: out}
 		w.Printf("Updated %s in components/node-values/kustomization.yaml. Next, run perch validate %s, then perch plan on a node.\n",
-			terminal.Plural(changed, "field path"), dir)
+			terminal.FormatCount(changed, "field path"), dir)
 		return w.Err
 	}))
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // InitResult is the output of perch init.
-type Initialised struct {
+type InitResult struct {
 	Dir     string   `json:"folder"`
 	Node    string   `json:"node"`
 	Overlay string   `json:"overlay"`
@@ -67,7 +67,7 @@ func formatSkippedFiles(files []scaffold.SkippedFile) string {
 	return text.String()
 }
 
-func (r Initialised) printText(out io.Writer) error {
+func (r InitResult) printText(out io.Writer) error {
 	if r.isUpdate {
 		return r.printUpdate(out)
 	}
@@ -124,7 +124,7 @@ func (r Initialised) printText(out io.Writer) error {
 }
 
 // printMountedFiles lists the files that Pods mount, because a push cannot change a file that is not in the repository.
-func (r Initialised) printMountedFiles(w *terminal.Writer) {
+func (r InitResult) printMountedFiles(w *terminal.Writer) {
 	var plain, secret []string
 	for _, f := range r.MountedFiles {
 		if f.SecretReason == "" {
@@ -152,7 +152,7 @@ func (r Initialised) printMountedFiles(w *terminal.Writer) {
 }
 
 // manifestPath returns the path of a Pod's manifest in the repository.
-func (r Initialised) manifestPath(pod string) string {
+func (r InitResult) manifestPath(pod string) string {
 	dir := "base"
 	if slices.Contains(r.OverlayOnlyPods, pod) {
 		dir = r.Overlay
@@ -162,7 +162,7 @@ func (r Initialised) manifestPath(pod string) string {
 }
 
 // printUpdate prints the result for a node that was already in the repository.
-func (r Initialised) printUpdate(out io.Writer) error {
+func (r InitResult) printUpdate(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	w.Printf("Imported the current manifests of node %s into the repository in %s. The import restarts no Pod on any node.\n", r.Node, r.Dir)
 	if r.baseUpgraded {

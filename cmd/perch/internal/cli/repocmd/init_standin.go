@@ -26,36 +26,36 @@ type PodFinder func(ctx context.Context, c config.AgentConfiguration, namespace,
 func runInitStandIn(cmd *cobra.Command, o *cli.Options, findPod PodFinder, pod, dir string, allowedSecrets []string) error {
 	namespace, name, hasNamespace := strings.Cut(pod, "/")
 	if into, _ := cmd.Flags().GetBool("into"); !hasNamespace || !into {
-		return cli.Exit(cli.ExitUsage, errors.New("usage: perch init --pod NAMESPACE/NAME --into DIR, where DIR is a clone of the repository"))
+		return cli.WithExitCode(cli.ExitUsage, errors.New("usage: perch init --pod NAMESPACE/NAME --into DIR, where DIR is a clone of the repository"))
 	}
-	c, err := o.Load()
+	c, err := o.LoadConfig()
 	if err != nil {
-		return cli.Exit(cli.ExitUsage, err)
+		return cli.WithExitCode(cli.ExitUsage, err)
 	}
 	running, err := findPod(cmd.Context(), c, namespace, name)
 	if err != nil {
-		return cli.Failed(err)
+		return cli.WrapFailure(err)
 	}
 	existing, err := os.OpenRoot(dir)
 	if err != nil {
-		return cli.Failed(err)
+		return cli.WrapFailure(err)
 	}
 	defer existing.Close() //nolint:errcheck // The root is only read.
 	if _, err := existing.Stat(nodeselect.File); err != nil {
-		return cli.Exit(cli.ExitUsage, fmt.Errorf("%s is not a fleet repository: %w", dir, err))
+		return cli.WithExitCode(cli.ExitUsage, fmt.Errorf("%s is not a fleet repository: %w", dir, err))
 	}
 	volumesDir := filepath.Join(c.Kubelet.RootDir, "pods", string(running.UID), "volumes")
 	standIn, err := scaffold.NewStandIn(cmd.Context(), existing.FS(), running, volumesDir)
 	if err != nil {
-		return cli.Failed(fmt.Errorf("%w\nnothing was written", err))
+		return cli.WrapFailure(fmt.Errorf("%w\nnothing was written", err))
 	}
 	if err := standIn.CheckSecrets(allowedSecrets); err != nil {
-		return cli.Failed(err)
+		return cli.WrapFailure(err)
 	}
 	if err := standIn.Write(dir); err != nil {
-		return cli.Failed(fmt.Errorf("write stand-in: %w", err))
+		return cli.WrapFailure(fmt.Errorf("write stand-in: %w", err))
 	}
-	return cli.Failed(o.Print(cmd.OutOrStdout(), standIn, func(out io.Writer) error {
+	return cli.WrapFailure(o.Print(cmd.OutOrStdout(), standIn, func(out io.Writer) error {
 		return printStandIn(out, standIn, dir, c.Node.Name)
 	}))
 }

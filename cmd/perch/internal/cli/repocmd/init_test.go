@@ -23,7 +23,7 @@ func TestInitKnowsTheLabelsOfTheAgent(t *testing.T) {
 	fleet, manifests := filepath.Join(dir, "fleet"), filepath.Join(dir, "manifests")
 	configuration := write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nnode: {labels: {role: control-plane}}\n")
 	write("manifests/etcd.yaml", etcdPod)
-	run := func(i initOptions) Initialised {
+	run := func(i initOptions) InitResult {
 		t.Helper()
 		i.manifestDir = manifests
 		if err := i.complete(configuration); err != nil {

@@ -28,7 +28,7 @@ func (v *kubeletVersion) Set(text string) error {
 func (v kubeletVersion) checkPods(set render.Manifests) error {
 	var problems render.Problems
 	for _, m := range set {
-		for _, p := range (podcheck.Kubelet{Version: string(v)}).Refuses(m.Content()) {
+		for _, p := range (podcheck.Kubelet{Version: string(v)}).Validate(m.Content()) {
 			problems = append(problems, render.Problem{Overlay: m.Overlay, Pod: m.String(), Field: p.Field, Message: fmt.Sprintf("%s (kubelet %s)", p.Message, v)})
 		}
 	}

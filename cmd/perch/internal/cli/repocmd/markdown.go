@@ -33,7 +33,7 @@ func (c Comparison) printMarkdown(out io.Writer) error {
 			w.Printf("\n%d more omitted.\n", len(c.Changes)-i)
 			break
 		}
-		w.Printf("| %s | %s | %s | %s |\n", formatCodeSpan(change.Pod), change.Effect(), escapeMarkdown(describeNodes(change.Nodes, c.Nodes)), formatCodeSpan(change.Why))
+		w.Printf("| %s | %s | %s | %s |\n", formatCodeSpan(change.Pod), change.Effect(), escapeMarkdown(describeNodes(change.Nodes, c.Nodes)), formatCodeSpan(change.Reason))
 	}
 	for _, change := range c.Changes {
 		if text.Len()+len(change.Diff) > maxCommentBytes {

@@ -36,7 +36,7 @@ func findRefusals(nodes []nodeselect.Node, old, next *renderedFleet, kubelet kub
 }
 
 func findObjections(before, after render.Manifests, fleet nodeselect.Fleet, kubelet kubeletVersion) []guard.Objection {
-	return guard.Standing(guard.Objections(guard.Change{Before: before, After: after, Kubelet: string(kubelet)}), fleet.Overrides)
+	return guard.RemoveOverridden(guard.Check(guard.Change{Before: before, After: after, KubeletVersion: string(kubelet)}), fleet.Overrides)
 }
 
 func newRefusalFinding(o guard.Objection) finding {

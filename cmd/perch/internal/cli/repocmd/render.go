@@ -17,7 +17,7 @@ import (
 )
 
 // RenderResult is the output of perch render.
-type Rendered struct {
+type RenderResult struct {
 	Node      string             `json:"node"`
 	Digest    string             `json:"digest"`
 	Manifests []renderedManifest `json:"manifests"`
@@ -35,7 +35,7 @@ type renderedManifest struct {
 // NewRender returns the render command.
 func NewRender(o *cli.Options) *cobra.Command {
 	var node nodeselect.Node
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "render DIR",
 		Short: "Print a node's manifests from a fleet repository",
 		Long: `Select a node's overlays from the fleet repository in DIR, then render, validate and print them. The command needs no
@@ -56,25 +56,25 @@ a ClusterConfiguration cannot express, such as those that use ConfigMaps or Secr
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := node.Validate(); err != nil {
-				return cli.Exit(cli.ExitUsage, err)
+				return cli.WithExitCode(cli.ExitUsage, err)
 			}
 			tree, err := os.OpenRoot(args[0])
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
 			defer tree.Close() //nolint:errcheck // The root is only read.
 			manifests, err := agent.RenderManifests(cmd.Context(), newCheckout(tree), node)
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
 			if o.Output == "kubeadm" {
-				return cli.Failed(writeKubeadmConfig(cmd.OutOrStdout(), node.Name, manifests))
+				return cli.WrapFailure(writeKubeadmConfig(cmd.OutOrStdout(), node.Name, manifests))
 			}
 			r, err := newRenderResult(node.Name, manifests)
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
-			return cli.Failed(o.Print(cmd.OutOrStdout(), r, func(out io.Writer) error { return writeManifests(out, manifests) }))
+			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), r, func(out io.Writer) error { return writeManifests(out, manifests) }))
 		},
 	}, "kubeadm")
 	cmd.Flags().StringVar(&node.Name, "node", "", "node `name` (required)")
@@ -83,8 +83,8 @@ a ClusterConfiguration cannot express, such as those that use ConfigMaps or Secr
 	return cmd
 }
 
-func newRenderResult(node string, manifests render.Manifests) (Rendered, error) {
-	r := Rendered{Node: node, Digest: manifests.Digest(), Manifests: []renderedManifest{}}
+func newRenderResult(node string, manifests render.Manifests) (RenderResult, error) {
+	r := RenderResult{Node: node, Digest: manifests.Digest(), Manifests: []renderedManifest{}}
 	for _, m := range manifests {
 		var content map[string]any
 		if err := yaml.Unmarshal(m.Content(), &content); err != nil {

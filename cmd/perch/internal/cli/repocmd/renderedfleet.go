@@ -49,7 +49,7 @@ func renderFleet(ctx context.Context, tree fs.FS, batch *render.Batch, nodes []n
 	}
 	s.fleet = fleet
 	used := map[string]bool{}
-	overlaysLine := strictyaml.Line(data, "overlays")
+	overlaysLine := strictyaml.FindLine(data, "overlays")
 	for _, node := range nodes {
 		var set render.Manifests
 		overlays, err := fleet.Select(node)
@@ -91,7 +91,7 @@ func (s *renderedFleet) isInvalidFor(node string) bool {
 
 // checkUnusedOverlay warns about an overlay that no node uses, and checks it as validate does without an inventory.
 func (s *renderedFleet) checkUnusedOverlay(ctx context.Context, batch *render.Batch, overlay nodeselect.Overlay, field string, fleetFile []byte) {
-	s.warnings.add("", "", finding{File: nodeselect.File, Line: strictyaml.Line(fleetFile, field), Field: field,
+	s.warnings.add("", "", finding{File: nodeselect.File, Line: strictyaml.FindLine(fleetFile, field), Field: field,
 		Message: fmt.Sprintf("overlay %s matches no node in the inventory", overlay.Path)})
 	if _, err := batch.Overlays(ctx, []string{overlay.Path}, defaultNodeName(overlay)); err != nil {
 		s.errors.addError("", err)

@@ -81,7 +81,7 @@ func (u *unmatchedChecker) recordEntry(file string, doc strictyaml.Document, fie
 	i := slices.IndexFunc(u.entries, func(e *kustomizationEntry) bool { return e.File == file && e.Field == field })
 	if i < 0 {
 		i = len(u.entries)
-		u.entries = append(u.entries, &kustomizationEntry{finding: finding{File: file, Line: doc.Near(field), Field: field, Message: fmt.Sprintf(format, args...)}})
+		u.entries = append(u.entries, &kustomizationEntry{finding: finding{File: file, Line: doc.NearestLine(field), Field: field, Message: fmt.Sprintf(format, args...)}})
 	}
 	u.entries[i].matched = u.entries[i].matched || matched
 }
@@ -94,7 +94,7 @@ func (u *unmatchedChecker) readKustomization(dir string) (file string, doc stric
 		if err != nil {
 			continue
 		}
-		if doc, err = strictyaml.Single(content); err == nil && strictyaml.Decode(content, &k) == nil {
+		if doc, err = strictyaml.ParseSingle(content); err == nil && strictyaml.Decode(content, &k) == nil {
 			file = path.Join(dir, name)
 		}
 	}
@@ -126,7 +126,7 @@ func (u *unmatchedChecker) isDeleteOrRename(dir string, patch types.Patch) bool 
 	if patch.Options != nil && patch.Options.AllowNameChange {
 		return true
 	}
-	docs, _ := strictyaml.Documents(text)
+	docs, _ := strictyaml.ParseDocuments(text)
 	return slices.ContainsFunc(docs, func(d strictyaml.Document) bool {
 		if directive, _ := d.Scalar("$patch"); directive == "delete" {
 			return true

@@ -43,7 +43,7 @@ type overlayResult struct {
 func NewValidate(o *cli.Options) *cobra.Command {
 	var node, inventoryPath, sinceRevision string
 	var kubelet kubeletVersion
-	cmd := cli.WithOutput(o, &cobra.Command{
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "validate DIR",
 		Short: "Validate the overlays of a fleet repository",
 		Long: `Render and validate every overlay listed in the fleet file (perch.yaml) in DIR, regardless of the nodes that it
@@ -87,25 +87,25 @@ etcd downtime that the changes cause. Without --since, it lists the settings tha
 		RunE: func(cmd *cobra.Command, args []string) error {
 			tree, err := os.OpenRoot(args[0])
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
 			defer tree.Close() //nolint:errcheck // The root is only read.
 			before, err := openSinceRevision(sinceRevision, args[0])
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
 			files := newCheckout(tree)
 			if inventoryPath != "" {
 				v, err := validateFleet(cmd.Context(), files, before, inventoryPath, kubelet, cmd.ErrOrStderr())
 				if err != nil {
-					return cli.Failed(err)
+					return cli.WrapFailure(err)
 				}
 				v.Warnings = append(v.Warnings, files.largeFileWarnings()...)
 				return printValidation(o, cmd, v, v.printText, v.Valid)
 			}
 			v, err := validateTree(cmd.Context(), files, before, node, kubelet)
 			if err != nil {
-				return cli.Failed(err)
+				return cli.WrapFailure(err)
 			}
 			v.Warnings = append(v.Warnings, files.largeFileWarnings()...)
 			return printValidation(o, cmd, v, v.printText, v.Valid)
@@ -125,7 +125,7 @@ func printValidation(o *cli.Options, cmd *cobra.Command, data any, printText fun
 	if err == nil && !valid {
 		return &cli.ExitError{Code: cli.ExitFailed}
 	}
-	return cli.Failed(err)
+	return cli.WrapFailure(err)
 }
 
 func validateTree(ctx context.Context, tree fs.FS, before revisionTree, node string, kubelet kubeletVersion) (v Validation, err error) {

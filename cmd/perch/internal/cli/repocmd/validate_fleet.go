@@ -98,14 +98,14 @@ func (v FleetValidation) printText(out io.Writer) error {
 		if len(g.Nodes) > 0 {
 			names = ": " + abbreviateList(g.Nodes)
 		}
-		w.Printf("group %s: %s, %d at once%s\n", g.Name, terminal.Plural(len(g.Nodes), "node"), g.MaxConcurrent, names)
+		w.Printf("group %s: %s, %d at once%s\n", g.Name, terminal.FormatCount(len(g.Nodes), "node"), g.MaxConcurrent, names)
 	}
 	result := "valid"
 	if !v.Valid {
-		result = "invalid, " + terminal.Plural(len(v.Errors)+len(v.Refusals), "error")
+		result = "invalid, " + terminal.FormatCount(len(v.Errors)+len(v.Refusals), "error")
 	}
-	w.Printf("%s: %s, %s, %s, %s\n", result, terminal.Plural(v.Nodes, "node"), terminal.Plural(v.Revisions, "distinct revision"),
-		terminal.Plural(v.Pods, "Pod"), terminal.Plural(len(v.Warnings), "warning"))
+	w.Printf("%s: %s, %s, %s, %s\n", result, terminal.FormatCount(v.Nodes, "node"), terminal.FormatCount(v.Revisions, "distinct revision"),
+		terminal.FormatCount(v.Pods, "Pod"), terminal.FormatCount(len(v.Warnings), "warning"))
 	return w.Err
 }
 

@@ -12,7 +12,7 @@ type Colorizer bool
 
 // NewColorizer returns a Colorizer that is enabled if out is a terminal, unless NO_COLOR (https://no-color.org) is set
 // or TERM is "dumb".
-func NewPaint(out io.Writer) Colorizer {
+func NewColorizer(out io.Writer) Colorizer {
 	isDisabled := os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb"
 	return Colorizer(IsTerminal(out) && !isDisabled)
 }
@@ -57,7 +57,7 @@ var (
 )
 
 // ColorizeDiff colors the added and removed lines of a unified diff.
-func (c Colorizer) Diff(diff string) string {
+func (c Colorizer) ColorizeDiff(diff string) string {
 	diff = addedLinePattern.ReplaceAllStringFunc(diff, c.Green)
 	return removedLinePattern.ReplaceAllStringFunc(diff, c.Red)
 }

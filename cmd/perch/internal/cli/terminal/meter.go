@@ -56,7 +56,7 @@ func (m *Meter) Clear() {
 }
 
 // FormatCount formats a count with its noun, as in "no nodes", "1 node" or "2 nodes".
-func Plural(n int, noun string) string {
+func FormatCount(n int, noun string) string {
 	switch n {
 	case 0:
 		return "no " + noun + "s"

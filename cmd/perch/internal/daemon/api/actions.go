@@ -27,23 +27,23 @@ const operatorHeader = "Perch-Operator"
 
 // Response describes the effect of a command. If the client set wait=true, it also holds the result of the next sync.
 type Response struct {
-	control.Done
+	control.CommandResult
 	Result *Result `json:"result,omitempty"`
 }
 
 const maxRequestBytes = 64 << 10
 
 // commandFunc executes a request. The node carries the operator's name, which is stored in its records.
-type commandFunc func(control.Node, Request) (control.Done, error)
+type commandFunc func(control.Node, Request) (control.CommandResult, error)
 
 func (h handler) commands() map[string]commandFunc {
 	return map[string]commandFunc{
-		"/v1/hold":    func(n control.Node, req Request) (control.Done, error) { return n.Hold(req.Pod, req.Reason) },
-		"/v1/release": func(n control.Node, req Request) (control.Done, error) { return n.Release(req.Pod) },
-		"/v1/rollback": func(n control.Node, req Request) (control.Done, error) {
+		"/v1/hold":    func(n control.Node, req Request) (control.CommandResult, error) { return n.Hold(req.Pod, req.Reason) },
+		"/v1/release": func(n control.Node, req Request) (control.CommandResult, error) { return n.Release(req.Pod) },
+		"/v1/rollback": func(n control.Node, req Request) (control.CommandResult, error) {
 			return n.Rollback(req.To, req.Reason, req.Overrides)
 		},
-		"/v1/retry": func(n control.Node, req Request) (control.Done, error) {
+		"/v1/retry": func(n control.Node, req Request) (control.CommandResult, error) {
 			result, err := n.Retry(req.Digest)
 			if err == nil {
 				h.RetryImages()
@@ -70,7 +70,7 @@ func (h handler) newCommandHandler(run commandFunc) http.Handler {
 			return
 		}
 		node := h.Node
-		node.By = sanitize.Text(r.Header.Get(operatorHeader), 64)
+		node.Operator = sanitize.Text(r.Header.Get(operatorHeader), 64)
 		result, err := run(node, request)
 		switch {
 		case errors.As(err, new(*control.ConflictError)):
@@ -88,7 +88,7 @@ func (h handler) newCommandHandler(run commandFunc) http.Handler {
 			h.RecheckHolds()
 		}
 		h.RequestSync()
-		response := Response{Done: result}
+		response := Response{CommandResult: result}
 		if params["wait"] {
 			if response.Result = awaitResult(w, r, waiter); response.Result == nil {
 				return

@@ -37,14 +37,14 @@ func (s *site) post(path, body string) (int, string) {
 
 func TestAnOperationIsDoneBeforeTheResponse(t *testing.T) {
 	s := listen(t)
-	answer, err := api.Dial(s.path).Do(t.Context(), "hold", api.Request{Reason: "disk"}, false)
+	answer, err := api.NewClient(s.path).Do(t.Context(), "hold", api.Request{Reason: "disk"}, false)
 	if err != nil || answer.Holds.Node == nil || s.holds().Node == nil || s.holds().Node.Reason != "disk" {
 		t.Errorf("%+v, %v", answer, err)
 	}
 	if len(s.asked) != 1 || answer.Result != nil {
 		t.Errorf("asked %d, %+v", len(s.asked), answer.Result)
 	}
-	if _, err := api.Dial(s.path).Do(t.Context(), "release", api.Request{}, false); err != nil || s.holds().Node != nil {
+	if _, err := api.NewClient(s.path).Do(t.Context(), "release", api.Request{}, false); err != nil || s.holds().Node != nil {
 		t.Errorf("%+v, %v", s.holds(), err)
 	}
 }
@@ -60,7 +60,7 @@ func TestARefusalIsNoServerError(t *testing.T) {
 		{"rollback", api.Request{}, "previous revision is unknown"},
 		{"retry", api.Request{Digest: "abc"}, "no revision"},
 	} {
-		_, err := api.Dial(s.path).Do(t.Context(), c.what, c.order, true)
+		_, err := api.NewClient(s.path).Do(t.Context(), c.what, c.order, true)
 		if !errors.Is(err, api.ErrRefused) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", c.what, err)
 		}
@@ -88,10 +88,10 @@ func TestAnInvalidBodyChangesNothing(t *testing.T) {
 
 func TestWaitReturnsTheSyncAfterTheOperation(t *testing.T) {
 	s := listen(t)
-	s.syncs.Began() // an older one
+	s.syncs.NotifyStarted() // an older one
 	got := make(chan api.Response)
 	go func() {
-		answer, err := api.Dial(s.path).Do(t.Context(), "retry", api.Request{}, true)
+		answer, err := api.NewClient(s.path).Do(t.Context(), "retry", api.Request{}, true)
 		if err != nil {
 			t.Error(err)
 		}
@@ -101,9 +101,9 @@ func TestWaitReturnsTheSyncAfterTheOperation(t *testing.T) {
 	if s.retried.Load() != 1 {
 		t.Error("the agent has synced before it knew of the order")
 	}
-	s.syncs.Ended(api.Result{Outcome: "Unchanged"})
-	s.syncs.Began()
-	s.syncs.Ended(api.Result{Outcome: "Confirmed", Digest: "d"})
+	s.syncs.NotifyFinished(api.Result{Outcome: "Unchanged"})
+	s.syncs.NotifyStarted()
+	s.syncs.NotifyFinished(api.Result{Outcome: "Confirmed", Digest: "d"})
 	if answer := <-got; answer.Result == nil || answer.Result.Digest != "d" || answer.Message == "" {
 		t.Errorf("%+v", answer)
 	}
@@ -117,7 +117,7 @@ func TestWatchSendsChangesOnly(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() {
-		ended <- api.Dial(s.path).Watch(ctx, func(status json.RawMessage) error { seen <- string(status); return nil })
+		ended <- api.NewClient(s.path).Watch(ctx, func(status json.RawMessage) error { seen <- string(status); return nil })
 	}()
 	if got := <-seen; got != `{"state":"one"}` {
 		t.Errorf("%s", got)
@@ -140,7 +140,7 @@ func TestWatchSendsChangesOnly(t *testing.T) {
 // Whoever watches would sit before an empty screen.
 func TestWatchSaysWhyThereIsNoStatus(t *testing.T) {
 	s := listen(t)
-	err := api.Dial(s.path).Watch(t.Context(), func(json.RawMessage) error { return nil })
+	err := api.NewClient(s.path).Watch(t.Context(), func(json.RawMessage) error { return nil })
 	if err == nil || !strings.Contains(err.Error(), "the disk is gone") {
 		t.Errorf("%v", err)
 	}
@@ -152,7 +152,7 @@ func TestStoppingTheAgentEndsWatch(t *testing.T) {
 	s.status.Store(&text)
 	seen, ended := make(chan struct{}, 10), make(chan error, 1)
 	go func() {
-		ended <- api.Dial(s.path).Watch(t.Context(), func(json.RawMessage) error { seen <- struct{}{}; return nil })
+		ended <- api.NewClient(s.path).Watch(t.Context(), func(json.RawMessage) error { seen <- struct{}{}; return nil })
 	}()
 	<-seen
 	s.stop()
@@ -166,16 +166,16 @@ func TestStoppingTheAgentEndsWatch(t *testing.T) {
 func TestStatusAndHistoryAreWhatTheAgentSays(t *testing.T) {
 	s := listen(t)
 	var status map[string]string
-	if err := api.Dial(s.path).Get(t.Context(), "status", &status); err == nil || !strings.Contains(err.Error(), "the disk is gone") {
+	if err := api.NewClient(s.path).Get(t.Context(), "status", &status); err == nil || !strings.Contains(err.Error(), "the disk is gone") {
 		t.Errorf("%v", err)
 	}
 	text := "well"
 	s.status.Store(&text)
-	if err := api.Dial(s.path).Get(t.Context(), "status", &status); err != nil || status["state"] != "well" {
+	if err := api.NewClient(s.path).Get(t.Context(), "status", &status); err != nil || status["state"] != "well" {
 		t.Errorf("%v, %v", status, err)
 	}
 	var history []string
-	if err := api.Dial(s.path).Get(t.Context(), "history", &history); err != nil || len(history) != 1 {
+	if err := api.NewClient(s.path).Get(t.Context(), "history", &history); err != nil || len(history) != 1 {
 		t.Errorf("%v, %v", history, err)
 	}
 }

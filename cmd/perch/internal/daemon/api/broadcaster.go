@@ -18,14 +18,14 @@ type Result struct {
 	// Health is the health of the running revision.
 	Health status.Health `json:"health,omitempty"`
 	// Newest is the latest commit fetched from Git, even if the node cannot use it.
-	Newest *state.Newest `json:"newest,omitempty"`
+	Newest *state.NewestCommit `json:"newest,omitempty"`
 	// Fallback is the reason the sync used a mirror, which may be out of date. It is empty if no mirror was used.
 	Fallback string `json:"fallback,omitempty"`
 }
 
 // SyncBroadcaster delivers sync results to waiting clients. The zero value is ready to use, and it is safe for
 // concurrent use.
-type Syncs struct {
+type SyncBroadcaster struct {
 	mutex sync.Mutex
 	// next holds the clients that are waiting for the next sync.
 	next []chan Result
@@ -34,7 +34,7 @@ type Syncs struct {
 }
 
 // NotifyStarted marks the start of a sync. All existing subscribers will receive its result.
-func (s *Syncs) Began() {
+func (s *SyncBroadcaster) NotifyStarted() {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	s.current = append(s.current, s.next...)
@@ -42,7 +42,7 @@ func (s *Syncs) Began() {
 }
 
 // NotifyFinished delivers the result of the most recently started sync to its subscribers.
-func (s *Syncs) Ended(r Result) {
+func (s *SyncBroadcaster) NotifyFinished(r Result) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	for _, waiter := range s.current {
@@ -53,7 +53,7 @@ func (s *Syncs) Ended(r Result) {
 
 // subscribe returns a channel for the result of the first sync that starts after the call. A sync in progress is
 // skipped because it may already have polled Git.
-func (s *Syncs) subscribe() chan Result {
+func (s *SyncBroadcaster) subscribe() chan Result {
 	waiter := make(chan Result, 1)
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -61,7 +61,7 @@ func (s *Syncs) subscribe() chan Result {
 	return waiter
 }
 
-func (s *Syncs) unsubscribe(waiter chan Result) {
+func (s *SyncBroadcaster) unsubscribe(waiter chan Result) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	isWaiter := func(other chan Result) bool { return other == waiter }

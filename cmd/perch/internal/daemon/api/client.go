@@ -27,7 +27,7 @@ const (
 var ErrNoAgent = errors.New("no agent is listening")
 
 // ErrNoResponse indicates that the agent's socket exists but the agent did not send a complete response.
-var ErrSilent = errors.New("did not send a complete response")
+var ErrNoResponse = errors.New("did not send a complete response")
 
 // ErrRefused indicates that the agent refused a command because it would not have the desired effect.
 var ErrRefused = errors.New("refused")
@@ -39,7 +39,7 @@ type Client struct {
 }
 
 // NewClient returns a client for the socket at path. It does not connect until the first request.
-func Dial(path string) *Client {
+func NewClient(path string) *Client {
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	return &Client{path: path, http: &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
@@ -74,9 +74,9 @@ func (c *Client) Sync(ctx context.Context, wait bool, options ...string) (*Resul
 // These options can be passed to Client.Sync.
 const (
 	// OptionSkipSlot syncs without waiting for a rollout slot.
-	Alone = "alone"
+	OptionSkipSlot = "alone"
 	// OptionRepairDrift reverts manual edits, including changes to control plane versions.
-	PutBack = "putBack"
+	OptionRepairDrift = "putBack"
 )
 
 // Do runs a command (hold, release, retry or rollback). If wait is true, the response includes the result of the next
@@ -123,7 +123,7 @@ func (c *Client) sendRequest(ctx context.Context, method, path string, body []by
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set(operatorHeader, control.Operator())
+	request.Header.Set(operatorHeader, control.CurrentUser())
 	return c.http.Do(request)
 }
 
@@ -135,7 +135,7 @@ func (c *Client) doJSON(ctx context.Context, method, path string, body []byte, w
 		path += "wait=true"
 	} else {
 		var cancel context.CancelFunc
-		requestCtx, cancel = context.WithTimeout(ctx, httpserver.AnswerWait)
+		requestCtx, cancel = context.WithTimeout(ctx, httpserver.WriteTimeout)
 		defer cancel()
 	}
 	response, err := c.sendRequest(requestCtx, method, path, body)
@@ -166,7 +166,7 @@ func (c *Client) wrapConnectionError(ctx context.Context, err error) error {
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w at %s: check `systemctl status perch`, or run `perch once` to sync without the agent", ErrNoAgent, c.path)
 	}
-	return fmt.Errorf("the agent at %s %w: %w; it may have stopped, check `systemctl status perch`", c.path, ErrSilent, err)
+	return fmt.Errorf("the agent at %s %w: %w; it may have stopped, check `systemctl status perch`", c.path, ErrNoResponse, err)
 }
 
 func (c *Client) responseError(response *http.Response, data []byte) error {

@@ -59,17 +59,17 @@ func requireMethod(method string, h http.Handler) http.Handler {
 
 // serveSync requests a sync. It subscribes first so that it cannot miss the start of that sync.
 func (h handler) serveSync(w http.ResponseWriter, r *http.Request) {
-	params, ok := parseBoolParams(w, r, "wait", Alone, PutBack)
+	params, ok := parseBoolParams(w, r, "wait", OptionSkipSlot, OptionRepairDrift)
 	if !ok {
 		return
 	}
 	waiter := h.Syncs.subscribe()
 	defer h.Syncs.unsubscribe(waiter)
-	if params[Alone] {
+	if params[OptionSkipSlot] {
 		h.SkipSlot()
 	}
-	if params[PutBack] {
-		h.UndoDrift()
+	if params[OptionRepairDrift] {
+		h.RepairDrift()
 	}
 	h.RequestSync()
 	if !params["wait"] {
@@ -118,5 +118,5 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 // setWriteDeadline limits the time for writing a response. The server has no write timeout because a client may wait a
 // long time for a sync.
 func setWriteDeadline(w http.ResponseWriter) {
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpserver.AnswerWait)) //nolint:errcheck // Only root could hold the connection open.
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpserver.WriteTimeout)) //nolint:errcheck // Only root could hold the connection open.
 }

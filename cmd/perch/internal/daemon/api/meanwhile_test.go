@@ -15,7 +15,7 @@ import (
 // A sync that begins during a command may have read the holds before it: its outcome is not the one to wait for.
 func TestReleaseWaitsForASyncThatKnowsOfIt(t *testing.T) {
 	s := listen(t)
-	if _, err := api.Dial(s.path).Do(t.Context(), "hold", api.Request{}, false); err != nil {
+	if _, err := api.NewClient(s.path).Do(t.Context(), "hold", api.Request{}, false); err != nil {
 		t.Fatal(err)
 	}
 	<-s.asked
@@ -25,21 +25,21 @@ func TestReleaseWaitsForASyncThatKnowsOfIt(t *testing.T) {
 	}
 	answered := make(chan api.Response, 1)
 	go func() {
-		answer, err := api.Dial(s.path).Do(t.Context(), "release", api.Request{}, true)
+		answer, err := api.NewClient(s.path).Do(t.Context(), "release", api.Request{}, true)
 		if err != nil {
 			t.Error(err)
 		}
 		answered <- answer
 	}()
 	time.Sleep(300 * time.Millisecond) // until it waits for the lock
-	s.syncs.Began()
+	s.syncs.NotifyStarted()
 	if err := busy.Unlock(); err != nil {
 		t.Fatal(err)
 	}
 	<-s.asked
-	s.syncs.Ended(api.Result{Outcome: "Held"})
-	s.syncs.Began()
-	s.syncs.Ended(api.Result{Outcome: "Confirmed"})
+	s.syncs.NotifyFinished(api.Result{Outcome: "Held"})
+	s.syncs.NotifyStarted()
+	s.syncs.NotifyFinished(api.Result{Outcome: "Confirmed"})
 	if answer := <-answered; answer.Result == nil || answer.Result.Outcome != "Confirmed" {
 		t.Errorf("%+v", answer.Result)
 	}
@@ -69,15 +69,15 @@ func TestARollbackWaitsForASyncThatKnowsOfIt(t *testing.T) {
 	}
 	answered := make(chan api.Response, 1)
 	go func() {
-		answer, err := api.Dial(s.path).Do(t.Context(), "rollback", api.Request{To: kept.Digest}, true)
+		answer, err := api.NewClient(s.path).Do(t.Context(), "rollback", api.Request{To: kept.Digest}, true)
 		if err != nil {
 			t.Error(err)
 		}
 		answered <- answer
 	}()
 	time.Sleep(300 * time.Millisecond) // until it waits for the lock
-	s.syncs.Began()
-	s.syncs.Ended(api.Result{Outcome: "Unchanged"})
+	s.syncs.NotifyStarted()
+	s.syncs.NotifyFinished(api.Result{Outcome: "Unchanged"})
 	if err := busy.Unlock(); err != nil {
 		t.Fatal(err)
 	}
@@ -85,8 +85,8 @@ func TestARollbackWaitsForASyncThatKnowsOfIt(t *testing.T) {
 	if s.steered.Load() != 1 {
 		t.Error("a sync in progress does not learn of it")
 	}
-	s.syncs.Began()
-	s.syncs.Ended(api.Result{Outcome: "Confirmed"})
+	s.syncs.NotifyStarted()
+	s.syncs.NotifyFinished(api.Result{Outcome: "Confirmed"})
 	if answer := <-answered; answer.Result == nil || answer.Result.Outcome != "Confirmed" {
 		t.Errorf("%+v", answer.Result)
 	}

@@ -45,7 +45,7 @@ type Options struct {
 	// RequestSync schedules a sync that starts after the call. It does not block.
 	RequestSync func()
 	// Syncs is notified by the agent when a sync starts and finishes.
-	Syncs *Syncs
+	Syncs *SyncBroadcaster
 	// Metrics serves /metrics. If it is nil, the route is disabled.
 	Metrics http.Handler
 	// Ready serves /readyz. If it is nil, the route is disabled.
@@ -58,7 +58,7 @@ type Options struct {
 	// SkipSlot lets the next sync proceed without a rollout slot.
 	SkipSlot func()
 	// RepairDrift lets the next sync revert manual edits.
-	UndoDrift func()
+	RepairDrift func()
 	// RetryImages lets the next sync retry failed image pulls.
 	RetryImages func()
 	// Status returns the document that `perch status` prints.
@@ -81,6 +81,6 @@ func newServer(o Options, socket net.Listener) *httpserver.Listener {
 	l := httpserver.New("agent socket", socket, newHandler(o))
 	l.Server.ReadTimeout = readTimeout
 	l.Server.WriteTimeout = 0 // A client may wait indefinitely for a sync.
-	l.CancelsRequests = true
+	l.CancelRequestsOnShutdown = true
 	return l
 }

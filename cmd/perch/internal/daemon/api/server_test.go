@@ -79,14 +79,14 @@ func TestWithoutMetricsThereIsNoPageOfThem(t *testing.T) {
 
 func TestTheAgentIsToldToSkipTheRolloutSlot(t *testing.T) {
 	s := listen(t)
-	if _, err := api.Dial(s.path).Sync(t.Context(), false, api.Alone, api.PutBack); err != nil || s.alone.Load() != 1 || s.back.Load() != 1 {
+	if _, err := api.NewClient(s.path).Sync(t.Context(), false, api.OptionSkipSlot, api.OptionRepairDrift); err != nil || s.alone.Load() != 1 || s.back.Load() != 1 {
 		t.Errorf("%v, alone %d times", err, s.alone.Load())
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	asked := make(chan error, 1)
 	<-s.asked
 	go func() {
-		_, err := api.Dial(s.path).Sync(ctx, true, api.Alone)
+		_, err := api.NewClient(s.path).Sync(ctx, true, api.OptionSkipSlot)
 		asked <- err
 	}()
 	<-s.asked
@@ -99,7 +99,7 @@ func TestTheAgentIsToldToSkipTheRolloutSlot(t *testing.T) {
 
 func TestSyncWithoutWaitIsAccepted(t *testing.T) {
 	s := listen(t)
-	result, err := api.Dial(s.path).Sync(t.Context(), false)
+	result, err := api.NewClient(s.path).Sync(t.Context(), false)
 	if result != nil || err != nil || len(s.asked) != 1 {
 		t.Errorf("%v, %v, asked %d", result, err, len(s.asked))
 	}
@@ -108,20 +108,20 @@ func TestSyncWithoutWaitIsAccepted(t *testing.T) {
 // A sync in progress may have polled Git before the request.
 func TestWaitReturnsTheSyncThatBeganAfterTheRequest(t *testing.T) {
 	s := listen(t)
-	s.syncs.Began() // an older one
+	s.syncs.NotifyStarted() // an older one
 	got := make(chan *api.Result)
 	go func() {
-		result, err := api.Dial(s.path).Sync(t.Context(), true)
+		result, err := api.NewClient(s.path).Sync(t.Context(), true)
 		if err != nil {
 			t.Error(err)
 		}
 		got <- result
 	}()
 	<-s.asked
-	s.syncs.Ended(api.Result{Outcome: "Unchanged", Commit: "old"})
-	s.syncs.Began()
+	s.syncs.NotifyFinished(api.Result{Outcome: "Unchanged", Commit: "old"})
+	s.syncs.NotifyStarted()
 	want := api.Result{Outcome: "RolledBack", Commit: "new", Digest: "d", Error: "it was unhealthy"}
-	s.syncs.Ended(want)
+	s.syncs.NotifyFinished(want)
 	if result := <-got; result == nil || *result != want {
 		t.Errorf("got %+v", result)
 	}
@@ -138,15 +138,15 @@ func TestAllWaitersGetTheirResult(t *testing.T) {
 				return
 			case <-s.asked:
 			}
-			s.syncs.Began()
-			s.syncs.Ended(api.Result{Outcome: "Confirmed", Commit: fmt.Sprint(n)})
+			s.syncs.NotifyStarted()
+			s.syncs.NotifyFinished(api.Result{Outcome: "Confirmed", Commit: fmt.Sprint(n)})
 		}
 	})
 	for range 20 {
 		callers.Go(func() {
 			last := 0
 			for range 10 {
-				result, err := api.Dial(s.path).Sync(t.Context(), true)
+				result, err := api.NewClient(s.path).Sync(t.Context(), true)
 				if err != nil {
 					t.Error(err)
 					return
@@ -168,7 +168,7 @@ func TestWaitersLearnThatTheAgentStops(t *testing.T) {
 	s := listen(t)
 	got := make(chan error, 1)
 	go func() {
-		_, err := api.Dial(s.path).Sync(t.Context(), true)
+		_, err := api.NewClient(s.path).Sync(t.Context(), true)
 		got <- err
 	}()
 	<-s.asked
@@ -183,7 +183,7 @@ func TestACancelledWaiterIsRemoved(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	got := make(chan error, 1)
 	go func() {
-		_, err := api.Dial(s.path).Sync(ctx, true)
+		_, err := api.NewClient(s.path).Sync(ctx, true)
 		got <- err
 	}()
 	<-s.asked
@@ -191,18 +191,18 @@ func TestACancelledWaiterIsRemoved(t *testing.T) {
 	if err := <-got; !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "the sync continues") {
 		t.Errorf("%v", err)
 	}
-	s.syncs.Began() // and nothing blocks
-	s.syncs.Ended(api.Result{Outcome: "Unchanged"})
+	s.syncs.NotifyStarted() // and nothing blocks
+	s.syncs.NotifyFinished(api.Result{Outcome: "Unchanged"})
 }
 
 func TestWithoutAnAgentTheErrorSaysWhatToDo(t *testing.T) {
 	s := newSite(t)
 	want := "no agent is listening at " + s.path + ": check `systemctl status perch`, or run `perch once` to sync without the agent"
-	if _, err := api.Dial(s.path).Sync(t.Context(), false); err == nil || err.Error() != want {
+	if _, err := api.NewClient(s.path).Sync(t.Context(), false); err == nil || err.Error() != want {
 		t.Errorf("nobody was ever there: %v", err)
 	}
 	leaveStale(t, s.path)
-	if _, err := api.Dial(s.path).Sync(t.Context(), true); err == nil || err.Error() != want {
+	if _, err := api.NewClient(s.path).Sync(t.Context(), true); err == nil || err.Error() != want {
 		t.Errorf("the agent has died: %v", err)
 	}
 }
@@ -233,7 +233,7 @@ func TestAnInvalidResponseIsAnError(t *testing.T) {
 					connection.(*net.UnixConn).Close()  //nolint:errcheck // the same
 				}
 			})
-			if result, err := api.Dial(s.path).Sync(t.Context(), true); result != nil || err == nil || !strings.Contains(err.Error(), c.want) {
+			if result, err := api.NewClient(s.path).Sync(t.Context(), true); result != nil || err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%v, %v", result, err)
 			}
 			listener.Close() //nolint:errcheck // the test is over

@@ -26,7 +26,7 @@ type site struct {
 	status                        atomic.Pointer[string]
 	t                             *testing.T
 	path                          string
-	syncs                         api.Syncs
+	syncs                         api.SyncBroadcaster
 	asked                         chan struct{}
 	log                           testutil.Buffer
 	stop                          func()
@@ -61,7 +61,7 @@ func (s *site) options() api.Options {
 		Node:         control.Node{Dir: filepath.Join(filepath.Dir(s.path), "state"), HoldFile: filepath.Join(filepath.Dir(s.path), "hold")},
 		RecheckHolds: func() { s.steered.Add(1) },
 		RetryImages:  func() { s.retried.Add(1) },
-		SkipSlot:     func() { s.alone.Add(1) }, UndoDrift: func() { s.back.Add(1) },
+		SkipSlot:     func() { s.alone.Add(1) }, RepairDrift: func() { s.back.Add(1) },
 		Status: func(context.Context) (any, error) {
 			if text := s.status.Load(); text != nil {
 				return map[string]string{"state": *text}, nil
@@ -104,7 +104,7 @@ func (s *site) start() {
 		if err := <-served; err != nil {
 			s.t.Error(err)
 		}
-		testutil.NoGoroutinesLeak(s.t, before)
+		testutil.AssertNoGoroutineLeak(s.t, before)
 		if _, err := os.Lstat(s.path); err == nil {
 			s.t.Error("the socket is left")
 		}

@@ -118,7 +118,7 @@ func TestTheSocketIsItsUsersAlone(t *testing.T) {
 	if entries, err := os.ReadDir(filepath.Dir(s.path)); err != nil || len(entries) != 1 {
 		t.Errorf("beside the socket: %v, %v", entries, err)
 	}
-	if _, err := api.Dial(s.path).Sync(t.Context(), false); err != nil {
+	if _, err := api.NewClient(s.path).Sync(t.Context(), false); err != nil {
 		t.Error(err)
 	}
 }
@@ -155,7 +155,7 @@ func TestAnotherUserIsRefusedWhateverTheSocketsMode(t *testing.T) {
 	if opened == 0 || answered != 0 {
 		t.Errorf("opened %d, answered %d", opened, answered)
 	}
-	if _, err := api.Dial(s.path).Sync(t.Context(), false); err != nil {
+	if _, err := api.NewClient(s.path).Sync(t.Context(), false); err != nil {
 		t.Errorf("root is not answered any more: %v", err)
 	}
 	if log := s.log.String(); !strings.Contains(log, "user 65534") {
@@ -167,7 +167,7 @@ func TestASocketOfADeadAgentIsReplaced(t *testing.T) {
 	s := newSite(t)
 	leaveStale(t, s.path)
 	s.start()
-	if _, err := api.Dial(s.path).Sync(t.Context(), false); err != nil {
+	if _, err := api.NewClient(s.path).Sync(t.Context(), false); err != nil {
 		t.Error(err)
 	}
 }
@@ -177,7 +177,7 @@ func TestASocketOfALivingAgentIsLeftAlone(t *testing.T) {
 	if server, err := api.Listen(s.options()); server != nil || err == nil || !strings.Contains(err.Error(), "another agent is listening at "+s.path) {
 		t.Errorf("%v, %v", server, err)
 	}
-	if _, err := api.Dial(s.path).Sync(t.Context(), false); err != nil {
+	if _, err := api.NewClient(s.path).Sync(t.Context(), false); err != nil {
 		t.Errorf("the living agent does not answer any more: %v", err)
 	}
 }

@@ -32,7 +32,7 @@ func (p pipes) Close() error   { close(p.closed); return nil }
 func (p pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
 // inTime runs a test with a server in the test's own time.
-func inTime(t *testing.T, syncs *Syncs, test func(net.Conn)) {
+func inTime(t *testing.T, syncs *SyncBroadcaster, test func(net.Conn)) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
 		network := pipes{make(chan net.Conn, 1), make(chan struct{})}
@@ -52,13 +52,13 @@ func inTime(t *testing.T, syncs *Syncs, test func(net.Conn)) {
 
 // A rollback may take an hour. No timeout of the server may end the wait for it.
 func TestASyncMayBeWaitedForForHours(t *testing.T) {
-	syncs := &Syncs{}
+	syncs := &SyncBroadcaster{}
 	inTime(t, syncs, func(connection net.Conn) {
 		io.WriteString(connection, "POST /v1/sync?wait=true HTTP/1.1\r\nHost: x\r\n\r\n") //nolint:errcheck // the answer tells
 		synctest.Wait()
-		syncs.Began()
+		syncs.NotifyStarted()
 		time.Sleep(5 * time.Hour)
-		syncs.Ended(Result{Outcome: "Confirmed"})
+		syncs.NotifyFinished(Result{Outcome: "Confirmed"})
 		answer, err := http.ReadResponse(bufio.NewReader(connection), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -71,14 +71,14 @@ func TestASyncMayBeWaitedForForHours(t *testing.T) {
 
 // A client may disconnect long before the agent has its sync.
 func TestADisconnectedWaiterIsRemoved(t *testing.T) {
-	syncs := &Syncs{}
+	syncs := &SyncBroadcaster{}
 	inTime(t, syncs, func(connection net.Conn) {
 		io.WriteString(connection, "POST /v1/sync?wait=true HTTP/1.1\r\nHost: x\r\n\r\n") //nolint:errcheck // it is not answered
 		synctest.Wait()
 		if len(syncs.next) != 1 {
 			t.Errorf("%d wait", len(syncs.next))
 		}
-		syncs.Began()
+		syncs.NotifyStarted()
 		connection.Close() //nolint:errcheck // on purpose
 		synctest.Wait()
 		if len(syncs.next)+len(syncs.current) != 0 {
@@ -88,10 +88,10 @@ func TestADisconnectedWaiterIsRemoved(t *testing.T) {
 }
 
 func TestASilentConnectionIsClosed(t *testing.T) {
-	inTime(t, &Syncs{}, func(connection net.Conn) {
+	inTime(t, &SyncBroadcaster{}, func(connection net.Conn) {
 		start := time.Now()
 		io.ReadAll(connection) //nolint:errcheck // until it is closed
-		if took := time.Since(start); took != httpserver.HeaderWait {
+		if took := time.Since(start); took != httpserver.ReadHeaderTimeout {
 			t.Errorf("cut off after %s", took)
 		}
 	})

@@ -104,12 +104,12 @@ func (n *Node) assemble() (err error) {
 	}
 	n.progress = &progressReporter{store: store, log: o.Log, isTerminal: o.IsTerminal}
 	r := &rollout.Rollout{
-		Dir:     n.newManifestDir(),
-		History: store,
-		Log:     o.Log,
-		Kubelet: c.KubeletNode(),
-		Peers:   n.newPeerTracker(),
-		Volumes: rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)},
+		Dir:           n.newManifestDir(),
+		Store:         store,
+		Log:           o.Log,
+		KubeletConfig: c.KubeletNode(),
+		Peers:         n.newPeerTracker(),
+		Volumes:       rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)},
 	}
 	if err := n.wireKubelet(r); err != nil {
 		return err
@@ -186,7 +186,7 @@ func (n *Node) openSource() (agent.Source, time.Duration, error) {
 		n.closers = append(n.closers, func() error { return os.RemoveAll(temporary) })
 		cacheParent = temporary
 	}
-	repository := n.config.Repository(filepath.Join(cacheParent, "git"))
+	repository := n.config.GitConfig(filepath.Join(cacheParent, "git"))
 	if source := n.options.Dependencies.Source; source != nil {
 		return source, repository.LongestFetch(), nil
 	}
@@ -209,7 +209,7 @@ func (n *Node) openSource() (agent.Source, time.Duration, error) {
 func (n *Node) openStore() (*state.Store, error) {
 	open := state.Open
 	if n.options.ReadOnly {
-		open = state.View
+		open = state.OpenReadOnly
 	}
 	store, err := open(n.config.State.Dir)
 	if err != nil {
@@ -233,9 +233,9 @@ func (n *Node) newManifestDir() *manifestdir.Dir {
 		dir.Parse = caches.ParseManifest
 	}
 	if caches.EncodeManifest != nil {
-		dir.Text = caches.EncodeManifest
+		dir.Encode = caches.EncodeManifest
 	}
-	dir.Changes = caches.CountManifestChanges
+	dir.ChangeCount = caches.CountManifestChanges
 	return dir
 }
 
@@ -244,7 +244,7 @@ func (n *Node) newPeerTracker() *peers.Tracker {
 		Etcd:      n.newEtcdClient(nil),
 		ReadOnly:  n.options.ReadOnly,
 		Transport: n.options.Dependencies.PeerTransport,
-		Alive:     n.heartbeat,
+		Heartbeat: n.heartbeat,
 	})
 }
 
@@ -270,8 +270,8 @@ func (n *Node) wireCluster(r *rollout.Rollout) {
 		return
 	}
 	if r.Etcd != nil {
-		r.Etcd.Founds = func(ctx context.Context, next render.Manifest) bool {
-			return etcd.Founds(next.Pod) && fleet.Answers(ctx, fleetConfig)
+		r.Etcd.WouldBootstrapCluster = func(ctx context.Context, next render.Manifest) bool {
+			return etcd.WouldBootstrapCluster(next.Pod) && fleet.IsReachable(ctx, fleetConfig)
 		}
 	}
 	n.cluster = fleet.New(fleetConfig, c.State.Dir)

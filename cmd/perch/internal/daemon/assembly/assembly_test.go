@@ -54,12 +54,12 @@ func TestTheFixOfAFailingRevisionIsReportedLast(t *testing.T) {
 	defer n.Close() //nolint:errcheck // the test is over
 	a := n.Agent
 	a.RollbackPollInterval = 50 * time.Millisecond
-	a.Rollout.Node = HealthCheckNode{a.Rollout.Node, func(ctx context.Context, want health.Want) error {
+	a.Rollout.Node = HealthCheckNode{a.Rollout.Node, func(ctx context.Context, want health.DesiredState) error {
 		switch want.Running[0].Pod.Spec.Containers[0].Image {
 		case "a:bad":
 			return &health.UnhealthyError{Reason: "it crashes"}
 		case "a:1":
-			if a.Rollout.Failing() != nil { // the rollback waits until it is replaced
+			if a.Rollout.ActiveRollback() != nil { // the rollback waits until it is replaced
 				push("a:fixed")
 				<-ctx.Done()
 				return context.Cause(ctx)
@@ -81,8 +81,8 @@ func TestTheFixOfAFailingRevisionIsReportedLast(t *testing.T) {
 		push(image)
 		a.Sync(t.Context()) //nolint:errcheck // what is told says how it went
 	}
-	if got := strings.Join(told, ", "); got != "Confirmed a:1, RolledBack a:bad, Confirmed a:fixed" || watcher.Standing().Outcome != "Confirmed" {
-		t.Errorf("told is %q; the node stands at %s", got, watcher.Standing().Outcome)
+	if got := strings.Join(told, ", "); got != "Confirmed a:1, RolledBack a:bad, Confirmed a:fixed" || watcher.Summary().Outcome != "Confirmed" {
+		t.Errorf("told is %q; the node stands at %s", got, watcher.Summary().Outcome)
 	}
 }
 

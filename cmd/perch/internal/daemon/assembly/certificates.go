@@ -19,12 +19,12 @@ const certificateCheckInterval = 10 * time.Minute
 
 // listCertificates returns the certificates that this node's Pods, its kubelet and perch use.
 func listCertificates(c config.AgentConfiguration, pods render.Manifests) []certificates.Certificate {
-	kubeconfig, _ := secretfile.Locate(c.Kubernetes.Kubeconfig) // An error means that there is no kubeconfig.
+	kubeconfig, _ := secretfile.ResolvePath(c.Kubernetes.Kubeconfig) // An error means that there is no kubeconfig.
 	// The kubelet rotates its client certificate in this file.
 	kubeletCertificate := filepath.Join(c.Kubelet.RootDir, "pki", "kubelet-client-current.pem")
-	return certificates.Of(pods,
-		certificates.Use{By: "kubelet", File: kubeletCertificate},
-		certificates.Use{By: "perch", File: kubeconfig})
+	return certificates.Find(pods,
+		certificates.ExtraFile{UsedBy: "kubelet", File: kubeletCertificate},
+		certificates.ExtraFile{UsedBy: "perch", File: kubeconfig})
 }
 
 // watchCertificates updates the metrics of the certificate that must be renewed first, until the context is canceled.
@@ -37,9 +37,9 @@ func watchCertificates(ctx context.Context, c config.AgentConfiguration, m *metr
 			if all := listCertificates(c, scan.Pods()); len(all) > 0 {
 				first = all[0]
 			}
-			m.Certificate(first)
+			m.SetCertificate(first)
 		}
-		if !wait.For(ctx, certificateCheckInterval) {
+		if !wait.Sleep(ctx, certificateCheckInterval) {
 			return
 		}
 	}

@@ -57,7 +57,7 @@ func TestTheCertificateOfTheAgentItselfIsWatched(t *testing.T) {
 	t.Setenv("CREDENTIALS_DIRECTORY", dir)
 	for _, name := range []string{filepath.Join(dir, "kubeconfig"), "kubeconfig"} {
 		found := listCertificates(config.AgentConfiguration{Kubernetes: config.Kubernetes{Kubeconfig: name}, Kubelet: config.Kubelet{RootDir: dir}}, nil)
-		if len(found) != 1 || found[0].UsedBy != "perch" || !found[0].Ends.Equal(server.Certificate().NotAfter) {
+		if len(found) != 1 || found[0].UsedBy != "perch" || !found[0].NotAfter.Equal(server.Certificate().NotAfter) {
 			t.Errorf("of %s: %+v", name, found)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 // newEtcdClient returns the client for this node's etcd member, or nil if the agent configuration disables it. The log
 // may be nil.
-func (n *Node) newEtcdClient(log logrus.FieldLogger) *etcd.Etcd {
+func (n *Node) newEtcdClient(log logrus.FieldLogger) *etcd.Client {
 	dependencies := n.options.Dependencies
 	return n.config.NewEtcd(etcd.Config{Log: log, Dial: dependencies.DialEtcd, Connect: dependencies.ConnectEtcd})
 }
@@ -30,20 +30,20 @@ func (n *Node) wireEtcd(r *rollout.Rollout) {
 	if members == nil {
 		return
 	}
-	r.Etcd = &rollout.Etcd{
-		Stagger: func(ctx context.Context, old render.Manifest) time.Duration {
+	r.Etcd = &rollout.EtcdHooks{
+		TimeSliceDelay: func(ctx context.Context, old render.Manifest) time.Duration {
 			n.heartbeat()
-			delay := members.Stagger(ctx, old.Pod)
+			delay := members.TimeSliceDelay(ctx, old.Pod)
 			n.heartbeatWithin(delay)
 			return delay
 		},
-		MayChange: func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+		CheckRestart: func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
 			n.heartbeat()
 			var pod *corev1.Pod
 			if next != nil {
 				pod = next.Pod
 			}
-			return members.MayChange(ctx, old.Pod, pod)
+			return members.CheckRestart(ctx, old.Pod, pod)
 		},
 		RunningVersion: func(ctx context.Context, member render.Manifest) (string, error) {
 			n.heartbeat()
@@ -53,8 +53,8 @@ func (n *Node) wireEtcd(r *rollout.Rollout) {
 			n.heartbeat()
 			return members.Baseline(ctx, old.Pod)
 		},
-		CheckMigration: members.CheckMigration,
-		Saved:          func(old render.Manifest) time.Time { return members.Saved(old.Pod) },
+		CheckMigration:   members.CheckMigration,
+		LastSnapshotTime: func(old render.Manifest) time.Time { return members.LastSnapshotTime(old.Pod) },
 		Snapshot: func(ctx context.Context, old render.Manifest) error {
 			_, err := members.Snapshot(ctx, old.Pod, func(step string) {
 				n.heartbeat()
@@ -69,15 +69,17 @@ func (n *Node) wireEtcd(r *rollout.Rollout) {
 	}
 	r.Node = HealthCheckNode{
 		Node:  r.Node,
-		Check: members.SeenBack(r.Node.Wait, n.config.Health.Deadline.Duration, n.heartbeat),
+		Check: members.WrapHealthCheck(r.Node.Wait, n.config.Health.Deadline.Duration, n.heartbeat),
 	}
 }
 
 // HealthCheckNode is a rollout.Node whose health check is replaced.
 type HealthCheckNode struct {
 	rollout.Node
-	Check func(context.Context, health.Want) error
+	Check func(context.Context, health.DesiredState) error
 }
 
 // Wait implements rollout.Node.
-func (n HealthCheckNode) Wait(ctx context.Context, want health.Want) error { return n.Check(ctx, want) }
+func (n HealthCheckNode) Wait(ctx context.Context, want health.DesiredState) error {
+	return n.Check(ctx, want)
+}

@@ -16,10 +16,10 @@ import (
 // Kubelet is the agent's interface to the kubelet and the container runtime.
 type Kubelet interface {
 	rollout.Node
-	// NormalPods returns the state of the Pods that a stand-in replaces.
-	NormalPods(ctx context.Context, rule standin.Rule, replaced bool) (standin.Facts, error)
-	// Volumes returns the digests of the volumes that containers may still mount.
-	Volumes(ctx context.Context) ([]string, error)
+	// InspectNormalPods returns the state of the Pods that a stand-in replaces.
+	InspectNormalPods(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
+	// VolumesInUse returns the digests of the volumes that containers may still mount.
+	VolumesInUse(ctx context.Context) ([]string, error)
 }
 
 // localKubelet is the Kubelet of this machine.
@@ -37,7 +37,7 @@ func (k localKubelet) Pull(ctx context.Context, manifests render.Manifests) erro
 func (n *Node) wireKubelet(r *rollout.Rollout) error {
 	c := n.config
 	if c.Health.Mode == config.HealthNone {
-		r.Node = rollout.Unchecked{}
+		r.Node = rollout.UncheckedNode{}
 		return nil
 	}
 	kubelet, err := n.openKubelet(r)
@@ -45,15 +45,15 @@ func (n *Node) wireKubelet(r *rollout.Rollout) error {
 		return err
 	}
 	r.Node = kubelet
-	r.NormalPods = kubelet.NormalPods
+	r.NormalPods = kubelet.InspectNormalPods
 	if n.options.ReadOnly {
 		return nil
 	}
-	r.Volumes.InUse = kubelet.Volumes
+	r.Volumes.InUse = kubelet.VolumesInUse
 	r.Mirrors = n.newMirrors()
 	r.InterruptAPIServer = c.Runtime.InterruptAPIServer
-	r.RestartKubelet = c.Kubelet.Restart
-	r.Deadline = c.Health.Deadline.Duration
+	r.RestartKubeletCommand = c.Kubelet.Restart
+	r.HealthTimeout = c.Health.Deadline.Duration
 	return nil
 }
 
@@ -63,7 +63,7 @@ func (n *Node) openKubelet(r *rollout.Rollout) (Kubelet, error) {
 	}
 	healthConfig := HealthConfig(n.config)
 	healthConfig.Alert = func(message string) { n.options.Log.Error(message) }
-	healthConfig.Alive = n.heartbeat
+	healthConfig.Heartbeat = n.heartbeat
 	node, err := health.New(healthConfig)
 	if err != nil {
 		return nil, err
@@ -93,13 +93,13 @@ func (n *Node) newMirrors() rollout.Mirrors {
 func (n *Node) newImagePuller(r *rollout.Rollout, node *health.Node) func(context.Context, render.Manifests) error {
 	c := n.config
 	if !*c.Runtime.PullImages || n.options.ReadOnly {
-		return rollout.Unchecked{}.Pull
+		return rollout.UncheckedNode{}.Pull
 	}
-	puller := images.New(node.Runtime(), c.Kubelet.RootDir, c.Kubelet.Rules.Verification)
+	puller := images.New(node.RuntimeConn(), c.Kubelet.RootDir, c.Kubelet.Rules.Verification)
 	return func(ctx context.Context, manifests render.Manifests) error {
-		return puller.Ensure(ctx, manifests, func(pull images.Progress) {
+		return puller.EnsureImages(ctx, manifests, func(pull images.Progress) {
 			// During a rollback, images are pulled outside the loop, and only the loop may feed the watchdog.
-			if r.Failing() == nil {
+			if r.ActiveRollback() == nil {
 				n.heartbeat()
 			}
 			n.progress.reportPull(pull)
@@ -117,12 +117,12 @@ func HealthConfig(c config.AgentConfiguration) health.Config {
 		KubeletAPI:   c.Kubelet.API,
 		StaticPodURL: c.Kubelet.Rules.StaticPodURL,
 
-		CRI:       c.Runtime.Endpoint,
-		APIServer: c.Health.APIServer,
-		Deadline:  c.Health.Deadline.Duration,
-		Soak:      c.Health.Soak.Duration,
-		FileCheck: c.Kubelet.FileCheck,
-		StopStuck: c.Runtime.StopStuck,
-		Memory:    filepath.Join(c.State.Dir, "kubelet.json"),
+		CRI:                c.Runtime.Endpoint,
+		APIServer:          c.Health.APIServer,
+		Deadline:           c.Health.Deadline.Duration,
+		Soak:               c.Health.Soak.Duration,
+		FileCheckFrequency: c.Kubelet.FileCheckInterval,
+		StopStuck:          c.Runtime.StopStuck,
+		KubeletStateFile:   filepath.Join(c.State.Dir, "kubelet.json"),
 	}
 }

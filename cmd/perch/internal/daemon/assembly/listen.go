@@ -33,29 +33,29 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 		}
 	})
 
-	stopNotifications := n.StartNotifications(ctx, m.Notified)
+	stopNotifications := n.StartNotifications(ctx, m.RecordNotification)
 	waitForShutdown = func() {
 		stopNotifications()
 		servers.Wait()
 	}
 
-	requestSync := func() { wait.End(syncRequests) }
-	if c.Webhook.Enabled() {
+	requestSync := func() { wait.Wake(syncRequests) }
+	if c.Webhook.IsEnabled() {
 		servers.Go(func() {
 			serveWebhook(ctx, c.Webhook, webhook.Options{
-				Secret: func() ([]byte, error) { return secretfile.Read(c.Webhook.SecretFile) },
-				Poll:   requestSync,
-				Result: m.Webhook,
-				Log:    log,
+				ReadSecret: func() ([]byte, error) { return secretfile.Read(c.Webhook.SecretFile) },
+				Poll:       requestSync,
+				OnResult:   m.RecordWebhook,
+				Log:        log,
 			})
 		})
 	}
 
-	syncs := &api.Syncs{}
-	n.Agent.OnSyncStart = syncs.Began
+	syncs := &api.SyncBroadcaster{}
+	n.Agent.OnSyncStart = syncs.NotifyStarted
 	n.Subscribe(func(now status.Node, synced bool) {
 		if synced {
-			syncs.Ended(ResultOf(now))
+			syncs.NotifyFinished(NewSyncResult(now))
 		}
 	})
 	socket, err := api.Listen(api.Options{
@@ -63,19 +63,19 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 		RequestSync:  requestSync,
 		Syncs:        syncs,
 		Metrics:      m.Handler(),
-		Ready:        m.Ready(),
+		Ready:        m.ReadinessHandler(),
 		Log:          log,
-		Node:         SteerNode(c),
+		Node:         NewControlNode(c),
 		RecheckHolds: n.Agent.Requests.RecheckHolds,
 		RetryImages:  n.Agent.Requests.RetryImages,
 		SkipSlot:     n.Agent.Requests.SkipSlot,
-		UndoDrift:    n.Agent.Requests.ForceDriftRepair,
+		RepairDrift:  n.Agent.Requests.ForceDriftRepair,
 		Status: func(ctx context.Context) (any, error) {
 			now, err := ReadStatus(ctx, c, n.Report)
-			now.Agent = true
+			now.AgentRunning = true
 			return now, err
 		},
-		History: func() (any, error) { return state.ReadPast(c.State.Dir, c.Node.Name) },
+		History: func() (any, error) { return state.ReadHistory(c.State.Dir, c.Node.Name) },
 	})
 	if err != nil {
 		log.WithError(err).Warn("failed to listen on the socket; commands cannot reach this agent, but perch hold and perch release still work")
@@ -103,7 +103,7 @@ func serveWebhook(ctx context.Context, c webhook.Config, o webhook.Options) {
 			o.Log.WithError(err).Error("failed to start the webhook server; retrying, and polling Git as scheduled")
 			loggedError = err.Error()
 		}
-		if !wait.For(ctx, webhookRetryInterval) {
+		if !wait.Sleep(ctx, webhookRetryInterval) {
 			return
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // stop the agent. The returned function triggers an update of the text file.
 func serveMetrics(ctx context.Context, c monitor.Config, stateDir string, m *metrics.Metrics, log logrus.FieldLogger, servers *sync.WaitGroup) func() {
 	if c.Listen != "" {
-		server, err := monitor.Listen(c, m.Handler(), m.Ready())
+		server, err := monitor.Listen(c, m.Handler(), m.ReadinessHandler())
 		if err != nil {
 			log.WithError(err).Error("failed to listen on metrics.listen; metrics are not served there until perch restarts")
 		} else {
@@ -23,7 +23,7 @@ func serveMetrics(ctx context.Context, c monitor.Config, stateDir string, m *met
 			servers.Go(func() { logServeError(log, server.Serve(ctx)) })
 		}
 	}
-	if err := monitor.Move(stateDir, c.Textfile); err != nil {
+	if err := monitor.MoveTextfile(stateDir, c.Textfile); err != nil {
 		log.WithError(err).Error("the previous metrics.textfile may still exist; remove it, because node_exporter keeps reading it")
 	}
 	if c.Textfile == "" {
@@ -32,5 +32,5 @@ func serveMetrics(ctx context.Context, c monitor.Config, stateDir string, m *met
 	changed := make(chan struct{}, 1)
 	file := &monitor.Textfile{Path: c.Textfile, Write: m.WriteText, Log: log}
 	servers.Go(func() { file.Run(ctx, changed) })
-	return func() { wait.End(changed) }
+	return func() { wait.Wake(changed) }
 }

@@ -35,12 +35,12 @@ func (n *Node) startNotifier(ctx context.Context, initial status.Node, onResult 
 		Version:   n.options.Version,
 		Dir:       c.State.Dir,
 		Log:       n.options.Log,
-		Result:    onResult,
+		OnResult:  onResult,
 		Transport: n.options.Dependencies.NotificationTransport,
 		Limits:    n.options.Limits.Notifications,
 	}
 	if len(c.Notifications) == 0 && cluster == nil {
-		notify.Drop(options)
+		notify.DropPending(options)
 		return func(status.Node) {}, func() {}
 	}
 
@@ -54,14 +54,14 @@ func (n *Node) startNotifier(ctx context.Context, initial status.Node, onResult 
 	notifier.Publish(watcher.Memory(), nil)
 	if cluster != nil {
 		// The status is usually unchanged, in which case the first sync has nothing to write.
-		cluster.Report(watcher.Standing())
+		cluster.Report(watcher.Summary())
 		senders.Go(func() { cluster.Serve(ctx) })
 	}
 	report = func(now status.Node) {
 		events := watcher.Next(now)
 		notifier.Publish(watcher.Memory(), events)
 		if cluster != nil {
-			cluster.Report(watcher.Standing(), toClusterEvents(events)...)
+			cluster.Report(watcher.Summary(), toClusterEvents(events)...)
 		}
 	}
 	stop = func() {
@@ -93,7 +93,7 @@ func toClusterEvents(events []notify.Event) []fleet.Event {
 func formatEventMessage(event notify.Event) string {
 	var parts []string
 	if revision := event.Revision; revision != nil && revision.Commit != "" {
-		parts = append(parts, strings.TrimSpace("commit "+sanitize.Hash(revision.Commit)+" "+revision.Subject))
+		parts = append(parts, strings.TrimSpace("commit "+sanitize.ShortHash(revision.Commit)+" "+revision.Subject))
 	}
 	for _, part := range []string{event.Reason, event.Message} {
 		if part != "" {

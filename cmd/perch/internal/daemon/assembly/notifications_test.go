@@ -50,10 +50,10 @@ func dies(t *testing.T, syncs ...state.LastSync) {
 		}
 		defer store.Close() //nolint:errcheck // of a test
 		ctx, cancel := context.WithCancel(context.Background())
-		told, ended := unassembledNode(c, log).startNotifier(ctx, status.Of(store.State(), state.Holds{}, nil), func(string) {})
+		told, ended := unassembledNode(c, log).startNotifier(ctx, status.New(store.State(), state.Holds{}, nil), func(string) {})
 		for _, last := range syncs {
 			last.Time = time.Now()
-			told(status.Of(store.State(), state.Holds{}, &last))
+			told(status.New(store.State(), state.Holds{}, &last))
 		}
 		dies(store)
 		cancel()
@@ -68,7 +68,7 @@ func dies(t *testing.T, syncs ...state.LastSync) {
 	}, syncs...)
 	for range 2 {
 		refused := &state.Refusal{Reason: state.ReasonRolledBack, Commit: "c-b"}
-		run(func(*state.Store) {}, state.LastSync{Outcome: "Refused", Error: "blocked", Refused: refused}, state.LastSync{Outcome: "Unchanged"})
+		run(func(*state.Store) {}, state.LastSync{Outcome: "Refused", Error: "blocked", Refusal: refused}, state.LastSync{Outcome: "Unchanged"})
 	}
 	close(bodies)
 	var got []string

@@ -66,7 +66,7 @@ func (p *progressReporter) reportFetch(received, total int) {
 // to a terminal.
 func (p *progressReporter) reportPull(pull images.Progress) {
 	p.recordStep(pull.String())
-	isStartOrEnd := pull.Done || pull.Since < time.Second
+	isStartOrEnd := pull.Done || pull.Elapsed < time.Second
 	if isStartOrEnd || p.isTerminal {
 		p.log.WithField("pod", pull.Pod).Info(pull.String())
 	}

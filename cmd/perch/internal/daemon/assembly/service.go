@@ -85,14 +85,14 @@ func (s *Service) runAgents(ctx context.Context, c config.AgentConfiguration) er
 // runAgent runs one agent. It returns the next configuration after a reload, or nil if the context was canceled.
 func (s *Service) runAgent(ctx context.Context, c config.AgentConfiguration) (next *config.AgentConfiguration, started bool, err error) {
 	log := s.Options.Log
-	for _, problem := range config.Unwritable(c, config.Writable) {
+	for _, problem := range config.CheckDirectories(c, config.CheckWritable) {
 		log.WithField(logrus.ErrorKey, problem.String()).Error("a directory in the agent configuration is not writable")
 	}
 	options := s.Options
-	options.OnTransfer = s.metrics.Transferred
+	options.OnTransfer = s.metrics.RecordTransfer
 	options.OnHeartbeat = func(within time.Duration) {
 		s.watchdog.feed(within)
-		s.metrics.Alive(within)
+		s.metrics.RecordHeartbeat(within)
 	}
 	node, err := Assemble(c, options)
 	if err != nil {
@@ -151,14 +151,14 @@ func (s *Service) reloadConfig() *config.AgentConfiguration {
 // reloadKubeletSettings returns a new configuration if the kubelet has restarted with different settings, and nil
 // otherwise. While no kubelet is running, the settings of the last one remain in effect.
 func (s *Service) reloadKubeletSettings(c *config.AgentConfiguration) *config.AgentConfiguration {
-	if c.Started.IsRunning() {
+	if c.RunningKubelet.IsRunning() {
 		return nil
 	}
-	next, err := config.Parse(s.ConfigPath, c.Text)
-	if !next.Started.IsRunning() {
+	next, err := config.Parse(s.ConfigPath, c.Raw)
+	if !next.RunningKubelet.IsRunning() {
 		return nil
 	}
-	c.Started = next.Started
+	c.RunningKubelet = next.RunningKubelet
 	switch {
 	case err != nil:
 		s.Options.Log.WithError(err).Error("the kubelet restarted with unusable settings; keeping the previous ones")
@@ -186,7 +186,7 @@ func forwardSyncSignals(syncRequests chan<- struct{}) (stop func()) {
 	var forwarder sync.WaitGroup
 	forwarder.Go(func() {
 		for range signals {
-			wait.End(syncRequests)
+			wait.Wake(syncRequests)
 		}
 	})
 	return func() {

@@ -52,7 +52,7 @@ func TestSettingsOfARestartedKubeletAreReadAgain(t *testing.T) {
 	}
 	end()
 	testutil.StartKubelet(t, "sh", "", address, "--hostname-override=after", "--v=2")
-	if next := s.reloadKubeletSettings(&c); next != nil || !c.Started.IsRunning() {
+	if next := s.reloadKubeletSettings(&c); next != nil || !c.RunningKubelet.IsRunning() {
 		t.Errorf("one with the same settings makes the agent start again: %+v", next)
 	}
 }

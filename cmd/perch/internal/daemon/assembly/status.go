@@ -14,18 +14,18 @@ func ReadStatus(ctx context.Context, c config.AgentConfiguration, report status.
 	now, err := status.Read(c.State.Dir, c.HoldFile)
 	now.Name = c.Node.Name
 	if err == nil {
-		now.Certificates = listCertificates(c, now.Look(ctx, c.Kubelet.StaticPodPath, report))
+		now.Certificates = listCertificates(c, now.ObservePods(ctx, c.Kubelet.StaticPodPath, report))
 	}
 	return now, err
 }
 
 // NewControlNode returns the handle through which the current operator holds, releases or rolls back this node.
-func SteerNode(c config.AgentConfiguration) control.Node {
-	return control.Node{Dir: c.State.Dir, HoldFile: c.HoldFile, By: control.Operator()}
+func NewControlNode(c config.AgentConfiguration) control.Node {
+	return control.Node{Dir: c.State.Dir, HoldFile: c.HoldFile, Operator: control.CurrentUser()}
 }
 
 // NewSyncResult returns the result of the last sync, including the revision that is confirmed after it.
-func ResultOf(now status.Node) api.Result {
+func NewSyncResult(now status.Node) api.Result {
 	last := now.LastSync
 	result := api.Result{Outcome: last.Outcome, Error: last.Error, Newest: now.Newest, Health: now.Health, Fallback: last.Fallback}
 	if now.Confirmed != nil {

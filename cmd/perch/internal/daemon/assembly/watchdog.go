@@ -39,7 +39,7 @@ func startWatchdog(ctx context.Context) *watchdog {
 			if time.Now().Before(*w.deadline.Load()) {
 				notifySystemd(daemon.SdNotifyWatchdog)
 			}
-			if !wait.For(ctx, interval/3) {
+			if !wait.Sleep(ctx, interval/3) {
 				return
 			}
 		}

@@ -16,7 +16,7 @@ type completedChange struct {
 	// duration is measured from the change's first write.
 	duration time.Duration
 	// downtime is the API server's downtime, or nil if it was not measured.
-	downtime *state.Away
+	downtime *state.Downtime
 }
 
 // changeTracker detects each completed change exactly once. A change that leaves the node degraded is counted when the
@@ -40,7 +40,7 @@ func (c *changeTracker) collectCompleted(node status.Node, now time.Time) []comp
 			break
 		}
 		if r.Outcome != lifecycle.Adopted && !c.isCounted(r.Digest, r.Started) {
-			completed = append(completed, completedChange{changeOutcome(r), r.Ended.Sub(r.Started), r.Away})
+			completed = append(completed, completedChange{changeOutcome(r), r.Ended.Sub(r.Started), r.Downtime})
 		}
 	}
 	slices.Reverse(completed)
@@ -49,10 +49,10 @@ func (c *changeTracker) collectCompleted(node status.Node, now time.Time) []comp
 		c.lastCompletedAt = node.Records[n-1].Ended
 	}
 	inProgress := node.InProgress
-	isDegraded := inProgress != nil && !node.Changes()
+	isDegraded := inProgress != nil && !node.IsChanging()
 	if isDegraded && !c.isCounted(inProgress.To.Digest, inProgress.Started) {
 		if c.initialized {
-			completed = append(completed, completedChange{string(lifecycle.Degraded), now.Sub(inProgress.Started), inProgress.Away})
+			completed = append(completed, completedChange{string(lifecycle.Degraded), now.Sub(inProgress.Started), inProgress.Downtime})
 			c.lastCompletedAt = now
 		}
 		c.degraded = inProgress
@@ -80,7 +80,7 @@ func changeOutcome(r state.Record) string {
 }
 
 // ChangeOutcomes lists the possible outcomes of a change.
-var Changes = []string{string(lifecycle.Confirmed), string(lifecycle.RolledBack), string(lifecycle.Degraded)}
+var ChangeOutcomes = []string{string(lifecycle.Confirmed), string(lifecycle.RolledBack), string(lifecycle.Degraded)}
 
 // The histogram buckets are in seconds. Changing one Pod takes at least the 30s soak, changing a control plane takes
 // several minutes, and a rollback doubles that. An API server is down for about a minute when it is replaced, and for

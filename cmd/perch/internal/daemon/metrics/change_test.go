@@ -16,14 +16,14 @@ func minute(n int) time.Time { return noon.Add(time.Duration(n) * time.Minute) }
 
 // changing is a node that changes to a revision since noon, or that this has left degraded.
 func changing(to, degraded string) state.State {
-	return state.State{InProgress: &state.Transaction{To: state.Origin{Digest: to}, Started: noon, Stuck: degraded}}
+	return state.State{InProgress: &state.Transaction{To: state.Origin{Digest: to}, Started: noon, StuckReason: degraded}}
 }
 
 // ended is a node whose changes ended like this. All began at noon, and ended a minute after each other.
 func ended(changes ...string) state.State {
 	var s state.State
 	for i := 0; i < len(changes); i += 2 {
-		s.Add(state.Record{Origin: state.Origin{Digest: changes[i]}, Outcome: lifecycle.Outcome(changes[i+1]), Started: noon, Ended: minute(i/2 + 1)})
+		s.AddRecord(state.Record{Origin: state.Origin{Digest: changes[i]}, Outcome: lifecycle.Outcome(changes[i+1]), Started: noon, Ended: minute(i/2 + 1)})
 	}
 	return s
 }
@@ -52,7 +52,7 @@ func TestEachChangeIsCountedOnceItHasEnded(t *testing.T) {
 			var all changeTracker
 			var got []completedChange
 			for i, stored := range c.states {
-				got = append(got, all.collectCompleted(status.Of(stored, state.Holds{}, nil), minute(i))...)
+				got = append(got, all.collectCompleted(status.New(stored, state.Holds{}, nil), minute(i))...)
 			}
 			if !slices.Equal(got, c.want) {
 				t.Errorf("got %v, want %v", got, c.want)
@@ -66,7 +66,7 @@ func TestEachChangeIsCountedOnceItHasEnded(t *testing.T) {
 
 func TestEveryEndOfAChangeHasItsHistogram(t *testing.T) {
 	for _, outcome := range []lifecycle.Outcome{lifecycle.Confirmed, lifecycle.RolledBack, lifecycle.Degraded} {
-		if !slices.Contains(Changes, string(outcome)) {
+		if !slices.Contains(ChangeOutcomes, string(outcome)) {
 			t.Errorf("%s has none", outcome)
 		}
 	}
@@ -74,7 +74,7 @@ func TestEveryEndOfAChangeHasItsHistogram(t *testing.T) {
 
 func TestEveryPhaseHasItsGauge(t *testing.T) {
 	back := changing("b", "")
-	back.InProgress.Back = &state.Rollback{}
+	back.InProgress.Rollback = &state.Rollback{}
 	phases := []string{string(state.State{}.Phase()), string(state.State{Confirmed: &state.Origin{}}.Phase()), string(changing("b", "").Phase()), string(back.Phase()), string(changing("b", "no disk").Phase())}
 	if !slices.Equal(phases, Phases) {
 		t.Errorf("a node is in %v, shown are %v", phases, Phases)

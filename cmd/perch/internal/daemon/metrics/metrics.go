@@ -29,23 +29,23 @@ const Other = "other"
 // These are the label values of the counters.
 var (
 	// SyncOutcomes lists the possible outcomes of a sync.
-	Outcomes = []string{string(lifecycle.Unchanged), string(lifecycle.Confirmed), string(lifecycle.RolledBack), string(lifecycle.Refused),
+	SyncOutcomes = []string{string(lifecycle.Unchanged), string(lifecycle.Confirmed), string(lifecycle.RolledBack), string(lifecycle.Refused),
 		string(lifecycle.Degraded), string(lifecycle.Held), string(lifecycle.Failed), string(lifecycle.Interrupted)}
 	// RefusalReasons lists the reasons for refusing a commit or tag. The first nine concern its signature, and the rest
 	// concern its history or content.
-	Reasons = []string{"unsigned", "unknown-key", "expired", "revoked", "not-yet-valid", "broken", "not-allowed", "unsupported", "keys",
+	RefusalReasons = []string{"unsigned", "unknown-key", "expired", "revoked", "not-yet-valid", "broken", "not-allowed", "unsupported", "keys",
 		"rewind", "diverged", "tag-moved", "tag-name", "below-minimum", "not-a-commit",
-		state.ReasonLimit, state.ReasonCorrupt, state.ReasonNoRef, state.ReasonContent, state.ReasonElsewhere}
+		state.ReasonLimit, state.ReasonCorrupt, state.ReasonNoRef, state.ReasonContent, state.ReasonBlockedElsewhere}
 	// PollResults lists the possible results of a Git poll.
-	Polls = []string{"unchanged", "new", "refused", "failed"}
+	PollResults = []string{"unchanged", "new", "refused", "failed"}
 	// WebhookResults lists the possible results of a webhook request. The first three apply to authenticated requests.
-	Webhooks = []string{"push", "ping", "ignored", "method", "rate", "signature", "size", "broken", "secret"}
+	WebhookResults = []string{"push", "ping", "ignored", "method", "rate", "signature", "size", "broken", "secret"}
 
 	// NotificationResults lists the possible results of a delivery attempt.
-	Notifications = []string{"delivered", "retried", "dropped"}
+	NotificationResults = []string{"delivered", "retried", "dropped"}
 
 	// FallbackReasons lists the reasons for falling back to a mirror.
-	Fallbacks = []string{"failed", "refused"}
+	FallbackReasons = []string{"failed", "refused"}
 
 	directions = []string{"sent", "received"}
 )
@@ -73,15 +73,15 @@ const maxConcurrentScrapes = 4
 // New returns zeroed metrics for an agent of the given version.
 func New(version string) *Metrics {
 	m := &Metrics{registry: prometheus.NewRegistry(), processRegistry: prometheus.NewRegistry()}
-	m.syncs = m.registerCounter("perch_syncs_total", "Total number of completed syncs, by outcome.", "outcome", Outcomes)
-	m.refusals = m.registerCounter("perch_refusals_total", "Total number of syncs that refused the fetched commit, by reason.", "reason", Reasons)
-	m.polls = m.registerCounter("perch_source_polls_total", "Total number of Git polls, by result.", "result", Polls)
-	m.webhooks = m.registerCounter("perch_webhook_requests_total", "Total number of webhook requests, by result.", "result", Webhooks)
-	m.notifications = m.registerCounter("perch_notifications_total", "Total number of notification delivery attempts, by result.", "result", Notifications)
+	m.syncs = m.registerCounter("perch_syncs_total", "Total number of completed syncs, by outcome.", "outcome", SyncOutcomes)
+	m.refusals = m.registerCounter("perch_refusals_total", "Total number of syncs that refused the fetched commit, by reason.", "reason", RefusalReasons)
+	m.polls = m.registerCounter("perch_source_polls_total", "Total number of Git polls, by result.", "result", PollResults)
+	m.webhooks = m.registerCounter("perch_webhook_requests_total", "Total number of webhook requests, by result.", "result", WebhookResults)
+	m.notifications = m.registerCounter("perch_notifications_total", "Total number of notification delivery attempts, by result.", "result", NotificationResults)
 	m.transferredBytes = m.registerCounter("perch_source_bytes_total", "Total number of bytes exchanged with the Git server, by direction.", "direction", directions)
 	m.changeDurations = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "perch_change_duration_seconds",
 		Help: "Duration of changes on this node in seconds, from the first write to completion.", Buckets: changeBuckets}, []string{"outcome"})
-	for _, outcome := range append(slices.Clone(Changes), Other) {
+	for _, outcome := range append(slices.Clone(ChangeOutcomes), Other) {
 		m.changeDurations.WithLabelValues(outcome)
 	}
 	m.downtimes = prometheus.NewHistogram(prometheus.HistogramOpts{Name: "perch_apiserver_unavailable_seconds",
@@ -122,21 +122,21 @@ func (m *Metrics) Publish(node status.Node, synced bool) {
 
 func (m *Metrics) recordSync(last state.LastSync) {
 	m.syncs.add(string(last.Outcome), 1)
-	m.recordRefusal(last.Refused)
-	if last.Polled == "" {
+	m.recordRefusal(last.Refusal)
+	if last.PollResult == "" {
 		return
 	}
-	m.polls.add(last.Polled, 1)
+	m.polls.add(last.PollResult, 1)
 	// The primary server was polled before the mirror, so count that poll too.
 	if reason := fallbackReason(last); reason != "" {
 		m.polls.add(reason, 1)
-		m.recordRefusal(last.FallbackRefused)
+		m.recordRefusal(last.FallbackRefusal)
 	}
 }
 
 // recordRefusal counts a refused commit. Refusals that originate on the node itself are counted only as a sync outcome.
 func (m *Metrics) recordRefusal(r *state.Refusal) {
-	if r != nil && !r.OfNode() {
+	if r != nil && !r.IsNodeSpecific() {
 		m.refusals.add(r.Reason, 1)
 	}
 }
@@ -144,7 +144,7 @@ func (m *Metrics) recordRefusal(r *state.Refusal) {
 // fallbackReason returns one of FallbackReasons, or an empty string if no mirror is in use. A server without a valid
 // repository counts as failed.
 func fallbackReason(last state.LastSync) string {
-	refusal := last.FallbackRefused
+	refusal := last.FallbackRefusal
 	switch {
 	case last.Fallback == "":
 		return ""
@@ -155,25 +155,25 @@ func fallbackReason(last state.LastSync) string {
 }
 
 // RecordWebhook counts a webhook request. The result is one of WebhookResults.
-func (m *Metrics) Webhook(result string) { m.webhooks.add(result, 1) }
+func (m *Metrics) RecordWebhook(result string) { m.webhooks.add(result, 1) }
 
 // RecordNotification counts a delivery attempt. The result is one of NotificationResults.
-func (m *Metrics) Notified(result string) { m.notifications.add(result, 1) }
+func (m *Metrics) RecordNotification(result string) { m.notifications.add(result, 1) }
 
 // RecordTransfer counts bytes exchanged with the Git server. It ignores negative numbers.
-func (m *Metrics) Transferred(sent, received int64) {
+func (m *Metrics) RecordTransfer(sent, received int64) {
 	m.transferredBytes.add("sent", float64(max(0, sent)))
 	m.transferredBytes.add("received", float64(max(0, received)))
 }
 
 // RecordHeartbeat records that the reconcile loop is live and will send its next heartbeat within the given time. Stall
 // detection is disabled until the first call.
-func (m *Metrics) Alive(within time.Duration) {
+func (m *Metrics) RecordHeartbeat(within time.Duration) {
 	m.collector.update(func(s *snapshot) { s.heartbeatDeadline = time.Now().Add(within) })
 }
 
 // SetCertificate sets the certificate that is next due for renewal. The zero value means that there is none.
-func (m *Metrics) Certificate(c certificates.Certificate) {
+func (m *Metrics) SetCertificate(c certificates.Certificate) {
 	m.collector.update(func(s *snapshot) { s.certificate = c })
 }
 

@@ -48,16 +48,16 @@ func has(t *testing.T, text string, lines ...string) {
 func TestEverySeriesStartsAtZero(t *testing.T) {
 	text := scrape(t, metrics.New("v1.2.3"))
 	for name, values := range map[string][]string{
-		"perch_syncs_total{outcome=":           metrics.Outcomes,
-		"perch_refusals_total{reason=":         metrics.Reasons,
-		"perch_source_polls_total{result=":     metrics.Polls,
-		"perch_webhook_requests_total{result=": metrics.Webhooks,
+		"perch_syncs_total{outcome=":           metrics.SyncOutcomes,
+		"perch_refusals_total{reason=":         metrics.RefusalReasons,
+		"perch_source_polls_total{result=":     metrics.PollResults,
+		"perch_webhook_requests_total{result=": metrics.WebhookResults,
 		"perch_source_bytes_total{direction=":  {"sent", "received"},
 		"perch_node_state{state=":              metrics.Phases,
-		"perch_last_sync_outcome{outcome=":     metrics.Outcomes,
-		"perch_waiting{for=":                   metrics.Waits,
+		"perch_last_sync_outcome{outcome=":     metrics.SyncOutcomes,
+		"perch_waiting{for=":                   metrics.WaitReasons,
 
-		"perch_change_duration_seconds_count{outcome=": metrics.Changes,
+		"perch_change_duration_seconds_count{outcome=": metrics.ChangeOutcomes,
 	} {
 		for _, value := range append(values, metrics.Other) {
 			has(t, text, fmt.Sprintf("%s%q} 0", name, value))
@@ -80,12 +80,12 @@ func TestSyncsAreCounted(t *testing.T) {
 	m.Publish(after("Confirmed"), false) // which nothing has ended for
 	m.Publish(after("RolledBack"), true)
 	m.Publish(after("Refused", func(n *status.Node) {
-		n.LastSync.Polled, n.LastSync.Refused = "refused", &state.Refusal{Reason: "unsigned"}
-		n.LastSync.Verified, n.LastSync.Alarm = time.Date(2026, 1, 2, 3, 4, 5, 500_000_000, time.UTC), "too long"
+		n.LastSync.PollResult, n.LastSync.Refusal = "refused", &state.Refusal{Reason: "unsigned"}
+		n.LastSync.VerifiedAt, n.LastSync.Alarm = time.Date(2026, 1, 2, 3, 4, 5, 500_000_000, time.UTC), "too long"
 	}), true)
-	m.Webhook("signature")
-	m.Transferred(1<<40, 3)
-	m.Transferred(1, -5)
+	m.RecordWebhook("signature")
+	m.RecordTransfer(1<<40, 3)
+	m.RecordTransfer(1, -5)
 	has(t, scrape(t, m), `perch_syncs_total{outcome="Confirmed"} 2`, `perch_syncs_total{outcome="RolledBack"} 1`, `perch_syncs_total{outcome="Failed"} 0`,
 		`perch_source_polls_total{result="refused"} 1`, `perch_source_polls_total{result="unchanged"} 0`,
 		`perch_refusals_total{reason="unsigned"} 1`, `perch_source_bytes_total{direction="sent"} 1.099511627777e+12`, `perch_source_bytes_total{direction="received"} 3`,
@@ -96,7 +96,7 @@ func TestSyncsAreCounted(t *testing.T) {
 func TestARefusalByTheNodeIsNotCountedForTheCommit(t *testing.T) {
 	m := metrics.New("v1")
 	for _, reason := range []string{state.ReasonRolledBack, state.ReasonImage, state.ReasonGuard + "EtcdVersion"} {
-		m.Publish(after("Refused", func(n *status.Node) { n.LastSync.Refused = &state.Refusal{Reason: reason} }), true)
+		m.Publish(after("Refused", func(n *status.Node) { n.LastSync.Refusal = &state.Refusal{Reason: reason} }), true)
 	}
 	for line := range strings.Lines(scrape(t, m)) {
 		if strings.HasPrefix(line, "perch_refusals_total{") && !strings.HasSuffix(line, " 0\n") {
@@ -122,7 +122,7 @@ func TestAMirrorIsCountedBesideWhatTheGitServerAnswered(t *testing.T) {
 			m := metrics.New("v1")
 			for _, polled := range []string{"unchanged", ""} { // the second sync does not ask Git
 				m.Publish(after("Unchanged", func(n *status.Node) {
-					n.LastSync.Polled, n.LastSync.Fallback, n.LastSync.FallbackRefused = polled, c.answered, c.refused
+					n.LastSync.PollResult, n.LastSync.Fallback, n.LastSync.FallbackRefusal = polled, c.answered, c.refused
 				}), true)
 			}
 			has(t, scrape(t, m), append(c.wants, `perch_source_polls_total{result="unchanged"} 1`)...)
@@ -137,10 +137,10 @@ func TestALabelsValuesAreBounded(t *testing.T) {
 	for i := range 100 {
 		text := fmt.Sprint(i)
 		m.Publish(after(text, func(n *status.Node) {
-			n.State, n.Confirmed, n.Waits = lifecycle.Phase(text), &state.Origin{Commit: text, Digest: text}, &state.Waits{For: text}
-			n.LastSync.Polled, n.LastSync.Refused = text, &state.Refusal{Reason: text}
+			n.State, n.Confirmed, n.Wait = lifecycle.Phase(text), &state.Origin{Commit: text, Digest: text}, &state.Wait{Check: text}
+			n.LastSync.PollResult, n.LastSync.Refusal = text, &state.Refusal{Reason: text}
 		}), true)
-		m.Webhook(text)
+		m.RecordWebhook(text)
 	}
 	text := scrape(t, m)
 	if now := strings.Count(text, "\nperch_"); now != lines {
@@ -178,8 +178,8 @@ func TestConcurrentUse(t *testing.T) {
 		all.Go(func() {
 			for range 1000 {
 				m.Publish(after("Unchanged"), true)
-				m.Webhook("push")
-				m.Alive(0)
+				m.RecordWebhook("push")
+				m.RecordHeartbeat(0)
 			}
 		})
 	}

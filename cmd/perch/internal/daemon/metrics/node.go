@@ -21,7 +21,7 @@ var (
 	Phases = []string{string(lifecycle.PhaseWaiting), string(lifecycle.PhaseConfirmed), string(lifecycle.PhaseChanging),
 		string(lifecycle.PhaseRollingBack), string(lifecycle.PhaseDegraded)}
 	// WaitReasons lists the reasons why a valid revision can be waiting.
-	Waits = []string{rollout.ForWindow, rollout.ForHold, rollout.ForPodHold, rollout.ForSlot, rollout.ForEtcd, rollout.ForPeers, rollout.ForVersion, rollout.ForStandIn, "deferral"}
+	WaitReasons = []string{rollout.CheckWindow, rollout.CheckHold, rollout.CheckPodHold, rollout.CheckSlot, rollout.CheckEtcd, rollout.CheckPeers, rollout.CheckVersion, rollout.CheckStandIn, "deferral"}
 )
 
 // snapshotCollector exports the node's status. Each scrape reads a single snapshot, so it always contains exactly one
@@ -67,9 +67,9 @@ func (s snapshot) lastSync() state.LastSync {
 // waitReason returns one of WaitReasons, or an empty string if no revision is waiting.
 func (s snapshot) waitReason() string {
 	switch {
-	case s.node.Waits != nil:
-		return s.node.Waits.For
-	case s.node.BacksOff(time.Now()) != nil:
+	case s.node.Wait != nil:
+		return s.node.Wait.Check
+	case s.node.ActiveBackoff(time.Now()) != nil:
 		return "deferral"
 	}
 	return ""
@@ -86,13 +86,13 @@ func (s *snapshotCollector) Collect(ch chan<- prometheus.Metric) {
 	certificate := snap.certificate
 	confirmed := valueOrZero(snap.node.Confirmed)
 	sendStateSet(ch, Phases, string(n.State), "perch_node_state", "State of this node: 1 for the current state, 0 for all others.", "state")
-	sendStateSet(ch, Outcomes, string(last.Outcome), "perch_last_sync_outcome",
+	sendStateSet(ch, SyncOutcomes, string(last.Outcome), "perch_last_sync_outcome",
 		"Outcome of the last sync: 1 for that outcome, 0 for all others. All series are 0 until the first sync finishes.", "outcome")
-	sendStateSet(ch, Waits, snap.waitReason(), "perch_waiting", "Reason a new revision is waiting: 1 for the current reason, 0 for all others.", "for")
-	sendStateSet(ch, Fallbacks, fallbackReason(last), "perch_source_fallback",
+	sendStateSet(ch, WaitReasons, snap.waitReason(), "perch_waiting", "Reason a new revision is waiting: 1 for the current reason, 0 for all others.", "for")
+	sendStateSet(ch, FallbackReasons, fallbackReason(last), "perch_source_fallback",
 		"Reason a mirror is in use: 1 if the primary Git server failed or its commit was refused. All series are 0 if no mirror is in use.", "why")
 	sendGauge(ch, 1, "perch_revision_info", "Confirmed revision of this node. The value is always 1.", "commit", "digest", confirmed.Commit, confirmed.Digest)
-	sendGauge(ch, boolToFloat(n.UpToDate()), "perch_up_to_date", "Whether this node runs the latest commit fetched from Git (1) or not (0).", "commit", valueOrZero(n.Newest).Commit)
+	sendGauge(ch, boolToFloat(n.IsUpToDate()), "perch_up_to_date", "Whether this node runs the latest commit fetched from Git (1) or not (0).", "commit", valueOrZero(n.Newest).Commit)
 	sendGauge(ch, unixSeconds(confirmed.Time), "perch_revision_commit_timestamp_seconds", "Commit time of the confirmed revision, as a Unix timestamp.")
 	sendGauge(ch, unixSeconds(valueOrZero(n.InProgress).Started), "perch_flight_started_timestamp_seconds", "Start time of the change in progress as a Unix timestamp, or 0 if there is none.")
 	sendGauge(ch, unixSeconds(snap.changes.lastCompletedAt), "perch_last_change_timestamp_seconds", "Completion time of the last change as a Unix timestamp, or 0 if there is none.")
@@ -107,12 +107,12 @@ func (s *snapshotCollector) Collect(ch chan<- prometheus.Metric) {
 	sendGauge(ch, float64(len(n.Deferred)), "perch_deferred_revisions", "Number of revisions that were rolled back on this node for an external cause and will be retried after a backoff.")
 	sendGauge(ch, float64(len(valueOrZero(n.LastSync).Drift)), "perch_drifted_manifests", "Number of manifests on this node that have drifted from the confirmed revision.")
 	collectWarnings(ch, valueOrZero(n.LastSync).Warnings)
-	sendGauge(ch, unixSeconds(last.Verified), "perch_source_last_verified_timestamp_seconds",
+	sendGauge(ch, unixSeconds(last.VerifiedAt), "perch_source_last_verified_timestamp_seconds",
 		"Time at which the primary Git server last served a trusted commit as a Unix timestamp, or 0 if it has not since the agent started.")
 	sendGauge(ch, boolToFloat(last.Alarm != ""), "perch_source_stale",
 		"Whether a source.alarms threshold is exceeded (1) or not (0): no acceptable commit was fetched in time, or the latest commit is too old.")
 	file := strings.ToValidUTF8(certificate.File, "\uFFFD")
-	sendGauge(ch, unixSeconds(certificate.Ends), "perch_certificate_expiry_timestamp_seconds",
+	sendGauge(ch, unixSeconds(certificate.NotAfter), "perch_certificate_expiry_timestamp_seconds",
 		"Expiry time of the certificate that is next due for renewal on this node as a Unix timestamp, or 0 if there is none.", "file", "used_by", file, certificate.UsedBy)
 	sendGauge(ch, unixSeconds(certificate.RenewBy), "perch_certificate_renew_by_timestamp_seconds",
 		"Renewal deadline of the certificate that is next due for renewal as a Unix timestamp, or 0 if there is none.", "file", "used_by", file, certificate.UsedBy)

@@ -20,7 +20,7 @@ func TestWhereTheNodeStandsIsShown(t *testing.T) {
 	}
 	m.Publish(status.Node{State: "TurningBack", Confirmed: runs("c1", "d1"), InProgress: &state.Transaction{Started: time.Unix(2000, 500_000_000)},
 		Records: []state.Record{{Ended: time.Unix(3000, 0)}}, Rejected: make([]status.Rejection, 2), Deferred: make([]status.Rejection, 3),
-		LastSync: &state.LastSync{Drift: make([]string, 4)}, Held: &state.Hold{}, HeldPods: map[string]state.Hold{"a": {}, "b": {}}, Waits: &state.Waits{For: "window"}}, false)
+		LastSync: &state.LastSync{Drift: make([]string, 4)}, Held: &state.Hold{}, HeldPods: map[string]state.Hold{"a": {}, "b": {}}, Wait: &state.Wait{Check: "window"}}, false)
 	has(t, scrape(t, m), `perch_node_state{state="TurningBack"} 1`, `perch_node_state{state="Confirmed"} 0`, `perch_revision_info{commit="c1",digest="d1"} 1`,
 		"perch_revision_commit_timestamp_seconds 1000", "perch_flight_started_timestamp_seconds 2000.5", "perch_last_change_timestamp_seconds 3000",
 		"perch_rejected_revisions 2", "perch_deferred_revisions 3", "perch_drifted_manifests 4", "perch_held 1", "perch_held_pods 2",
@@ -33,10 +33,10 @@ func TestWhereTheNodeStandsIsShown(t *testing.T) {
 // A revision that backs off waits, too, as long as Git names it.
 func TestARevisionThatBacksOffWaits(t *testing.T) {
 	m := metrics.New("v1")
-	now := status.Node{Wanted: &state.Origin{Digest: "d"}, Deferred: []status.Rejection{{Digest: "d", Until: time.Now().Add(time.Hour)}}}
+	now := status.Node{Desired: &state.Origin{Digest: "d"}, Deferred: []status.Rejection{{Digest: "d", Until: time.Now().Add(time.Hour)}}}
 	m.Publish(now, false)
 	has(t, scrape(t, m), `perch_waiting{for="deferral"} 1`)
-	now.Newest = &state.Newest{Unusable: "it does not render"}
+	now.Newest = &state.NewestCommit{UnusableReason: "it does not render"}
 	m.Publish(now, false)
 	has(t, scrape(t, m), `perch_waiting{for="deferral"} 0`)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // StallTimeout is how long a heartbeat may be overdue before the reconcile loop is considered stalled.
-const StalledAfter = 20 * time.Minute
+const StallTimeout = 20 * time.Minute
 
 // readinessResponse is the response of /readyz.
 type readinessResponse struct {
@@ -41,7 +41,7 @@ func isSuccessful(outcome lifecycle.Outcome) bool {
 // ReadinessHandler returns a handler that responds with 200 if the last sync succeeded and the reconcile loop is live,
 // and with 503 and the reasons otherwise. A node that is held or waiting for its maintenance window is ready, because
 // the operator intends that state.
-func (m *Metrics) Ready() http.Handler {
+func (m *Metrics) ReadinessHandler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		response := readinessResponse{Reasons: m.collector.get().notReadyReasons(time.Now())}
 		response.Ready = len(response.Reasons) == 0
@@ -58,7 +58,7 @@ func (s snapshot) notReadyReasons(now time.Time) []notReadyReason {
 	reasons := []notReadyReason{}
 	last := s.lastSync()
 	failure := failureMessages[last.Outcome]
-	if last.Outcome == lifecycle.Failed && last.Refused != nil {
+	if last.Outcome == lifecycle.Failed && last.Refusal != nil {
 		failure = "the latest commit cannot be used on this node: see perch status and push a fix"
 	}
 	addIf := func(condition bool, name lifecycle.Outcome, message string) {
@@ -67,7 +67,7 @@ func (s snapshot) notReadyReasons(now time.Time) []notReadyReason {
 		}
 	}
 	degraded := lifecycle.Degraded
-	addIf(!s.heartbeatDeadline.IsZero() && now.Sub(s.heartbeatDeadline) > StalledAfter, "Stalled", "the reconcile loop has been stalled for "+StalledAfter.String()+": restart the agent and file a bug report with its log")
+	addIf(!s.heartbeatDeadline.IsZero() && now.Sub(s.heartbeatDeadline) > StallTimeout, "Stalled", "the reconcile loop has been stalled for "+StallTimeout.String()+": restart the agent and file a bug report with its log")
 	addIf(s.node.State == lifecycle.PhaseDegraded || last.Outcome == degraded, degraded, failureMessages[degraded])
 	addIf(last.Outcome == "", "NotSynced", "no sync has finished since the agent started")
 	addIf(last.Outcome != degraded && failure != "", last.Outcome, failure)

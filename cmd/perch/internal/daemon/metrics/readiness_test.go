@@ -43,7 +43,7 @@ func after(outcome string, changes ...func(*status.Node)) status.Node {
 
 func TestReadiness(t *testing.T) {
 	mirror := func(refused *state.Refusal) func(*status.Node) {
-		return func(n *status.Node) { n.LastSync.Fallback, n.LastSync.FallbackRefused = "its answer", refused }
+		return func(n *status.Node) { n.LastSync.Fallback, n.LastSync.FallbackRefusal = "its answer", refused }
 	}
 	synced := func(outcomes ...string) func(*metrics.Metrics) {
 		return func(m *metrics.Metrics) {
@@ -58,7 +58,7 @@ func TestReadiness(t *testing.T) {
 	alive := func(within, later time.Duration) func(*metrics.Metrics) {
 		return func(m *metrics.Metrics) {
 			synced("Unchanged")(m)
-			m.Alive(within)
+			m.RecordHeartbeat(within)
 			time.Sleep(later)
 		}
 	}
@@ -71,8 +71,8 @@ func TestReadiness(t *testing.T) {
 		{"before the first sync of a later process", func(m *metrics.Metrics) { m.Publish(after("Failed"), false) }, "NotSynced"},
 		{"nothing new", synced("Unchanged"), ""},
 		{"a change", synced("Confirmed"), ""},
-		{"held, on purpose", with("Held", func(n *status.Node) { n.Held, n.Waits = &state.Hold{}, &state.Waits{For: "hold"} }), ""},
-		{"outside its window, on purpose", with("Held", func(n *status.Node) { n.Waits = &state.Waits{For: "window"} }), ""},
+		{"held, on purpose", with("Held", func(n *status.Node) { n.Held, n.Wait = &state.Hold{}, &state.Wait{Check: "hold"} }), ""},
+		{"outside its window, on purpose", with("Held", func(n *status.Node) { n.Wait = &state.Wait{Check: "window"} }), ""},
 		{"in the middle of a change", with("Unchanged", func(n *status.Node) { n.State = "Changing" }), ""},
 		{"a failure", synced("Unchanged", "Failed"), "Failed"},
 		{"a failure that is over", synced("Failed", "Unchanged"), ""},
@@ -84,18 +84,18 @@ func TestReadiness(t *testing.T) {
 		{"a mirror while the Git server has no sound repository", with("Unchanged", mirror(&state.Refusal{Reason: state.ReasonCorrupt})), ""},
 		{"a mirror while the Git server names what is refused", with("Unchanged", mirror(&state.Refusal{Reason: "diverged"})), "Refused"},
 		{"silence of Git", with("Unchanged", func(n *status.Node) { n.LastSync.Alarm = "too long" }), "Stale"},
-		{"a loop that goes round", alive(0, metrics.StalledAfter), ""},
-		{"a loop that hangs", alive(0, metrics.StalledAfter+1), "Stalled"},
+		{"a loop that goes round", alive(0, metrics.StallTimeout), ""},
+		{"a loop that hangs", alive(0, metrics.StallTimeout+1), "Stalled"},
 		{"a loop in a long step that it has spoken of", alive(time.Hour, time.Hour), ""},
-		{"a loop that does not end its long step", alive(time.Hour, time.Hour+metrics.StalledAfter+1), "Stalled"},
-		{"a loop that hung", func(m *metrics.Metrics) { alive(0, 2*metrics.StalledAfter)(m); m.Alive(0) }, ""},
+		{"a loop that does not end its long step", alive(time.Hour, time.Hour+metrics.StallTimeout+1), "Stalled"},
+		{"a loop that hung", func(m *metrics.Metrics) { alive(0, 2*metrics.StallTimeout)(m); m.RecordHeartbeat(0) }, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := metrics.New("v1")
 				c.do(m)
 				w := httptest.NewRecorder()
-				m.Ready().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+				m.ReadinessHandler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 				var answer struct {
 					Ready   bool
 					Reasons []struct{ Reason, Message string }

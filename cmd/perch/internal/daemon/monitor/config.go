@@ -39,5 +39,5 @@ func (c Config) Validate() (problems strictyaml.Problems) {
 }
 
 func (c Config) parseAddress() (netip.AddrPort, error) {
-	return httpserver.Loopback(c.Listen, 9435, "behind an authenticating proxy, or set metrics.textfile for node_exporter")
+	return httpserver.ParseLoopbackAddress(c.Listen, 9435, "behind an authenticating proxy, or set metrics.textfile for node_exporter")
 }

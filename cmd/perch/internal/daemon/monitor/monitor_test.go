@@ -45,7 +45,7 @@ func listen(t *testing.T, address string) *site {
 			t.Error(err)
 		}
 		http.DefaultClient.CloseIdleConnections()
-		testutil.NoGoroutinesLeak(t, before)
+		testutil.AssertNoGoroutineLeak(t, before)
 	})
 	t.Cleanup(s.stop)
 	return s

@@ -16,7 +16,7 @@ const lastPathFile = "textfile"
 
 // MoveTextfile moves the metrics file from its previous location to path, or removes it if path is empty. A leftover
 // file would export stale values forever, and node_exporter drops metrics that appear in two files in one directory.
-func Move(stateDir, path string) error {
+func MoveTextfile(stateDir, path string) error {
 	recordPath := filepath.Join(stateDir, lastPathFile)
 	data, err := os.ReadFile(recordPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -16,7 +16,7 @@ func TestTheFileOfMetricsFollowsTheConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{filepath.Join(folder, "perch.prom"), filepath.Join(folder, "perch_cp-1.prom"), filepath.Join(elsewhere, "perch.prom"), ""} {
-		if err := monitor.Move(state, path); err != nil {
+		if err := monitor.MoveTextfile(state, path); err != nil {
 			t.Fatal(err)
 		}
 		if path != "" {

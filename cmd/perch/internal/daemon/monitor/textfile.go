@@ -35,7 +35,7 @@ type Textfile struct {
 func (t *Textfile) Run(ctx context.Context, changed <-chan struct{}) {
 	for {
 		t.logResult(t.replaceFile())
-		if !wait.Until(ctx, writeInterval, changed) {
+		if !wait.SleepOrWake(ctx, writeInterval, changed) {
 			return
 		}
 	}

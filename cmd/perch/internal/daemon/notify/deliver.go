@@ -53,8 +53,8 @@ func (n *Notifier) runDeliveryLoop(ctx, sendCtx context.Context, t *target) {
 			log.WithError(result.err).Debug("notification retry failed")
 		}
 		isFailing = true
-		n.options.Result(Retried)
-		if !wait.For(ctx, max(retryBackoff.NextBackOff(), result.retryAfter)) {
+		n.options.OnResult(Retried)
+		if !wait.Sleep(ctx, max(retryBackoff.NextBackOff(), result.retryAfter)) {
 			return
 		}
 	}

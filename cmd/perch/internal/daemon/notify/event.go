@@ -105,5 +105,5 @@ func sanitizeMessage(message string) string {
 	for i, line := range lines {
 		lines[i] = sanitize.Message(line, maxMessageBytes)
 	}
-	return sanitize.Middle(strings.TrimSpace(strings.Join(lines, "\n")), maxMessageBytes)
+	return sanitize.TruncateMiddle(strings.TrimSpace(strings.Join(lines, "\n")), maxMessageBytes)
 }

@@ -47,7 +47,7 @@ type Options struct {
 	Dir string
 	Log logrus.FieldLogger
 	// OnResult is called with the result of each attempt: Delivered, Retried or Dropped.
-	Result func(result string)
+	OnResult func(result string)
 	// Transport overrides the HTTP transport if it is not nil.
 	Transport http.RoundTripper
 	Limits    Limits
@@ -96,17 +96,17 @@ func New(targets []Config, o Options) *Notifier {
 	for _, events := range pending {
 		o.Log.Warnf("dropping %d queued notifications for a target that is no longer configured", len(events))
 		for range events {
-			n.options.Result(Dropped)
+			n.options.OnResult(Dropped)
 		}
 		// Save the state so that the warning is not repeated after a restart.
-		wait.End(n.dirty)
+		wait.Wake(n.dirty)
 	}
 	return n
 }
 
 // DropPending discards the events that a previous run left queued. It is used when no targets are configured, and
 // writes nothing if there are no such events.
-func Drop(o Options) {
+func DropPending(o Options) {
 	n := New(nil, o)
 	select {
 	case <-n.dirty:

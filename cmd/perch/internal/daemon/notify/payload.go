@@ -95,7 +95,7 @@ func formatSlackText(node string, e Event) string {
 		fmt.Fprintf(&b, " (%s)", escapeMentions(e.Reason))
 	}
 	if r := e.Revision; r != nil && r.Commit != "" {
-		fmt.Fprintf(&b, "\ncommit %s %s", sanitize.Hash(r.Commit), escapeMentions(r.Subject))
+		fmt.Fprintf(&b, "\ncommit %s %s", sanitize.ShortHash(r.Commit), escapeMentions(r.Subject))
 	}
 	if e.Message != "" {
 		fmt.Fprintf(&b, "\n%s", escapeMentions(e.Message))

@@ -24,7 +24,7 @@ func (n *Notifier) Publish(memory Memory, events []Event) {
 			}
 		}
 	}
-	wait.End(n.dirty)
+	wait.Wake(n.dirty)
 }
 
 // enqueue adds an event to a target's queue. If the queue is full, it evicts an older event, because the newest event
@@ -33,11 +33,11 @@ func (n *Notifier) enqueue(t *target, e Event) {
 	if len(t.queue) >= cmp.Or(n.options.Limits.QueuedEvents, maxQueuedEvents) {
 		i := indexToEvict(t.queue, e.Kind)
 		t.log.WithField("event", t.queue[i].Kind).Warn("notification queue is full; dropping an older event")
-		n.options.Result(Dropped)
+		n.options.OnResult(Dropped)
 		t.queue = slices.Delete(t.queue, i, i+1)
 	}
 	t.queue = append(t.queue, e)
-	wait.End(t.wake)
+	wait.Wake(t.wake)
 }
 
 // indexToEvict returns the index of the oldest event of the given kind or, if there is none, of the most frequent kind.
@@ -67,6 +67,6 @@ func (n *Notifier) finishEvent(t *target, e Event, result string) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	t.queue = slices.DeleteFunc(t.queue, func(w Event) bool { return w.ID == e.ID })
-	n.options.Result(result)
-	wait.End(n.dirty)
+	n.options.OnResult(result)
+	wait.Wake(n.dirty)
 }

@@ -21,7 +21,7 @@ func TestUndeliveredEventsSurviveARestart(t *testing.T) {
 	dir := t.TempDir()
 	target := Config{URL: "http://" + address + "/hook"}
 	s := serve(t, dir, target)
-	memory := Memory{Confirmed: "d-a", RolledBack: []string{"k"}, Standing: status.Standing{Outcome: "RolledBack", Since: start}}
+	memory := Memory{Confirmed: "d-a", RolledBack: []string{"k"}, Summary: status.Summary{Outcome: "RolledBack", Since: start}}
 	e := event(RolledBack, "could not be said")
 	s.Publish(memory, []Event{e})
 	eventually(t, "a try", func() bool { return s.result(Retried) > 0 })
@@ -100,7 +100,7 @@ func TestEventsOfARemovedTargetAreDropped(t *testing.T) {
 // An idle agent must not write to a disk that it shares with etcd.
 func TestAnIdleNodeWritesNothing(t *testing.T) {
 	s := serve(t, t.TempDir())
-	memory := Memory{Confirmed: "d-a", Standing: status.Standing{Outcome: "Confirmed", Since: start}}
+	memory := Memory{Confirmed: "d-a", Summary: status.Summary{Outcome: "Confirmed", Since: start}}
 	s.Publish(memory, nil)
 	path := filepath.Join(s.dir, fileName)
 	eventually(t, "the file", func() bool { _, err := os.Stat(path); return err == nil })

@@ -56,7 +56,7 @@ func (c Config) sendEvent(ctx context.Context, o Options, e Event) deliveryResul
 	_ = response.Body.Close() // The connection is not reused, so the body need not be drained.
 	result := classifyResponse(response)
 	if slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone}, response.StatusCode) {
-		result.err = secretfile.Refused(result.err, c.URLFile, c.SecretFile, c.BearerTokenFile)
+		result.err = secretfile.WithRotationHint(result.err, c.URLFile, c.SecretFile, c.BearerTokenFile)
 	}
 	return result
 }
@@ -129,7 +129,7 @@ func (c Config) newClient() (*http.Client, error) {
 			return nil, fmt.Errorf("caFile: no PEM certificates found in %q", c.CAFile)
 		}
 	}
-	proxy, err := access.Proxy()
+	proxy, err := access.ProxyFromEnvironment()
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (c Config) newClient() (*http.Client, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
 			Proxy:                  func(r *http.Request) (*url.URL, error) { return proxy(r.URL) },
-			OnProxyConnectResponse: access.ProxyAnswered,
+			OnProxyConnectResponse: access.CheckProxyResponse,
 			TLSClientConfig:        tlsConfig,
 			DisableKeepAlives:      true,
 			DisableCompression:     true,

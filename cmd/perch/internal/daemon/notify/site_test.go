@@ -102,7 +102,7 @@ func serve(t *testing.T, dir string, targets ...Config) *site {
 	log := logrus.New()
 	log.SetOutput(s.log)
 	log.SetLevel(logrus.DebugLevel)
-	s.Notifier = New(targets, Options{Node: "cp-1", Version: "v0", Dir: dir, Log: log, Result: func(r string) {
+	s.Notifier = New(targets, Options{Node: "cp-1", Version: "v0", Dir: dir, Log: log, OnResult: func(r string) {
 		s.mutex.Lock()
 		defer s.mutex.Unlock()
 		s.results[r]++

@@ -57,7 +57,7 @@ func (r storedState) pendingEvents(targets []Config) map[string][]Event {
 // loadState reads the state file. If the file is unusable, it returns empty state and an error, which is not fatal to
 // the agent.
 func loadState(dir string) (r storedState, err error) {
-	if err := durable.Sweep(dir, fileName); err != nil {
+	if err := durable.RemoveTempFiles(dir, fileName); err != nil {
 		return r, err
 	}
 	file, err := os.Open(filepath.Join(dir, fileName))
@@ -107,8 +107,8 @@ func (n *Notifier) runSaveLoop(ctx context.Context) {
 		}
 		isFailing = err != nil
 		if isFailing {
-			wait.End(n.dirty) // The state still needs to be saved.
-			wait.For(ctx, saveRetryInterval)
+			wait.Wake(n.dirty) // The state still needs to be saved.
+			wait.Sleep(ctx, saveRetryInterval)
 		}
 	}
 }

@@ -16,16 +16,16 @@ type Memory struct {
 	// Confirmed is the digest of the last reported confirmed revision.
 	Confirmed string `json:"confirmed,omitempty"`
 	// ConfirmedAt is when that revision was confirmed, according to the node's history.
-	Since time.Time `json:"since,omitzero"`
+	ConfirmedAt time.Time `json:"since,omitzero"`
 	// Adopted is true if that revision was adopted from the node and does not have a commit yet.
-	Found    bool `json:"found,omitempty"`
+	Adopted  bool `json:"found,omitempty"`
 	Degraded bool `json:"degraded,omitempty"`
 	Stale    bool `json:"stale,omitempty"`
 	// RolledBack holds the rejectionKey of each reported rollback.
 	RolledBack []string `json:"back,omitempty"`
 	// Refused lists the reported refusals, oldest first.
-	Refused  []reportedRefusal `json:"refused,omitempty"`
-	Standing status.Standing   `json:"standing"`
+	Refused []reportedRefusal `json:"refused,omitempty"`
+	Summary status.Summary    `json:"standing"`
 
 	Warnings []state.Warning `json:"warnings,omitempty"`
 }
@@ -66,7 +66,7 @@ func NewWatcher(memory *Memory, node status.Node) *Watcher {
 		return w
 	}
 	w.memory.Confirmed = digestOrEmpty(node.Confirmed)
-	w.memory.Since = w.lastConfirmedAt()
+	w.memory.ConfirmedAt = w.lastConfirmedAt()
 	for _, rejection := range w.rolledBackRevisions() {
 		w.memory.RolledBack = append(w.memory.RolledBack, rejectionKey(rejection))
 	}
@@ -85,7 +85,7 @@ func (w *Watcher) Next(node status.Node) []Event {
 	w.node = node
 	w.events = nil
 	reported := w.memory.Confirmed
-	since := w.memory.Since
+	since := w.memory.ConfirmedAt
 	w.emitRollbacks()
 	w.emitConfirmation()
 	w.emitHealthTransition()
@@ -137,15 +137,15 @@ func (w *Watcher) emitRollbacks() {
 func (w *Watcher) emitConfirmation() {
 	confirmed := w.node.Confirmed
 	hasCommit := confirmed != nil && confirmed.Commit != ""
-	gainedCommit := w.memory.Found && hasCommit
+	gainedCommit := w.memory.Adopted && hasCommit
 	isNew := confirmed != nil && (confirmed.Digest != w.memory.Confirmed || gainedCommit)
 	isCommitWithoutRollback := hasCommit && w.findEmitted(RolledBack) == nil
 	if isNew && (w.isLastChangeConfirmed() || isCommitWithoutRollback) {
 		w.emit(Confirmed, w.syncTime(), "", w.healthCheckNotice(), newRevision(confirmed))
 	}
 	w.memory.Confirmed = digestOrEmpty(confirmed)
-	w.memory.Found = confirmed != nil && confirmed.Commit == ""
-	w.memory.Since = w.lastConfirmedAt()
+	w.memory.Adopted = confirmed != nil && confirmed.Commit == ""
+	w.memory.ConfirmedAt = w.lastConfirmedAt()
 }
 
 // lastConfirmedAt returns when the node last confirmed or adopted a revision. It falls back to the stored time if that
@@ -156,7 +156,7 @@ func (w *Watcher) lastConfirmedAt() time.Time {
 			return r.Ended
 		}
 	}
-	return w.memory.Since
+	return w.memory.ConfirmedAt
 }
 
 // findMissedConfirmations returns events for the unreported revisions that were confirmed after the last reported one,
@@ -260,8 +260,8 @@ func (w *Watcher) emitHealthTransition() {
 // if a mirror provides an acceptable one.
 func (w *Watcher) emitRefusals() {
 	last := w.node.LastSync
-	pollSucceeded := last.Polled == "new" || last.Polled == "unchanged"
-	hasRefusal := last.Refused != nil || last.FallbackRefused != nil
+	pollSucceeded := last.PollResult == "new" || last.PollResult == "unchanged"
+	hasRefusal := last.Refusal != nil || last.FallbackRefusal != nil
 	if pollSucceeded && !hasRefusal {
 		w.memory.Refused = slices.DeleteFunc(slices.Clone(w.memory.Refused), func(t reportedRefusal) bool {
 			// Abs also expires refusals that were recorded while the clock was far ahead.
@@ -269,8 +269,8 @@ func (w *Watcher) emitRefusals() {
 			return isExpired && (t.Commit == "" || slices.Contains(repeatableReasons, t.Reason))
 		})
 	}
-	w.emitRefusal(last.Refused, last.Error)
-	w.emitRefusal(last.FallbackRefused, last.Fallback)
+	w.emitRefusal(last.Refusal, last.Error)
+	w.emitRefusal(last.FallbackRefusal, last.Fallback)
 }
 
 func (w *Watcher) emitRefusal(r *state.Refusal, message string) {

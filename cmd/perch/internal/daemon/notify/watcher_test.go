@@ -24,7 +24,7 @@ type Seen struct{ status.Node }
 
 // runs is a node that is confirmed to run what Git names.
 func runs(o *state.Origin) Seen {
-	return Seen{status.Node{Name: "n", State: "Confirmed", Confirmed: o, LastSync: &state.LastSync{Outcome: "Unchanged", Polled: "unchanged"}}}
+	return Seen{status.Node{Name: "n", State: "Confirmed", Confirmed: o, LastSync: &state.LastSync{Outcome: "Unchanged", PollResult: "unchanged"}}}
 }
 
 func healthy(confirmed string) Seen { return runs(origin(confirmed)) }
@@ -44,7 +44,7 @@ func (s Seen) back(name string, minute int) Seen {
 
 func (s Seen) refuses(reason, commit string) Seen {
 	return s.synced(func(l *state.LastSync) {
-		l.Polled, l.Refused = "refused", &state.Refusal{Reason: reason, Commit: commit}
+		l.PollResult, l.Refusal = "refused", &state.Refusal{Reason: reason, Commit: commit}
 		if l.Outcome != "Degraded" {
 			l.Outcome, l.Error = "Refused", "because"
 		}
@@ -54,7 +54,7 @@ func (s Seen) refuses(reason, commit string) Seen {
 // mirrored is a sync that followed a mirror, since the node refuses what the Git server names.
 func (s Seen) mirrored(reason, commit string) Seen {
 	return s.synced(func(l *state.LastSync) {
-		l.FallbackRefused, l.Fallback = &state.Refusal{Reason: reason, Commit: commit}, "because"
+		l.FallbackRefusal, l.Fallback = &state.Refusal{Reason: reason, Commit: commit}, "because"
 	})
 }
 
@@ -82,7 +82,7 @@ func (s Seen) unhealthy(change string) Seen {
 		return s
 	}
 	s = s.changes(change, "Degraded")
-	s.InProgress.Stuck = "all is unhealthy"
+	s.InProgress.StuckReason = "all is unhealthy"
 	return s
 }
 
@@ -92,7 +92,7 @@ func (s Seen) changes(name, phase string) Seen {
 }
 
 func (s Seen) failed() Seen {
-	return s.synced(func(l *state.LastSync) { l.Outcome, l.Polled, l.Error = "Failed", "failed", "no answer" })
+	return s.synced(func(l *state.LastSync) { l.Outcome, l.PollResult, l.Error = "Failed", "failed", "no answer" })
 }
 func (s Seen) stale() Seen { return s.synced(func(l *state.LastSync) { l.Alarm = "too long" }) }
 func (s Seen) interrupted() Seen {
@@ -224,7 +224,7 @@ func TestEvents(t *testing.T) {
 					if step.standing != "" {
 						standing = step.standing
 					}
-					if got := string(w.Standing().Outcome) + " " + w.Standing().Confirmed.Digest; standing != "" && got != standing {
+					if got := string(w.Summary().Outcome) + " " + w.Summary().Confirmed.Digest; standing != "" && got != standing {
 						t.Errorf("after sync %d the node stands at %q, want %q", i+1, got, standing)
 					}
 					if restart == -2 || restart == i {
@@ -256,8 +256,8 @@ func TestUncheckedIsNotHealthy(t *testing.T) {
 	now.Health = status.NotChecked
 	w := NewWatcher(nil, healthy("a").Node)
 	events := w.Next(now.Node)
-	if len(events) != 1 || !strings.Contains(events[0].Message, "health checks are disabled") || !strings.Contains(w.Standing().Message, "health checks are disabled") {
-		t.Errorf("told %+v, and the node stands at %+v", events, w.Standing())
+	if len(events) != 1 || !strings.Contains(events[0].Message, "health checks are disabled") || !strings.Contains(w.Summary().Message, "health checks are disabled") {
+		t.Errorf("told %+v, and the node stands at %+v", events, w.Summary())
 	}
 }
 
@@ -266,20 +266,20 @@ func TestUncheckedIsNotHealthy(t *testing.T) {
 func TestAStandingKeepsItsMessageAndItsTime(t *testing.T) {
 	w := NewWatcher(nil, healthy("a").Node)
 	w.Next(healthy("a").at(1).unhealthy("b").Node)
-	first := w.Standing()
+	first := w.Summary()
 	later := healthy("a").at(2).unhealthy("b").synced(func(l *state.LastSync) { l.Error = "worded anew" })
 	w = restarted(t, w)
 	w.Next(later.Node)
-	if w.Standing() != first || first.Message != "all is unhealthy" || !first.Since.Equal(start.Add(time.Hour)) {
-		t.Errorf("got %+v, then %+v", first, w.Standing())
+	if w.Summary() != first || first.Message != "all is unhealthy" || !first.Since.Equal(start.Add(time.Hour)) {
+		t.Errorf("got %+v, then %+v", first, w.Summary())
 	}
 	w.Next(healthy("a").at(3).back("b", 180).Node)
-	if s := w.Standing(); s.Outcome != "RolledBack" || s.Message != "b is unhealthy" || !s.Since.Equal(start.Add(3*time.Hour)) {
+	if s := w.Summary(); s.Outcome != "RolledBack" || s.Message != "b is unhealthy" || !s.Since.Equal(start.Add(3*time.Hour)) {
 		t.Errorf("after the way back: %+v", s)
 	}
 	w.Next(healthy("a").at(4).back("b", 180).refuses(state.ReasonRolledBack, "c-b").Node)
 	w.Next(healthy("a").at(9).back("b", 540).Node) // it backed off, was tried again, and was rolled back again
-	if s := w.Standing(); s.Outcome != "RolledBack" || !s.Since.Equal(start.Add(9*time.Hour)) {
+	if s := w.Summary(); s.Outcome != "RolledBack" || !s.Since.Equal(start.Add(9*time.Hour)) {
 		t.Errorf("after another one: %+v", s)
 	}
 }
@@ -329,8 +329,8 @@ func TestTextOfOthersIsBounded(t *testing.T) {
 	if len(e.Message) > maxMessageBytes || len(e.Revision.Subject) > maxFieldBytes || strings.Count(e.Message, "\n") > maxMessageLines {
 		t.Errorf("a message of %d bytes, a subject of %d", len(e.Message), len(e.Revision.Subject))
 	}
-	if len(w.Standing().Message) > maxMessageBytes {
-		t.Errorf("a standing of %d bytes", len(w.Standing().Message))
+	if len(w.Summary().Message) > maxMessageBytes {
+		t.Errorf("a standing of %d bytes", len(w.Summary().Message))
 	}
 	s.LastSync.Error = strings.Repeat(strings.Repeat("ä", 500)+"\n", 10) + strings.Repeat("\n", 50) + "why"
 	if got := NewWatcher(nil, healthy("a").Node).Next(s.Node)[0].Message; len(got) > maxMessageBytes || !strings.Contains(got, "ä … ") || !strings.HasSuffix(got, "why") {

@@ -40,7 +40,7 @@ func TestABodyOfTheLargestSizeIsHashedAndNotKept(t *testing.T) {
 	if kept := after.TotalAlloc - before.TotalAlloc; kept > most/5 {
 		t.Errorf("%d bytes were allocated for %d that came", kept, most)
 	}
-	s.counted(webhook.Push)
+	s.counted(webhook.ResultPush)
 }
 
 func TestALargerBodyIsRefused(t *testing.T) {
@@ -60,7 +60,7 @@ func TestALargerBodyIsRefused(t *testing.T) {
 			t.Errorf("%s: %d", provider.provider, status)
 		}
 		s.polled(false)
-		s.counted(webhook.TooLarge)
+		s.counted(webhook.ReasonTooLarge)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestABodyThatIsAnnouncedToBeLargerIsNotRead(t *testing.T) {
 		if status := answer(); status != http.StatusRequestEntityTooLarge { // nothing of it was sent
 			t.Errorf("%s: %d", provider.provider, status)
 		}
-		s.counted(webhook.TooLarge)
+		s.counted(webhook.ReasonTooLarge)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestTheBodyOfAnUnsignedRequestIsNotRead(t *testing.T) {
 		if status := answer(); status != http.StatusUnauthorized {
 			t.Errorf("%s: %d", provider.provider, status)
 		}
-		s.counted(webhook.BadSignature)
+		s.counted(webhook.ReasonBadSignature)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestAnIncompleteBodyCausesNoPoll(t *testing.T) {
 			t.Errorf("%s: %d", provider.provider, status)
 		}
 		s.polled(false)
-		s.counted(webhook.Broken)
+		s.counted(webhook.ReasonBadBody)
 	}
 }
 

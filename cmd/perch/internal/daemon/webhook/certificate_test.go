@@ -188,7 +188,7 @@ func TestWithoutAGoodCertificateNothingListens(t *testing.T) {
 			write(t, config.CertificateFile, certificate, 0o644)
 			write(t, config.KeyFile, key, 0o600)
 			c.change(config.CertificateFile, config.KeyFile)
-			l, err := webhook.Listen(config, webhook.Options{Secret: func() ([]byte, error) { return []byte("s"), nil }, Poll: func() {}, Log: logrus.New()})
+			l, err := webhook.Listen(config, webhook.Options{ReadSecret: func() ([]byte, error) { return []byte("s"), nil }, Poll: func() {}, Log: logrus.New()})
 			if c.want == "" {
 				if err != nil {
 					t.Fatal(err)

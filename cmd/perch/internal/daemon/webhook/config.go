@@ -30,15 +30,15 @@ type Config struct {
 }
 
 // IsEnabled reports whether the webhook is enabled.
-func (c Config) Enabled() bool { return c.Listen != "" }
+func (c Config) IsEnabled() bool { return c.Listen != "" }
 
 // Validate returns all validation errors in the configuration. A disabled webhook is always valid.
 func (c Config) Validate() (problems strictyaml.Problems) {
-	if !c.Enabled() {
+	if !c.IsEnabled() {
 		return nil
 	}
 	addProblem := problems.Add
-	address, err := httpserver.Address(c.Listen, defaultPort)
+	address, err := httpserver.ParseAddress(c.Listen, defaultPort)
 	if err != nil {
 		addProblem("listen", "is %q, %v", c.Listen, err)
 	}

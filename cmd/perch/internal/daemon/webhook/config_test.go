@@ -82,7 +82,7 @@ func TestAnAddressInUseIsAnError(t *testing.T) {
 	s := listen(t, webhook.Config{Provider: "plain"})
 	taken := strings.TrimPrefix(s.url, "http://")
 	_, err := webhook.Listen(webhook.Config{Listen: taken, Provider: "plain", SecretFile: "s"},
-		webhook.Options{Secret: func() ([]byte, error) { return []byte("x"), nil }, Log: logrus.New()})
+		webhook.Options{ReadSecret: func() ([]byte, error) { return []byte("x"), nil }, Log: logrus.New()})
 	if err == nil || !strings.Contains(err.Error(), taken) || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("%v", err)
 	}

@@ -19,16 +19,16 @@ import (
 
 // These are the reasons for rejecting a request.
 const (
-	BadMethod    = "method"    // The method is not POST.
-	TooOften     = "rate"      // The rate limit was exceeded.
-	BadSignature = "signature" // The signature or token is missing or invalid.
-	TooLarge     = "size"      // The body exceeds 25 MiB.
-	Broken       = "broken"    // The body was incomplete or timed out.
-	NoSecret     = "secret"    // The agent failed to read the webhook secret.
+	ReasonBadMethod    = "method"    // The method is not POST.
+	ReasonRateLimited  = "rate"      // The rate limit was exceeded.
+	ReasonBadSignature = "signature" // The signature or token is missing or invalid.
+	ReasonTooLarge     = "size"      // The body exceeds 25 MiB.
+	ReasonBadBody      = "broken"    // The body was incomplete or timed out.
+	ReasonNoSecret     = "secret"    // The agent failed to read the webhook secret.
 )
 
 // RejectionReasons lists the values that Options.OnResult receives for rejected requests.
-var Reasons = []string{BadMethod, TooOften, BadSignature, TooLarge, Broken, NoSecret}
+var RejectionReasons = []string{ReasonBadMethod, ReasonRateLimited, ReasonBadSignature, ReasonTooLarge, ReasonBadBody, ReasonNoSecret}
 
 // The rate limit applies to all requests, whether or not they are authenticated.
 const (
@@ -62,12 +62,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// Apply the rate limit before doing any expensive work.
 	if !h.requestLimiter.Allow() {
 		w.Header().Set("Retry-After", "1") // The limiter admits a new request within a second.
-		h.rejectRequest(w, r, &rejection{TooOften, http.StatusTooManyRequests, errors.New("rate limit exceeded")})
+		h.rejectRequest(w, r, &rejection{ReasonRateLimited, http.StatusTooManyRequests, errors.New("rate limit exceeded")})
 		return
 	}
 	if r.Method != http.MethodPost {
 		w.Header().Set("Allow", http.MethodPost)
-		h.rejectRequest(w, r, &rejection{BadMethod, http.StatusMethodNotAllowed, errors.New("method must be POST")})
+		h.rejectRequest(w, r, &rejection{ReasonBadMethod, http.StatusMethodNotAllowed, errors.New("method must be POST")})
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
@@ -76,13 +76,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	result := h.provider.classifyEvent(r.Header)
-	h.options.Result(result)
+	h.options.OnResult(result)
 	status, text := http.StatusAccepted, "ignored: not a push event"
 	switch result {
-	case Push:
+	case ResultPush:
 		h.requestPoll()
 		text = "accepted"
-	case Ping:
+	case ResultPing:
 		status, text = http.StatusOK, "pong"
 	}
 	writeResponse(w, status, text)
@@ -93,7 +93,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *handler) authenticate(r *http.Request) *rejection {
 	key, err := readSecret(h.options)
 	if err != nil {
-		return &rejection{NoSecret, http.StatusServiceUnavailable, err}
+		return &rejection{ReasonNoSecret, http.StatusServiceUnavailable, err}
 	}
 	if r.ContentLength > maxBodyBytes {
 		return newSizeRejection()
@@ -125,7 +125,7 @@ func (h *handler) authenticate(r *http.Request) *rejection {
 
 // readSecret returns the webhook secret. An empty secret is an error because any client could authenticate with it.
 func readSecret(o Options) ([]byte, error) {
-	key, err := o.Secret()
+	key, err := o.ReadSecret()
 	if err != nil {
 		return nil, fmt.Errorf("read secret: %w", err)
 	}
@@ -136,11 +136,11 @@ func readSecret(o Options) ([]byte, error) {
 }
 
 func newSignatureRejection(message string) *rejection {
-	return &rejection{BadSignature, http.StatusUnauthorized, errors.New(message + ": check that webhook.provider and the secret match the Git server's settings")}
+	return &rejection{ReasonBadSignature, http.StatusUnauthorized, errors.New(message + ": check that webhook.provider and the secret match the Git server's settings")}
 }
 
 func newSizeRejection() *rejection {
-	return &rejection{TooLarge, http.StatusRequestEntityTooLarge, fmt.Errorf("request body exceeds %d bytes", maxBodyBytes)}
+	return &rejection{ReasonTooLarge, http.StatusRequestEntityTooLarge, fmt.Errorf("request body exceeds %d bytes", maxBodyBytes)}
 }
 
 // copyBody copies a size-limited request body to dst and converts any error to a rejection.
@@ -150,18 +150,18 @@ func copyBody(dst io.Writer, body io.Reader) *rejection {
 	case errors.As(err, new(*http.MaxBytesError)):
 		return newSizeRejection()
 	case err != nil:
-		return &rejection{Broken, http.StatusBadRequest, err}
+		return &rejection{ReasonBadBody, http.StatusBadRequest, err}
 	}
 	return nil
 }
 
 func (h *handler) rejectRequest(w http.ResponseWriter, r *http.Request, rejected *rejection) {
-	h.options.Result(rejected.reason)
-	if rejected.reason == BadSignature {
-		rejected.err = secretfile.Refused(rejected.err, h.options.secretFile)
+	h.options.OnResult(rejected.reason)
+	if rejected.reason == ReasonBadSignature {
+		rejected.err = secretfile.WithRotationHint(rejected.err, h.options.secretFile)
 	}
 	level := logrus.DebugLevel
-	if (rejected.reason == BadSignature || rejected.reason == NoSecret) && h.warningLimiter.Allow() {
+	if (rejected.reason == ReasonBadSignature || rejected.reason == ReasonNoSecret) && h.warningLimiter.Allow() {
 		level = logrus.WarnLevel
 	}
 	h.options.Log.WithError(rejected.err).WithField("from", r.RemoteAddr).Log(level, "rejected webhook request")
@@ -172,7 +172,7 @@ func (h *handler) rejectRequest(w http.ResponseWriter, r *http.Request, rejected
 func writeResponse(w http.ResponseWriter, status int, text string) {
 	// The server's write timeout starts when the headers are read and may have expired while reading the body, so reset
 	// it.
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpserver.AnswerWait)) //nolint:errcheck // On failure, the server's deadline applies.
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(httpserver.WriteTimeout)) //nolint:errcheck // On failure, the server's deadline applies.
 	// http.Error writes a plain-text line and works for any status code.
 	http.Error(w, text, status)
 }

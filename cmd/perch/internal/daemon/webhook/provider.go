@@ -11,13 +11,13 @@ import (
 
 // These are the results of authenticated requests.
 const (
-	Push    = "push"    // The request triggers a Git poll.
-	Ping    = "ping"    // The provider is testing the webhook.
-	Ignored = "ignored" // The event is not a push.
+	ResultPush    = "push"    // The request triggers a Git poll.
+	ResultPing    = "ping"    // The provider is testing the webhook.
+	ResultIgnored = "ignored" // The event is not a push.
 )
 
 // Results lists the values that Options.OnResult receives for authenticated requests.
-var Results = []string{Push, Ping, Ignored}
+var Results = []string{ResultPush, ResultPing, ResultIgnored}
 
 // provider defines how to authenticate and classify a Git host's requests. Either signature or token is set.
 type provider struct {
@@ -60,7 +60,7 @@ var providers = map[string]provider{
 	},
 	"plain": {
 		token:         func(h http.Header) string { return cutPrefixFold("Bearer ", headerValue(h, "Authorization")) },
-		classifyEvent: func(http.Header) string { return Push },
+		classifyEvent: func(http.Header) string { return ResultPush },
 	},
 }
 
@@ -90,11 +90,11 @@ func newEventClassifier(pushes []string, ping string, headers ...string) func(ht
 	return func(h http.Header) string {
 		switch name := headerValue(h, headers...); {
 		case slices.Contains(pushes, name):
-			return Push
+			return ResultPush
 		case name != "" && name == ping:
-			return Ping
+			return ResultPing
 		default:
-			return Ignored
+			return ResultIgnored
 		}
 	}
 }

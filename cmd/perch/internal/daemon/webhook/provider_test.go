@@ -17,7 +17,7 @@ func TestTheSignatureThatGitHubPublishesIsRight(t *testing.T) {
 	s := listen(t, webhook.Config{Provider: "github"})
 	s.post(http.StatusAccepted, publishedPayload, "X-Hub-Signature-256: sha256="+publishedSignature, "X-GitHub-Event: push")
 	s.polled(true)
-	s.counted(webhook.Push)
+	s.counted(webhook.ResultPush)
 }
 
 // provided is a request as a provider sends it when the secret is the published one, and the payload too.
@@ -39,51 +39,51 @@ func TestWhichRequestsCauseAPoll(t *testing.T) {
 		status   int
 		counted  string
 	}{
-		{"a push, github", "github", []string{all[0].proof, all[0].event}, 202, webhook.Push},
-		{"a ping, github", "github", []string{all[0].proof, "X-GitHub-Event: ping"}, 200, webhook.Ping},
-		{"something else, github", "github", []string{all[0].proof, "X-GitHub-Event: issues"}, 202, webhook.Ignored},
-		{"no event, github", "github", []string{all[0].proof}, 202, webhook.Ignored},
-		{"a push, gitlab", "gitlab", []string{all[1].proof, all[1].event}, 202, webhook.Push},
-		{"a tag, gitlab", "gitlab", []string{all[1].proof, "X-Gitlab-Event: Tag Push Hook"}, 202, webhook.Push},
-		{"a system hook, gitlab", "gitlab", []string{all[1].proof, "X-Gitlab-Event: System Hook"}, 202, webhook.Push},
-		{"something else, gitlab", "gitlab", []string{all[1].proof, "X-Gitlab-Event: Note Hook"}, 202, webhook.Ignored},
-		{"no event, gitlab", "gitlab", []string{all[1].proof}, 202, webhook.Ignored},
-		{"a push, gitea", "gitea", []string{all[2].proof, all[2].event}, 202, webhook.Push},
-		{"a push, forgejo", "gitea", []string{"X-Forgejo-Signature: " + publishedSignature, "X-Forgejo-Event: push"}, 202, webhook.Push},
-		{"a push, forgejo under both names", "gitea", []string{"X-Forgejo-Signature: " + publishedSignature, all[2].proof, "X-Forgejo-Event: push", all[2].event}, 202, webhook.Push},
-		{"forgejo's own signature counts", "gitea", []string{"X-Forgejo-Signature: " + sign("x", publishedPayload), all[2].proof, "X-Forgejo-Event: push"}, 401, webhook.BadSignature},
-		{"two of forgejo's signatures", "gitea", []string{"X-Forgejo-Signature: " + publishedSignature, "X-Forgejo-Signature: x", all[2].proof, "X-Forgejo-Event: push"}, 401, webhook.BadSignature},
-		{"something else, gitea", "gitea", []string{all[2].proof, "X-Gitea-Event: issues"}, 202, webhook.Ignored},
-		{"a push, bitbucket cloud", "bitbucket", []string{all[4].proof, all[4].event}, 202, webhook.Push},
-		{"a push, bitbucket data center", "bitbucket", []string{all[4].proof, "X-Event-Key: repo:refs_changed"}, 202, webhook.Push},
-		{"a ping, bitbucket data center", "bitbucket", []string{all[4].proof, "X-Event-Key: diagnostics:ping"}, 200, webhook.Ping},
-		{"something else, bitbucket", "bitbucket", []string{all[4].proof, "X-Event-Key: pullrequest:created"}, 202, webhook.Ignored},
-		{"plain", "plain", []string{all[3].proof}, 202, webhook.Push},
-		{"plain, in small letters", "plain", []string{"Authorization: bearer " + published}, 202, webhook.Push},
-		{"no signature", "github", []string{all[0].event}, 401, webhook.BadSignature},
-		{"an empty signature", "github", []string{"X-Hub-Signature-256: ", all[0].event}, 401, webhook.BadSignature},
-		{"a signature of nothing", "github", []string{"X-Hub-Signature-256: sha256=", all[0].event}, 401, webhook.BadSignature},
-		{"a short signature", "github", []string{"X-Hub-Signature-256: sha256=" + publishedSignature[:62], all[0].event}, 401, webhook.BadSignature},
-		{"a long signature", "github", []string{"X-Hub-Signature-256: sha256=" + publishedSignature + "00", all[0].event}, 401, webhook.BadSignature},
-		{"a signature that is no hex", "github", []string{"X-Hub-Signature-256: sha256=" + strings.Repeat("x", 64), all[0].event}, 401, webhook.BadSignature},
-		{"a signature without its algorithm", "github", []string{"X-Hub-Signature-256: " + publishedSignature, all[0].event}, 401, webhook.BadSignature},
-		{"a signature of another algorithm", "github", []string{"X-Hub-Signature-256: sha1=" + publishedSignature, all[0].event}, 401, webhook.BadSignature},
-		{"a signature by another secret", "github", []string{"X-Hub-Signature-256: sha256=" + sign("another", publishedPayload), all[0].event}, 401, webhook.BadSignature},
-		{"a signature by the empty secret", "github", []string{"X-Hub-Signature-256: sha256=" + sign("", publishedPayload), all[0].event}, 401, webhook.BadSignature},
-		{"a signature of another body", "github", []string{"X-Hub-Signature-256: sha256=" + sign(published, "Hello"), all[0].event}, 401, webhook.BadSignature},
-		{"two signatures, the right one first", "github", []string{all[0].proof, "X-Hub-Signature-256: sha256=" + sign("x", ""), all[0].event}, 401, webhook.BadSignature},
-		{"two signatures, the right one last", "github", []string{"X-Hub-Signature-256: sha256=" + sign("x", ""), all[0].proof, all[0].event}, 401, webhook.BadSignature},
-		{"a ping that knows no secret", "github", []string{"X-GitHub-Event: ping"}, 401, webhook.BadSignature},
-		{"the beginning of the token", "gitlab", []string{"X-Gitlab-Token: " + published[:10], all[1].event}, 401, webhook.BadSignature},
-		{"a token that begins well", "gitlab", []string{"X-Gitlab-Token: " + published + "x", all[1].event}, 401, webhook.BadSignature},
-		{"an empty token", "gitlab", []string{"X-Gitlab-Token: ", all[1].event}, 401, webhook.BadSignature},
-		{"another scheme", "plain", []string{"Authorization: Basic " + published}, 401, webhook.BadSignature},
-		{"no scheme", "plain", []string{"Authorization: " + published}, 401, webhook.BadSignature},
+		{"a push, github", "github", []string{all[0].proof, all[0].event}, 202, webhook.ResultPush},
+		{"a ping, github", "github", []string{all[0].proof, "X-GitHub-Event: ping"}, 200, webhook.ResultPing},
+		{"something else, github", "github", []string{all[0].proof, "X-GitHub-Event: issues"}, 202, webhook.ResultIgnored},
+		{"no event, github", "github", []string{all[0].proof}, 202, webhook.ResultIgnored},
+		{"a push, gitlab", "gitlab", []string{all[1].proof, all[1].event}, 202, webhook.ResultPush},
+		{"a tag, gitlab", "gitlab", []string{all[1].proof, "X-Gitlab-Event: Tag Push Hook"}, 202, webhook.ResultPush},
+		{"a system hook, gitlab", "gitlab", []string{all[1].proof, "X-Gitlab-Event: System Hook"}, 202, webhook.ResultPush},
+		{"something else, gitlab", "gitlab", []string{all[1].proof, "X-Gitlab-Event: Note Hook"}, 202, webhook.ResultIgnored},
+		{"no event, gitlab", "gitlab", []string{all[1].proof}, 202, webhook.ResultIgnored},
+		{"a push, gitea", "gitea", []string{all[2].proof, all[2].event}, 202, webhook.ResultPush},
+		{"a push, forgejo", "gitea", []string{"X-Forgejo-Signature: " + publishedSignature, "X-Forgejo-Event: push"}, 202, webhook.ResultPush},
+		{"a push, forgejo under both names", "gitea", []string{"X-Forgejo-Signature: " + publishedSignature, all[2].proof, "X-Forgejo-Event: push", all[2].event}, 202, webhook.ResultPush},
+		{"forgejo's own signature counts", "gitea", []string{"X-Forgejo-Signature: " + sign("x", publishedPayload), all[2].proof, "X-Forgejo-Event: push"}, 401, webhook.ReasonBadSignature},
+		{"two of forgejo's signatures", "gitea", []string{"X-Forgejo-Signature: " + publishedSignature, "X-Forgejo-Signature: x", all[2].proof, "X-Forgejo-Event: push"}, 401, webhook.ReasonBadSignature},
+		{"something else, gitea", "gitea", []string{all[2].proof, "X-Gitea-Event: issues"}, 202, webhook.ResultIgnored},
+		{"a push, bitbucket cloud", "bitbucket", []string{all[4].proof, all[4].event}, 202, webhook.ResultPush},
+		{"a push, bitbucket data center", "bitbucket", []string{all[4].proof, "X-Event-Key: repo:refs_changed"}, 202, webhook.ResultPush},
+		{"a ping, bitbucket data center", "bitbucket", []string{all[4].proof, "X-Event-Key: diagnostics:ping"}, 200, webhook.ResultPing},
+		{"something else, bitbucket", "bitbucket", []string{all[4].proof, "X-Event-Key: pullrequest:created"}, 202, webhook.ResultIgnored},
+		{"plain", "plain", []string{all[3].proof}, 202, webhook.ResultPush},
+		{"plain, in small letters", "plain", []string{"Authorization: bearer " + published}, 202, webhook.ResultPush},
+		{"no signature", "github", []string{all[0].event}, 401, webhook.ReasonBadSignature},
+		{"an empty signature", "github", []string{"X-Hub-Signature-256: ", all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a signature of nothing", "github", []string{"X-Hub-Signature-256: sha256=", all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a short signature", "github", []string{"X-Hub-Signature-256: sha256=" + publishedSignature[:62], all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a long signature", "github", []string{"X-Hub-Signature-256: sha256=" + publishedSignature + "00", all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a signature that is no hex", "github", []string{"X-Hub-Signature-256: sha256=" + strings.Repeat("x", 64), all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a signature without its algorithm", "github", []string{"X-Hub-Signature-256: " + publishedSignature, all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a signature of another algorithm", "github", []string{"X-Hub-Signature-256: sha1=" + publishedSignature, all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a signature by another secret", "github", []string{"X-Hub-Signature-256: sha256=" + sign("another", publishedPayload), all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a signature by the empty secret", "github", []string{"X-Hub-Signature-256: sha256=" + sign("", publishedPayload), all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a signature of another body", "github", []string{"X-Hub-Signature-256: sha256=" + sign(published, "Hello"), all[0].event}, 401, webhook.ReasonBadSignature},
+		{"two signatures, the right one first", "github", []string{all[0].proof, "X-Hub-Signature-256: sha256=" + sign("x", ""), all[0].event}, 401, webhook.ReasonBadSignature},
+		{"two signatures, the right one last", "github", []string{"X-Hub-Signature-256: sha256=" + sign("x", ""), all[0].proof, all[0].event}, 401, webhook.ReasonBadSignature},
+		{"a ping that knows no secret", "github", []string{"X-GitHub-Event: ping"}, 401, webhook.ReasonBadSignature},
+		{"the beginning of the token", "gitlab", []string{"X-Gitlab-Token: " + published[:10], all[1].event}, 401, webhook.ReasonBadSignature},
+		{"a token that begins well", "gitlab", []string{"X-Gitlab-Token: " + published + "x", all[1].event}, 401, webhook.ReasonBadSignature},
+		{"an empty token", "gitlab", []string{"X-Gitlab-Token: ", all[1].event}, 401, webhook.ReasonBadSignature},
+		{"another scheme", "plain", []string{"Authorization: Basic " + published}, 401, webhook.ReasonBadSignature},
+		{"no scheme", "plain", []string{"Authorization: " + published}, 401, webhook.ReasonBadSignature},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := listen(t, webhook.Config{Provider: c.provider})
 			s.post(c.status, publishedPayload, c.headers...)
-			s.polled(c.counted == webhook.Push)
+			s.polled(c.counted == webhook.ResultPush)
 			s.counted(c.counted)
 		})
 	}
@@ -98,7 +98,7 @@ func TestTheSignatureOfAnotherProviderIsRefused(t *testing.T) {
 			}
 		}
 		s.polled(false)
-		s.counted(slices.Repeat([]string{webhook.BadSignature}, len(all)-1)...)
+		s.counted(slices.Repeat([]string{webhook.ReasonBadSignature}, len(all)-1)...)
 		s.post(http.StatusAccepted, publishedPayload, configured.proof, configured.event)
 		s.polled(true)
 	}
@@ -112,7 +112,7 @@ func TestTheSignatureOfAFormIsThatOfItsPayload(t *testing.T) {
 	s := listen(t, webhook.Config{Provider: "gitea"})
 	s.post(http.StatusAccepted, url.Values{"payload": {json}}.Encode(), form, proof, "X-Gitea-Event: push")
 	s.polled(true)
-	s.counted(webhook.Push)
+	s.counted(webhook.ResultPush)
 	for body, status := range map[string]int{
 		url.Values{"payload": {json + " "}}.Encode():              http.StatusUnauthorized,
 		url.Values{"payload": {json}, "payload2": {"x"}}.Encode(): http.StatusBadRequest,
@@ -134,7 +134,7 @@ func TestOnlyAPostIsARequest(t *testing.T) {
 			t.Errorf("%s: %d %v", method, status, header)
 		}
 		s.polled(false)
-		s.counted(webhook.BadMethod)
+		s.counted(webhook.ReasonBadMethod)
 	}
 }
 
@@ -172,5 +172,5 @@ func TestANewSecretCountsAtOnce(t *testing.T) {
 	s.secret.Store(&readSecret{text: []byte("new")})
 	s.post(http.StatusUnauthorized, publishedPayload, all[2].proof, all[2].event)
 	s.post(http.StatusAccepted, publishedPayload, "X-Gitea-Signature: "+sign("new", publishedPayload), all[2].event)
-	s.counted(webhook.Push, webhook.BadSignature, webhook.Push)
+	s.counted(webhook.ResultPush, webhook.ReasonBadSignature, webhook.ResultPush)
 }

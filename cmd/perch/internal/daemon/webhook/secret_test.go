@@ -23,7 +23,7 @@ func TestWithoutASecretNothingListens(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l, err := webhook.Listen(webhook.Config{Listen: "127.0.0.1:0", Provider: "plain", SecretFile: "s"},
-				webhook.Options{Secret: func() ([]byte, error) { return c.secret, c.err }, Log: logrus.New()})
+				webhook.Options{ReadSecret: func() ([]byte, error) { return c.secret, c.err }, Log: logrus.New()})
 			if l != nil || err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%v, %v", l, err)
 			}

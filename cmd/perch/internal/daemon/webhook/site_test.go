@@ -56,10 +56,10 @@ func (s *site) options() webhook.Options {
 	log.SetOutput(&s.log)
 	log.SetLevel(logrus.DebugLevel)
 	return webhook.Options{
-		Secret: func() ([]byte, error) { is := s.secret.Load(); return is.text, is.err },
-		Poll:   func() { s.polls <- struct{}{} },
-		Result: note,
-		Log:    log,
+		ReadSecret: func() ([]byte, error) { is := s.secret.Load(); return is.text, is.err },
+		Poll:       func() { s.polls <- struct{}{} },
+		OnResult:   note,
+		Log:        log,
 	}
 }
 
@@ -87,7 +87,7 @@ func listen(t *testing.T, c webhook.Config) *site {
 			t.Error(err)
 		}
 		s.client.CloseIdleConnections()
-		testutil.NoGoroutinesLeak(t, before)
+		testutil.AssertNoGoroutineLeak(t, before)
 	})
 	t.Cleanup(s.stop)
 	return s

@@ -65,7 +65,7 @@ func quiet() *logrus.Logger {
 func inTime(t *testing.T, look func(), result func(string), test func(*pipes)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := newPipes()
-		l := newListener(network, nil, "plain", Options{Secret: func() ([]byte, error) { return []byte("s"), nil }, Poll: look, Result: result, Log: quiet()})
+		l := newListener(network, nil, "plain", Options{ReadSecret: func() ([]byte, error) { return []byte("s"), nil }, Poll: look, OnResult: result, Log: quiet()})
 		ctx, cancel := context.WithCancel(t.Context())
 		served := make(chan error, 1)
 		go func() { served <- l.Serve(ctx) }()
@@ -86,18 +86,18 @@ func TestASlowRequestIsCutOff(t *testing.T) {
 		want   time.Duration // until the connection ends
 		status int
 	}{
-		{"nothing", "", httpserver.HeaderWait, 0},
-		{"half a header", header, httpserver.HeaderWait, 0},
+		{"nothing", "", httpserver.ReadHeaderTimeout, 0},
+		{"half a header", header, httpserver.ReadHeaderTimeout, 0},
 		{"half a body", header + "Content-Length: 1000\r\n\r\n", readTimeout, http.StatusBadRequest},
-		{"nothing more", header + "Content-Length: 0\r\n\r\n", httpserver.IdleWait, http.StatusAccepted},
+		{"nothing more", header + "Content-Length: 0\r\n\r\n", httpserver.IdleTimeout, http.StatusAccepted},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inTime(t, func() {}, func(string) {}, func(network *pipes) {
 				connection, start := network.dial(), time.Now()
 				var sender sync.WaitGroup
 				sender.Go(func() {
-					io.WriteString(connection, c.first) //nolint:errcheck // the answer tells
-					for c.want != httpserver.IdleWait { // and goes on a byte a second
+					io.WriteString(connection, c.first)    //nolint:errcheck // the answer tells
+					for c.want != httpserver.IdleTimeout { // and goes on a byte a second
 						time.Sleep(time.Second)
 						if _, err := io.WriteString(connection, "X"); err != nil {
 							return
@@ -177,7 +177,7 @@ func TestAStopCutsSlowRequestsOff(t *testing.T) {
 		stopped = time.Now()
 		go func() {
 			io.ReadAll(connection) //nolint:errcheck // until it is closed
-			if took := time.Since(stopped); took > httpserver.ShutdownWait+time.Second {
+			if took := time.Since(stopped); took > httpserver.ShutdownTimeout+time.Second {
 				t.Errorf("cut off after %s", took)
 			}
 		}()
@@ -191,8 +191,8 @@ func TestAStopCutsSlowRequestsOff(t *testing.T) {
 func TestShutdownWaitsForRequestsInProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, ended := newPipes(), false
-		l := newListener(network, nil, "plain", Options{Secret: func() ([]byte, error) { return []byte("s"), nil }, Poll: func() {}, Log: quiet(),
-			Result: func(string) { time.Sleep(time.Hour); ended = true }})
+		l := newListener(network, nil, "plain", Options{ReadSecret: func() ([]byte, error) { return []byte("s"), nil }, Poll: func() {}, Log: quiet(),
+			OnResult: func(string) { time.Sleep(time.Hour); ended = true }})
 		ctx, cancel := context.WithCancel(t.Context())
 		served := make(chan error, 1)
 		go func() { served <- l.Serve(ctx) }()
@@ -253,7 +253,7 @@ func TestTheLastPushIsNeverLost(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				seen := &pushes{}
 				looks := newPollTrigger(seen.look)
-				h := newHandler(providers["plain"], Options{Secret: func() ([]byte, error) { return []byte("s"), nil }, Result: func(string) {}, Log: quiet()}, looks.requestPoll)
+				h := newHandler(providers["plain"], Options{ReadSecret: func() ([]byte, error) { return []byte("s"), nil }, OnResult: func(string) {}, Log: quiet()}, looks.requestPoll)
 				var running sync.WaitGroup
 				running.Go(func() { looks.run(ctx) })
 				refused := 0
@@ -314,7 +314,7 @@ func TestAWarningIsNotRepeatedByAFlood(t *testing.T) {
 		log := quiet()
 		var text strings.Builder
 		log.SetOutput(&text)
-		h := newHandler(providers["plain"], Options{Secret: func() ([]byte, error) { return nil, errors.New("gone") }, Result: func(string) {}, Log: log}, func() {})
+		h := newHandler(providers["plain"], Options{ReadSecret: func() ([]byte, error) { return nil, errors.New("gone") }, OnResult: func(string) {}, Log: log}, func() {})
 		for range 600 {
 			h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil))
 			time.Sleep(time.Second)

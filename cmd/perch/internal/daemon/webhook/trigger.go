@@ -22,7 +22,7 @@ func newPollTrigger(poll func()) *pollTrigger {
 }
 
 // requestPoll schedules a poll that starts after the call. It does not block.
-func (t *pollTrigger) requestPoll() { wait.End(t.pending) }
+func (t *pollTrigger) requestPoll() { wait.Wake(t.pending) }
 
 // run polls on request until ctx is canceled. A request that is pending at shutdown may be dropped, because the agent
 // always polls on startup.
@@ -34,7 +34,7 @@ func (t *pollTrigger) run(ctx context.Context) {
 		case <-t.pending:
 		}
 		t.poll()
-		if !wait.For(ctx, minPollInterval) {
+		if !wait.Sleep(ctx, minPollInterval) {
 			return
 		}
 	}

@@ -30,13 +30,13 @@ const (
 // Options configures the webhook listener.
 type Options struct {
 	// ReadSecret is called on every request, so that rotating the secret does not require a restart.
-	Secret func() ([]byte, error)
+	ReadSecret func() ([]byte, error)
 	// Poll triggers a Git poll. Calls are never concurrent and are at least minPollInterval apart.
 	Poll func()
 	// OnResult is called for each request with one of Results if it was authenticated, or one of RejectionReasons
 	// otherwise.
-	Result func(string)
-	Log    logrus.FieldLogger
+	OnResult func(string)
+	Log      logrus.FieldLogger
 
 	// secretFile is the configured file name, which is used in error messages.
 	secretFile string
@@ -59,7 +59,7 @@ func Listen(c Config, o Options) (*httpserver.Listener, error) {
 		}
 		tlsConfig = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: loader.getCertificate, NextProtos: []string{"http/1.1"}}
 	}
-	address, err := httpserver.Address(c.Listen, defaultPort)
+	address, err := httpserver.ParseAddress(c.Listen, defaultPort)
 	if err != nil {
 		return nil, fmt.Errorf("webhook: listen %w", err)
 	}

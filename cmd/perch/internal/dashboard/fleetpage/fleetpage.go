@@ -40,7 +40,7 @@ const defaultPort = 9475
 // readFleet concurrently.
 func Listen(address string, readFleet func(context.Context) (any, error)) (*httpserver.Listener, error) {
 	const remoteAccessHint = "and for remote access use `ssh -t -L PORT:127.0.0.1:PORT HOST sudo perch fleet serve --listen PORT` or an authenticating reverse proxy"
-	loopback, err := httpserver.Loopback(address, defaultPort, remoteAccessHint)
+	loopback, err := httpserver.ParseLoopbackAddress(address, defaultPort, remoteAccessHint)
 	if err != nil {
 		return nil, fmt.Errorf("--listen is %q, %w", address, err)
 	}

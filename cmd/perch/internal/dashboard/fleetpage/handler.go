@@ -41,7 +41,7 @@ func restrictToLocalReads(next http.Handler) http.Handler {
 		header.Set("Cache-Control", "no-store")
 		header.Set("X-Content-Type-Options", "nosniff")
 		if !isLocalHost(r.Host) {
-			httpserver.Refuse(w, http.StatusMisdirectedRequest, "the Host header must be localhost or a loopback address such as 127.0.0.1")
+			httpserver.Reject(w, http.StatusMisdirectedRequest, "the Host header must be localhost or a loopback address such as 127.0.0.1")
 			return
 		}
 		httpserver.ReadOnly(next).ServeHTTP(w, r)
@@ -51,7 +51,7 @@ func restrictToLocalReads(next http.Handler) http.Handler {
 // serveFleet responds with the last known report, or with an error if no poll has succeeded yet.
 func (p *poller) serveFleet(w http.ResponseWriter, r *http.Request) {
 	p.requestPoll()
-	wait.Until(r.Context(), p.config.firstPollTimeout, p.firstPollDone)
+	wait.SleepOrWake(r.Context(), p.config.firstPollTimeout, p.firstPollDone)
 	report, availability := p.snapshot()
 	if report == nil {
 		message := cmp.Or(availability.Error, "the cluster has not responded yet")

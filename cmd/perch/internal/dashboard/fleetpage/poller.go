@@ -69,7 +69,7 @@ func (p *poller) run(ctx context.Context) {
 		}
 		backoff := time.Duration(p.config.backoffFactor) * time.Since(start)
 		delay := min(max(p.config.activeInterval, backoff), p.config.idleInterval)
-		if !wait.For(ctx, delay) || !wait.Until(ctx, p.config.idleInterval-delay, p.pollRequests) {
+		if !wait.Sleep(ctx, delay) || !wait.SleepOrWake(ctx, p.config.idleInterval-delay, p.pollRequests) {
 			return
 		}
 	}
@@ -101,7 +101,7 @@ func (p *poller) poll(ctx context.Context) {
 }
 
 // requestPoll makes the next poll start as soon as the minimum delay has passed.
-func (p *poller) requestPoll() { wait.End(p.pollRequests) }
+func (p *poller) requestPoll() { wait.Wake(p.pollRequests) }
 
 // snapshot returns the last known report and a copy of the availability records.
 func (p *poller) snapshot() ([]byte, availability) {

@@ -24,7 +24,7 @@ func TestThePageHasEveryStateOfANode(t *testing.T) {
 
 func TestPage_UsesTheDisplayNamesOfTheCLI(t *testing.T) {
 	_, model := started(t, quick).asks(t, "GET", "/model.js", "", nil)
-	for _, identifier := range []string{string(lifecycle.PhaseRollingBack), string(lifecycle.Healed), rule.ForSlot} {
+	for _, identifier := range []string{string(lifecycle.PhaseRollingBack), string(lifecycle.Healed), rule.WaitingForSlot} {
 		if entry := "['" + identifier + "', '" + cli.DisplayName(identifier) + "']"; !strings.Contains(model, entry) {
 			t.Errorf("model.js has no %s", entry)
 		}

@@ -16,48 +16,48 @@ import (
 // if the member is about to run it.
 func (v *view) explainWait(m fleet.Member) string {
 	hasErrorMessage := m.Message != "" && m.Outcome != lifecycle.Confirmed
-	hasTargetCommit := m.Wanted != "" && m.Wanted == v.commit
+	hasTargetCommit := m.DesiredCommit != "" && m.DesiredCommit == v.commit
 	switch {
-	case m.Waits == rule.ForFix && hasErrorMessage && !hasTargetCommit:
+	case m.WaitingFor == rule.WaitingForFix && hasErrorMessage && !hasTargetCommit:
 		return "cannot apply the latest commit it has fetched: " + m.Message
-	case m.Wanted == "":
+	case m.DesiredCommit == "":
 		return "the agent has not fetched any commit yet; check that it is running"
-	case m.Wanted != v.commit:
-		text := "the agent has not fetched commit " + sanitize.Hash(v.commit) + " yet"
-		if m.Waits == rule.ForFix {
+	case m.DesiredCommit != v.commit:
+		text := "the agent has not fetched commit " + sanitize.ShortHash(v.commit) + " yet"
+		if m.WaitingFor == rule.WaitingForFix {
 			text += " (run `perch status` on the node for details)"
 		}
 		if !m.Ready {
 			text += ", and the node is not ready"
 		}
 		return text
-	case m.BacksOff(m.Wanted) && m.Waits != rule.ForSlot:
+	case m.IsBackingOff(m.DesiredCommit) && m.WaitingFor != rule.WaitingForSlot:
 		return fmt.Sprintf("commit %s was rolled back on this node at %s but may not be at fault; it will be retried after %s, or when you run `perch retry` on the node. Cause: %s",
-			sanitize.Hash(m.Wanted), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Until.UTC().Format(time.RFC3339), m.Blocked.Reason)
-	case hasBlockedTarget(m) && m.Waits != rule.ForSlot:
-		return fmt.Sprintf("commit %s was rolled back on this node at %s: %s", sanitize.Hash(m.Wanted), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Reason)
-	case m.Waits == rule.ForSlot:
-		if err := rule.Decide(v.buildSlotRequest(m), v.ruleInput).No; err != nil {
+			sanitize.ShortHash(m.DesiredCommit), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Until.UTC().Format(time.RFC3339), m.Blocked.Reason)
+	case hasBlockedTarget(m) && m.WaitingFor != rule.WaitingForSlot:
+		return fmt.Sprintf("commit %s was rolled back on this node at %s: %s", sanitize.ShortHash(m.DesiredCommit), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Reason)
+	case m.WaitingFor == rule.WaitingForSlot:
+		if err := rule.Decide(v.buildSlotRequest(m), v.ruleInput).Err; err != nil {
 			return err.Error()
 		}
 		return v.explainNextInLine(m)
-	case m.Waits == rule.ForFix:
+	case m.WaitingFor == rule.WaitingForFix:
 		// Unless the fleet refuses the commit, the node itself does, and its own message applies.
-		if refused, ok := errors.AsType[*rule.Refused](rule.Decide(v.buildSlotRequest(m), v.ruleInput).No); ok {
+		if refused, ok := errors.AsType[*rule.RefusedError](rule.Decide(v.buildSlotRequest(m), v.ruleInput).Err); ok {
 			return refused.Error()
 		}
 	}
 	if hasErrorMessage {
 		return m.Message
 	}
-	return defaultWaitReasons[m.Waits]
+	return defaultWaitReasons[m.WaitingFor]
 }
 
 // explainNextInLine returns the wait reason for a member that no rule blocks. Two facts are available only on the node:
 // whether the commit changes etcd, and how long the node has been waiting for an empty group.
 func (v *view) explainNextInLine(m fleet.Member) string {
 	for _, slot := range v.listHeldSlots() {
-		if slot.Etcd && slot.Holder != m.Name {
+		if slot.ChangesEtcd && slot.Holder != m.Name {
 			return "next in line, unless the commit changes its etcd: only one node may change etcd at a time, and node " + slot.Holder + " of group " + slot.Group + " is doing so"
 		}
 	}
@@ -77,12 +77,12 @@ func (v *view) explainNextInLine(m fleet.Member) string {
 // defaultWaitReasons maps the condition that a node is waiting for to the reason that is shown if the node has not
 // published a message.
 var defaultWaitReasons = map[string]string{
-	"etcd":      "waiting until it is safe to change this etcd member; run `perch status` on the node for details",
-	"peers":     "waiting for the API servers of the other control plane nodes to be ready; run `perch status` on the node for details",
-	"window":    "waiting for its maintenance window",
-	"hold":      "held by an operator; run `perch release` on the node to continue",
-	"podHold":   "a Pod is held by an operator; run `perch release` on the node to continue",
-	"version":   "a control plane version was changed outside of Git, for example by kubeadm upgrade; run `perch status` on the node for next steps",
-	"standIn":   "waiting for a regular Pod to start or terminate; run `perch status` on the node for details",
-	rule.ForFix: "the commit cannot be applied; run `perch status` on the node for details",
+	"etcd":             "waiting until it is safe to change this etcd member; run `perch status` on the node for details",
+	"peers":            "waiting for the API servers of the other control plane nodes to be ready; run `perch status` on the node for details",
+	"window":           "waiting for its maintenance window",
+	"hold":             "held by an operator; run `perch release` on the node to continue",
+	"podHold":          "a Pod is held by an operator; run `perch release` on the node to continue",
+	"version":          "a control plane version was changed outside of Git, for example by kubeadm upgrade; run `perch status` on the node for next steps",
+	"standIn":          "waiting for a regular Pod to start or terminate; run `perch status` on the node for details",
+	rule.WaitingForFix: "the commit cannot be applied; run `perch status` on the node for details",
 }

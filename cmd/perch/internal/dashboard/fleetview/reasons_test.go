@@ -24,7 +24,7 @@ func TestTheNextGroupWaitsForASlotOfTheOneBefore(t *testing.T) {
 		"unless its Node is gone": {map[string]bool{"c-2": true}, true, "next in line; it will request a rollout slot within seconds"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f.Gone = c.gone
+			f.DeletedHolders = c.gone
 			r := NewReport(f)
 			if why := find(t, r, "w-1").Reason; why != c.why || r.Groups[0].Done != c.done {
 				t.Errorf("done %v: %q", r.Groups[0].Done, why)

@@ -13,7 +13,7 @@ import (
 // trusted, the node keeps its previous target, so the refusal may be the only sign that there was a push.
 func isRefusing(m fleet.Member) bool {
 	hasFailed := m.Outcome == lifecycle.Refused || m.Outcome == lifecycle.Failed
-	return m.Waits == rule.ForFix && hasFailed
+	return m.WaitingFor == rule.WaitingForFix && hasFailed
 }
 
 func (v *view) listRefusingMembers() []fleet.Member {

@@ -56,7 +56,7 @@ func (v *view) buildGroup(spec groupSpec) Group {
 		}
 		g.Nodes = append(g.Nodes, v.buildNode(member))
 	}
-	if remaining := rule.Soaks(spec.Group, v.ruleInput.Groups[spec.Name].Members, v.Time); remaining > 0 && !hasPendingNodes {
+	if remaining := rule.RemainingSoak(spec.Group, v.ruleInput.Groups[spec.Name].Members, v.Time); remaining > 0 && !hasPendingNodes {
 		g.SoakEndTime = new(v.Time.Add(remaining))
 	}
 	isRolledOut := !hasPendingNodes && g.Running > 0
@@ -67,22 +67,22 @@ func (v *view) buildGroup(spec groupSpec) Group {
 }
 
 func (v *view) buildNode(m fleet.Member) Node {
-	slot := rule.Held(m.Name, v.Slots)
+	slot := rule.FindHeldSlot(m.Name, v.Slots)
 	// The last status that a node publishes before it acquires a slot still reports that it is waiting for one.
-	hasAcquiredSlot := slot != nil && slot.Commit == m.Wanted && m.Waits == rule.ForSlot
+	hasAcquiredSlot := slot != nil && slot.Commit == m.DesiredCommit && m.WaitingFor == rule.WaitingForSlot
 	if hasAcquiredSlot {
-		m.Waits = ""
+		m.WaitingFor = ""
 	}
 	n := Node{
 		Name:         m.Name,
 		Ready:        m.Ready,
-		Target:       m.Wanted,
+		Target:       m.DesiredCommit,
 		Running:      m.Commit,
 		RunningSince: m.RunningSince,
 		Outcome:      m.Outcome,
 		Since:        m.Since,
 		Message:      m.Message,
-		WaitingFor:   m.Waits,
+		WaitingFor:   m.WaitingFor,
 		Blocked:      m.Blocked,
 		APIServer:    m.APIServer,
 		History:      m.History,
@@ -120,13 +120,13 @@ func (v *view) computeState(n Node, refusing bool) string {
 func (v *view) listBlockedCommits() []BlockedCommit {
 	var commits []BlockedCommit
 	for _, n := range v.ruleInput.Blocked {
-		for _, b := range n.AllBlocked() {
-			isOtherTarget := func(m fleet.Member) bool { return m.Wanted == b.Commit && m.Name != n.Name }
+		for _, b := range n.ActiveBlocks() {
+			isOtherTarget := func(m fleet.Member) bool { return m.DesiredCommit == b.Commit && m.Name != n.Name }
 			if !b.Replaced || slices.ContainsFunc(v.Members, isOtherTarget) {
-				commits = append(commits, BlockedCommit{Node: n.Name, Block: b, Retried: v.Control.Lifted(n.Name, b)})
+				commits = append(commits, BlockedCommit{Node: n.Name, Block: b, Retried: v.Control.IsLifted(n.Name, b)})
 			}
 		}
 	}
-	slices.SortFunc(commits, func(a, b BlockedCommit) int { return cmp.Or(b.Time.Compare(a.Time), rule.ByName(a.Node, b.Node)) })
+	slices.SortFunc(commits, func(a, b BlockedCommit) int { return cmp.Or(b.Time.Compare(a.Time), rule.CompareNames(a.Node, b.Node)) })
 	return commits
 }

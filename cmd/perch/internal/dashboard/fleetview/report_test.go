@@ -22,7 +22,7 @@ func ago(d time.Duration) time.Time { return noon.Add(-d) }
 // member is a healthy node that runs the old commit and waits for a slot for the new one. A test changes the part that it is
 // about.
 func member(name, group string, change func(*fleet.Member)) fleet.Member {
-	m := fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: oldCommit, RunningSince: ago(48 * time.Hour), Wanted: newCommit, Waits: rule.ForSlot, Outcome: "Confirmed"},
+	m := fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: oldCommit, RunningSince: ago(48 * time.Hour), DesiredCommit: newCommit, WaitingFor: rule.WaitingForSlot, Outcome: "Confirmed"},
 		Place: fleet.Place{MaxUnavailable: "1"}, Since: ago(48 * time.Hour)}
 	if group == "rest" {
 		m.Place.Index = 1
@@ -35,11 +35,11 @@ func member(name, group string, change func(*fleet.Member)) fleet.Member {
 
 // runs the new commit.
 func runs(m *fleet.Member) {
-	m.Commit, m.Waits, m.RunningSince, m.Since = newCommit, "", ago(time.Hour), ago(time.Hour)
+	m.Commit, m.WaitingFor, m.RunningSince, m.Since = newCommit, "", ago(time.Hour), ago(time.Hour)
 }
 
 func slot(name, group, holder string) rule.Slot {
-	return rule.Slot{Name: name, Group: group, Holder: holder, Commit: newCommit, Since: ago(3 * time.Minute), Version: "1"}
+	return rule.Slot{Name: name, Group: group, Holder: holder, Commit: newCommit, Since: ago(3 * time.Minute), ResourceVersion: "1"}
 }
 
 // three is a fleet of three nodes of one group.
@@ -52,7 +52,7 @@ func three(change func(*fleet.Fleet)) fleet.Fleet {
 func blocks(commit string) func(*fleet.Member) {
 	return func(m *fleet.Member) {
 		m.Blocked = &rule.Block{Commit: commit, Reason: "etcd crashes", Time: ago(time.Hour)}
-		m.Waits, m.Outcome, m.Message = "fix", "RolledBack", "etcd crashes"
+		m.WaitingFor, m.Outcome, m.Message = "fix", "RolledBack", "etcd crashes"
 	}
 }
 
@@ -64,11 +64,11 @@ func backsOff(m *fleet.Member) {
 
 // cannotRun what Git names now.
 func cannotRun(message string) func(*fleet.Member) {
-	return func(m *fleet.Member) { m.Waits, m.Outcome, m.Message = rule.ForFix, "Refused", message }
+	return func(m *fleet.Member) { m.WaitingFor, m.Outcome, m.Message = rule.WaitingForFix, "Refused", message }
 }
 
-func mark(reason string) rule.Mark {
-	return rule.Mark{By: "admin on ops-1", Time: ago(time.Hour), Reason: reason}
+func mark(reason string) rule.OperatorAction {
+	return rule.OperatorAction{By: "admin on ops-1", Time: ago(time.Hour), Reason: reason}
 }
 
 // Each case names a node and the reason that is shown for it; empty means none.
@@ -91,7 +91,7 @@ func TestWhyANodeWaits(t *testing.T) {
 			f.Members[1].Ready = false
 		}), "cp-1", StateWaiting, "node cp-2 is not ready, and maxUnavailable of group \"cp\" is 1"},
 		"the holder has no Node any more, so its slot is free": {three(func(f *fleet.Fleet) {
-			f.Slots, f.Gone = []rule.Slot{slot("cp-0", "cp", "cp-9")}, map[string]bool{"cp-9": true}
+			f.Slots, f.DeletedHolders = []rule.Slot{slot("cp-0", "cp", "cp-9")}, map[string]bool{"cp-9": true}
 		}), "cp-1", StateWaiting, "next in line"},
 		"a slot of another group is none of its business": {three(func(f *fleet.Fleet) {
 			f.Slots = []rule.Slot{slot("rest-0", "rest", "w-1")}
@@ -100,7 +100,7 @@ func TestWhyANodeWaits(t *testing.T) {
 			f.Control.Paused = new(mark("a look at the disks"))
 		}), "cp-1", StateWaiting, "the rollout was paused by admin on ops-1 at 2026-03-01T11:00:00Z: a look at the disks; run `perch fleet resume` to continue"},
 		"its group is paused": {three(func(f *fleet.Fleet) {
-			f.Control.Groups = map[string]rule.Mark{"cp": mark("not on a Friday")}
+			f.Control.Groups = map[string]rule.OperatorAction{"cp": mark("not on a Friday")}
 		}), "cp-1", StateWaiting, "group \"cp\" was paused by admin"},
 		"its group is paused in the fleet file": {three(func(f *fleet.Fleet) {
 			for i := range f.Members {
@@ -109,7 +109,7 @@ func TestWhyANodeWaits(t *testing.T) {
 		}), "cp-1", StateWaiting, "its fleet file sets `pause: true`"},
 		"another node has blocked the commit": {three(func(f *fleet.Fleet) {
 			blocks(newCommit)(&f.Members[0])
-			f.Members[1].Waits = "fix"
+			f.Members[1].WaitingFor = "fix"
 		}), "cp-2", StateWaiting, "was rolled back on node cp-1 at 2026-03-01T11:00:00Z and will not be rolled out further"},
 		"another node backs off from the commit": {three(func(f *fleet.Fleet) {
 			backsOff(&f.Members[0])
@@ -120,41 +120,41 @@ func TestWhyANodeWaits(t *testing.T) {
 		"its time has come to try the commit again": {three(func(f *fleet.Fleet) {
 			backsOff(&f.Members[0])
 			backsOff(&f.Members[1])
-			f.Members[1].Waits = rule.ForSlot
+			f.Members[1].WaitingFor = rule.WaitingForSlot
 		}), "cp-2", StateBlocked, "next in line"},
 		"another node tries the commit again before it": {three(func(f *fleet.Fleet) {
 			for i := range f.Members {
 				backsOff(&f.Members[i])
-				f.Members[i].Place.MaxUnavailable, f.Members[i].Waits = "2", rule.ForSlot
+				f.Members[i].Place.MaxUnavailable, f.Members[i].WaitingFor = "2", rule.WaitingForSlot
 			}
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-1")}
-			f.Slots[0].Again = true
+			f.Slots[0].IsRetry = true
 		}), "cp-2", StateBlocked, `node cp-1 in group "cp" also rolled it back and has been retrying it`},
 		"another node has rolled the commit back, and runs a fix": {three(func(f *fleet.Fleet) {
-			f.Members[0].RolledBack = []rule.RolledBack{{Block: rule.Block{Commit: newCommit, Reason: "etcd crashes", Time: ago(time.Hour)}}}
-			f.Members[1].Waits = "fix"
+			f.Members[0].RolledBack = []rule.Rollback{{Block: rule.Block{Commit: newCommit, Reason: "etcd crashes", Time: ago(time.Hour)}}}
+			f.Members[1].WaitingFor = "fix"
 		}), "cp-2", StateWaiting, "was rolled back on node cp-1 at 2026-03-01T11:00:00Z and will not be rolled out further"},
 		"it has blocked the commit itself": {three(func(f *fleet.Fleet) {
 			blocks(newCommit)(&f.Members[0])
 		}), "cp-1", StateBlocked, "was rolled back on this node at 2026-03-01T11:00:00Z: etcd crashes"},
 		"a blocked commit may be tried again": {three(func(f *fleet.Fleet) {
 			blocks(newCommit)(&f.Members[0])
-			f.Control.Retry = &rule.Retry{Commit: newCommit, Mark: rule.Mark{Time: ago(time.Minute)}}
+			f.Control.Retry = &rule.Retry{Commit: newCommit, OperatorAction: rule.OperatorAction{Time: ago(time.Minute)}}
 		}), "cp-2", StateWaiting, "next in line"},
 		"the node that blocked the commit before has to fetch this one first": {three(func(f *fleet.Fleet) {
 			blocks(badCommit)(&f.Members[0])
-			f.Members[0].Wanted = badCommit
+			f.Members[0].DesiredCommit = badCommit
 		}), "cp-2", StateWaiting, "is waiting to be evaluated by node cp-1"},
 		"it has not fetched the commit": {three(func(f *fleet.Fleet) {
-			f.Members[2].Wanted, f.Members[2].Waits = oldCommit, ""
+			f.Members[2].DesiredCommit, f.Members[2].WaitingFor = oldCommit, ""
 		}), "cp-10", StateBehind, "the agent has not fetched commit b1b1b1b1b1b1 yet"},
 		"it has fetched nothing": {three(func(f *fleet.Fleet) {
-			f.Members[2].Wanted, f.Members[2].Waits = "", ""
+			f.Members[2].DesiredCommit, f.Members[2].WaitingFor = "", ""
 		}), "cp-10", StateBehind, "has not fetched any commit yet"},
 		"for etcd, in the node's words": {three(func(f *fleet.Fleet) {
-			f.Members[0].Waits, f.Members[0].Outcome, f.Members[0].Message = "etcd", "Held", "member cp-3 is not started"
+			f.Members[0].WaitingFor, f.Members[0].Outcome, f.Members[0].Message = "etcd", "Held", "member cp-3 is not started"
 		}), "cp-1", StateWaiting, "member cp-3 is not started"},
-		"for etcd, without any": {three(func(f *fleet.Fleet) { f.Members[0].Waits = "etcd" }), "cp-1", StateWaiting, "safe to change this etcd member"},
+		"for etcd, without any": {three(func(f *fleet.Fleet) { f.Members[0].WaitingFor = "etcd" }), "cp-1", StateWaiting, "safe to change this etcd member"},
 		"a guard speaks against it while another one holds a rollout slot": {three(func(f *fleet.Fleet) {
 			cannotRun("the guard VersionSkew speaks against it")(&f.Members[0])
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-2")}
@@ -164,32 +164,32 @@ func TestWhyANodeWaits(t *testing.T) {
 			cannotRun("overlays/cp: no such file")(&f.Members[0])
 		}), "cp-1", StateRefused, ""},
 		"it could not make anything of the commit that others want": {three(func(f *fleet.Fleet) {
-			f.Members[0].Wanted = oldCommit
+			f.Members[0].DesiredCommit = oldCommit
 			cannotRun("overlays/cp: no such file")(&f.Members[0])
 		}), "cp-1", StateRefused, "cannot apply the latest commit it has fetched: overlays/cp: no such file"},
 		"it could not make anything of the first commit": {three(func(f *fleet.Fleet) {
 			for i := range f.Members {
-				f.Members[i].Wanted, f.Members[i].Commit = "", ""
+				f.Members[i].DesiredCommit, f.Members[i].Commit = "", ""
 				cannotRun("overlays/cp: no such file")(&f.Members[i])
 			}
 		}), "cp-1", StateRefused, "overlays/cp: no such file"},
 		"another node changes etcd": {three(func(f *fleet.Fleet) {
 			f.Slots = []rule.Slot{slot("rest-0", "rest", "w-1")}
-			f.Slots[0].Etcd = true
+			f.Slots[0].ChangesEtcd = true
 		}), "cp-1", StateWaiting, "next in line, unless the commit changes its etcd: only one node may change etcd at a time, and node w-1 of group rest is doing so"},
 		"who changed etcd has no Node any more": {three(func(f *fleet.Fleet) {
-			f.Slots, f.Gone = []rule.Slot{slot("rest-0", "rest", "w-1")}, map[string]bool{"w-1": true}
-			f.Slots[0].Etcd = true
+			f.Slots, f.DeletedHolders = []rule.Slot{slot("rest-0", "rest", "w-1")}, map[string]bool{"w-1": true}
+			f.Slots[0].ChangesEtcd = true
 		}), "cp-1", StateWaiting, "next in line; it will request a rollout slot within seconds"},
 		"the group before its own has no nodes": {three(func(f *fleet.Fleet) {
 			for i := range f.Members {
 				f.Members[i].Place.Index = 1
 			}
 		}), "cp-1", StateWaiting, "this node waits one minute for a node to join it"},
-		"for its window":       {three(func(f *fleet.Fleet) { f.Members[0].Waits = "window" }), "cp-1", StateWaiting, "maintenance window"},
-		"an operator holds it": {three(func(f *fleet.Fleet) { f.Members[0].Waits = "hold" }), "cp-1", StateWaiting, "perch release"},
+		"for its window":       {three(func(f *fleet.Fleet) { f.Members[0].WaitingFor = "window" }), "cp-1", StateWaiting, "maintenance window"},
+		"an operator holds it": {three(func(f *fleet.Fleet) { f.Members[0].WaitingFor = "hold" }), "cp-1", StateWaiting, "perch release"},
 		"it is degraded": {three(func(f *fleet.Fleet) {
-			f.Members[0].Outcome, f.Members[0].Message, f.Members[0].Waits = "Degraded", "etcd does not get healthy", ""
+			f.Members[0].Outcome, f.Members[0].Message, f.Members[0].WaitingFor = "Degraded", "etcd does not get healthy", ""
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-1")}
 		}), "cp-1", StateDegraded, "etcd does not get healthy"},
 	} {
@@ -256,7 +256,7 @@ func TestGroupsComeOneAfterTheOther(t *testing.T) {
 
 func TestTheTargetCommitOfAFleet(t *testing.T) {
 	wants := func(wanted, runs string) fleet.Member {
-		return member("n", "cp", func(m *fleet.Member) { m.Wanted, m.Commit = wanted, runs })
+		return member("n", "cp", func(m *fleet.Member) { m.DesiredCommit, m.Commit = wanted, runs })
 	}
 	for name, c := range map[string]struct {
 		members []fleet.Member
@@ -268,7 +268,7 @@ func TestTheTargetCommitOfAFleet(t *testing.T) {
 		"one has fetched nothing for long":       {[]fleet.Member{wants(oldCommit, oldCommit), wants(newCommit, newCommit), wants(newCommit, oldCommit)}, newCommit},
 		"two that cannot be told apart, by most": {[]fleet.Member{wants(badCommit, oldCommit), wants(newCommit, oldCommit), wants(newCommit, oldCommit)}, newCommit},
 		"what a node has run before is older": {[]fleet.Member{wants(oldCommit, oldCommit), wants(oldCommit, oldCommit), member("n", "cp", func(m *fleet.Member) {
-			m.Wanted, m.Commit, m.History = newCommit, newCommit, []fleet.Change{{Commit: oldCommit}}
+			m.DesiredCommit, m.Commit, m.History = newCommit, newCommit, []fleet.Change{{Commit: oldCommit}}
 		})}, newCommit},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -302,7 +302,7 @@ func TestSummaryAndProblems(t *testing.T) {
 			for i := range f.Members {
 				runs(&f.Members[i])
 			}
-			f.Slots, f.Gone = []rule.Slot{slot("cp-0", "cp", "cp-9")}, map[string]bool{"cp-9": true}
+			f.Slots, f.DeletedHolders = []rule.Slot{slot("cp-0", "cp", "cp-9")}, map[string]bool{"cp-9": true}
 		}), true, "commit b1b1b1b1b1b1: 3 of 3 nodes updated", []string{"node cp-9 holds slot cp-0 but was deleted"}},
 		"all is run, and what was pushed since cannot be": {three(func(f *fleet.Fleet) {
 			for i, why := range []string{"base: no such file", "overlays/cp-2: no such file", "base: no such file"} {
@@ -313,7 +313,7 @@ func TestSummaryAndProblems(t *testing.T) {
 			[]string{"nodes cp-1, cp-10 cannot apply the latest commit: base: no such file", "node cp-2 cannot apply the latest commit: overlays/cp-2: no such file"}},
 		"the first commit cannot be run": {three(func(f *fleet.Fleet) {
 			f.Members = f.Members[:1]
-			f.Members[0].Wanted, f.Members[0].Commit = "", ""
+			f.Members[0].DesiredCommit, f.Members[0].Commit = "", ""
 			cannotRun("base: no such file")(&f.Members[0])
 		}), false, "no usable commit: 1 node cannot apply the latest commit", nil},
 		"in the middle": {three(func(f *fleet.Fleet) {
@@ -322,16 +322,16 @@ func TestSummaryAndProblems(t *testing.T) {
 		}), false, "commit b1b1b1b1b1b1: 1 of 3 nodes updated; node cp-2 holds a rollout slot (for 3m)", nil},
 		"paused": {three(func(f *fleet.Fleet) { f.Control.Paused = new(mark("x")) }), false, "0 of 3 nodes updated; paused", nil},
 		"a group is paused": {three(func(f *fleet.Fleet) {
-			f.Control.Groups = map[string]rule.Mark{"cp": mark("x")}
+			f.Control.Groups = map[string]rule.OperatorAction{"cp": mark("x")}
 		}), false, "; group cp paused", nil},
 		"blocked":                   {three(func(f *fleet.Fleet) { blocks(newCommit)(&f.Members[1]) }), false, "; blocked by node cp-2", nil},
 		"rolled back without blame": {three(func(f *fleet.Fleet) { backsOff(&f.Members[1]) }), false, "; rolled back on node cp-2, which will retry it", nil},
 		"blocked, and tried again": {three(func(f *fleet.Fleet) {
 			blocks(newCommit)(&f.Members[1])
-			f.Control.Retry = &rule.Retry{Commit: newCommit, Mark: rule.Mark{Time: noon}}
+			f.Control.Retry = &rule.Retry{Commit: newCommit, OperatorAction: rule.OperatorAction{Time: noon}}
 		}), false, "commit b1b1b1b1b1b1: 0 of 3 nodes updated", nil},
 		"a holder without a Node": {three(func(f *fleet.Fleet) {
-			f.Slots, f.Gone = []rule.Slot{slot("cp-0", "cp", "cp-9")}, map[string]bool{"cp-9": true}
+			f.Slots, f.DeletedHolders = []rule.Slot{slot("cp-0", "cp", "cp-9")}, map[string]bool{"cp-9": true}
 		}), false, "", []string{"node cp-9 holds slot cp-0 but was deleted from the cluster"}},
 		"a healthy holder that does not release its slot": {three(func(f *fleet.Fleet) {
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-1")}
@@ -342,8 +342,8 @@ func TestSummaryAndProblems(t *testing.T) {
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-1")}
 		}), false, "", []string{"node cp-1 is degraded and keeps its rollout slot until it is healthy: etcd is unhealthy"}},
 		"a node that is not ready":        {three(func(f *fleet.Fleet) { f.Members[0].Ready = false }), false, "", []string{"node cp-1 is not ready"}},
-		"a node that has fetched nothing": {three(func(f *fleet.Fleet) { f.Members[0].Wanted = "" }), false, "", []string{"node cp-1 has not fetched"}},
-		"a node without an agent":         {three(func(f *fleet.Fleet) { f.Silent = []string{"cp-4"} }), false, "", []string{"node cp-4 is a control plane node, but no agent"}},
+		"a node that has fetched nothing": {three(func(f *fleet.Fleet) { f.Members[0].DesiredCommit = "" }), false, "", []string{"node cp-1 has not fetched"}},
+		"a node without an agent":         {three(func(f *fleet.Fleet) { f.Uncoordinated = []string{"cp-4"} }), false, "", []string{"node cp-4 is a control plane node, but no agent"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := NewReport(c.fleet)
@@ -364,7 +364,7 @@ func TestSummaryAndProblems(t *testing.T) {
 // While a fleet file changes, nodes have different rules for their group. Those of the newest commit count.
 func TestAGroupIsAsTheNewestCommitHasIt(t *testing.T) {
 	r := NewReport(three(func(f *fleet.Fleet) {
-		f.Members[0].Wanted, f.Members[0].Place = oldCommit, fleet.Place{MaxUnavailable: "1"}
+		f.Members[0].DesiredCommit, f.Members[0].Place = oldCommit, fleet.Place{MaxUnavailable: "1"}
 		for i := range f.Members[1:] {
 			f.Members[i+1].Place = fleet.Place{MaxUnavailable: "67%", Soak: "5m0s"}
 		}

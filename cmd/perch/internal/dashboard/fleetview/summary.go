@@ -28,7 +28,7 @@ func (v *view) summarize(r Report) string {
 	case r.Commit == "":
 		return fmt.Sprintf("no commit fetched yet on %s", formatCount(r.Nodes, "node"))
 	}
-	parts := []string{fmt.Sprintf("commit %s: %d of %s updated", sanitize.Hash(r.Commit), r.Running, formatCount(r.Nodes, "node"))}
+	parts := []string{fmt.Sprintf("commit %s: %d of %s updated", sanitize.ShortHash(r.Commit), r.Running, formatCount(r.Nodes, "node"))}
 	if refusals != "" {
 		parts = append(parts, refusals)
 	}
@@ -82,7 +82,7 @@ func (v *view) describeSlotHolders() []string {
 func (v *view) listProblems(r Report) []string {
 	var problems []string
 	for _, slot := range v.Slots {
-		if v.Gone[slot.Holder] {
+		if v.DeletedHolders[slot.Holder] {
 			problems = append(problems, fmt.Sprintf("node %s holds slot %s but was deleted from the cluster; the next node in its group will take over the slot", slot.Holder, slot.Name))
 		}
 	}
@@ -92,7 +92,7 @@ func (v *view) listProblems(r Report) []string {
 			problems = append(problems, v.listNodeProblems(n)...)
 		}
 	}
-	for _, name := range v.Silent {
+	for _, name := range v.Uncoordinated {
 		problems = append(problems, "node "+name+" is a control plane node, but no agent on it has registered for rollout slots")
 	}
 	return problems
@@ -109,7 +109,7 @@ func (v *view) listNodeProblems(n Node) []string {
 		problems = append(problems, fmt.Sprintf("node %s holds slot %s and is not ready", n.Name, n.Slot.Name))
 	case !n.Ready:
 		problems = append(problems, "node "+n.Name+" is not ready and counts as unavailable")
-	case n.Slot != nil && (rule.Slot{Since: n.Slot.Since}).Overdue(v.Time):
+	case n.Slot != nil && (rule.Slot{Since: n.Slot.Since}).IsOverdue(v.Time):
 		age := duration.HumanDuration(v.Time.Sub(n.Slot.Since))
 		problems = append(problems, fmt.Sprintf("node %s has held a rollout slot for %s without reporting a problem; "+
 			"check that perch is running on it (restarting perch releases an unneeded slot)", n.Name, age))

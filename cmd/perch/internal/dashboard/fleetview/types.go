@@ -27,7 +27,7 @@ type Report struct {
 	// Done is true if all nodes run Commit, no slot is held, and no node refuses the latest commit in Git.
 	Done bool `json:"done"`
 	// Paused is set if an operator has paused all groups.
-	Paused *rule.Mark `json:"paused,omitempty"`
+	Paused *rule.OperatorAction `json:"paused,omitempty"`
 	// Retry is the most recent fleet-wide retry.
 	Retry *rule.Retry `json:"retry,omitempty"`
 	// Groups lists the groups in rollout order.
@@ -51,7 +51,7 @@ type Group struct {
 	// SoakEndTime is when the soak period ends. It is set only while the group is soaking.
 	SoakEndTime *time.Time `json:"soakedAt,omitempty"`
 	// Paused is set if an operator has paused the group.
-	Paused *rule.Mark `json:"paused,omitempty"`
+	Paused *rule.OperatorAction `json:"paused,omitempty"`
 	// PausedInFleetFile is true if the fleet file pauses the group.
 	PausedInFleetFile bool `json:"pause,omitempty"`
 	// Running is the number of nodes in the group that run Report.Commit.

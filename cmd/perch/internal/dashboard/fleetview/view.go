@@ -45,18 +45,18 @@ func newView(f fleet.Fleet) *view {
 			blocked = append(blocked, m.Node)
 		}
 	}
-	v.ruleInput = rule.Whole(rule.Fleet{
-		Now:     f.Time,
-		Control: f.Control,
-		Blocked: append(blocked, f.Broken...),
-		Groups:  rule.Groups(nodes, f.Slots),
-		Slots:   f.Slots,
-		Gone:    f.Gone,
+	v.ruleInput = rule.NewCompleteFleet(rule.Fleet{
+		Now:            f.Time,
+		Control:        f.Control,
+		Blocked:        append(blocked, f.Departed...),
+		Groups:         rule.IndexByGroup(nodes, f.Slots),
+		Slots:          f.Slots,
+		DeletedHolders: f.DeletedHolders,
 	})
 	for _, members := range membersByGroup {
-		slices.SortFunc(members, func(a, b fleet.Member) int { return rule.ByName(a.Name, b.Name) })
+		slices.SortFunc(members, func(a, b fleet.Member) int { return rule.CompareNames(a.Name, b.Name) })
 		// The settings of the target commit apply, so prefer a node that has fetched it.
-		i := slices.IndexFunc(members, func(m fleet.Member) bool { return m.Wanted == v.commit })
+		i := slices.IndexFunc(members, func(m fleet.Member) bool { return m.DesiredCommit == v.commit })
 		source := members[max(0, i)]
 		v.groups = append(v.groups, groupSpec{Group: parseGroup(source), index: source.Place.Index, members: members})
 	}
@@ -85,12 +85,12 @@ func findTargetCommit(members []fleet.Member) string {
 	targetCounts := map[string]int{}
 	superseded := map[string]int{}
 	for _, m := range members {
-		if m.Wanted == "" {
+		if m.DesiredCommit == "" {
 			continue
 		}
-		targetCounts[m.Wanted]++
+		targetCounts[m.DesiredCommit]++
 		for _, change := range append(slices.Clone(m.History), fleet.Change{Commit: m.Commit}) {
-			if change.Commit != m.Wanted {
+			if change.Commit != m.DesiredCommit {
 				superseded[change.Commit] = 1
 			}
 		}
@@ -113,12 +113,12 @@ func findTargetCommit(members []fleet.Member) string {
 func (v *view) isUpdated(m fleet.Member) bool { return m.Commit != "" && m.Commit == v.commit }
 
 // buildSlotRequest returns the slot request that the member's agent would make.
-func (v *view) buildSlotRequest(m fleet.Member) rule.Want {
-	request := rule.Want{
-		Node:   m.Name,
-		Commit: m.Wanted,
-		Place:  nodeselect.Place{Group: parseGroup(m), Index: m.Place.Index},
-		Again:  hasBlockedTarget(m),
+func (v *view) buildSlotRequest(m fleet.Member) rule.Request {
+	request := rule.Request{
+		Node:    m.Name,
+		Commit:  m.DesiredCommit,
+		Place:   nodeselect.Place{Group: parseGroup(m), Index: m.Place.Index},
+		IsRetry: hasBlockedTarget(m),
 	}
 	for _, g := range v.groups {
 		if g.index < m.Place.Index && g.Name != m.Group {
@@ -129,10 +129,12 @@ func (v *view) buildSlotRequest(m fleet.Member) rule.Want {
 }
 
 // hasBlockedTarget reports whether a member has blocked its own target commit.
-func hasBlockedTarget(m fleet.Member) bool { return m.Blocked != nil && m.Blocked.Commit == m.Wanted }
+func hasBlockedTarget(m fleet.Member) bool {
+	return m.Blocked != nil && m.Blocked.Commit == m.DesiredCommit
+}
 
 // listHeldSlots returns the slots that are held. It omits the slots of deleted Nodes, which have no change in progress
 // and are never released.
 func (v *view) listHeldSlots() []rule.Slot {
-	return slices.DeleteFunc(slices.Clone(v.Slots), func(s rule.Slot) bool { return s.Holder == "" || v.Gone[s.Holder] })
+	return slices.DeleteFunc(slices.Clone(v.Slots), func(s rule.Slot) bool { return s.Holder == "" || v.DeletedHolders[s.Holder] })
 }

@@ -54,7 +54,7 @@ func Load(path string) ([]nodeselect.Node, error) {
 	}
 	nodes, err := Parse(data)
 	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
-		return nil, strictyaml.FileProblems{File: path, Problems: problems}
+		return nil, strictyaml.FileError{File: path, Problems: problems}
 	}
 	return nodes, err
 }
@@ -66,7 +66,7 @@ func Parse(data []byte) ([]nodeselect.Node, error) {
 	}
 	var f File
 	// Validation continues after decoding errors, so that all problems are reported at once.
-	problems := strictyaml.DecodeRest(data, &f)
+	problems := strictyaml.DecodePartial(data, &f)
 	if slices.ContainsFunc(problems, func(p strictyaml.Problem) bool { return p.Field == "" }) {
 		return nil, problems // The document as a whole could not be decoded.
 	}

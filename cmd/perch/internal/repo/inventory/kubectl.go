@@ -15,7 +15,7 @@ import (
 // assumed to be kubectl output.
 func isKubectlOutput(data []byte) bool {
 	if len(data) < strictyaml.MaxBytes {
-		docs, _ := strictyaml.Documents(data)
+		docs, _ := strictyaml.ParseDocuments(data)
 		if len(docs) == 0 {
 			return false
 		}
@@ -28,7 +28,7 @@ func isKubectlOutput(data []byte) bool {
 // parseNodeList parses the output of "kubectl get nodes", which is a List or a NodeList.
 func parseNodeList(data []byte) ([]nodeselect.Node, error) {
 	if len(data) < strictyaml.MaxBytes {
-		if _, err := strictyaml.Single(data); err != nil {
+		if _, err := strictyaml.ParseSingle(data); err != nil {
 			return nil, err
 		}
 	}

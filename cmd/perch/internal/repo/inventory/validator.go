@@ -58,10 +58,10 @@ func (v *validator) finish(data []byte) ([]nodeselect.Node, error) {
 	if len(v.nodes) == 0 {
 		v.addProblem(v.listField, "must contain at least one node")
 	}
-	docs, _ := strictyaml.Documents(data)
+	docs, _ := strictyaml.ParseDocuments(data)
 	for i := range v.problems {
 		if len(docs) > 0 {
-			v.problems[i].Line = docs[0].Near(v.problems[i].Field)
+			v.problems[i].Line = docs[0].NearestLine(v.problems[i].Field)
 		}
 	}
 	problems := slices.Concat(v.decodeProblems, v.problems)

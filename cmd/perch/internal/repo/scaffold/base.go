@@ -84,7 +84,7 @@ func CheckPods(tree fs.FS, set render.Manifests) error {
 		if !bytes.Contains(m.Data, []byte(placeholder)) || CheckGenerated(tree) != nil {
 			continue
 		}
-		docs, _ := strictyaml.Documents(m.Data)
+		docs, _ := strictyaml.ParseDocuments(m.Data)
 		for _, document := range docs {
 			field, _, _ := document.Find(func(text string) bool { return strings.Contains(text, placeholder) })
 			message := fmt.Sprintf("contains %s, but no replacement targets this field; add its path to %s, or use a value that all nodes share",

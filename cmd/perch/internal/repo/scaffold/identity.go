@@ -38,7 +38,7 @@ func newNodeIdentity(name string, manifests render.Manifests) nodeIdentity {
 			for _, flag := range component.Flags() {
 				isIdentityFlag := slices.Contains(identityFields[name], "[=--"+flag+"=]")
 				isAddressFlag := isIdentityFlag && flag != "initial-cluster" && flag != "name"
-				if isAddressFlag && controlplane.IsKnown(component.Get(flag)) {
+				if isAddressFlag && controlplane.IsResolved(component.Get(flag)) {
 					id.addHosts(component.Get(flag))
 				}
 			}
@@ -76,7 +76,7 @@ func (id *nodeIdentity) addHosts(value string) {
 
 // isNodeSpecific reports whether a value applies only to this node. The field is the last element of the value's path.
 func (id nodeIdentity) isNodeSpecific(m render.Manifest, field, value string) bool {
-	if slices.ContainsFunc(controlplane.Of(m.Pod), func(c controlplane.Component) bool { return slices.Contains(identityFields[c.Name], field) }) {
+	if slices.ContainsFunc(controlplane.Detect(m.Pod), func(c controlplane.Component) bool { return slices.Contains(identityFields[c.Name], field) }) {
 		return true
 	}
 	return id.isMentionedIn(value)

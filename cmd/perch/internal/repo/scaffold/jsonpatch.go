@@ -31,7 +31,7 @@ func generatePatches(from, to render.Manifest) ([]patchFile, error) {
 	}
 	if isStandIn(from) && !isStandIn(to) {
 		return nil, fmt.Errorf("%s: Pod %s is a stand-in in the repository, but a regular static Pod on this node; "+
-			"remove the %s annotation from the repository or the manifest from the node, and run init again", to.File, to, podcheck.StandsInFor)
+			"remove the %s annotation from the repository or the manifest from the node, and run init again", to.File, to, podcheck.StandsInForAnnotation)
 	}
 	source, err := sourceDocument(from)
 	if err != nil {

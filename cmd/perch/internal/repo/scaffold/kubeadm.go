@@ -115,7 +115,7 @@ var retiredKubeadmFlags = map[string][]string{
 
 // isKubeadmDefault reports whether a list item in a control-plane Pod is a flag or volume that kubeadm adds by default.
 func isKubeadmDefault(pod *corev1.Pod, field string, item any) bool {
-	for _, component := range controlplane.Of(pod) {
+	for _, component := range controlplane.Detect(pod) {
 		if isVolumeList(field) {
 			return slices.Contains(kubeadmVolumes, itemName(item)) && !hasReference(item)
 		}
@@ -157,7 +157,7 @@ func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
 	certificatesDir := findCertificatesDir(set)
 	fields := map[string]any{}
 	for _, m := range set {
-		for _, c := range controlplane.Of(m.Pod) {
+		for _, c := range controlplane.Detect(m.Pod) {
 			defaults, isKubeadmComponent := kubeadmFlags[c.Name]
 			if !isKubeadmComponent {
 				continue

@@ -18,7 +18,7 @@ func ListKubeadmOmissions(node string, set render.Manifests) []string {
 	var omitted []string
 	identity := newNodeIdentity(node, set)
 	for _, m := range set {
-		for _, c := range controlplane.Of(m.Pod) {
+		for _, c := range controlplane.Detect(m.Pod) {
 			defaults, isKubeadmComponent := kubeadmFlags[c.Name]
 			if !isKubeadmComponent {
 				continue

@@ -80,7 +80,7 @@ func (r *Repository) initOverlayFromBase(ctx context.Context, node string, runni
 		for _, pod := range readBasePods(r.tree) {
 			if running.Of(render.FileName(pod.namespace, pod.name)) != nil {
 				sharesPod = true
-			} else if pod.document.GetAnnotations()[podcheck.StandsInFor] == "" {
+			} else if pod.document.GetAnnotations()[podcheck.StandsInForAnnotation] == "" {
 				o.excludePod(pod.namespace, pod.name)
 			}
 		}

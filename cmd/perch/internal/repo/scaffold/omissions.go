@@ -52,7 +52,7 @@ func (o *Omissions) addMissing(desired, running render.Manifests) {
 
 func (o *Omissions) addMissingFromContainer(pod render.Manifest, want, got corev1.Container) {
 	program := pod.Name
-	for _, component := range controlplane.Of(pod.Pod) {
+	for _, component := range controlplane.Detect(pod.Pod) {
 		if component.Container.Name == want.Name {
 			program = component.Name
 		}
@@ -87,7 +87,7 @@ func flagValues(c corev1.Container) map[string][]string {
 		name := normalizeFlag(arg.Name)
 		values[name] = append(values[name], arg.Value)
 	}
-	settings := controlplane.SettingsOf(c)
+	settings := controlplane.ParseSettings(c)
 	for _, flag := range settings.Flags() {
 		if values[flag] == nil {
 			values[flag] = []string{settings.Get(flag)}

@@ -61,13 +61,13 @@ func ScanDir(dir, nodeName string, leaveOut []string) (ScanResult, error) {
 			problems = append(problems, fmt.Errorf("leave out %s: %w", file, err))
 		}
 	}
-	for _, shadow := range scan.Shadows(result.Manifests) {
+	for _, shadow := range scan.FindDuplicates(result.Manifests) {
 		problems = append(problems, fmt.Errorf("%s; move the unwanted file out of the manifest directory", shadow))
 	}
 	if err := errors.Join(problems...); err != nil {
 		return ScanResult{}, err
 	}
-	unmanaged := scan.Foreign(scan.Pods())
+	unmanaged := scan.UnmanagedFiles(scan.Pods())
 	for _, file := range slices.Sorted(maps.Keys(unmanaged)) {
 		result.skip(file, unmanaged[file])
 	}
@@ -121,7 +121,7 @@ func validateManifest(dir, nodeName string, m render.Manifest) error {
 	}
 	path := filepath.Join(dir, m.File)
 	return fmt.Errorf("%w\nperch would reject the manifest of Pod %s even if the kubelet accepts it; fix it in place (which may restart the Pod) "+
-		"and run init again, or leave it unmanaged with --leave-out %s", strictyaml.FileProblems{File: path, Problems: problems}, m, m.File)
+		"and run init again, or leave it unmanaged with --leave-out %s", strictyaml.FileError{File: path, Problems: problems}, m, m.File)
 }
 
 var commentPattern = regexp.MustCompile(`(?m)^\s*#| #`)

@@ -40,9 +40,9 @@ func CheckSecrets(dir string, manifests render.Manifests, allowed []string) erro
 			if slices.Contains(allowed, location) {
 				continue
 			}
-			p.Line = strictyaml.Line(m.Data, p.Field)
+			p.Line = strictyaml.FindLine(m.Data, p.Field)
 			problems = append(problems, fmt.Errorf("%s\n  if this is not a secret, or everyone with access to the repository may read it, pass --allow-secrets=%s",
-				p.In(filepath.Join(dir, m.File)), location))
+				p.StringWithFile(filepath.Join(dir, m.File)), location))
 		}
 	}
 	for _, location := range unused {

@@ -84,7 +84,7 @@ func NewStandIn(ctx context.Context, tree fs.FS, pod *corev1.Pod, volumesDir str
 		"metadata": map[string]any{
 			"name":        name + "-standin",
 			"namespace":   pod.Namespace,
-			"annotations": map[string]string{podcheck.StandsInFor: s.Selector},
+			"annotations": map[string]string{podcheck.StandsInForAnnotation: s.Selector},
 		},
 		"spec": compactSpec,
 	}

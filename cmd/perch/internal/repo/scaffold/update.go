@@ -82,7 +82,7 @@ func (r *Repository) updateOverlay(ctx context.Context, node string, previous, r
 	for _, m := range previous {
 		switch {
 		case running.Of(m.File) != nil, isStandIn(m):
-		case len(controlplane.Of(m.Pod)) > 0:
+		case len(controlplane.Detect(m.Pod)) > 0:
 			// kubeadm writes every component that a node should run, and an etcd that starts without data could
 			// bootstrap a second cluster.
 			o.excludePod(m.Namespace, m.Name)
@@ -113,6 +113,6 @@ func (r *Repository) withoutPending(set render.Manifests) render.Manifests {
 // isStandIn reports whether a Pod is a stand-in. A stand-in is in the manifest directory only while it is needed, so its
 // absence is not significant.
 func isStandIn(m render.Manifest) bool {
-	_, ok := standin.Of(m.Pod)
+	_, ok := standin.RuleFor(m.Pod)
 	return ok
 }

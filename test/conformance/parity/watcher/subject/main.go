@@ -59,12 +59,12 @@ func run(folder, stateDir string, random *rand.Rand) error {
 func wire(folder string, store *state.Store) *rollout.Rollout {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	return &rollout.Rollout{Dir: manifestdir.New(folder), History: store, Log: log, Node: node{}}
+	return &rollout.Rollout{Dir: manifestdir.New(folder), Store: store, Log: log, Node: node{}}
 }
 
-type node struct{ rollout.Unchecked }
+type node struct{ rollout.UncheckedNode }
 
-func (node) Wait(_ context.Context, want health.Want) error {
+func (node) Wait(_ context.Context, want health.DesiredState) error {
 	for _, manifest := range want.Running {
 		if image := manifest.Pod.Spec.Containers[0].Image; strings.HasSuffix(image, ":bad") {
 			return &health.UnhealthyError{Reason: image + " does not start"}

@@ -65,12 +65,12 @@ func sync(url, stateDir, manifests string, times int) error {
 
 // wire gives a rollout its judge: a Pod whose image ends in ":bad" is unhealthy, any other is healthy, and each is seen to end.
 func wire(dir *manifestdir.Dir, store *state.Store, log logrus.FieldLogger) *rollout.Rollout {
-	return &rollout.Rollout{Dir: dir, History: store, Log: log, Node: node{}, Mirrors: rollout.NoMirrors{}}
+	return &rollout.Rollout{Dir: dir, Store: store, Log: log, Node: node{}, Mirrors: rollout.NoMirrors{}}
 }
 
-type node struct{ rollout.Unchecked }
+type node struct{ rollout.UncheckedNode }
 
-func (node) Wait(_ context.Context, want health.Want) error {
+func (node) Wait(_ context.Context, want health.DesiredState) error {
 	for _, why := range unhealthy(want.Running) {
 		return &health.UnhealthyError{Reason: why}
 	}
@@ -81,7 +81,7 @@ func (node) UnhealthyPods(_ context.Context, manifests render.Manifests) (map[st
 	return unhealthy(manifests), nil
 }
 
-func (node) Ending(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
+func (node) ReplaceAndAwaitTermination(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
 	err := write()
 	return err == nil, err
 }
