@@ -29,7 +29,7 @@ type Agent struct {
 	Settings
 	Hooks
 
-	// Requests receives the commands of operators.
+	// Requests receives operator commands.
 	Requests Requests
 
 	record    syncRecord

@@ -52,14 +52,15 @@ func (r Result) waitReason() *state.Wait {
 	return nil
 }
 
-// resultWithoutPoll returns the result of a sync that must not wait for Git, because an operator is waiting for it.
-func resultWithoutPoll(req *request, hasPin bool, resumed, pinned Result) (result Result, ok bool) {
+// resultWithoutPoll returns the result to report if the sync can finish without polling Git, for example because an
+// operator is waiting for it. ok is false if a poll is needed.
+func resultWithoutPoll(req *request, hasPin bool, resumeResult, pinResult Result) (result Result, ok bool) {
 	isOperatorWaiting := req.isOperatorWaiting || req.trigger == TriggerRollback
 	switch {
-	case pinned.hasChangedNode(), pinned.isSuperseded(), isOperatorWaiting && pinned.Outcome != lifecycle.Unchanged:
-		return pinned, true
-	case req.trigger == TriggerRollback, hasPin && resumed.isFinished():
-		return resumed, true
+	case pinResult.hasChangedNode(), pinResult.isSuperseded(), isOperatorWaiting && pinResult.Outcome != lifecycle.Unchanged:
+		return pinResult, true
+	case req.trigger == TriggerRollback, hasPin && resumeResult.isFinished():
+		return resumeResult, true
 	default:
 		return Result{}, false
 	}

@@ -71,7 +71,7 @@ func (n Node) Hold(pod, reason string) (CommandResult, error) {
 			h.Pods = map[string]state.Hold{}
 		}
 		h.Pods[pod] = n.newHold(h.Pods[pod], reason)
-	}, fmt.Sprintf("held: changes that affect Pod %s will not start until `perch release --pod %s`", pod, pod))
+	}, fmt.Sprintf("held: changes that affect Pod %s will not start until you run `perch release --pod %s`", pod, pod))
 }
 
 // holdNode holds the node. It also cancels a rollback that has not started or has failed, which would otherwise start
@@ -93,7 +93,7 @@ func (n Node) holdNode(reason string) (CommandResult, error) {
 		hold.Revision = previous.Revision
 		hold.Overrides = previous.Overrides
 		h.Node = &hold
-	}, "held: no new changes will start on this node until `perch release`; a change in progress will still finish or roll back")
+	}, "held: no new changes will start on this node until you run `perch release`; a change in progress will still finish or roll back")
 	if canceled != "" {
 		result.Message += fmt.Sprintf("; canceled the pending rollback to %s", canceled)
 	}
@@ -198,7 +198,7 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 		// Resetting the time makes the agent retry a rollback that was attempted before this command.
 		hold.Since = currentTime()
 		h.Node = &hold
-	}, fmt.Sprintf("the node will roll back to revision %s of commit %s and be held there until `perch release`", target.Short(), target.ShortCommit()))
+	}, fmt.Sprintf("the node will roll back to revision %s of commit %s and be held there until you run `perch release`", target.Short(), target.ShortCommit()))
 	result.Target = &target
 	return result, err
 }

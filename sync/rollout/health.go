@@ -172,7 +172,7 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredStat
 	if want.Running, err = findInstalledManifests(scan, set); err != nil {
 		return err
 	}
-	// Gone includes the Pods that are removed only temporarily to free their ports.
+	// want.Removed includes the Pods that are removed only temporarily to free their ports.
 	previous := union(c.in.leftover, want.Removed)
 	want.Removed = withoutFilesOf(previous, scan.Installed(previous))
 	if c.in.hasTimedOut {

@@ -80,7 +80,7 @@ func deriveTransactionKind(change Transaction) ChangeKind {
 		return KindRevert
 	case len(change.ReplacedDigests) > 0:
 		return KindFix
-	case hasSameEnds && change.PinnedRevision == nil: // With Keeps, an etcd upgrade has moved From.
+	case hasSameEnds && change.PinnedRevision == nil: // If PinnedRevision is set, an etcd upgrade has moved From.
 		return KindDriftRepair
 	case change.FromStore:
 		return KindRollback

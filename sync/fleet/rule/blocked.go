@@ -47,7 +47,7 @@ func checkBlocked(w Request, f *Fleet, _ *Decision) error {
 			isSameRevision := block.Commit == w.Commit || (w.IsFix && block.Digest == w.Digest)
 			mustEvaluate := node.Ready && node.Group != "" && node.DesiredCommit != w.Commit && !block.Replaced
 			switch {
-			case f.Control.isLiftedFor(node.Name, block, w.Commit):
+			case f.Control.isBlockLifted(node.Name, block, w.Commit):
 			case isSameRevision && isBackingOff && (w.IsRetry || hasSucceededSince(blocking, block)):
 			case isSameRevision && (!isBackingOff || block.Replaced):
 				return &RefusedError{Reason: describeCommit(w, block) + " was rolled back on node " + node.Name + " at " + block.Time.UTC().Format(time.RFC3339) +

@@ -147,9 +147,9 @@ type Retry struct {
 	Seen map[string]time.Time `json:"seen,omitempty"`
 }
 
-// isLiftedFor reports whether an operator's retry covers a block, meaning that it is for the given commit and was
-// requested after the block.
-func (c Control) isLiftedFor(node string, block Block, commit string) bool {
+// isBlockLifted reports whether an operator has lifted a block by requesting a retry of commit after the block was
+// recorded.
+func (c Control) isBlockLifted(node string, block Block, commit string) bool {
 	if c.Retry == nil || c.Retry.Commit != commit {
 		return false
 	}
@@ -161,7 +161,7 @@ func (c Control) isLiftedFor(node string, block Block, commit string) bool {
 
 // IsLifted reports whether an operator has requested that the node retry its blocked commit.
 func (c Control) IsLifted(node string, block Block) bool {
-	return c.isLiftedFor(node, block, block.Commit)
+	return c.isBlockLifted(node, block, block.Commit)
 }
 
 // RetryAfterError reports why a node must wait, and when it should retry.

@@ -57,7 +57,7 @@ func steeredWhileIdle(s *steered) {
 // holdWhileIdle holds the node: no commit is begun, no change by hand put right, whichever way the agent ends.
 func holdWhileIdle(s *steered) string {
 	same := s.same("web", "store")
-	s.must(0, "until `perch release`", "hold", "--reason", "the disk is replaced")
+	s.must(0, "until you run `perch release`", "hold", "--reason", "the disk is replaced")
 	note := s.next()
 	s.web(note)
 	commit := s.pushed(note)

@@ -272,7 +272,7 @@ var fieldHints = map[string]string{
 
 // rejectFleetFile returns a problem if data is a fleet file rather than an agent configuration.
 func rejectFleetFile(data []byte) strictyaml.Problems {
-	doc, _ := strictyaml.ParseSingle(data) // Syntax errors are reported by DecodeRest.
+	doc, _ := strictyaml.ParseSingle(data) // Syntax errors are reported by DecodePartial.
 	if kind, _ := doc.Scalar("kind"); kind != nodeselect.Kind {
 		return nil
 	}

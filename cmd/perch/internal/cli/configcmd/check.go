@@ -47,15 +47,15 @@ func newConfigCheck(o *cli.Options) *cobra.Command {
 		Short: "Validate the agent configuration",
 		Long: `Validate the agent configuration, the kubelet settings that it depends on, and the files that it refers to. Every
 problem is reported with its file, line and field, including directories that the systemd unit makes read-only. The
-command changes nothing, and exits with 2 if it finds problems.
+command changes nothing, and exits with code 2 if it finds problems.
 
 On a control-plane node, the command also lists the etcd members and probes their API servers to warn about missing
 coordination. Warnings do not affect the exit code.
 
 With --offline, only the configuration file is checked. Use this in CI or on a workstation.
 
-With --if-set, the command exits with 1 if source.url is not set, as in the configuration that the packages install,
-and with 0 otherwise, even if the configuration is invalid. The systemd unit runs this check first, so that the service
+With --if-set, the command exits with code 1 if source.url is not set, as in the configuration that the packages install,
+and with code 0 otherwise, even if the configuration is invalid. The systemd unit runs this check first, so that the service
 is skipped on a node that is not set up but fails on a node with a broken configuration.`,
 		Example: `  perch config check
 
@@ -88,7 +88,7 @@ is skipped on a node that is not set up but fails on a node with a broken config
 		},
 	})
 	cmd.Flags().BoolVar(&offline, "offline", false, "skip the checks of this machine's kubelet, files and systemd unit")
-	cmd.Flags().BoolVar(&ifSet, "if-set", false, "only check whether source.url is set, and exit with 0 if it is or 1 if not")
+	cmd.Flags().BoolVar(&ifSet, "if-set", false, "only check whether source.url is set, and exit with code 0 if it is or 1 if not")
 	return cmd
 }
 

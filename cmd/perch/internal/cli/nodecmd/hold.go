@@ -19,7 +19,7 @@ func NewHoldCommand(o *cli.Options) *cobra.Command {
 		// Flux and other tools call this operation "suspend".
 		Aliases: []string{"suspend"},
 		Short:   "Suspend changes on this node or to one Pod",
-		Long: `Prevent perch from starting any change on this node until "perch release". While
+		Long: `Prevent perch from starting any change on this node until you run "perch release". While
 the node is held, perch applies no new revisions, repairs no drift, and does not
 try to recover a degraded node. A change that is already in progress completes
 or rolls back, so that the node is not left half updated. A pending

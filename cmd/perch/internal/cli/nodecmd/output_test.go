@@ -59,8 +59,8 @@ func TestWhatIsAnsweredToAnOperator(t *testing.T) {
 	held := state.Holds{Node: &state.Hold{Reason: "disk swap", Since: golden.TimeAgo(0)}}
 	target := golden.OldRevision
 	for name, a := range map[string]OperationResult{
-		"hold":          {api.Response{CommandResult: control.CommandResult{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, true},
-		"hold-no-agent": {api.Response{CommandResult: control.CommandResult{Message: "held: nothing is begun on this node until `perch release`", Holds: held}}, false},
+		"hold":          {api.Response{CommandResult: control.CommandResult{Message: "held: nothing is begun on this node until you run `perch release`", Holds: held}}, true},
+		"hold-no-agent": {api.Response{CommandResult: control.CommandResult{Message: "held: nothing is begun on this node until you run `perch release`", Holds: held}}, false},
 		"rollback": {api.Response{CommandResult: control.CommandResult{Message: "the node goes to revision aaaaaaaaaaaa", Holds: state.Holds{Node: &state.Hold{Revision: target.Digest, Since: golden.TimeAgo(0)}},
 			Target: &target}, Result: &api.Result{Outcome: "Confirmed", Commit: target.Commit, Digest: target.Digest}}, true},
 		"rollback-not-well": {api.Response{CommandResult: control.CommandResult{Message: "the node goes to revision aaaaaaaaaaaa", Target: &target},

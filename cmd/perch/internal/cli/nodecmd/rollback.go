@@ -140,7 +140,7 @@ func printRollback(o *cli.Options, cmd *cobra.Command, result OperationResult) e
 	hasTarget := syncResult != nil && result.Target != nil
 	isTargetConfirmed := hasTarget && syncResult.Digest == result.Target.Digest
 	if hasTarget && !isTargetConfirmed && syncResult.Outcome == lifecycle.Refused {
-		result.Message = fmt.Sprintf("the rollback to revision %s (commit %s) was refused; the node stays held and retries it until `perch release`",
+		result.Message = fmt.Sprintf("the rollback to revision %s (commit %s) was refused; the node stays held and retries it until you run `perch release`",
 			result.Target.Short(), result.Target.ShortCommit())
 	}
 	err := o.Print(cmd.OutOrStdout(), result, result.printText)

@@ -41,8 +41,8 @@ directory. See perch validate for the inventory format.
 The output also lists the changes that nodes would refuse, such as an etcd downgrade, with the overrides that force
 them, and the expected downtime of API servers and etcd.
 
-The command exits with 0 if no Pod changes, and with 6 if a Pod changes or if a node cannot be compared because REV1 is
-invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with 1.`,
+The command exits with code 0 if no Pod changes, and with code 6 if a Pod changes or if a node cannot be compared because REV1 is
+invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1.`,
 		Example: `  perch diff main..HEAD --nodes nodes.yaml
 
   # Show only the changes of this branch, ignoring later commits on main

@@ -105,7 +105,7 @@ would restart the Pod. The generated README.md explains how to make that change 
 	flags.StringVar(&i.manifestDir, "manifests", "/etc/kubernetes/manifests", "manifest `directory` (the kubelet's staticPodPath), or a copy of it")
 	flags.StringVar(&i.staticPodURL, "static-pod-url", "", "also import the Pods that the kubelet fetches from this staticPodURL")
 	flags.BoolVar(&i.into, "into", false, "add this node to the existing repository in DIR, or update its overlay")
-	flags.BoolVar(&i.repair, "repair", false, "only fix components/node-values in DIR so that it matches names exactly")
+	flags.BoolVar(&i.repair, "repair", false, "update the replacements in DIR/components/node-values to match whole names instead of substrings; change nothing else")
 	cmd.MarkFlagsMutuallyExclusive("repair", "into")
 	flags.BoolVar(&i.withFiles, "with-files", false, "create ConfigMaps from the files that Pods mount from this node")
 	// The files are read from this machine and may differ on other nodes.

@@ -47,7 +47,7 @@ func NewValidate(o *cli.Options) *cobra.Command {
 		Use:   "validate DIR",
 		Short: "Validate the overlays of a fleet repository",
 		Long: `Render and validate every overlay listed in the fleet file (perch.yaml) in DIR, regardless of the nodes that it
-selects. The command needs no agent configuration or node, so it can run before a merge. It exits with 1 if it finds
+selects. The command needs no agent configuration or node, so it can run before a merge. It exits with code 1 if it finds
 errors.
 
 Whether overlays conflict depends on which of them a node combines. With --nodes, the complete set of manifests is
