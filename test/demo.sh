@@ -1,74 +1,121 @@
 #!/usr/bin/env bash
-# Shows perch at work without root and without a kubelet: a Git repository made from examples/fleet, the agent on it, and
-# a folder that stands for a kubelet's staticPodPath. With no kubelet there is no health to wait for (health.mode: none).
+# Demonstrates a push, an automatic rollback and a fix, without root. The agent and its health checks are real;
+# test/demo/fakekubelet simulates the kubelet and the container runtime. The script fails if any outcome is unexpected.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
-perch=$root/bin/perch
-work=$(mktemp -d)
-agent=
+binary=${PERCH:-$root/bin/perch}
+# The directory contains Unix sockets, whose paths are limited to about 100 bytes.
+work=$(mktemp -d /tmp/perch-demo.XXXXXX)
+pids=()
+
 cleanup() {
-  [ -z "$agent" ] || { kill "$agent" && wait "$agent"; } 2>/dev/null || true
+  local code=$? pid
+  for pid in "${pids[@]}"; do
+    { kill "$pid" && wait "$pid"; } 2>/dev/null || true
+  done
+  if [ "$code" -ne 0 ] && [ -f "$work/agent.log" ]; then
+    printf '\nAgent log:\n' >&2
+    cat "$work/agent.log" >&2
+  fi
   rm -rf "$work"
 }
 trap cleanup EXIT
 
-say() { printf '\n\033[1m== %s\033[0m\n' "$*"; }
+step() { printf '\n== %s\n' "$*"; }
+fail() { echo "demo failed: $*" >&2; exit 1; }
+perch() { "$binary" "$@" --config "$work/agent.yaml"; }
 show() { printf '$ %s\n' "$*"; "$@"; }
-status() { "$perch" status --config "$work/perch.yaml" "$@"; }
 
-git_() { git -C "$work/fleet" -c user.name=demo -c user.email=demo@example.com "$@"; }
-push() { git_ add -A && git_ commit -q -m "$1" && git_ push -q origin main; git_ log -1 --format='pushed %h  %s'; }
+# wait_for DESCRIPTION COMMAND... retries a command for up to 30 seconds.
+wait_for() {
+  for _ in $(seq 300); do
+    "${@:2}" && return
+    sleep 0.1
+  done
+  fail "timed out waiting for $1"
+}
 
-sync_() { show "$perch" sync --wait --config "$work/perch.yaml"; }
+# push MESSAGE FLAG commits and pushes a kube-scheduler Pod with the given flag.
+push() {
+  cat > pods/kube-scheduler.yaml <<YAML
+apiVersion: v1
+kind: Pod
+metadata: {name: kube-scheduler, namespace: kube-system}
+spec:
+  hostNetwork: true
+  containers:
+  - name: kube-scheduler
+    image: registry.k8s.io/kube-scheduler:v1.37.2
+    command: [kube-scheduler, --kubeconfig=/etc/kubernetes/scheduler.conf, $2]
+YAML
+  git add -A
+  printf '$ git commit -qam "%s" && git push -q\n' "$1"
+  git commit -qam "$1"
+  git push -q
+}
 
-say 'A fleet repository, made from examples/fleet'
+echo 'This demo runs the real perch agent and its health checks against a simulated kubelet and'
+echo 'container runtime. No containers are started. The soak time is 1s instead of the default 30s.'
+(cd "$root/test" && "${GO:-go}" build -o "$work/fakekubelet" ./demo/fakekubelet)
+
+# Ignore the user's Git configuration, which may require signing or run hooks.
+export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1
+export GIT_{AUTHOR,COMMITTER}_NAME=demo GIT_{AUTHOR,COMMITTER}_EMAIL=demo@example.com
+mkdir -p "$work/fleet/pods" "$work/manifests"
+cd "$work/fleet"
 git init -q --bare -b main "$work/fleet.git"
-git clone -q "$work/fleet.git" "$work/fleet" 2>/dev/null
-git_ checkout -q -b main 2>/dev/null || true
-cp -r "$root/examples/fleet/." "$work/fleet/"
-push 'the control plane as code'
+git init -q -b main
+git remote add origin "$work/fleet.git"
+git config push.default current
+echo 'resources: [kube-scheduler.yaml]' > pods/kustomization.yaml
+cat > perch.yaml <<YAML
+apiVersion: perch/v1alpha1
+kind: Fleet
+overlays: [{path: pods, nodeNames: [cp-1]}]
+YAML
 
-say 'The agent, on a node that runs nothing yet'
-mkdir -p "$work/manifests"
-cat > "$work/perch.yaml" <<YAML
+"$work/fakekubelet" "$work" &
+pids+=($!)
+wait_for 'the simulated kubelet' test -s "$work/healthz"
+cat > "$work/agent.yaml" <<YAML
 apiVersion: perch/v1alpha1
 kind: AgentConfiguration
 source: {url: "$work/fleet.git", ref: main, schedule: "@every 1h"}
-node: {name: cp-1, labels: {node-role.kubernetes.io/control-plane: ""}}
-kubelet: {staticPodPath: "$work/manifests"}
-health: {mode: none}
+node: {name: cp-1}
+kubelet: {staticPodPath: "$work/manifests", rootDir: "$work", healthz: "$(cat "$work/healthz")", restart: []}
+runtime: {endpoint: "unix://$work/cri.sock"}
+health: {soak: 1s}
 state: {dir: "$work/state", volumes: "$work/volumes"}
 YAML
-"$perch" run --config "$work/perch.yaml" 2> "$work/log" &
-agent=$!
-for _ in $(seq 100); do grep -q 'agent started' "$work/log" && break; sleep 0.1; done
-sync_
-show ls "$work/manifests"
-status
+manifest=$work/manifests/kube-scheduler.yaml
 
-say 'A good change: one flag of kube-scheduler'
-file=$work/fleet/base/kube-scheduler.yaml
-sed -i 's/^\( *\)- kube-scheduler$/&\n\1- --v=2/' "$file"
-git_ --no-pager diff --stat
-push 'scheduler: log a little more'
-show "$perch" plan --config "$work/perch.yaml" || [ $? -eq 6 ]
-sync_
-grep -n -- '--v=2' "$work/manifests/kube-scheduler.yaml"
-status
+step 'Start the agent on an empty node'
+push 'Add the scheduler' --v=1
+"$binary" run --config "$work/agent.yaml" 2> "$work/agent.log" &
+pids=($! "${pids[@]}")
+wait_for 'the agent' test -S "$work/state/perch.sock"
+perch sync --wait > /dev/null
+show perch status
 
-say 'A broken one: a field that does not exist'
-before=$(cat "$work"/manifests/*.yaml | cksum)
-sed -i 's/^  hostNetwork: true/  hostNetwrok: true/' "$work/fleet/base/etcd.yaml"
-push 'etcd: a typo'
-sync_ || [ $? -eq 1 ]
-status
-[ "$before" = "$(cat "$work"/manifests/*.yaml | cksum)" ] && echo 'The node was not touched.'
+step 'Push a good change'
+push 'Raise the log level' --v=2
+show perch sync --wait
+grep -q -- --v=2 "$manifest" || fail 'the good change was not applied'
 
-say 'The fix'
-sed -i 's/^  hostNetwrok: true/  hostNetwork: true/' "$work/fleet/base/etcd.yaml"
-push 'etcd: mend the typo'
-sync_
-status
+step 'Push a mistyped flag that crashes the scheduler'
+push 'Enable leader election' --leader-elcet=true
+if show perch sync --wait; then
+  fail 'the bad change was confirmed'
+fi
+show perch status
+grep -q '"outcome": *"RolledBack"' <<< "$(perch history -o json)" || fail 'the bad change was not rolled back'
+if grep -q -- --leader-elcet "$manifest" || ! grep -q -- --v=2 "$manifest"; then
+  fail 'the previous manifest was not restored'
+fi
+echo 'perch restored the previous manifest and blocked the bad revision.'
 
-say 'What the agent logged'
-cat "$work/log"
+step 'Push the fix'
+push 'Fix the flag' --leader-elect=true
+show perch sync --wait
+grep -q -- --leader-elect=true "$manifest" || fail 'the fix was not applied'
+show perch history
