@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The way from running kubeadm nodes to a fleet, as it is written down. Only where manifests, Git server and services are is the test's.
+// This test runs the commands of the adoption guide, with local manifests, a local Git remote and a stub for systemctl.
 func TestAdoptingKubeadmAsItIsWritten(t *testing.T) {
 	repository, start := section(t, "docs/adopt-kubeadm.md", "Make the repository", 2), section(t, "docs/adopt-kubeadm.md", "Start the agents", 1)
 	shorten := section(t, "docs/adopt-kubeadm.md", "Shorten restarts", 1)
@@ -24,31 +24,31 @@ func TestAdoptingKubeadmAsItIsWritten(t *testing.T) {
 	run := onNodes(t, work, prelude, env)
 	run("", "git init -q --bare -b main fleet.git; mkdir cp-1 cp-2 cp-3")
 	if out := run("cp-1", repository[0]); !strings.Contains(out, "the first perch run restarts no Pod") {
-		t.Errorf("perch init says\n%s", out)
+		t.Errorf("perch init printed\n%s", out)
 	}
 	for _, node := range []string{"cp-2", "cp-3"} {
 		run(node, repository[1])
 	}
 	for _, node := range []string{"cp-1", "cp-2", "cp-3"} {
 		if out := run(node, start[0]); !strings.Contains(out, "No changes.") || !strings.Contains(out, "systemctl enable --now perch") {
-			t.Errorf("on %s perch plan says\n%s", node, out)
+			t.Errorf("on %s perch plan printed\n%s", node, out)
 		}
 	}
 	const down = "kube-apiserver is down for up to 30 s plus its startup time"
 	if out := run("cp-3/fleet", "perch validate .\n"); !strings.Contains(out, down+"; --shutdown-watch-termination-grace-period=2s would reduce") {
-		t.Errorf("before the flag is there perch validate says\n%s", out)
+		t.Errorf("before the flag is there perch validate printed\n%s", out)
 	}
 	if out := run("cp-3/fleet", shorten[0]); strings.Contains(out, "is down") {
-		t.Errorf("with the flag perch validate says\n%s", out)
+		t.Errorf("with the flag perch validate printed\n%s", out)
 	}
 	for _, node := range []string{"cp-1", "cp-2", "cp-3"} {
 		if out := run(node, "perch plan || test $? = 6\n"); !strings.Contains(out, "\nDowntime: "+down+".\n") || !strings.Contains(out, "Pods to restart: 1, to start: 0, to stop: 0") {
-			t.Errorf("on %s perch plan says\n%s", node, out)
+			t.Errorf("on %s perch plan printed\n%s", node, out)
 		}
 	}
 }
 
-// onNodes returns what runs a script as on a node, in a folder of that name.
+// onNodes returns a function that runs a script for a node, in the directory named after that node.
 func onNodes(t *testing.T, work, prelude string, env []string) func(node, script string) string {
 	return func(node, script string) string {
 		t.Helper()
@@ -63,7 +63,7 @@ func onNodes(t *testing.T, work, prelude string, env []string) func(node, script
 	}
 }
 
-// prelude stands for the node: what perch finds out from the machine it is told, and there is no systemd.
+// prelude simulates a node. It provides the settings that perch would discover from the kubelet, and stubs systemctl.
 const prelude = `
 perch() {
   if [ "$1" = init ]; then command perch "$@" --node "$NODE" --manifests "$NODES/$NODE"; return; fi

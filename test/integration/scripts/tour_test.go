@@ -2,19 +2,25 @@ package scripts
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 )
 
-// toured are the sections of the documents with commands of perch, by page, and the tests that run them as they are written there.
+// toured maps each page and section that contains perch commands to the test that runs them.
 var toured = map[string]map[string]string{
-	"README.md":               {"Install": "TestInstallingAsItIsWritten"},
-	"docs/install.md":         {"First start": "TestInstallingAsItIsWritten"},
-	"docs/getting-started.md": {"Write a fleet repository": "TestGettingStartedAsItIsWritten", "Run it on a node": "TestGettingStartedAsItIsWritten"},
-	"docs/ci.md":              {"Check a change": "TestCheckingARepositoryAsItIsWritten"},
+	"docs/install.md": {"First start": "TestInstallingAsItIsWritten"},
+	"docs/getting-started.md": {
+		"Create a fleet repository": "TestGettingStartedAsItIsWritten",
+		"Apply it":                  "TestGettingStartedAsItIsWritten",
+		"Make a change":             "TestGettingStartedAsItIsWritten",
+		"Make a mistake":            "TestGettingStartedAsItIsWritten",
+	},
+	"docs/ci.md": {"Check a change": "TestCheckingARepositoryAsItIsWritten"},
 	"docs/adopt-kubeadm.md": {
 		"Make the repository": "TestAdoptingKubeadmAsItIsWritten",
 		"Start the agents":    "TestAdoptingKubeadmAsItIsWritten",
@@ -40,7 +46,7 @@ var toured = map[string]map[string]string{
 	},
 }
 
-// section returns the blocks of commands below a heading of a page, which has to have so many.
+// section returns the shell blocks under a heading, and fails the test unless there are exactly that many.
 func section(t *testing.T, page, heading string, blocks int) []string {
 	t.Helper()
 	_, text, found := strings.Cut(read(t, page), "\n## "+heading+"\n")
@@ -69,7 +75,7 @@ func commands(text string) (blocks []string) {
 	return blocks
 }
 
-// A command that no test runs says what was true once.
+// Untested commands in the documentation go stale.
 func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 	ci, tests := read(t, ".ci/run"), ""
 	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/kubeadm", "e2e/singlenode"} {
@@ -114,7 +120,7 @@ func fleetSite(t *testing.T) *site {
 	return s
 }
 
-// tour runs a block of a page on the site's node: only where configuration, services and terminal are is the test's.
+// tour runs a documented shell block on the site's node, with the site's configuration and a stub for systemctl.
 func (s *site) tour(block string) string {
 	s.t.Helper()
 	s.t.Log(block)
@@ -133,25 +139,59 @@ func says(t *testing.T, out string, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
 		if !strings.Contains(out, text) {
-			t.Errorf("%q is not said in\n%s", text, out)
+			t.Errorf("%q is missing from\n%s", text, out)
 		}
 	}
 }
 
+// The tutorial runs verbatim in one shell, and must print the output that the page shows. Only "make demo" is skipped:
+// the test provides the binary that it builds.
 func TestGettingStartedAsItIsWritten(t *testing.T) {
-	const page = "docs/getting-started.md"
-	s, node := fleetSite(t), section(t, page, "Run it on a node", 1)[0]
-	says(t, s.tour(section(t, page, "Write a fleet repository", 1)[0]), "valid, 4 Pods", "# kube-apiserver.yaml")
-	before, after, found := strings.Cut(node, "perch run")
-	_, after, _ = strings.Cut(after, "\n")
+	_, tutorial, found := strings.Cut(read(t, "docs/getting-started.md"), "```sh\nmake demo\n```")
 	if !found {
-		t.Fatal("no perch run")
+		t.Fatal("the tutorial does not start with make demo")
 	}
-	says(t, s.tour(before), "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "[exit code 6]", "Confirmed: this node runs")
-	agent := s.run("perch.yaml")
-	agent.says("agent started", 1)
-	s.answers("state.sock")
-	says(t, s.tour(after), "accepted: the agent is polling Git", "the node is up to date with Git")
+	examples, err := filepath.Abs("../../../examples")
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkout := t.TempDir()
+	for name, target := range map[string]string{"bin": buildPerch(t), "examples": examples} {
+		if err := os.Symlink(target, filepath.Join(checkout, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// Like an interactive shell, the script continues after a failure.
+	script := "trap 'echo \"[exit code $?]\"' ERR\n" + strings.Join(commands(tutorial), "")
+	shell := exec.Command("bash", "-c", script)
+	shell.Dir = checkout
+	shell.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "TMPDIR=" + t.TempDir()}
+	output, err := shell.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	failures := regexp.MustCompile(`\[exit code \d+\]`).FindAllString(string(output), -1)
+	if want := []string{"[exit code 6]", "[exit code 1]"}; !slices.Equal(failures, want) {
+		t.Errorf("got failures %q, want %q for the plan and the typo\n%s", failures, want, output)
+	}
+	samples := regexp.MustCompile("(?s)```text\n(.*?)```").FindAllStringSubmatch(tutorial, -1)
+	if len(samples) == 0 {
+		t.Fatal("the tutorial shows no output")
+	}
+	remaining := string(output)
+	for _, sample := range samples {
+		// An ellipsis marks omitted output.
+		for excerpt := range strings.SplitSeq(sample[1], "...") {
+			if _, remaining, found = strings.Cut(remaining, strings.TrimSpace(excerpt)); !found {
+				t.Fatalf("%q is missing or out of order in\n%s", excerpt, output)
+			}
+		}
+	}
+}
+
+func TestREADME_ShowsRealFleetStatus(t *testing.T) {
+	golden := read(t, "cmd/perch/internal/cli/fleetcmd/testdata/fleet-in-progress.txt.golden")
+	says(t, read(t, "README.md"), "$ perch fleet status\n"+golden+"```")
 }
 
 func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
@@ -160,12 +200,11 @@ func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 	says(t, s.tour("cd fleet\n"+section(t, "docs/ci.md", "Check a change", 1)[0]), "kube-system/kube-scheduler restarts")
 }
 
-// Of the installation, what needs neither a package manager nor a service manager; make e2e-package does all of it.
+// This test covers the steps that need no package manager or systemd. make e2e-package covers the rest.
 func TestInstallingAsItIsWritten(t *testing.T) {
 	s := fleetSite(t)
-	for _, block := range []string{section(t, "docs/install.md", "First start", 1)[0], section(t, "README.md", "Install", 2)[1]} {
-		says(t, s.tour(block), "perch.yaml: valid", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "[exit code 6]", "perch is enabled")
-	}
+	output := s.tour(section(t, "docs/install.md", "First start", 1)[0])
+	says(t, output, "perch.yaml: valid", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "[exit code 6]", "perch is enabled")
 }
 
 func TestATrialAsItIsWrittenChangesNothing(t *testing.T) {
@@ -174,7 +213,7 @@ func TestATrialAsItIsWrittenChangesNothing(t *testing.T) {
 	agent := s.run("perch.yaml")
 	agent.says("is waiting: this node is", 1)
 	s.answers("state.sock")
-	says(t, s.tour(blocks[1]), "a trial", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "would not apply this revision", "[exit code 4]")
+	says(t, s.tour(blocks[1]), "evaluating perch", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "would not apply this revision", "[exit code 4]")
 	if found := s.sh("ls -A manifests"); found != "" {
 		t.Errorf("on a node that is held there is now\n%s", found)
 	}
