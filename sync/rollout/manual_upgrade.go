@@ -16,10 +16,10 @@ import (
 // This file handles control-plane versions that were changed outside perch, for example by `kubeadm upgrade`. Restoring
 // the old version would undo the upgrade, and an older etcd may not start on the newer data. perch therefore treats such a
 // Pod as adopted: a drift repair skips it, and a rollback keeps it, even if the upgrade happens during the change. That
-// ends when Git specifies the same or a newer version, or after `perch sync --put-back`.
+// ends when Git specifies the same or a newer version, or after `perch sync --repair-drift`.
 
 // ManualUpgradeAdvice explains how an operator can resolve a manual upgrade.
-const ManualUpgradeAdvice = "to keep it, import the node's manifests with `perch init --into CLONE`, then commit and push; to undo it, run `perch sync --put-back`"
+const ManualUpgradeAdvice = "to keep it, import the node's manifests with `perch init --into CLONE`, then commit and push; to undo it, run `perch sync --repair-drift`"
 
 // manualUpgrade describes a control-plane component that runs a version that perch has not installed.
 type manualUpgrade struct {

@@ -124,7 +124,7 @@ func TestACommitGoesOnOnceItNamesWhatWasUpgraded(t *testing.T) {
 			err := m.apply(next, lifecycle.Held)
 			var waits *rollout.PreflightError
 			if !errors.As(err, &waits) || waits.Check != rollout.CheckVersion || !strings.Contains(err.Error(), "version 1.37.2 instead of version 1.36.3") ||
-				!strings.Contains(err.Error(), "perch init --into") || !strings.Contains(err.Error(), "perch sync --put-back") {
+				!strings.Contains(err.Error(), "perch init --into") || !strings.Contains(err.Error(), "perch sync --repair-drift") {
 				t.Errorf("it says %v", err)
 			}
 			if got := m.files(); got != "etcd.yaml="+etcd36+" kube-apiserver.yaml="+api37 {

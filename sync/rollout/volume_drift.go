@@ -50,7 +50,7 @@ func (p driftPolicy) reasonToKeep(m mount) string {
 		return fmt.Sprintf("it affects Pod %s; %s", pods, hint)
 	}
 	if p.reportOnly {
-		return "this node has `drift: report`; a new revision or `perch sync --put-back` undoes it"
+		return "this node has `drift: report`; a new revision or `perch sync --repair-drift` undoes it"
 	}
 	return ""
 }

@@ -19,7 +19,7 @@ const (
 	KindBootstrap ChangeKind = "Bootstrap"
 	// KindDriftRepair only undoes manual edits.
 	KindDriftRepair ChangeKind = "DriftRepair"
-	// KindRollback returns to a revision at an operator's request: `perch rollback`, or `perch sync --put-back` after a
+	// KindRollback returns to a revision at an operator's request: `perch rollback`, or `perch sync --repair-drift` after a
 	// manual upgrade. An automatic rollback is a phase of the failed change and has no kind of its own.
 	KindRollback ChangeKind = "Rollback"
 	// KindFix replaces an unfinished change with a change to a third revision.
