@@ -97,6 +97,7 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 // Sync reconciles the node once with a poll of Git, as `perch once` does.
 func (a *Agent) Sync(ctx context.Context) (lifecycle.Outcome, error) {
 	result := a.Reconcile(ctx, TriggerPoll)
+	a.maintainImages(ctx)
 	return result.Outcome, result.Err
 }
 

@@ -87,9 +87,12 @@ func (a *Agent) nextTrigger(ctx context.Context, events *eventQueue) (Trigger, b
 		if events.isPollDue() {
 			return TriggerPoll, true
 		}
-		untilPoll := time.Until(events.pollAt)
 		a.feedWatchdog(0)
 		a.checkStandIns(ctx)
+		if len(events.syncRequests) == 0 && len(events.dirChanges) == 0 { // A pull must not delay a pending event.
+			a.maintainImages(ctx)
+		}
+		untilPoll := time.Until(events.pollAt)
 		dirChanges := events.dirChanges
 		if len(events.syncRequests) > 0 { // A sync also repairs drift, and select would choose at random.
 			dirChanges = nil

@@ -121,6 +121,11 @@ func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outco
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+
 		"the rolled-back revision %s is not blocked and will be retried later. Cause: %w\nReason for the rollback: %s",
 		t.From.Short(), t.To.Short(), healthErr, t.Rollback.Reason)
+	if errors.As(healthErr, new(*missingImageError)) {
+		degradedErr = fmt.Errorf("degraded: the rollback to revision %s is incomplete and continues when its images are available; "+
+			"restore access to the registry, load the images manually or push a fix. Cause: %w\nReason for the rollback: %s",
+			t.From.Short(), healthErr, t.Rollback.Reason)
+	}
 	return lifecycle.Degraded, errors.Join(degradedErr, saveErr)
 }
 
@@ -134,8 +139,8 @@ func (r *Rollout) markStuck(t *transaction, healthErr error) (lifecycle.Outcome,
 	return lifecycle.Degraded, errors.Join(degradedErr, r.saveChange(t))
 }
 
-// abandonChange ends a change that has no rollback target, because the node is being upgraded manually or etcd cannot
-// spare its member. The next poll detects the remaining drift.
+// abandonChange ends a change that has no rollback target, because the node is being upgraded manually, etcd cannot
+// spare its member or an image is unavailable. The next poll detects the remaining drift.
 func (r *Rollout) abandonChange(t *transaction, cause error) (lifecycle.Outcome, error) {
 	stored := r.Store.State()
 	stored.InProgress = nil

@@ -83,7 +83,8 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 	if err := checker.waitForEditedPods(ctx, scan, withoutFiles(in.leftover, written), changes); err != nil {
 		return err
 	}
-	if err := r.applyChanges(ctx, in, &checker, changes, attempt); err != nil {
+	postponed, err := r.applyChanges(ctx, in, &checker, changes, attempt)
+	if err != nil {
 		return err
 	}
 	if in.unobservableErr != nil {
@@ -91,30 +92,45 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 			r.Log.Error(err)
 		}
 	}
+	if err := r.applyPostponedWrites(ctx, in, postponed, attempt); err != nil {
+		return err
+	}
 	return checker.waitForAll(ctx)
 }
 
-// applyChanges applies the changes in order, with a health check after each.
-func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *healthChecker, changes []manifestdir.Change, attempt int) error {
+// applyChanges applies the changes in order, with a health check after each. It returns the changes that a rollback has
+// postponed; see prepareRollbackWrite.
+func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *healthChecker, changes []manifestdir.Change, attempt int) ([]manifestdir.Change, error) {
 	var errs []error
+	var postponed postponedWrites
 	for i, change := range changes {
-		if err := r.prepareWrite(ctx, in.transaction, change); err != nil {
-			return err
+		var err error
+		if in.IsRollingBack() {
+			err = r.prepareRollbackWrite(ctx, checker, changes[i:], &postponed)
+		} else {
+			err = r.prepareForwardWrite(ctx, checker, changes[i:])
+		}
+		if errors.Is(err, errWritePostponed) {
+			postponed.changes = append(postponed.changes, change)
+			continue
+		}
+		if err != nil {
+			return nil, err
 		}
 		change.UID = r.findUpdatableUID(ctx, in, change)
-		err := r.applyChange(ctx, in.transaction, change, attempt)
+		err = r.applyChange(ctx, in.transaction, change, attempt)
 		switch {
 		case err != nil && in.IsRollingBack():
 			errs = append(errs, err)
 			continue
 		case err == nil && in.unobservableErr == nil:
-			err = checker.waitForWave(ctx, change.Wave(), []string{change.File}, changes[i+1:])
+			err = checker.waitForWave(ctx, change.Wave(), []string{change.File}, slices.Concat(changes[i+1:], postponed.changes))
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return errors.Join(errs...)
+	return postponed.changes, errors.Join(errs...)
 }
 
 // prepareWrite returns nil once a change may be written. A rollback does not wait for other nodes, but it must not start

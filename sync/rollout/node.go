@@ -6,6 +6,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/images"
 )
 
 // Node provides access to the kubelet, the container runtime and the API server of this machine. See health.Node and
@@ -15,6 +16,9 @@ type Node interface {
 	CheckReachable(ctx context.Context, inPlace render.Manifests) error
 	// Pull ensures that all images of the given Pods are present on the node.
 	Pull(ctx context.Context, set render.Manifests) error
+	// FindMissingImages returns the images of the given Pods that the kubelet cannot use without a pull. It contacts no
+	// registry.
+	FindMissingImages(ctx context.Context, set render.Manifests) ([]images.Missing, error)
 	// UnhealthyPods maps the file name of each currently unhealthy Pod in set to the reason.
 	UnhealthyPods(ctx context.Context, set render.Manifests) (map[string]string, error)
 	// ReplaceAndAwaitTermination calls write, which replaces a Pod's manifest, and reports whether it observed the old Pod
@@ -58,6 +62,10 @@ func (UncheckedNode) KubeletVersion(context.Context) (string, error)        { re
 func (UncheckedNode) ObserveKubelet(context.Context, render.Manifests)      {}
 func (UncheckedNode) KillContainers(context.Context, render.Manifest) error { return nil }
 func (UncheckedNode) FindURLConflicts(context.Context, render.Manifests) (render.Manifests, error) {
+	return nil, nil
+}
+
+func (UncheckedNode) FindMissingImages(context.Context, render.Manifests) ([]images.Missing, error) {
 	return nil, nil
 }
 

@@ -30,7 +30,8 @@ import (
 // agent or the machine cannot do so forever.
 const maxAgentCrashes = 5
 
-// Rollout applies changes to one node. It is not safe for concurrent use, except for ActiveRollback.
+// Rollout applies changes to one node. It is not safe for concurrent use, except for ActiveRollback and
+// IsWaitingForPull.
 type Rollout struct {
 	Dir   *manifestdir.Dir
 	Store *state.Store
@@ -68,9 +69,12 @@ type Rollout struct {
 	// change is the change in progress. It may be ahead of the stored state if the disk is full.
 	change         *state.Transaction
 	activeRollback atomic.Pointer[RollbackInfo]
+	// isWaitingForPull is true during pullWithin.
+	isWaitingForPull atomic.Bool
 
 	fleetRefusal fleetRefusal
 	pullBackoff  pullBackoff
+	imageState   imageState
 	mirrorState  mirrorState
 	standInState standInState
 
@@ -242,6 +246,8 @@ func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (
 			return r.abandonChange(t, newConcurrentUpgradeError(upgrades))
 		case isDriftRepair && errors.As(installErr, new(*blamelessError)):
 			return r.abandonChange(t, newEtcdWaitError(installErr.Error()))
+		case isDriftRepair && errors.As(installErr, new(*missingImageError)):
+			return r.abandonChange(t, newWaitError(CheckImages, installErr.Error()))
 		case !r.canRollBack(t):
 			return r.markStuck(t, installErr)
 		case len(upgrades) > 0: // The upgrade is the cause, regardless of the result of the health check.

@@ -14,5 +14,6 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, r.volumes().volumeWarnings()...)
 	warnings = append(warnings, r.volumes().secretWarnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
+	warnings = append(warnings, r.ImageWarnings()...)
 	return warnings
 }

@@ -20,7 +20,8 @@ const (
 	WarningVersion      WarningKind = "version"      // The guards cannot check a component whose version is unknown.
 	WarningSecrets      WarningKind = "secrets"      // This node cannot decrypt a file.
 	WarningVolumes      WarningKind = "volumes"      // Files that a Pod mounts cannot be restored.
+	WarningImages       WarningKind = "images"       // A stand-in or a rollback depends on a registry.
 )
 
 // WarningKinds lists all kinds of warnings.
-var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes}
+var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages}

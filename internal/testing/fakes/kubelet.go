@@ -59,6 +59,8 @@ type Kubelet struct {
 	images map[string]bool
 	// latePulls lists the files of Pods that were started before their images were pulled.
 	latePulls []string
+	// collectedAt is when CollectImages was last called.
+	collectedAt time.Time
 	// port is the only host port, which all Pods that declare a port compete for.
 	port hostPort
 	// mirrorCount is the number of mirror Pods that have been created.

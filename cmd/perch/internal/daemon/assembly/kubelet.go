@@ -25,7 +25,13 @@ type Kubelet interface {
 // localKubelet is the Kubelet of this machine.
 type localKubelet struct {
 	*health.Node
+	puller     *images.Puller
 	pullImages func(context.Context, render.Manifests) error
+}
+
+// FindMissingImages implements rollout.Node.
+func (k localKubelet) FindMissingImages(ctx context.Context, manifests render.Manifests) ([]images.Missing, error) {
+	return k.puller.FindMissing(ctx, manifests)
 }
 
 // Pull implements rollout.Node.
@@ -70,7 +76,8 @@ func (n *Node) openKubelet(r *rollout.Rollout) (Kubelet, error) {
 	}
 	n.closers = append(n.closers, node.Close)
 	n.Report = node.Report
-	return localKubelet{Node: node, pullImages: n.newImagePuller(r, node)}, nil
+	puller := images.New(node.RuntimeConn(), n.config.Kubelet.RootDir, n.config.Kubelet.Rules.Verification)
+	return localKubelet{Node: node, puller: puller, pullImages: n.newImagePuller(r, puller)}, nil
 }
 
 // newMirrors returns the client for this node's mirror Pods, or nil if the kubelet's kubeconfig is unknown.
@@ -88,18 +95,19 @@ func (n *Node) newMirrors() rollout.Mirrors {
 	}
 }
 
-// newImagePuller returns the function that pulls images before a change. The function does nothing if pulling is left
-// to the kubelet.
-func (n *Node) newImagePuller(r *rollout.Rollout, node *health.Node) func(context.Context, render.Manifests) error {
-	c := n.config
-	if !*c.Runtime.PullImages || n.options.ReadOnly {
+// newImagePuller returns the function that pulls images before a change. If pulling is left to the kubelet, the function
+// only checks the images that the kubelet must not pull.
+func (n *Node) newImagePuller(r *rollout.Rollout, puller *images.Puller) func(context.Context, render.Manifests) error {
+	if n.options.ReadOnly {
 		return rollout.UncheckedNode{}.Pull
 	}
-	puller := images.New(node.RuntimeConn(), c.Kubelet.RootDir, c.Kubelet.Rules.Verification)
+	if !*n.config.Runtime.PullImages {
+		return puller.CheckPreloaded
+	}
 	return func(ctx context.Context, manifests render.Manifests) error {
 		return puller.EnsureImages(ctx, manifests, func(pull images.Progress) {
-			// During a rollback, images are pulled outside the loop, and only the loop may feed the watchdog.
-			if r.ActiveRollback() == nil {
+			// During a rollback, the images of a fix are pulled outside the loop, and only the loop may feed the watchdog.
+			if r.ActiveRollback() == nil || r.IsWaitingForPull() {
 				n.heartbeat()
 			}
 			n.progress.reportPull(pull)

@@ -1,0 +1,39 @@
+package agent
+
+import (
+	"context"
+	"slices"
+
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// maintainImages keeps the images of the stand-ins on the node, and publishes changes of the image warnings without
+// waiting for the next sync. A pull can take minutes, so `perch rollback` interrupts it.
+func (a *Agent) maintainImages(ctx context.Context) {
+	pullCtx, cancel := a.Requests.withCancel(ctx)
+	defer cancel(nil)
+	if hasPulled := a.Rollout.MaintainImages(pullCtx, rollout.Options{CheckStandIns: a.checkStandIns}); hasPulled {
+		a.clearProgress()
+	}
+	if pullCtx.Err() != nil {
+		return
+	}
+	current := a.Rollout.ImageWarnings()
+	warnings := slices.DeleteFunc(slices.Clone(a.record.last.Warnings), isImageWarning)
+	warnings = append(warnings, current...)
+	if slices.Equal(warnings, a.record.last.Warnings) {
+		return
+	}
+	for _, warning := range current {
+		if !slices.Contains(a.logged.warnings, warning) {
+			a.Log.WithField("kind", warning.Kind).Warn(warning.Message)
+		}
+	}
+	a.logged.warnings = append(slices.DeleteFunc(slices.Clone(a.logged.warnings), isImageWarning), current...)
+	a.record.last.Warnings = warnings
+	a.saveRecord()
+	a.publishStatus(nil)
+}
+
+func isImageWarning(warning state.Warning) bool { return warning.Kind == state.WarningImages }

@@ -1,0 +1,215 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// This file checks images between changes. A stand-in is needed when the cluster is down, and the registry may then be
+// unreachable too. A rollback needs the images of the Pods that are running now.
+
+const (
+	// imageCheckInterval matches the kubelet's ImageGCPeriod (pkg/kubelet/kubelet.go).
+	imageCheckInterval = 5 * time.Minute
+	// idlePullTimeout limits a pull between changes, because it delays the next sync.
+	idlePullTimeout = 5 * time.Minute
+	// maxIdlePullInterval is the longest delay between pulls for a stand-in whose image does not stay on the node.
+	maxIdlePullInterval = time.Hour
+	// imageRetentionInterval is how long a pulled image must stay on the node to show that the kubelet keeps it.
+	imageRetentionInterval = 3 * imageCheckInterval
+)
+
+// imageState holds the result of the last MaintainImages.
+type imageState struct {
+	// checkedAt is zero until this process has completed a check.
+	checkedAt time.Time
+	// digest is the revision that was confirmed at that time.
+	digest   string
+	warnings []state.Warning
+	// standIns is keyed by the digest of the manifest.
+	standIns map[string]*standInPull
+}
+
+// standInPull tracks the pulls for one stand-in.
+type standInPull struct {
+	// pulledAt is the time of the last pull that provided the images.
+	pulledAt time.Time
+	retryAt  time.Time
+	delay    time.Duration
+	// problem is the warning about an absent image, or an empty string.
+	problem string
+	// isCollected is true if the kubelet has removed the image soon after a pull.
+	isCollected bool
+}
+
+// MaintainImages pulls the absent images of stand-ins and updates ImageWarnings, if a check is due. It reports whether it
+// has attempted a pull. Of the options, it uses only CheckStandIns. As long as the images are on the node, it contacts no
+// registry.
+func (r *Rollout) MaintainImages(ctx context.Context, o Options) (hasPulled bool) {
+	s := &r.imageState
+	confirmed := r.Store.State().Confirmed
+	if confirmed == nil || ctx.Err() != nil {
+		return false
+	}
+	if confirmed.Digest == s.digest && time.Since(s.checkedAt) < imageCheckInterval {
+		return false
+	}
+	if change := r.openChange(); change != nil && change.Problem() == "" {
+		return false // The change is about to be resumed.
+	}
+	defer r.useStandInCheck(o)()
+	warnings, hasPulled, err := r.checkImages(ctx)
+	if ctx.Err() != nil {
+		return hasPulled
+	}
+	if err != nil { // The health checks report an unreachable runtime, and the next change reports a lost revision.
+		warnings = r.ImageWarnings()
+	}
+	s.checkedAt = time.Now()
+	s.digest = confirmed.Digest
+	s.warnings = warnings
+	return hasPulled
+}
+
+// ImageWarnings returns the warnings of the last MaintainImages, which may have run in another process.
+func (r *Rollout) ImageWarnings() []state.Warning {
+	if !r.imageState.checkedAt.IsZero() {
+		return r.imageState.warnings
+	}
+	stored := slices.Clone(r.Store.LastSync().Warnings)
+	return slices.DeleteFunc(stored, func(w state.Warning) bool { return w.Kind != state.WarningImages })
+}
+
+// checkImages checks the stand-ins and the confirmed Pods that are in place.
+func (r *Rollout) checkImages(ctx context.Context) (warnings []state.Warning, hasPulled bool, err error) {
+	owned, err := r.ownedRevision()
+	if err != nil {
+		return nil, false, err
+	}
+	scan, err := r.Dir.Scan()
+	if err != nil {
+		return nil, false, err
+	}
+	standIns := r.desiredStandIns()
+	running := slices.DeleteFunc(slices.Clone(owned.Manifests), func(m render.Manifest) bool {
+		return isStandIn(m) || !containsManifest(scan.Pods(), m)
+	})
+	r.imageState.trackStandIns(standIns)
+	for _, m := range slices.Concat(standIns, running) {
+		missing, err := r.Node.FindMissingImages(ctx, render.Manifests{m})
+		if err != nil {
+			return nil, hasPulled, err
+		}
+		var messages []string
+		if pull := r.imageState.standIns[m.Digest]; pull != nil {
+			if r.restoreStandInImages(ctx, m, findAbsentImage(missing), pull) {
+				hasPulled = true
+				if missing, err = r.Node.FindMissingImages(ctx, render.Manifests{m}); err != nil {
+					return nil, hasPulled, err
+				}
+			}
+			if pull.problem != "" {
+				messages = append(messages, pull.problem)
+			}
+		}
+		for _, message := range append(messages, describeMissingImages(m, missing)...) {
+			warnings = append(warnings, state.Warning{Kind: state.WarningImages, Message: message})
+		}
+	}
+	return warnings, hasPulled, nil
+}
+
+// trackStandIns starts tracking new stand-ins, and forgets those that are no longer desired.
+func (s *imageState) trackStandIns(desired render.Manifests) {
+	previous := s.standIns
+	s.standIns = map[string]*standInPull{}
+	for _, m := range desired {
+		s.standIns[m.Digest] = previous[m.Digest]
+		if s.standIns[m.Digest] == nil {
+			s.standIns[m.Digest] = &standInPull{}
+		}
+	}
+}
+
+// restoreStandInImages pulls the images of a stand-in if one is absent, and reports whether it has attempted that. Repeated
+// pulls back off, because the kubelet may remove the image again within minutes, and registries limit pulls.
+func (r *Rollout) restoreStandInImages(ctx context.Context, m render.Manifest, absent string, pull *standInPull) bool {
+	isRecentlyPulled := time.Since(pull.pulledAt) < imageRetentionInterval
+	if absent == "" {
+		if !isRecentlyPulled {
+			*pull = standInPull{}
+		}
+		return false
+	}
+	prefix := fmt.Sprintf("the stand-in %s cannot start without the registry: ", m)
+	if isRecentlyPulled {
+		pull.isCollected = true
+		pull.problem = prefix + fmt.Sprintf("the kubelet removes its unused image %s soon after each pull; "+
+			"use the image of the normal Pod, pin the image in the container runtime, or check imageMaximumGCAge and the free disk space", absent)
+	}
+	if time.Now().Before(pull.retryAt) {
+		return false
+	}
+	err := r.pullWithin(ctx, idlePullTimeout, render.Manifests{m})
+	if ctx.Err() != nil {
+		return true
+	}
+	pull.delay = min(max(2*pull.delay, imageCheckInterval), maxIdlePullInterval)
+	pull.retryAt = time.Now().Add(pull.delay)
+	missing, _ := r.Node.FindMissingImages(ctx, render.Manifests{m}) // The caller repeats the request and handles its error.
+	switch {
+	case err != nil:
+		// The error is not part of the warning, because it may differ between attempts.
+		if pull.problem == "" {
+			r.Log.WithError(err).WithField("pod", m.String()).Warn("failed to pull the images of a stand-in")
+			pull.problem = prefix + fmt.Sprintf("its image %s is not on this node and cannot be pulled; perch keeps trying, and the log has the cause", absent)
+		}
+	case findAbsentImage(missing) != "":
+		pull.problem = prefix + fmt.Sprintf("its image %s is not on this node and runtime.pullImages is false; "+
+			"use the image of the normal Pod, or load and pin the image in the container runtime", absent)
+	default:
+		pull.pulledAt = time.Now()
+		if !pull.isCollected {
+			pull.problem = ""
+		}
+	}
+	return true
+}
+
+// findAbsentImage returns the name of the first image that is not on the node, or an empty string.
+func findAbsentImage(missing []images.Missing) string {
+	for _, m := range missing {
+		if m.Cause == images.CauseAbsent {
+			return m.Image
+		}
+	}
+	return ""
+}
+
+// describeMissingImages returns the warnings about images that perch does not pull between changes. The pull policy Always
+// is reported only for a stand-in, because it defeats the purpose of that Pod.
+func describeMissingImages(m render.Manifest, missing []images.Missing) []string {
+	prefix := fmt.Sprintf("Pod %s cannot be restarted or restored by a rollback without the registry: ", m)
+	if isStandIn(m) {
+		prefix = fmt.Sprintf("the stand-in %s cannot start without the registry: ", m)
+	}
+	var messages []string
+	for _, image := range missing {
+		switch {
+		case image.Cause == images.CauseUnverified:
+			messages = append(messages, prefix+fmt.Sprintf("the kubelet's pull records do not allow static Pods to use the image %s; "+
+				"give the node its own credentials for the registry instead of imagePullSecrets, or change the kubelet's imagePullCredentialsVerificationPolicy", image.Image))
+		case image.Cause == images.CausePullAlways && isStandIn(m):
+			messages = append(messages, prefix+fmt.Sprintf("the pull policy of its image %s is Always; set imagePullPolicy: IfNotPresent", image.Image))
+		case image.Cause == images.CauseAbsent && !isStandIn(m):
+			messages = append(messages, prefix+fmt.Sprintf("its image %s is not on this node; pull or load it", image.Image))
+		}
+	}
+	return messages
+}
