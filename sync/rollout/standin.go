@@ -17,18 +17,9 @@ import (
 // A stand-in is a static Pod that replaces a normal Pod while the API server is unavailable. It is part of a revision
 // like any other Pod, but its manifest is in the manifest directory only while it is needed.
 
-const (
-	// standInPullInterval is the time between checks that the images of the stand-ins are present. The kubelet removes
-	// unused images when the disk is full.
-	standInPullInterval = time.Hour
-	// standInPullTimeout limits that check, because a normal Pod may disappear in the meantime.
-	standInPullTimeout = 5 * time.Minute
-)
-
 // standInState holds the state of the stand-ins between checks.
 type standInState struct {
-	watches  map[string]standin.Tracker // watches is keyed by file name.
-	pulledAt time.Time                  // pulledAt is when the images were last checked.
+	watches map[string]standin.Tracker // watches is keyed by file name.
 
 	// The remaining fields are used for checks during a change; see runBlocking.
 	check          func(context.Context) time.Time // check is Options.CheckStandIns.
@@ -55,7 +46,6 @@ type standInManager struct {
 	log        logrus.FieldLogger
 	volumes    volumeManager
 	normalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
-	pull       func(context.Context, render.Manifests) error
 	newAttempt func(scan manifestdir.Scan, changes int) (int, error)
 }
 
@@ -67,7 +57,6 @@ func (r *Rollout) standIns() standInManager {
 		log:          r.Log,
 		volumes:      r.volumes(),
 		normalPods:   r.NormalPods,
-		pull:         r.Node.Pull,
 		newAttempt:   r.newAttempt,
 	}
 }
@@ -106,47 +95,39 @@ func (r *Rollout) desiredStandIns() render.Manifests {
 func (s standInManager) syncAll(ctx context.Context, desired render.Manifests) []state.StandIn {
 	if len(desired) == 0 || s.normalPods == nil {
 		s.watches = nil
-		s.pulledAt = time.Time{}
 		return nil
 	}
 	if s.watches == nil {
 		s.watches = map[string]standin.Tracker{}
 	}
 	var statuses []state.StandIn
-	mayBeNeeded := false
 	for _, m := range desired {
-		status, isNeeded, err := s.syncStandIn(ctx, m)
+		status, err := s.syncStandIn(ctx, m)
 		if err != nil && ctx.Err() == nil {
 			status.Problem = err.Error()
 		}
 		statuses = append(statuses, status)
-		if isNeeded || err != nil {
-			mayBeNeeded = true
-		}
-	}
-	if !mayBeNeeded && !s.isDuringChange {
-		s.ensureImages(ctx, desired)
 	}
 	return statuses
 }
 
-// syncStandIn starts or stops one stand-in. The result isNeeded is true if the node has no normal Pod for it.
-func (s standInManager) syncStandIn(ctx context.Context, m render.Manifest) (status state.StandIn, isNeeded bool, err error) {
+// syncStandIn starts or stops one stand-in.
+func (s standInManager) syncStandIn(ctx context.Context, m render.Manifest) (status state.StandIn, err error) {
 	rule, _ := standin.RuleFor(m.Pod)
 	status = state.StandIn{Pod: m.String(), Selector: rule.Selector.String()}
 	scan, err := s.dir.Scan()
 	if err != nil {
-		return status, false, err
+		return status, err
 	}
 	found := scan.Installed(render.Manifests{m})
 	status.Running = len(found) > 0 && isStandIn(found[0])
 	hasStaticPod := len(found) > 0 && !status.Running // The static Pod that preceded the stand-in has not been removed yet.
 	if hasStaticPod || s.isHeld(m) {
-		return status, false, nil
+		return status, nil
 	}
 	facts, err := s.normalPods(ctx, rule, status.Running)
 	if err != nil {
-		return status, false, err
+		return status, err
 	}
 	watch := s.watches[m.File]
 	action := watch.NextAction(rule, status.Running, facts, time.Now())
@@ -172,7 +153,7 @@ func (s standInManager) syncStandIn(ctx context.Context, m render.Manifest) (sta
 	if facts.SharedDir != "" { // The normal Pod was created or modified after the preflight check.
 		status.Problem = "it " + describeSharedDirectory(rule, facts)
 	}
-	return status, !facts.Active, err
+	return status, err
 }
 
 // startStandIn writes the manifest of a stand-in, even if the state cannot be saved.
@@ -200,19 +181,6 @@ func (s standInManager) isHeld(m render.Manifest) bool {
 	holds := s.store.Holds()
 	isNodeHeld := holds.Node != nil && holds.Node.Revision == ""
 	return isNodeHeld || len(holds.FilterHeld([]string{m.String()})) > 0
-}
-
-// ensureImages pulls the missing images of the stand-ins, at most once per standInPullInterval.
-func (s standInManager) ensureImages(ctx context.Context, set render.Manifests) {
-	if time.Since(s.pulledAt) < standInPullInterval {
-		return
-	}
-	s.pulledAt = time.Now()
-	ctx, cancel := context.WithTimeout(ctx, standInPullTimeout)
-	defer cancel()
-	if err := s.pull(ctx, set); err != nil {
-		s.log.WithError(err).Warn("failed to pull the images of the stand-ins; they cannot start while the registry is unavailable")
-	}
 }
 
 func isStandIn(m render.Manifest) bool {
