@@ -25,6 +25,9 @@ func sequence(seed uint64) []event {
 	if begin.hasSecret {
 		insert(secretEvents)
 	}
+	if r.IntN(3) == 0 {
+		insert(imageEvents)
+	}
 	return events
 }
 

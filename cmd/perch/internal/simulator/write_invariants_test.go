@@ -19,6 +19,7 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 	}
 	n.kubelet.TakeLatePulls() // whatever was put there by hand
 	n.pods = n.kubelet.CountPods()
+	n.wasWorking = n.kubelet.CheckHealth(pod+".yaml") == nil
 	n.leavesHeld(inProgress, pod)
 	if pod == "etcd" && inProgress != nil && (inProgress.IsRollingBack() || n.world.lost(n.name)) { // a way back asks nobody, and whoever has taken its slot may ask at this very moment
 		n.mutex.Lock()
@@ -129,11 +130,7 @@ func (n *simNode) carried(p *process) {
 	if mistakes := n.kubelet.Violations(); len(mistakes) > 0 {
 		n.world.fault("valid: on node %s the kubelet met %s", n.name, mistakes[0])
 	}
-	inProgress := p.state().InProgress
-	late := slices.DeleteFunc(n.kubelet.TakeLatePulls(), func(file string) bool { return file == standInFile }) // A stand-in starts whenever it is needed.
-	if inProgress != nil && !inProgress.IsRollingBack() && inProgress.From.Digest != inProgress.To.Digest && len(late) > 0 {
-		n.world.fault("pulled: node %s has ended a Pod before it had the images for the next one, of %s", n.name, late[0])
-	}
+	n.checkImagesOfWrite(p)
 	sudden := time.Since(time.Unix(n.lessened.Load(), 0)) < n.drags("manifests/")+time.Second // somebody has spoiled the other Pod within this very write
 	if n.kubelet.CountPods() == 0 && n.pods > 0 && len(n.copies) == 0 && !sudden {            // a copy is a Pod, too
 		n.world.fault("empty: node %s has left its kubelet without a Pod", n.name)
