@@ -193,7 +193,7 @@ func findAbsentImage(missing []images.Missing) string {
 }
 
 // describeMissingImages returns the warnings about images that perch does not pull between changes. The pull policy Always
-// is reported only for a stand-in, because it defeats the purpose of that Pod.
+// is not reported, because it is an explicit choice, and validation rejects it for a stand-in.
 func describeMissingImages(m render.Manifest, missing []images.Missing) []string {
 	prefix := fmt.Sprintf("Pod %s cannot be restarted or restored by a rollback without the registry: ", m)
 	if isStandIn(m) {
@@ -205,8 +205,6 @@ func describeMissingImages(m render.Manifest, missing []images.Missing) []string
 		case image.Cause == images.CauseUnverified:
 			messages = append(messages, prefix+fmt.Sprintf("the kubelet's pull records do not allow static Pods to use the image %s; "+
 				"give the node its own credentials for the registry instead of imagePullSecrets, or change the kubelet's imagePullCredentialsVerificationPolicy", image.Image))
-		case image.Cause == images.CausePullAlways && isStandIn(m):
-			messages = append(messages, prefix+fmt.Sprintf("the pull policy of its image %s is Always; set imagePullPolicy: IfNotPresent", image.Image))
 		case image.Cause == images.CauseAbsent && !isStandIn(m):
 			messages = append(messages, prefix+fmt.Sprintf("its image %s is not on this node; pull or load it", image.Image))
 		}

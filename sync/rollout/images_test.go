@@ -314,7 +314,6 @@ func TestRollout_MaintainImages(t *testing.T) {
 		want  string
 	}{
 		{"dns:1", images.CauseUnverified, "pull records"},
-		{"dns:1", images.CausePullAlways, "imagePullPolicy: IfNotPresent"},
 		{"o:1", images.CauseUnverified, "restored by a rollback"},
 		{"o:1", images.CauseAbsent, "restored by a rollback"},
 	} {
