@@ -76,7 +76,8 @@ func (r *Rollout) confirmRollback(t *transaction) (lifecycle.Outcome, error) {
 
 // isToBlame reports whether a rolled-back revision should be blocked once the node is healthy without it.
 func (t *transaction) isToBlame(confirmed *state.Origin) bool {
-	if !t.Rollback.Blamed || t.Rollback.DegradedReason != "" {
+	stayedUnhealthy := t.Rollback.DegradedReason != "" && !t.Rollback.AwaitsImages
+	if !t.Rollback.Blamed || stayedUnhealthy {
 		return false
 	}
 	from := withoutFilesOf(t.from, filterStandIns(t.from)) // An inactive stand-in is no evidence of health.
@@ -109,6 +110,9 @@ func blockRevisions(stored *state.State, digests []string) {
 // confirmed revision again, and a newer commit may replace the change.
 func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outcome, error) {
 	isFirstFailure := t.Rollback.DegradedReason == ""
+	imageErr, lacksImages := errors.AsType[*missingImageError](healthErr)
+	lacksOnlyImages := lacksImages && imageErr.isRestHealthy
+	t.Rollback.AwaitsImages = lacksOnlyImages && (isFirstFailure || t.Rollback.AwaitsImages)
 	t.Downtime = t.measureDowntime()
 	t.Rollback.DegradedReason = healthErr.Error()
 	r.change = new(t.Clone())
@@ -121,10 +125,8 @@ func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outco
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+
 		"the rolled-back revision %s is not blocked and will be retried later. Cause: %w\nReason for the rollback: %s",
 		t.From.Short(), t.To.Short(), healthErr, t.Rollback.Reason)
-	if errors.As(healthErr, new(*missingImageError)) {
-		degradedErr = fmt.Errorf("degraded: the rollback to revision %s is incomplete and continues when its images are available; "+
-			"restore access to the registry, load the images manually or push a fix. Cause: %w\nReason for the rollback: %s",
-			t.From.Short(), healthErr, t.Rollback.Reason)
+	if lacksImages {
+		degradedErr = newIncompleteRollbackError(t.Transaction)
 	}
 	return lifecycle.Degraded, errors.Join(degradedErr, saveErr)
 }

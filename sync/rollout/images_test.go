@@ -220,9 +220,19 @@ func TestRollout_RollsBackWithMissingImages(t *testing.T) {
 		if !strings.Contains(err.Error(), "is incomplete") || delay > 30*time.Second {
 			t.Errorf("b was restored after %s, with the error %v", delay, err)
 		}
+		time.Sleep(2 * time.Hour)
+		m.wantResume(lifecycle.Degraded)
+		attempt := m.read("b.yaml").Stamp.Attempt
+		m.apply(bad, lifecycle.Degraded)
 		m.wantFiles("a.yaml=a:2 b.yaml=b:1")
+		if m.read("b.yaml").Stamp.Attempt != attempt {
+			t.Error("the bad revision was retried")
+		}
 		n.contactRegistry = registryUp
 		m.wantResume(lifecycle.RolledBack)
+		if m.Store.State().Rejection(bad.Digest) == nil {
+			t.Error("the bad revision is not blocked")
+		}
 		m.wantFiles("a.yaml=a:1 b.yaml=b:1")
 	})
 	runWithImages(t, "pullImages: false does not delay it", func(_ *testing.T, m *machine, n *imageNode) {

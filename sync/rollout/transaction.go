@@ -144,6 +144,8 @@ func (r *Rollout) checkReplaceable(next state.Revision) (lifecycle.Outcome, erro
 	case !isDegraded && isRolledBackTarget: // A disk error has prevented the rollback from finishing.
 		return lifecycle.Failed, fmt.Errorf("revision %s is still being rolled back; the next sync continues the rollback. Cause: %s",
 			change.To.Short(), change.Rollback.Reason)
+	case isRolledBackTarget && change.Rollback.AwaitsImages && change.Rollback.Blamed: // A retry would break the restored Pods again.
+		return lifecycle.Degraded, newIncompleteRollbackError(*change)
 	case !isDegraded, !isTarget && !isRestoredRevision, isRolledBackTarget && hasBackoffExpired:
 		return "", nil
 	}

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file checks images immediately before each write. The pull in the preflight checks is not enough, because the
@@ -32,6 +34,8 @@ const (
 type missingImageError struct {
 	pod   string
 	cause error
+	// isRestHealthy is true if a rollback has restored all other Pods, and they are healthy.
+	isRestHealthy bool
 }
 
 func (e *missingImageError) Error() string {
@@ -170,11 +174,28 @@ func (r *Rollout) applyPostponedWrites(ctx context.Context, in installation, cha
 	}
 	remaining := plan{changes: changes}
 	if err := r.pullWithin(ctx, postponedPullTimeout, remaining.writtenManifests()); err != nil {
-		return &missingImageError{pod: changes[0].Pod(), cause: err}
+		return &missingImageError{pod: changes[0].Pod(), cause: err, isRestHealthy: r.isHealthyWithout(ctx, in, changes)}
 	}
 	changes, err := r.applyChanges(ctx, in, &healthChecker{r: r, in: in}, changes, attempt)
 	if err == nil && len(changes) > 0 {
 		return &missingImageError{pod: changes[0].Pod(), cause: errors.New("the image became unavailable again after it was pulled")}
 	}
 	return err
+}
+
+// isHealthyWithout reports whether an installation is healthy, apart from the Pods of its postponed changes.
+func (r *Rollout) isHealthyWithout(ctx context.Context, in installation, postponed []manifestdir.Change) bool {
+	for _, change := range postponed {
+		in.set = withoutFiles(in.set, []string{change.File})
+		in.leftover = withoutFiles(in.leftover, []string{change.File})
+	}
+	checker := healthChecker{r: r, in: in}
+	return len(in.set) > 0 && checker.checkWithExemptions(ctx, health.DesiredState{Running: in.set}) == nil
+}
+
+// newIncompleteRollbackError describes a rollback that is waiting for images.
+func newIncompleteRollbackError(change state.Transaction) error {
+	return fmt.Errorf("degraded: the rollback to revision %s is incomplete and continues when its images are available; "+
+		"restore access to the registry, load the images manually or push a fix. Cause: %s\nReason for the rollback: %s",
+		change.From.Short(), change.Rollback.DegradedReason, change.Rollback.Reason)
 }

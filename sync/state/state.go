@@ -152,6 +152,9 @@ type Rollback struct {
 	KubeletRestarted bool `json:"revived,omitempty"`
 	// DegradedReason explains why the old revision is also unhealthy. It is empty until its health check fails.
 	DegradedReason string `json:"degraded,omitempty"`
+	// AwaitsImages is true if unavailable images have been the only reason for DegradedReason, so that the restored Pods
+	// were healthy at each check.
+	AwaitsImages bool `json:"awaitsImages,omitempty"`
 	// Blameless is true if the revision is known not to be at fault, because an operator's request, etcd's quorum or a
 	// manual upgrade caused the rollback.
 	Blameless bool `json:"asked,omitempty"`
