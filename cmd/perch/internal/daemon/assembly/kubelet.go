@@ -52,11 +52,11 @@ func (n *Node) wireKubelet(r *rollout.Rollout) error {
 	}
 	r.Node = kubelet
 	r.NormalPods = kubelet.InspectNormalPods
+	r.Mirrors = n.newMirrors() // A preview needs them to determine whether a Pod can be updated in place.
 	if n.options.ReadOnly {
 		return nil
 	}
 	r.Volumes.InUse = kubelet.VolumesInUse
-	r.Mirrors = n.newMirrors()
 	r.InterruptAPIServer = c.Runtime.InterruptAPIServer
 	r.RestartKubeletCommand = c.Kubelet.Restart
 	r.HealthTimeout = c.Health.Deadline.Duration
