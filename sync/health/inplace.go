@@ -40,10 +40,12 @@ func isOnlyPodOf(pods []*corev1.Pod, manifest render.Manifest) bool {
 	return len(pods) == 1 && isPodOf(pods[0], manifest)
 }
 
-// containerImage returns a container's image as specified in the Pod, or an empty string if the runtime does not report
-// it.
-func containerImage(container *criv1.Container) string {
-	return container.GetImage().GetUserSpecifiedImage()
+// describeOldImage names the image of an outdated container, as far as the runtime reports it.
+func describeOldImage(container *criv1.Container) string {
+	if image := container.GetImage().GetUserSpecifiedImage(); image != "" {
+		return "image " + image
+	}
+	return "its previous image"
 }
 
 // checkKubeletPod returns an error if a Pod's status is unhealthy or its in-place update is incomplete.
@@ -89,11 +91,11 @@ func hasStatusForContainer(pod *corev1.Pod, name, id string) bool {
 func (t *restartTracker) checkImageUpdated(manifest render.Manifest, spec corev1.Container, container *criv1.Container) error {
 	uid := manifest.Stamp.UID
 	canBeUpdated := uid != "" && container != nil
-	if !canBeUpdated || containerImage(container) == spec.Image {
+	if !canBeUpdated || kubelet.MatchesImage(container, spec) {
 		return nil
 	}
 	t.baseline[uid+"/"+spec.Name] = kubelet.RestartCount(container) + 1
-	return fmt.Errorf("pod %s: container %s still uses image %s; the kubelet has not recreated it with image %s yet", manifest, spec.Name, containerImage(container), spec.Image)
+	return fmt.Errorf("pod %s: container %s still uses %s; the kubelet has not recreated it with image %s yet", manifest, spec.Name, describeOldImage(container), spec.Image)
 }
 
 // runningDigest returns the perch/digest of the Pod that is running in a sandbox, or an empty string if the Pod has
@@ -104,7 +106,7 @@ func (n *Node) runningDigest(ctx context.Context, manifest render.Manifest, sand
 	}
 	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
 	for _, spec := range controlplane.LongRunningContainers(manifest.Pod.Spec) {
-		if err != nil || containerImage(containers[spec.Name]) != spec.Image {
+		if err != nil || !kubelet.MatchesImage(containers[spec.Name], spec) {
 			// The containers may be from any earlier in-place update, whose digest is unknown.
 			return ""
 		}
@@ -139,17 +141,28 @@ func (n *Node) UpdatableUID(ctx context.Context, installed render.Manifest) (str
 		return "", err
 	}
 	for _, spec := range controlplane.LongRunningContainers(installed.Pod.Spec) {
-		container := containers[spec.Name]
-		switch image := containerImage(container); {
-		case container == nil:
-			return "", fmt.Errorf("pod %s: container %s has not been created yet", installed, spec.Name)
-		case image == "":
-			return "", fmt.Errorf("pod %s: the container runtime does not report the image of container %s", installed, spec.Name)
-		case image != spec.Image && container.State != criv1.ContainerState_CONTAINER_EXITED:
-			return "", fmt.Errorf("pod %s: container %s still uses image %s from before an earlier update", installed, spec.Name, image)
+		if err := checkContainerUpdatable(installed, spec, containers[spec.Name]); err != nil {
+			return "", err
 		}
 	}
 	return podSandboxes[0].Labels[kubelet.LabelPodUID], nil
+}
+
+// checkContainerUpdatable returns an error if a container could not be distinguished from its successor.
+func checkContainerUpdatable(installed render.Manifest, spec corev1.Container, container *criv1.Container) error {
+	switch {
+	case container == nil:
+		return fmt.Errorf("pod %s: container %s has not been created yet", installed, spec.Name)
+	case kubelet.MatchesImage(container, spec):
+		return nil
+	case installed.Stamp.UID == "":
+		// The Pod was never updated in place, so the container has the manifest's image and only the evidence is missing.
+		return fmt.Errorf("pod %s: the container runtime does not report the image of container %s, and the kubelet's container hash "+
+			"does not identify it; this requires kubelet 1.31 or later", installed, spec.Name)
+	case container.State != criv1.ContainerState_CONTAINER_EXITED:
+		return fmt.Errorf("pod %s: container %s still uses %s from before an earlier update", installed, spec.Name, describeOldImage(container))
+	}
+	return nil
 }
 
 // runningUID returns the Pod's UID according to the kubelet, or an empty string if the kubelet does not expose its

@@ -1,12 +1,13 @@
 package kubelet
 
-// The kubelet sets these labels and this annotation on sandboxes and containers (pkg/kubelet/kuberuntime/labels.go).
+// The kubelet sets these labels and annotations on sandboxes and containers (pkg/kubelet/kuberuntime/labels.go).
 const (
-	LabelPodName           = "io.kubernetes.pod.name"
-	LabelPodNamespace      = "io.kubernetes.pod.namespace"
-	LabelPodUID            = "io.kubernetes.pod.uid"
-	LabelContainerName     = "io.kubernetes.container.name"
-	AnnotationRestartCount = "io.kubernetes.container.RestartCount"
+	LabelPodName            = "io.kubernetes.pod.name"
+	LabelPodNamespace       = "io.kubernetes.pod.namespace"
+	LabelPodUID             = "io.kubernetes.pod.uid"
+	LabelContainerName      = "io.kubernetes.container.name"
+	AnnotationRestartCount  = "io.kubernetes.container.restartCount"
+	AnnotationContainerHash = "io.kubernetes.container.hash"
 )
 
 // AnnotationMirror marks a mirror Pod, the API server's copy of a static Pod. Its status may be stale, so it must not
