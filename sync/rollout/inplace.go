@@ -2,6 +2,10 @@ package rollout
 
 import (
 	"context"
+	"errors"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -10,21 +14,70 @@ import (
 // findUpdatableUID returns the UID of the running Pod if it can be updated in place. An empty result means that the Pod
 // is replaced, which always works but takes longer.
 func (r *Rollout) findUpdatableUID(ctx context.Context, in installation, change manifestdir.Change) string {
-	if r.Mirrors == nil || in.unobservableErr != nil {
+	if in.unobservableErr != nil || !change.CanUpdateInPlace() {
 		return ""
 	}
-	if !in.policy().canUpdateInPlace || !change.CanUpdateInPlace() {
-		return ""
-	}
-	var uid string
-	err := r.Mirrors.CheckRenewable()
-	if err == nil {
-		uid, err = r.Node.UpdatableUID(ctx, *change.Old)
-	}
+	uid, err := r.resolveUpdatableUID(ctx, in.policy(), change)
 	if err != nil {
 		r.Log.WithError(err).WithField("pod", change.Pod()).Info("only images change, but the Pod cannot be updated in place; replacing it")
 	}
 	return uid
+}
+
+// resolveUpdatableUID returns the UID of the running Pod for a change of only images, or the reason why this node cannot
+// update the Pod in place. Apply and Preview share it, so that a preview shows the real downtime.
+func (r *Rollout) resolveUpdatableUID(ctx context.Context, p policy, change manifestdir.Change) (string, error) {
+	if !p.canUpdateInPlace {
+		return "", errors.New("a drift repair or a revert always replaces the Pod")
+	}
+	if err := r.checkSidecarsUpdatable(ctx, change); err != nil {
+		return "", err
+	}
+	uid, err := r.Node.UpdatableUID(ctx, *change.Old)
+	if err != nil {
+		return "", err
+	}
+	if r.Mirrors == nil {
+		return "", errors.New("the mirror Pod could not be renewed because the kubelet's kubeconfig is unknown")
+	}
+	if err := r.Mirrors.CheckRenewable(); err != nil {
+		return "", fmt.Errorf("the mirror Pod could not be renewed: %w", err)
+	}
+	return uid, nil
+}
+
+// checkSidecarsUpdatable returns an error if a change affects the image of a sidecar and the kubelet may ignore that.
+// Kubelets restart such a sidecar since 1.32 (pkg/kubelet/kuberuntime/kuberuntime_container.go,
+// computeInitContainerActions).
+func (r *Rollout) checkSidecarsUpdatable(ctx context.Context, change manifestdir.Change) error {
+	for i, sidecar := range change.New.Pod.Spec.InitContainers {
+		if sidecar.Image == change.Old.Pod.Spec.InitContainers[i].Image {
+			continue
+		}
+		text, _ := r.Node.KubeletVersion(ctx) // An unknown version fails to parse.
+		v, err := version.ParseMajorMinor(text)
+		if err != nil {
+			return fmt.Errorf("the kubelet's version is unknown, and kubelets before 1.32 do not restart sidecar %s for a new image", sidecar.Name)
+		}
+		if v.LessThan(version.MajorMinor(1, 32)) {
+			return fmt.Errorf("kubelet %s does not restart sidecar %s for a new image; this requires kubelet 1.32 or later", text, sidecar.Name)
+		}
+	}
+	return nil
+}
+
+// findInPlaceBlockers returns, by file name, why Pods of which only images change would be replaced anyway.
+func (r *Rollout) findInPlaceBlockers(ctx context.Context, p *plan) map[string]error {
+	blockers := map[string]error{}
+	for _, change := range p.changes {
+		if !change.CanUpdateInPlace() {
+			continue
+		}
+		if _, err := r.resolveUpdatableUID(ctx, p.policy(), change); err != nil {
+			blockers[change.File] = err
+		}
+	}
+	return blockers
 }
 
 // touchManifest rewrites a manifest with a new perch/attempt. The kubelet then syncs the Pod without restarting it.

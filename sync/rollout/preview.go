@@ -17,6 +17,8 @@ type Preview struct {
 	// Objections lists the failed preflight checks among those that need no requests or pulls.
 	Objections []*PreflightError
 	InPlace    render.Manifests
+	// InPlaceBlockers holds, by file name, why a Pod would be replaced although only its images change.
+	InPlaceBlockers map[string]error
 
 	VolumeDrift []VolumeDrift
 	Warnings    []state.Warning
@@ -33,6 +35,7 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (
 	}
 	p := r.planChange(next, o)
 	preview := Preview{Changes: r.volumes().attachVolumes(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
+	preview.InPlaceBlockers = r.findInPlaceBlockers(ctx, p)
 	preview.VolumeDrift = r.volumes().previewVolumeDrift(o)
 	preview.Outcome, preview.Err = r.checkReplaceable(next)
 	for _, check := range r.preflightChecks() {

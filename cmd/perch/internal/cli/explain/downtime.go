@@ -51,20 +51,27 @@ func (d Downtime) String() string {
 }
 
 // EstimateDowntimes returns the downtimes that the changes cause. The estimate is based on the old manifest, which
-// determines how the Pod shuts down. The suggested flag is based on the new manifest.
+// determines how the Pod shuts down. The suggested flag is based on the new manifest. It assumes that the node can update
+// Pods in place.
 func EstimateDowntimes(changes []manifestdir.Change) []Downtime {
+	return EstimateNodeDowntimes(changes, nil)
+}
+
+// EstimateNodeDowntimes is like EstimateDowntimes, for a node that cannot update the files in inPlaceBlockers in place.
+func EstimateNodeDowntimes(changes []manifestdir.Change, inPlaceBlockers map[string]error) []Downtime {
 	var downtimes []Downtime
 	for _, change := range changes {
 		if !isRestart(change) {
 			continue
 		}
+		isInPlace := change.CanUpdateInPlace() && inPlaceBlockers[change.File] == nil
 		for _, server := range controlplane.Detect(change.Old.Pod) {
 			estimateShutdown, ok := shutdownEstimators[server.Name]
 			if !ok {
 				continue
 			}
 			d := Downtime{Pod: change.Pod(), Server: server.Name, Seconds: estimateShutdown(server, gracePeriodSeconds(change.Old.Pod))}
-			if server.Name == controlplane.Etcd && !change.CanUpdateInPlace() {
+			if server.Name == controlplane.Etcd && !isInPlace {
 				d.Seconds += mirrorPodDeletionSeconds
 			}
 			if newServer, ok := controlplane.Find(change.New.Pod, server.Name); ok {

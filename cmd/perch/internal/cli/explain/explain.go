@@ -20,6 +20,8 @@ type Change struct {
 	Restart bool   `json:"restarts"`
 	Reason  string `json:"why"`
 	Diff    string `json:"diff"`
+	// InPlaceBlocker is the reason why this node replaces the Pod although only its images change.
+	InPlaceBlocker string `json:"inPlaceBlocker,omitempty"`
 
 	// standby is true if the Pod is a stand-in that does not run after the change.
 	standby bool

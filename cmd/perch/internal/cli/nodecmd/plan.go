@@ -118,9 +118,12 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 		if change.New == nil && revision.Manifests.Of(change.File) != nil {
 			description.Reason = explain.StandInReason
 		}
+		if err := planned.InPlaceBlockers[change.File]; err != nil {
+			description.InPlaceBlocker = err.Error()
+		}
 		p.Changes = append(p.Changes, description)
 	}
-	p.Downtimes = explain.EstimateDowntimes(planned.Changes)
+	p.Downtimes = explain.EstimateNodeDowntimes(planned.Changes, planned.InPlaceBlockers)
 	return p
 }
 

@@ -104,6 +104,11 @@ func (p Preview) printText(width int, out io.Writer) error {
 	default:
 		printWrapped("No changes.")
 	}
+	for _, change := range p.Changes {
+		if change.InPlaceBlocker != "" {
+			printWrapped("Pod %s cannot be updated in place and is replaced: %s.", change.Pod, strings.TrimPrefix(change.InPlaceBlocker, "pod "+change.Pod+": "))
+		}
+	}
 	for _, downtime := range p.Downtimes {
 		printWrapped("Downtime: %s.", downtime)
 	}

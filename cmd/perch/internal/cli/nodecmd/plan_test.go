@@ -1,0 +1,46 @@
+package nodecmd
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+func TestPreview_ShowsDowntimeOfReplacement(t *testing.T) {
+	etcd := func(tag string) *render.Manifest {
+		m, err := render.Parse("etcd.yaml", []byte("apiVersion: v1\nkind: Pod\nmetadata: {name: etcd, namespace: kube-system}\n"+
+			"spec: {containers: [{name: etcd, image: 'registry.k8s.io/etcd:"+tag+"', command: [etcd]}]}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &m
+	}
+	changes := []manifestdir.Change{{Action: manifestdir.Replace, File: "etcd.yaml", Old: etcd("3.5.21-0"), New: etcd("3.5.26-0")}}
+	const downtime = "Downtime: etcd (and every API server that depends on it) is down for up to "
+	for name, test := range map[string]struct {
+		blockers map[string]error
+		want     string
+	}{
+		"in place": {want: "to stop: 0.\n" + downtime + "7 s"},
+		"replaced": {
+			blockers: map[string]error{"etcd.yaml": errors.New("pod kube-system/etcd: container etcd has not been created yet")},
+			want:     "Pod kube-system/etcd cannot be updated in place and is replaced: container etcd has not been created yet.\n" + downtime + "41 s",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var out strings.Builder
+			preview := newPreview("cp-1", state.Revision{}, rollout.Preview{Changes: changes, InPlaceBlockers: test.blockers})
+			if err := preview.printText(0, &out); err != nil {
+				t.Fatal(err)
+			}
+			if !strings.Contains(out.String(), test.want) {
+				t.Errorf("the output lacks %q:\n%s", test.want, out.String())
+			}
+		})
+	}
+}
