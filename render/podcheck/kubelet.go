@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation/field"
-	podutil "k8s.io/kubernetes/pkg/api/pod"
+	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/kubernetes/pkg/apis/core"
 	"k8s.io/kubernetes/pkg/apis/core/helper"
 	"k8s.io/kubernetes/pkg/apis/core/validation"
@@ -18,8 +18,8 @@ import (
 
 // validateAsKubelet runs the kubelet's validation on a decoded and defaulted Pod (pkg/kubelet/config/common.go,
 // starting at applyDefaults) and returns all problems. If withConfigMaps is true, it allows the same references as
-// CheckWithConfigMaps.
-func validateAsKubelet(pod *core.Pod, nodeName string, withConfigMaps bool) strictyaml.Problems {
+// CheckWithConfigMaps. A nil version selects the latest kubelet.
+func validateAsKubelet(pod *core.Pod, nodeName string, withConfigMaps bool, v *version.Version) strictyaml.Problems {
 	if pod.Name == "" {
 		// validateStrictRules reports the missing name. The kubelet also stops here.
 		return nil
@@ -27,7 +27,7 @@ func validateAsKubelet(pod *core.Pod, nodeName string, withConfigMaps bool) stri
 	// Every kubelet allows privileged containers (cmd/kubelet/app/server.go). Validation would reject them otherwise.
 	capabilities.Initialize(capabilities.Capabilities{AllowPrivileged: true})
 	applyStaticPodDefaults(pod, nodeName)
-	opts := podutil.GetValidationOptionsFromPodSpecAndMeta(&pod.Spec, nil, &pod.ObjectMeta, nil)
+	opts := validationOptions(pod, v)
 	return append(toProblems(validation.ValidatePodCreate(pod, opts)), checkAPIReferences(pod, withConfigMaps)...)
 }
 

@@ -32,7 +32,8 @@ type Kubelet struct {
 // kubelet that rejects a file also terminates the running Pod. Validate returns nil if Version cannot be parsed.
 //
 // It applies the rules of the latest kubelet with the feature gates of this version. Kubernetes puts new fields behind
-// feature gates and records the versions in which each gate is enabled (pkg/features/kube_features.go).
+// feature gates and records the versions in which each gate is enabled (pkg/features/kube_features.go). Kubelets
+// before 1.35 are stricter than their feature gates; see validationOptions and validateRemovedRules.
 func (k Kubelet) Validate(data []byte) (problems strictyaml.Problems) {
 	v, err := version.ParseMajorMinor(k.Version)
 	if err != nil {
@@ -47,7 +48,8 @@ func (k Kubelet) Validate(data []byte) (problems strictyaml.Problems) {
 		if err != nil {
 			return // Check reports decoding errors.
 		}
-		problems = validateAsKubelet(pod, "node", false)
+		problems = validateAsKubelet(pod, "node", false, v)
+		problems = append(problems, toProblems(k.validateRemovedRules(pod, v))...)
 		for _, field := range findIgnoredFields(text) {
 			if !slices.ContainsFunc(problems, func(p strictyaml.Problem) bool { return p.Field == field }) {
 				problems = append(problems, strictyaml.Problem{Field: field, Message: "is not supported by this kubelet, or its feature gate is disabled: the field would be ignored"})

@@ -16,7 +16,7 @@ func TestAnOlderKubeletHasItsOwnRules(t *testing.T) {
 		refuses  map[string]string // by version, what it says of which field
 	}{
 		"a container's own restartPolicy": {container("restartPolicy: OnFailure"), nil, map[string]string{"v1.34.3": "spec.containers[0].restartPolicy", "v1.35.4": "", "v1.37.2": ""}},
-		"with the feature turned on":      {container("restartPolicy: OnFailure"), map[string]bool{"ContainerRestartRules": true, "WasRemovedSince": true}, map[string]string{"v1.34.3": ""}},
+		"with the feature turned on":      {container("restartPolicy: OnFailure"), map[string]bool{"ContainerRestartRules": true, "WasRemovedSince": true}, map[string]string{"v1.34.3": "spec.containers[0].restartPolicy", "v1.35.4": ""}},
 		"with the feature turned off":     {container("restartPolicy: OnFailure"), map[string]bool{"ContainerRestartRules": false, "RestartAllContainersOnContainerExits": false}, map[string]string{"v1.35.4": "spec.containers[0].restartPolicy"}},
 		"a rule that restarts one":        {rules("Never", "Restart"), nil, map[string]string{"v1.34.3": "spec.containers[0].restartPolicy", "v1.35.4": ""}},
 		"a rule that restarts all":        {rules("Never", "RestartAllContainers"), nil, map[string]string{"v1.35.4": "spec.containers[0].restartPolicyRules[0].action", "v1.37.2": ""}},
