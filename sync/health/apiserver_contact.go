@@ -13,7 +13,8 @@ import (
 
 // A kubelet that starts while its API server is down starts new Pods, but does not terminate any until it has reached
 // the API server. Since Kubernetes 1.37, the Pods API reports this state. For older kubelets, perch records whether the
-// API server has been ready, during the kubelet's lifetime, for longer than the kubelet's retry interval.
+// API server in the kubelet's kubeconfig has been ready, during the kubelet's lifetime, for longer than the kubelet's
+// retry interval. A staticPodURL must have responded for as long.
 
 // minAPIServerUptime is how long an API server must be ready before the kubelet is assumed to have reached it. It
 // covers the maximum backoff of client-go's reflector (tools/cache/reflector.go: 30 seconds, doubled by jitter).
@@ -43,24 +44,24 @@ type contactRecord struct {
 // poll, because older kubelets do not report this, and it cannot be determined once the API server is down.
 func (n *Node) ObserveKubelet(ctx context.Context, installed render.Manifests) {
 	n.config.Heartbeat()
-	if !n.client.IsPodsAPISocketAbsent(ctx) {
-		// A kubelet with a Pods API reports this itself.
+	if !n.client.IsPodsAPISocketAbsent(ctx) && n.canReportInitializing(ctx) {
 		return
 	}
 	process, err := n.client.FindProcess()
 	if err != nil {
 		return
 	}
-	if !n.hasReachedAPIServer(process) {
-		url := n.apiServerURL(installed)
-		isReady := url != "" && checkAPIServerReady(ctx, url) == nil
-		if !n.recordAPIServerProbe(process, isReady, time.Now()) {
-			return
-		}
+	if !n.updateContact(ctx, process, installed) {
+		return
 	}
 	if err := n.saveContact(process); err != nil {
 		n.alert("failed to save the kubelet state file: %v", err)
 	}
+}
+
+// updateContact probes the kubelet's sources, unless it is known to have reached them, and reports whether it has.
+func (n *Node) updateContact(ctx context.Context, process kubelet.Process, installed render.Manifests) bool {
+	return n.hasReachedAPIServer(process) || n.recordAPIServerProbe(process, n.areSourcesAvailable(ctx, installed), time.Now())
 }
 
 // recordAPIServerProbe records one probe result and reports whether the process is now assumed to have reached its API
@@ -111,15 +112,8 @@ func (n *Node) saveContact(process kubelet.Process) error {
 	return err
 }
 
-// checkInitialized returns ErrKubeletInitializing if a kubelet without a Pods API may still be waiting for its API
-// server. That is the case if the readiness check failed with apiServerErr and the kubelet is not known to have reached
-// the API server earlier.
-func (n *Node) checkInitialized(apiServerErr error) error {
-	if apiServerErr == nil {
-		return nil
-	}
-	if process, err := n.client.FindProcess(); err == nil && n.hasReachedAPIServer(process) {
-		return nil
-	}
-	return ErrKubeletInitializing
+// hasRecordedContact reports whether the running kubelet is known to have reached its API server.
+func (n *Node) hasRecordedContact() bool {
+	process, err := n.client.FindProcess()
+	return err == nil && n.hasReachedAPIServer(process)
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
@@ -69,6 +71,10 @@ type Config struct {
 	// FileCheckFrequency is the interval at which the kubelet relists the manifest directory.
 	FileCheckFrequency time.Duration
 
+	// GetPod reads a Pod from the API server with the given kubeconfig. It is used for the readiness of normal Pods if
+	// the kubelet does not expose its Pods, and may be nil.
+	GetPod func(ctx context.Context, kubeconfig string, name types.NamespacedName) (*corev1.Pod, error)
+
 	// Alert is called once for each problem that needs an operator. It may be nil.
 	Alert func(message string)
 	// StopStuck enables stopping old sandboxes that the kubelet has lost track of. Otherwise they are only reported.
@@ -91,6 +97,8 @@ type Node struct {
 
 	// kubeconfigPath returns the path of the kubelet's kubeconfig, or an empty string. Tests replace it.
 	kubeconfigPath func() string
+	// kubeletVersion returns the version of the running kubelet. Tests replace it.
+	kubeletVersion func(context.Context) (string, error)
 
 	// nodeName holds the node name from the kubelet's Pods as a string. It overrides the configured name.
 	nodeName atomic.Value
@@ -123,6 +131,7 @@ func New(config Config) (*Node, error) {
 	}
 	n.client = client
 	n.kubeconfigPath = client.KubeconfigPath
+	n.kubeletVersion = client.Version
 	return n, nil
 }
 
@@ -143,10 +152,11 @@ var ErrKubeletInitializing = kubelet.ErrInitializing
 // neither the change nor its rollback could be verified.
 //
 // It returns ErrKubeletInitializing if the kubelet has not reached its API server since it started, or if that cannot
-// be established for a kubelet without a Pods API. It returns ErrNodeNameMismatch if the kubelet uses a different node
+// be established for a kubelet before 1.37. It returns ErrNodeNameMismatch if the kubelet uses a different node
 // name, and also fails while the node is shutting down.
 //
-// If Config.APIServer is empty, the API server's address is derived from the installed manifests.
+// If the kubelet's kubeconfig is unknown, its API server is taken to be Config.APIServer or the one among the installed
+// manifests.
 func (n *Node) CheckReachable(ctx context.Context, installed render.Manifests) error {
 	return n.addStaticPodURLHint(n.checkReachable(ctx, installed))
 }
@@ -179,8 +189,9 @@ func (n *Node) checkReachable(ctx context.Context, installed render.Manifests) e
 			return kubelet.WrapShutdownError(err)
 		}
 	}
-	if isLegacy {
-		return n.checkInitialized(checkAPIServerReady(ctx, n.apiServerURL(installed)))
+	n.config.Heartbeat()
+	if isLegacy || !n.canReportInitializing(ctx) {
+		return n.checkInitialized(ctx, installed, pods, sandboxes)
 	}
 	return nil
 }

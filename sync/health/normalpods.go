@@ -30,24 +30,28 @@ func (n *Node) InspectNormalPods(ctx context.Context, rule standin.Rule, isRepla
 	if facts.Active && !needsReadiness {
 		return facts, nil
 	}
-	pods, hasAPIPods, err := n.listKubeletPods(ctx)
+	view, err := n.inspectKubelet(ctx, containers)
 	if err != nil {
 		return standin.Observation{}, err
 	}
-	willRestart := len(containers) > 0 && hasAPIPods
+	willRestart := len(containers) > 0 && view.hasAPIPods
 	facts.Active = facts.Active || willRestart
+	if facts.Active && needsReadiness && !view.exposesPods {
+		facts.Ready, err = n.isReadyInAPIServer(ctx, containers)
+		return facts, err
+	}
 	if facts.Active {
-		facts.Ready = slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
+		facts.Ready = slices.ContainsFunc(view.pods, func(pod *corev1.Pod) bool {
 			return isNormalPod(pod, rule) && isReady(pod)
 		})
 		return facts, nil
 	}
-	if isReplaced && !hasAPIPods {
+	if isReplaced && !view.hasAPIPods {
 		n.removeExitedContainers(ctx, rule)
 	}
 	// A kubelet with a staticPodURL may be waiting for that URL instead.
-	waitsForAPIServer := !hasAPIPods && n.config.StaticPodURL == ""
-	facts.APIServerDown = waitsForAPIServer || n.checkKubeletAPIServer(ctx) != nil
+	waitsForAPIServer := view.isInitializing && n.config.StaticPodURL == ""
+	facts.APIServerDown = waitsForAPIServer || checkAPIServerReady(ctx, n.kubeletAPIServerURL()) != nil
 	return facts, nil
 }
 
@@ -112,23 +116,49 @@ func (n *Node) findSharedDirectory(ctx context.Context, rule standin.Rule, conta
 	return "", nil
 }
 
-// listKubeletPods returns the kubelet's Pods, and whether the kubelet has received Pods from its API server since it
-// started. Until it has, their containers may still be running, but the kubelet does not restart them.
-func (n *Node) listKubeletPods(ctx context.Context) (pods []*corev1.Pod, hasAPIPods bool, err error) {
+// kubeletView is the state of the kubelet that matters for normal Pods.
+type kubeletView struct {
+	pods []*corev1.Pod
+	// exposesPods is false if the kubelet has neither a Pods API nor an accessible /pods endpoint.
+	exposesPods bool
+	// hasAPIPods is true if the kubelet has received Pods from its API server since it started. Until it has, their
+	// containers may still be running, but the kubelet does not restart them.
+	hasAPIPods bool
+	// isInitializing is true if the kubelet itself reports that it is waiting for a source.
+	isInitializing bool
+}
+
+// inspectKubelet returns the kubelet's state. The containers are those of normal Pods.
+func (n *Node) inspectKubelet(ctx context.Context, containers []*criv1.Container) (kubeletView, error) {
 	pods, isLegacy, podsErr := n.client.DiscoverPods(ctx)
+	view := kubeletView{pods: pods, exposesPods: !isLegacy || podsErr == nil}
 	switch {
 	case isLegacy:
-		// If /pods is unavailable, the list is empty and no Pod counts as Ready.
 		if err := n.client.CheckHealthz(ctx); err != nil {
-			return nil, false, err
+			return kubeletView{}, err
 		}
-		return pods, n.checkInitialized(n.checkKubeletAPIServer(ctx)) == nil, nil
+		view.hasAPIPods = n.inferHasAPIPods(ctx, pods, containers)
 	case podsErr == nil:
-		return pods, true, nil
+		view.hasAPIPods = n.canReportInitializing(ctx) || n.inferHasAPIPods(ctx, pods, containers)
 	case kubelet.IsInitializing(podsErr):
-		return nil, false, nil
+		view.isInitializing = true
+	default:
+		return kubeletView{}, kubelet.WrapPodsAPIError(podsErr)
 	}
-	return nil, false, kubelet.WrapPodsAPIError(podsErr)
+	return view, nil
+}
+
+// inferHasAPIPods reports whether a kubelet before 1.37 has received Pods from its API server. A single response from
+// the API server is no evidence: it may have come through a stand-in, before the kubelet's next retry.
+func (n *Node) inferHasAPIPods(ctx context.Context, pods []*corev1.Pod, containers []*criv1.Container) bool {
+	if n.kubeletAPIServerURL() == "" || n.hasPodFromSource(kubelet.ConfigSourceAPI, pods, nil) {
+		return true
+	}
+	if slices.ContainsFunc(containers, func(c *criv1.Container) bool { return n.isAfterKubeletStart(c.CreatedAt) }) {
+		return true
+	}
+	process, err := n.client.FindProcess()
+	return err == nil && n.updateContact(ctx, process, nil)
 }
 
 // Pods returns all Pods that the kubelet lists, including those from the API server.

@@ -53,6 +53,10 @@ func (o *observer) beginObservation(ctx context.Context, n *Node, manifests rend
 		if o.watch.IsInitializing() {
 			return n.addStaticPodURLHint(ErrKubeletInitializing)
 		}
-		return n.addStaticPodURLHint(n.checkInitialized(o.checkAPIServer()))
+		if o.watch.Source() == kubelet.SourcePodsAPI && n.canReportInitializing(ctx) {
+			return nil
+		}
+		sandboxes, _ := n.client.ListReadySandboxes(ctx) // The sandboxes are optional evidence.
+		return n.addStaticPodURLHint(n.checkInitialized(ctx, manifests, nil, sandboxes))
 	})
 }

@@ -44,8 +44,12 @@ func (n *Node) listURLPods(ctx context.Context) (fromURL map[string]bool, hasRes
 		}
 	}
 	pods, err := n.client.ListPods(ctx)
-	// The Pods API rejects requests until the URL has responded.
-	hasResponded = err == nil
+	if err == nil && n.canReportInitializing(ctx) {
+		// The Pods API rejects requests until the URL has responded.
+		hasResponded = true
+	} else if !errors.Is(err, ErrKubeletInitializing) {
+		hasResponded = n.hasRecordedContact() || n.hasPodFromSource(kubelet.ConfigSourceURL, nil, sandboxes)
+	}
 	if err != nil {
 		pods, _ = n.client.PollPods(ctx)
 	}

@@ -206,6 +206,7 @@ func newTestNode(t *testing.T, k *fakeKubelet, r *runtime, config Config) *Node 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Close() }) //nolint:errcheck // the test is over
+	n.kubeletVersion = func(context.Context) (string, error) { return "v1.37.2", nil }
 	n.client.PollTimeout, n.limits.meterTimeout = long, long
 	return n
 }

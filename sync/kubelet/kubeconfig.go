@@ -38,7 +38,8 @@ func kubeconfigFlag(instance Instance) string {
 	return file
 }
 
-// ServerFromKubeconfig returns the server URL of a kubeconfig's current context, or an empty string if there is none.
+// ServerFromKubeconfig returns the server URL of a kubeconfig's current context, or an empty string if there is none
+// or if the kubelet reaches it through a proxy, so that a direct request would prove nothing.
 func ServerFromKubeconfig(kubeconfig []byte) string {
 	var file struct {
 		CurrentContext string `json:"current-context"`
@@ -48,7 +49,10 @@ func ServerFromKubeconfig(kubeconfig []byte) string {
 		}
 		Clusters []struct {
 			Name    string
-			Cluster struct{ Server string }
+			Cluster struct {
+				Server   string
+				ProxyURL string `json:"proxy-url"`
+			}
 		}
 	}
 	if yaml.Unmarshal(kubeconfig, &file) != nil {
@@ -56,7 +60,8 @@ func ServerFromKubeconfig(kubeconfig []byte) string {
 	}
 	for _, entry := range file.Contexts {
 		for _, cluster := range file.Clusters {
-			if entry.Name == file.CurrentContext && cluster.Name == entry.Context.Cluster {
+			isCurrent := entry.Name == file.CurrentContext && cluster.Name == entry.Context.Cluster
+			if isCurrent && cluster.Cluster.ProxyURL == "" {
 				return strings.TrimSuffix(cluster.Cluster.Server, "/")
 			}
 		}

@@ -47,3 +47,11 @@ func TestTheKubeconfigOfARunningKubelet(t *testing.T) {
 		}
 	}
 }
+
+func TestServerFromKubeconfig_IgnoresServerBehindProxy(t *testing.T) {
+	const kubeconfig = `{current-context: a, contexts: [{name: a, context: {cluster: b}}],
+clusters: [{name: b, cluster: {server: "https://api.test", proxy-url: "http://proxy.test"}}]}`
+	if got := ServerFromKubeconfig([]byte("---\n" + kubeconfig)); got != "" {
+		t.Errorf("got %q, want no server", got)
+	}
+}
