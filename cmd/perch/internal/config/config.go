@@ -95,6 +95,8 @@ type Kubelet struct {
 
 	// FileCheckInterval is the kubelet's fileCheckFrequency.
 	FileCheckInterval time.Duration `json:"-"`
+	// CertDir is the kubelet's --cert-dir, in which it rotates its client certificate.
+	CertDir string `json:"-"`
 	// Rules holds the kubelet's settings for admitting Pods and pulling images.
 	Rules PodRules `json:"-"`
 	// Kubeconfig is the path of the kubelet's kubeconfig. It is empty if the kubelet runs standalone, and nil if the

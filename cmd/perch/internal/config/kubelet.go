@@ -74,6 +74,8 @@ func (c *AgentConfiguration) applyKubeletSettings(flags kubeletFlags, isRunning 
 	setDefault(&c.Kubelet.StaticPodPath, makeAbsolute(file.StaticPodPath, flags.workingDir))
 	setDefault(&c.Kubelet.RootDir, flags.resolvePath("root-dir"))
 	setDefault(&c.Kubelet.RootDir, "/var/lib/kubelet")
+	// The default does not follow --root-dir (cmd/kubelet/app/options/options.go, NewKubeletFlags).
+	c.Kubelet.CertDir = cmp.Or(flags.resolvePath("cert-dir"), "/var/lib/kubelet/pki")
 	setDefault(&c.Kubelet.Healthz, resolveHealthzURL(file, flags))
 	if c.Kubelet.Healthz == "" && c.Health.Mode != HealthNone {
 		problems.Add("kubelet.healthz", "the kubelet's healthzPort is 0, so its health cannot be checked; "+

@@ -179,3 +179,16 @@ func TestAKubeletIsFoundByItsNameWhereNothingElseSaysWhereItIs(t *testing.T) {
 		t.Errorf("%q, %q, %v", c.Node.Name, c.Kubelet.StaticPodPath, err)
 	}
 }
+
+func TestLoad_CertDirDoesNotFollowRootDir(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--root-dir=/data/kubelet":                      "/var/lib/kubelet/pki",
+		"--root-dir=/data/kubelet --cert-dir=/data/pki": "/data/pki",
+	} {
+		c, _, err := loadWith(t, "source: {url: /x}\nkubelet: {flags: [FILES/flags], config: FILES/config.yaml, healthz: 'http://127.0.0.1:1/'}\n",
+			map[string]string{"flags": "A=" + flags, "config.yaml": kubeadmKubelet})
+		if err != nil || c.Kubelet.CertDir != want {
+			t.Errorf("%s: got %q, %v; want %q", flags, c.Kubelet.CertDir, err, want)
+		}
+	}
+}
