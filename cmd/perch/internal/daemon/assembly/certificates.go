@@ -21,7 +21,7 @@ const certificateCheckInterval = 10 * time.Minute
 func listCertificates(c config.AgentConfiguration, pods render.Manifests) []certificates.Certificate {
 	kubeconfig, _ := secretfile.ResolvePath(c.Kubernetes.Kubeconfig) // An error means that there is no kubeconfig.
 	// The kubelet rotates its client certificate in this file.
-	kubeletCertificate := filepath.Join(c.Kubelet.RootDir, "pki", "kubelet-client-current.pem")
+	kubeletCertificate := filepath.Join(c.Kubelet.CertDir, "kubelet-client-current.pem")
 	return certificates.Find(pods,
 		certificates.ExtraFile{UsedBy: "kubelet", File: kubeletCertificate},
 		certificates.ExtraFile{UsedBy: "perch", File: kubeconfig})

@@ -70,6 +70,7 @@ func (n *Node) openKubelet(r *rollout.Rollout) (Kubelet, error) {
 	healthConfig := HealthConfig(n.config)
 	healthConfig.Alert = func(message string) { n.options.Log.Error(message) }
 	healthConfig.Heartbeat = n.heartbeat
+	healthConfig.GetPod = fleet.NodePods{Node: n.config.Node.Name, Version: n.options.Version}.Get
 	node, err := health.New(healthConfig)
 	if err != nil {
 		return nil, err
