@@ -23,6 +23,9 @@ func TestAnUpgradeAndAJoinAsTheyAreWritten(t *testing.T) {
 	u := newUpgraded(t, "cp-1")
 	u.installsAddons()
 	blocks := u.page("operations.md", "Upgrade Kubernetes by a minor version", 4)
+	if testing.Short() {
+		return // The smoke size ends before the upgrade.
+	}
 	u.upgradesEtcd(u.types(blocks[0]))
 	u.upgradesControlPlane(blocks[1])
 	u.upgradesAddons(blocks[2])

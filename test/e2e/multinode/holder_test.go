@@ -53,9 +53,11 @@ var faults = []fault{
 // the end all run what Git says.
 func (w *world) holderFails(t *testing.T) {
 	for _, f := range faults {
-		for _, p := range []phase{asks, forward, back, landed} {
-			t.Run(f.name+" while it "+string(p), func(t *testing.T) { w.strikes(t, f, p) })
-		}
+		t.Run(f.name, func(t *testing.T) {
+			for _, p := range []phase{asks, forward, back, landed} {
+				t.Run(string(p), func(t *testing.T) { w.strikes(t, f, p) })
+			}
+		})
 	}
 }
 
