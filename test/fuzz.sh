@@ -10,10 +10,9 @@ parallel=${PARALLEL:-$(getconf _NPROCESSORS_ONLN)}
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 
-# targets lists "package target": go test -list names the targets of a package and then, on a line that begins with ok, it.
+# targets prints the package and the name of each target. Unlike go test -list, it compiles nothing.
 targets() {
-  go test -list '^Fuzz' ./... >"$log" || { cat "$log" >&2; return 1; }
-  awk '/^Fuzz/ {names[++n] = $1} /^ok/ {for (i = 1; i <= n; i++) print $2, names[i]; n = 0}' "$log"
+  git grep --untracked -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's#^(.*)/[^/]+:func #./\1 #'
 }
 
 found=0 ran=0
@@ -26,7 +25,7 @@ while read -r package target; do
     verdict=FOUND
     found=$((found + 1))
   }
-  printf '%-5s %-18s %s, %s\n' "$verdict" "$target" "${package#*/*/*/}" "$(grep -ao 'elapsed: .*' "$log" | tail -1 | sed 's, ([0-9]*/sec),,')"
+  printf '%-5s %-18s %s, %s\n' "$verdict" "$target" "$package" "$(grep -ao 'elapsed: .*' "$log" | tail -1 | sed 's, ([0-9]*/sec),,')"
   [ "$verdict" = ok ] || grep -av '^fuzz: elapsed\|^# Warning' "$log" | tail -n 60
 done <<<"$list"
 [ "$ran" -gt 0 ] || { echo "no fuzz target matches $only" >&2; exit 1; }

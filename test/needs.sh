@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes sure that a machine has what a part of the tests needs, before anything is compiled. As root on Debian it installs what is missing, and says so.
-# Usage: needs.sh demo|test|e2e|package|ci...   each of them needs more than the one before
+# Usage: needs.sh demo|test|e2e|package|ci|lint   Each part except lint includes the ones before it.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin # where sshd is, whoever asks
 
@@ -10,11 +10,16 @@ declare -A needs=(
   [test]='sshd=openssh-server ssh=openssh-client gpg=gnupg curl openssl prometheus promtool=prometheus prometheus-node-exporter man=man-db'
   [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client'
   [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg'
-  [ci]='gcc lintian rpmlint cpio'
+  [ci]='gcc lintian rpmlint cpio shellcheck'
+  [lint]='git shellcheck'
 )
 parts=(demo test e2e package ci)
 
-[ $# = 1 ] && [ -n "${needs[$1]:-}" ] || { echo "usage: needs.sh ${parts[*]}" >&2; exit 2; }
+[ $# = 1 ] && [ -n "${needs[$1]:-}" ] || { echo "usage: needs.sh ${parts[*]} lint" >&2; exit 2; }
+case $1 in
+  lint) parts=(lint) ;;
+  e2e | package) [ "$(id -u)" = 0 ] || { echo 'these tests start a kubelet and a container runtime: run them as root' >&2; exit 1; } ;;
+esac
 missing=()
 for part in "${parts[@]}"; do
   for need in ${needs[$part]}; do

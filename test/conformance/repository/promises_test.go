@@ -7,19 +7,20 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/test/framework/suites"
 )
 
-// releaseOnly are the build tags of tests that .ci/run runs in part, or not at all.
-var releaseOnly = regexp.MustCompile(`(?m)^//go:build (scale|bench|experiment|e2efleet|e2ekubeadm)$`)
+var (
+	// suiteTag matches the build tags of the tests that run in shards instead of in `make test`.
+	suiteTag     = regexp.MustCompile(`(?m)^//go:build (e2e\w*|packages?|bench|crash|soak|scale)$`)
+	topLevelTest = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+)
 
 // Every promise of docs/guarantees.md names tests that there are, and one at least that each change has to pass.
 func TestEachPromiseIsHeldByATestThatEachChangePasses(t *testing.T) {
 	each, release := testCode(t)
 	page, err := os.ReadFile("../../../docs/guarantees.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	run, err := os.ReadFile("../../../.ci/run")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +38,7 @@ func TestEachPromiseIsHeldByATestThatEachChangePasses(t *testing.T) {
 			case strings.ContainsAny(name, "/.") || strings.ToLower(name) == name:
 				passed = passed || isThere(t, name)
 			case declares(each, name):
-				passed = passed || !strings.Contains(string(run), "'"+name+"'") // it leaves that one out
+				passed = true
 			case !declares(release, name):
 				t.Errorf("%s: there is no test %s", columns[1], name)
 			}
@@ -72,24 +73,42 @@ func isThere(t *testing.T, name string) bool {
 	return !strings.HasPrefix(name, "test/")
 }
 
-// testCode is all code of tests: of those that run before each change, and of those that only a release has to pass.
+// testCode returns the code of the tests that run for each change, and the code of all tests. The former omits the
+// declarations of the top-level tests that are not in the quick set, and the files that contain only such tests.
 func testCode(t *testing.T) (each, release string) {
 	t.Helper()
-	var first, second strings.Builder
-	err := filepath.WalkDir("../../..", func(path string, entry fs.DirEntry, err error) error {
+	var quick, all strings.Builder
+	root := os.DirFS("../../..")
+	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || !strings.HasSuffix(path, "_test.go") {
 			return err
 		}
-		code, err := os.ReadFile(path)
-		if releaseOnly.Match(code) {
-			second.Write(code)
-		} else {
-			first.Write(code)
-		}
+		code, err := fs.ReadFile(root, path)
+		all.Write(code)
+		quick.WriteString(quickCode(filepath.Dir(path), string(code)))
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return first.String(), second.String()
+	return quick.String(), all.String()
+}
+
+func quickCode(dir, code string) string {
+	tag := suiteTag.FindStringSubmatch(code)
+	if tag == nil {
+		return code
+	}
+	tests := topLevelTest.FindAllStringSubmatch(code, -1)
+	omitted := 0
+	for _, test := range tests {
+		if !suites.IsQuick(dir, tag[1], test[1]) {
+			code = strings.Replace(code, test[0], "", 1)
+			omitted++
+		}
+	}
+	if omitted > 0 && omitted == len(tests) {
+		return ""
+	}
+	return code
 }

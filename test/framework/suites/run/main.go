@@ -1,0 +1,60 @@
+// Command run runs the shards of the test suites that its arguments name, or all of them. The Makefile calls it, and sets
+// the environment that the tests expect.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/perch-gitops/perch/test/framework/suites"
+)
+
+func main() {
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run() error {
+	runner := suites.Runner{Table: suites.Table(), Out: os.Stdout}
+	size := flag.String("size", "full", "the size of the shards: full, quick or smoke")
+	skip := flag.String("skip", "", "omit the shards that match these space-separated `patterns`")
+	rotate := flag.Int("rotate", 0, "also run this `number` of other shards at smoke size, chosen by the commit")
+	list := flag.Bool("list", false, "print the shards and their commands instead of running them")
+	flag.StringVar(&runner.Args, "args", "", "append these `flags` to each command, and record no results")
+	flag.BoolVar(&runner.Resume, "resume", false, "omit the shards that have already passed on this commit")
+	flag.BoolVar(&runner.Verbose, "v", false, "print the log of each shard")
+	flag.Parse()
+	selection := suites.Selection{Size: suites.Size(*size), Shards: flag.Args(), Skip: strings.Fields(*skip), Rotate: *rotate}
+
+	var err error
+	if runner.Root, err = git("rev-parse", "--show-toplevel"); err != nil {
+		return err
+	}
+	if runner.Commit, err = git("describe", "--always", "--dirty", "--abbrev=40", "--exclude=*"); err != nil {
+		return err
+	}
+	if *list {
+		return runner.List(selection)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	return runner.Run(ctx, selection)
+}
+
+func git(args ...string) (string, error) {
+	cmd := exec.Command("git", args...)
+	cmd.Stderr = os.Stderr
+	output, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("git %s: %w", args[0], err)
+	}
+	return strings.TrimSpace(string(output)), nil
+}

@@ -1,0 +1,177 @@
+package suites
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func newRunner(t *testing.T, table ...Shard) Runner {
+	t.Helper()
+	return Runner{Table: table, Root: t.TempDir(), Commit: "first", Out: t.Output()}
+}
+
+func scriptShard(name, command string) Shard {
+	return Shard{Name: name, kind: script, full: variant{args: command}, smoke: variant{args: command}}
+}
+
+func readFile(t *testing.T, elements ...string) string {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(elements...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+func TestRunner_ContinuesAndResumes(t *testing.T) {
+	r := newRunner(t, scriptShard("bad", "echo bad >>ran; false"), scriptShard("good", "echo good >>ran"))
+	r.Resume = true
+	for _, step := range []struct {
+		commit string
+		size   Size
+		want   string
+	}{
+		{"first", Full, "bad\ngood\n"},
+		{"first", Full, "bad\n"},
+		{"first", Smoke, "bad\ngood\n"},
+		{"second", Full, "bad\ngood\n"},
+	} {
+		r.Commit = step.commit
+		if err := r.Run(t.Context(), Selection{Size: step.size}); err == nil || !strings.Contains(err.Error(), "shard bad failed") {
+			t.Errorf("%+v: got error %v", step, err)
+		}
+		if got := readFile(t, r.Root, "ran"); got != step.want {
+			t.Errorf("%+v: ran %q", step, got)
+		}
+		if err := os.Remove(filepath.Join(r.Root, "ran")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if results := readFile(t, r.resultsFile()); !strings.HasPrefix(results, "first\tbad\tfull\tFAIL\t") || !strings.Contains(results, "second\tgood\tfull\tPASS\t") {
+		t.Errorf("got results:\n%s", results)
+	}
+	r.Commit = "second-dirty"
+	if err := r.Run(t.Context(), Selection{Size: Full, Shards: []string{"good"}}); err == nil {
+		t.Error("resumed with uncommitted changes")
+	}
+}
+
+const exampleTests = `package example
+
+import "testing"
+
+func run(t *testing.T, names ...string) {
+	for _, name := range names {
+		t.Run(name, func(t *testing.T) { t.Log("ran", t.Name()) })
+	}
+}
+
+` + `func TestStory(t *testing.T) {
+	run(t, "a", "a b", "new")
+	t.Run("group", func(t *testing.T) { run(t, "x", "y") })
+}
+
+` + `func TestSkipped(t *testing.T) { t.Skip() }
+
+` + `func BenchmarkStory(b *testing.B) {
+	b.Run("a", func(b *testing.B) { println("output before the result") })
+}
+`
+
+func TestRunner_SelectsGoTests(t *testing.T) {
+	shard := func(name string, kind kind, tests ...string) Shard {
+		return Shard{Name: name, kind: kind, module: ".", packages: []string{"."}, tests: tests}
+	}
+	r := newRunner(t,
+		shard("part", goTest, "TestStory/a", "TestStory/group/x"), shard("rest", goTest, "TestStory"),
+		shard("bench", benchmark, "BenchmarkStory"), shard("no-bench", benchmark, "BenchmarkStory/b"),
+		shard("no-subtest", goTest, "TestStory/gone"), shard("skipped", goTest, "TestSkipped"))
+	for name, text := range map[string]string{"go.mod": "module example\n", "example_test.go": exampleTests} {
+		if err := os.WriteFile(filepath.Join(r.Root, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	t.Run("each subtest runs in exactly one shard", func(t *testing.T) {
+		if err := r.Run(t.Context(), Selection{Size: Full, Shards: []string{"part", "rest", "bench"}}); err != nil {
+			t.Fatal(err)
+		}
+		for name, want := range map[string][]string{"part": {"a", "group/x"}, "rest": {"a_b", "new", "group/y"}} {
+			var got []string
+			for line := range strings.Lines(readFile(t, r.Root, outputDir, name+".full.log")) {
+				if _, subtest, ok := strings.Cut(line, ": ran TestStory/"); ok {
+					got = append(got, strings.TrimSpace(subtest))
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("shard %s ran %v, want %v", name, got, want)
+			}
+		}
+	})
+	for _, name := range []string{"no-bench", "no-subtest", "skipped"} {
+		t.Run("a test that does not run fails the shard "+name, func(t *testing.T) {
+			err := r.Run(t.Context(), Selection{Size: Full, Shards: []string{name}})
+			if err == nil || !strings.Contains(err.Error(), "selected tests did not run") {
+				t.Errorf("got error %v", err)
+			}
+		})
+	}
+}
+
+func TestRunner_SharesTheMachine(t *testing.T) {
+	cpuBound := job{}
+	node := job{variant: variant{nodes: 1}}
+	cluster := job{variant: variant{nodes: maxNodes}}
+	measurement := job{variant: variant{nodes: 1, exclusive: true}}
+	for name, test := range map[string]struct {
+		next, running job
+		want          bool
+	}{
+		"two nodes":                  {node, node, true},
+		"a CPU-bound job and nodes":  {cpuBound, cluster, true},
+		"two CPU-bound jobs":         {cpuBound, cpuBound, false},
+		"a node beside a cluster":    {node, cluster, false},
+		"a measurement beside a job": {measurement, cpuBound, false},
+		"a job beside a measurement": {cpuBound, measurement, false},
+	} {
+		if got := canStart(test.next, []job{test.running}); got != test.want {
+			t.Errorf("%s: got %t, want %t", name, got, test.want)
+		}
+	}
+}
+
+func TestSelection_RejectsEmptySelections(t *testing.T) {
+	for _, selection := range []Selection{
+		{Size: "small"},
+		{Size: Full, Shards: []string{"node-*", "misspelled"}},
+		{Size: Full, Skip: []string{"misspelled"}},
+		{Size: Quick, Shards: []string{"fuzz-*"}},
+	} {
+		if _, err := selection.jobs(Table(), ""); err == nil {
+			t.Errorf("%+v was accepted", selection)
+		}
+	}
+}
+
+func TestSelection_RotatesThroughAllShards(t *testing.T) {
+	table := Table()
+	seen := map[string]bool{}
+	for commit := range 200 {
+		jobs, err := Selection{Size: Quick, Rotate: 3}.jobs(table, fmt.Sprint(commit))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, j := range jobs {
+			seen[j.Name] = true
+		}
+	}
+	for _, shard := range table {
+		if !seen[shard.Name] {
+			t.Errorf("no commit runs shard %s", shard.Name)
+		}
+	}
+}

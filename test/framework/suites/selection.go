@@ -1,0 +1,89 @@
+package suites
+
+import (
+	"fmt"
+	"hash/crc32"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Selection chooses shards and their size.
+type Selection struct {
+	Size Size
+
+	// Shards and Skip hold shell patterns of shard names. If Shards is empty, all shards that have the size are selected.
+	Shards, Skip []string
+
+	// Rotate is the number of shards without a quick size that are added at smoke size. The commit determines which.
+	Rotate int
+}
+
+// jobs returns the selected jobs in the order of the table, followed by the rotating ones.
+func (s Selection) jobs(table []Shard, commit string) ([]job, error) {
+	if !slices.Contains([]Size{Full, Quick, Smoke}, s.Size) {
+		return nil, fmt.Errorf("unknown size %q: use full, quick or smoke", s.Size)
+	}
+	for _, glob := range slices.Concat(s.Shards, s.Skip) {
+		if !slices.ContainsFunc(table, func(shard Shard) bool { return matchesAny([]string{glob}, shard.Name) }) {
+			return nil, fmt.Errorf("no shard matches %q", glob)
+		}
+	}
+	var jobs []job
+	for _, shard := range table {
+		hasSize := s.Size != Quick || shard.quick != nil
+		isSelected := len(s.Shards) == 0 || matchesAny(s.Shards, shard.Name)
+		if hasSize && isSelected && !matchesAny(s.Skip, shard.Name) {
+			jobs = append(jobs, newJob(table, shard, s.Size))
+		}
+	}
+	if len(jobs) == 0 {
+		return nil, fmt.Errorf("no selected shard has the size %s", s.Size)
+	}
+	for _, shard := range rotatingShards(table, commit, s.Rotate) {
+		jobs = append(jobs, newJob(table, shard, Smoke))
+	}
+	return jobs, nil
+}
+
+// rotatingShards returns count shards that have no quick size. They are spread evenly over the table, so that no commit
+// gets several of the slow cluster shards.
+func rotatingShards(table []Shard, commit string, count int) []Shard {
+	candidates := slices.DeleteFunc(slices.Clone(table), func(shard Shard) bool { return shard.quick != nil })
+	count = min(count, len(candidates))
+	first := int(crc32.ChecksumIEEE([]byte(commit)) >> 1)
+	var shards []Shard
+	for i := range count {
+		shards = append(shards, candidates[(first+i*len(candidates)/count)%len(candidates)])
+	}
+	return shards
+}
+
+func matchesAny(globs []string, name string) bool {
+	return slices.ContainsFunc(globs, func(glob string) bool {
+		matches, err := path.Match(glob, name)
+		return err == nil && matches
+	})
+}
+
+// IsQuick reports whether the quick set runs at least a part of a top-level test. The directory of the test's package is
+// relative to the repository root, and tag is the build tag of its file.
+func IsQuick(dir, tag, test string) bool {
+	table := Table()
+	return slices.ContainsFunc(table, func(shard Shard) bool {
+		if shard.quick == nil || shard.tag != tag || !slices.Contains(shard.dirs(), dir) {
+			return false
+		}
+		run := newJob(table, shard, Quick).run
+		return len(run) == 0 || slices.ContainsFunc(run, func(name string) bool { return strings.HasPrefix(name+"/", test+"/") })
+	})
+}
+
+// dirs returns the directories of the shard's packages, relative to the repository root.
+func (s Shard) dirs() []string {
+	var dirs []string
+	for _, dir := range s.packages {
+		dirs = append(dirs, path.Join(s.module, dir))
+	}
+	return dirs
+}

@@ -1,0 +1,140 @@
+package suites
+
+import (
+	"go/build"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const repositoryRoot = "../../.."
+
+// sourceTest is a top-level test, benchmark or fuzz target in the repository.
+type sourceTest struct {
+	dir, file, name string
+}
+
+// isBuiltWith reports whether the test's file is compiled with a build tag, which may be empty.
+func (s sourceTest) isBuiltWith(t *testing.T, tag string) bool {
+	t.Helper()
+	context := build.Default
+	context.BuildTags = strings.Fields(tag)
+	matches, err := context.MatchFile(filepath.Join(repositoryRoot, s.dir), s.file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return matches
+}
+
+// isAvailableTo reports whether a shard's command can run the test.
+func (s sourceTest) isAvailableTo(t *testing.T, shard Shard) bool {
+	t.Helper()
+	switch {
+	case strings.HasPrefix(s.name, "Fuzz"):
+		return shard.kind == fuzzer
+	case strings.HasPrefix(s.name, "Benchmark") != (shard.kind == benchmark):
+		return false
+	}
+	return slices.Contains(shard.dirs(), s.dir) && s.isBuiltWith(t, shard.tag)
+}
+
+// readSources returns all tests of the repository, and the test code of each directory.
+func readSources(t *testing.T) ([]sourceTest, map[string]string) {
+	t.Helper()
+	declaration := regexp.MustCompile(`(?m)^func ((?:Test|Benchmark|Fuzz)\w*)\(\w+ \*testing\.[TBF]\)`)
+	var tests []sourceTest
+	code := map[string]string{}
+	root := os.DirFS(repositoryRoot)
+	err := fs.WalkDir(root, ".", func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(file, "_test.go") {
+			return err
+		}
+		text, err := fs.ReadFile(root, file)
+		code[path.Dir(file)] += string(text)
+		for _, match := range declaration.FindAllSubmatch(text, -1) {
+			tests = append(tests, sourceTest{dir: path.Dir(file), file: path.Base(file), name: string(match[1])})
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tests, code
+}
+
+// A shard that lists a top-level test runs all subtests that no other shard lists. Requiring such a shard for every test
+// therefore covers all subtests too, including those with computed names.
+func TestTable_CoversEveryTest(t *testing.T) {
+	tests, _ := readSources(t)
+	checked := 0
+	for _, test := range tests {
+		if !strings.HasPrefix(test.name, "Fuzz") && test.isBuiltWith(t, "") {
+			continue // `make test` runs it.
+		}
+		checked++
+		isCovered := slices.ContainsFunc(Table(), func(shard Shard) bool {
+			isListed := len(shard.tests) == 0 || slices.Contains(shard.tests, test.name)
+			return isListed && len(shard.full.tests) == 0 && test.isAvailableTo(t, shard)
+		})
+		if !isCovered {
+			t.Errorf("%s in %s belongs to no shard: add it to test/framework/suites/table.go", test.name, test.dir)
+		}
+	}
+	if checked < 100 {
+		t.Errorf("found only %d tests that need a shard", checked)
+	}
+}
+
+// The runner also fails when a name matches nothing. This test detects a renamed test without running its shard.
+func TestTable_NamesExistingTests(t *testing.T) {
+	tests, code := readSources(t)
+	for _, shard := range Table() {
+		names := slices.Concat(shard.tests, shard.smoke.tests)
+		if shard.quick != nil {
+			names = append(names, shard.quick.tests...)
+		}
+		for _, name := range names {
+			elements := strings.Split(name, "/")
+			index := slices.IndexFunc(tests, func(test sourceTest) bool { return test.name == elements[0] && test.isAvailableTo(t, shard) })
+			if index < 0 {
+				t.Errorf("shard %s: test %s does not exist", shard.Name, elements[0])
+				continue
+			}
+			literals := strings.ReplaceAll(code[tests[index].dir], " ", "_")
+			for _, subtest := range elements[1:] {
+				if !strings.Contains(literals, `"`+subtest+`"`) {
+					t.Errorf("shard %s: subtest %s of %s does not exist", shard.Name, subtest, name)
+				}
+			}
+		}
+		for _, dir := range shard.dirs() {
+			if code[dir] == "" {
+				t.Errorf("shard %s: %s has no tests", shard.Name, dir)
+			}
+		}
+	}
+}
+
+func TestTable_ShardsCanStart(t *testing.T) {
+	for _, size := range []Size{Full, Quick, Smoke} {
+		jobs, err := Selection{Size: size}.jobs(Table(), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		seen := map[string]bool{}
+		for _, j := range jobs {
+			if seen[j.Name] {
+				t.Errorf("two shards are named %s", j.Name)
+			}
+			seen[j.Name] = true
+			if !canStart(j, nil) {
+				t.Errorf("%s needs more than %d nodes", j.id(), maxNodes)
+			}
+		}
+	}
+}
