@@ -25,7 +25,7 @@ install_golangci_lint() {
 check_script() {
   local script=$1 findings old_lines
   findings=$(shellcheck --format=gcc "$script") && return
-  [ -n "$findings" ] || return 1 # shellcheck itself failed.
+  [ -n "$findings" ] || return 1 # The tool itself failed.
   # git blame follows renames, and marks the lines that the baseline already had with "^".
   old_lines=$(git blame -s "$baseline.." -- "$script" 2>/dev/null | awk '/^\^/ {printf " %d ", NR}') || true
   awk -F: -v old="$old_lines" '!index(old, " " $2 " ") {print; found = 1} END {exit found}' <<<"$findings"
