@@ -169,7 +169,7 @@ func writePack(ctx context.Context, from *filesystem.Storage, objects *objectWal
 	sum := sha1.New()
 	// The output is a pipe and most writes are only a few bytes long, so they are buffered.
 	w := bufio.NewWriterSize(io.MultiWriter(out, sum), 64<<10)
-	header := binary.BigEndian.AppendUint32([]byte("PACK\x00\x00\x00\x02"), uint32(len(objects.hashes)))
+	header := binary.BigEndian.AppendUint32([]byte("PACK\x00\x00\x00\x02"), uint32(len(objects.hashes))) //nolint:gosec // The pack format stores the count in 32 bits.
 	if _, err := w.Write(header); err != nil {
 		return err
 	}
@@ -216,7 +216,7 @@ func writePackObject(from *filesystem.Storage, h plumbing.Hash, written map[plum
 	}
 	// The header holds the type in bits 4 to 6 of the first byte. The size is little-endian, with 4 bits in the first
 	// byte and 7 bits in each following byte.
-	size := uint64(o.Size())
+	size := uint64(o.Size()) //nolint:gosec // A size is not negative.
 	kind := o.Type()
 	if !base.IsZero() {
 		kind = plumbing.REFDeltaObject

@@ -62,8 +62,7 @@ func (c *cache) hasTip(tip, current plumbing.Hash) (bool, error) {
 	}
 	peeled, err := c.peel(tip)
 	if err != nil {
-		// The caller runs checkTree next, which reports the error.
-		return true, nil
+		return true, nil //nolint:nilerr // The caller runs checkTree next, which reports the error.
 	}
 	return c.hasCommitWithTree(peeled.commit)
 }

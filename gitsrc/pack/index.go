@@ -47,15 +47,15 @@ func (p *Pack) writeIndex(w io.Writer, minLargeOffset int64) error {
 	for _, i := range p.hashOrder {
 		offset := p.objects.at(i).offset
 		if offset < minLargeOffset {
-			writeUint32(uint32(offset))
+			writeUint32(uint32(offset)) //nolint:gosec // The offset is below 2^31.
 			continue
 		}
-		writeUint32(1<<31 | uint32(len(largeOffsets)))
+		writeUint32(1<<31 | uint32(len(largeOffsets))) //nolint:gosec // Object indexes fit into 31 bits.
 		largeOffsets = append(largeOffsets, offset)
 	}
 	for _, offset := range largeOffsets {
-		writeUint32(uint32(offset >> 32))
-		writeUint32(uint32(offset))
+		writeUint32(uint32(offset >> 32)) //nolint:gosec // This is the high half.
+		writeUint32(uint32(offset))       //nolint:gosec // This is the low half.
 	}
 	write(p.Hash[:])
 	write(sum.Sum(nil))

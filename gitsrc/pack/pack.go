@@ -132,7 +132,7 @@ func (p *Pack) receiveObject(s *stream, in *inflater, hash *objectHasher) error 
 		o.base = base
 		err = p.receiveDelta(s, in, head.size)
 	case plumbing.REFDeltaObject:
-		p.refDeltas = append(p.refDeltas, refDeltaEntry{head.base, int32(p.objects.n)})
+		p.refDeltas = append(p.refDeltas, refDeltaEntry{head.base, int32(p.objects.n)}) //nolint:gosec // Object indexes fit into 31 bits.
 		err = p.receiveDelta(s, in, head.size)
 	default:
 		hash.start(head.kind, head.size)

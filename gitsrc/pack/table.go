@@ -51,7 +51,7 @@ func (t *objectTable) add(o object) {
 }
 
 func (t *objectTable) at(i int32) *object {
-	return &t.chunks[uint32(i)/objectsPerChunk][uint32(i)%objectsPerChunk]
+	return &t.chunks[uint32(i)/objectsPerChunk][uint32(i)%objectsPerChunk] //nolint:gosec // An index is not negative.
 }
 
 func (t *objectTable) findByOffset(offset int64) (int32, bool) {

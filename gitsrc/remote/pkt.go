@@ -48,7 +48,7 @@ func (r *pktReader) readPacket() (pktKind, []byte, error) {
 	case err != nil:
 		return 0, nil, newProtocolError("expected a packet length, got %q", r.lengthBuf[:])
 	case n < 3:
-		return []pktKind{pktFlush, pktDelim, pktResponseEnd}[n], nil, nil
+		return []pktKind{pktFlush, pktDelim, pktResponseEnd}[n], nil, nil //nolint:gosec // The length is unsigned and below 3.
 	case n == 3 || n > maxPktBytes:
 		return 0, nil, newProtocolError("invalid packet length %d", n)
 	}

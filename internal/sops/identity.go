@@ -166,7 +166,7 @@ func firstPEMBlock(lines []string) []string {
 }
 
 func parseSSHIdentity(lines []string) (Identity, error) {
-	const passphraseMessage = "the SSH key has a passphrase, and the agent cannot prompt for it: use a key without a passphrase"
+	const passphraseMessage = "the SSH key has a passphrase, and the agent cannot prompt for it: use a key without a passphrase" //nolint:gosec // This is a message, not a credential.
 	text := []byte(strings.Join(lines, "\n") + "\n")
 	block, _ := pem.Decode(text)
 	switch label := lines[0]; {

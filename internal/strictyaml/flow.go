@@ -148,7 +148,7 @@ func writeScalar(out *bytes.Buffer, n *yaml.Node) {
 }
 
 func quoteString(text string) []byte {
-	out, _ := json.Marshal(text) // Marshaling a string cannot fail.
+	out, _ := json.Marshal(text) //nolint:errchkjson // Marshaling a string cannot fail.
 	return FromJSON(out)
 }
 

@@ -87,7 +87,7 @@ func FuzzDocuments(f *testing.F) {
 			problemsOf(t, data, err)
 		}
 		for _, d := range docs {
-			d.DuplicateKeys()
+			d.DuplicateKeys() //nolint:errcheck // The fuzzer only checks for panics.
 			for _, field := range append(d.Keys(""), "a.b[0].c", "a[*].b", "[1]", "labels[a]") {
 				d.Line(field)
 				d.Scalar(field)

@@ -19,7 +19,7 @@ import (
 func checkNullMapValues(text []byte) (problems strictyaml.Problems) {
 	var doc any
 	if err := json.Unmarshal(text, &doc); err != nil {
-		return nil // decode reports invalid JSON.
+		return nil //nolint:nilerr // decode reports invalid JSON.
 	}
 	return findNullMapValues(doc, reflect.TypeFor[corev1.Pod](), "")
 }

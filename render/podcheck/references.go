@@ -98,7 +98,7 @@ func secretEnvHint(field string) string {
 }
 
 // resourceDescriptions maps resource names to the wording used in error messages.
-var resourceDescriptions = map[string]string{
+var resourceDescriptions = map[string]string{ //nolint:gosec // These are descriptions, not credentials.
 	"clustertrustbundles": "a ClusterTrustBundle", "configmaps": "a ConfigMap", "csidrivers": "a CSI volume",
 	"endpoints": "a GlusterFS volume, which needs Endpoints", "persistentvolumeclaims": "a PersistentVolumeClaim",
 	"persistentvolumeclaims (via ephemeral volumes)": "a generic ephemeral volume, which creates a PersistentVolumeClaim",

@@ -81,8 +81,7 @@ func (k dialer) probeTLS(ctx context.Context, u *url.URL) error {
 	}
 	defer conn.Close() //nolint:errcheck // A close error loses no data.
 	if u.Scheme == "http" {
-		// The certificate need not be verified because no data is sent.
-		err = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx)
+		err = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx) //nolint:gosec // The certificate need not be verified because no data is sent.
 		if err == nil || isTLSAlert(err) {
 			return errors.New("the server uses TLS, but the URL starts with http://")
 		}

@@ -110,7 +110,7 @@ func findListeningSockets(address string) ([]string, error) {
 			// Field 1 is the local address, field 3 the state, and field 9 the inode.
 			fields := strings.Fields(line)
 			isListening := len(fields) >= 10 && fields[3] == stateListen
-			if isListening && matchesAddress(fields[1], parsed.Hostname(), uint16(port)) {
+			if isListening && matchesAddress(fields[1], parsed.Hostname(), uint16(port)) { //nolint:gosec // The port was parsed as a 16-bit number.
 				sockets = append(sockets, "socket:["+fields[9]+"]")
 			}
 		}

@@ -70,7 +70,7 @@ func (c *healthChecker) waitForEditedPods(ctx context.Context, scan manifestdir.
 		return containsManifest(scan.Pods(), old) || !slices.ContainsFunc(changes, edit.ReleasesResourcesFor)
 	})
 	if len(edited) == 0 || c.in.unobservableErr != nil {
-		return nil
+		return nil //nolint:nilerr // Termination cannot be awaited without observing the Pods.
 	}
 	want := health.DesiredState{
 		Running: scan.Installed(edited),

@@ -102,7 +102,7 @@ func ReadLastSync(dir string) (*LastSync, error) {
 	}
 	var last LastSync
 	if err != nil || json.Unmarshal(data, &last) != nil {
-		return nil, nil
+		return nil, nil //nolint:nilerr // A missing or corrupt file means that the last sync is unknown.
 	}
 	return &last, nil
 }

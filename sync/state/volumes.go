@@ -99,7 +99,7 @@ func (s *Store) referencedVolumes() (digests []string, err error) {
 		if err != nil || filepath.Ext(path) != ".yaml" {
 			return err
 		}
-		data, err := os.ReadFile(path)
+		data, err := os.ReadFile(path) //nolint:gosec // Only the agent writes to the state directory.
 		digests = append(digests, configmap.ReferencedDigests(data)...)
 		return err
 	})

@@ -60,7 +60,7 @@ func (c *Cluster) put(key string, object map[string]any) {
 
 func (c *Cluster) encode(key string) []byte {
 	if c.encoded[key] == nil {
-		c.encoded[key], _ = json.Marshal(c.objects[key])
+		c.encoded[key], _ = json.Marshal(c.objects[key]) //nolint:errchkjson // API objects always encode.
 	}
 	return c.encoded[key]
 }

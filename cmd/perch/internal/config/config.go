@@ -260,7 +260,7 @@ func parse(path string, data []byte, checkHost func(*AgentConfiguration) stricty
 }
 
 // fieldHints suggests the correct field when the file uses another tool's field name or omits a level of nesting.
-var fieldHints = map[string]string{
+var fieldHints = map[string]string{ //nolint:gosec // These are field names, not credentials.
 	"source.branch":        "; use ref to select a branch",
 	"source.interval":      `; use schedule, for example "@every 30s"`,
 	"source.repo":          "; use url to specify the repository",

@@ -19,7 +19,7 @@ func CheckSourceSet(path string) error {
 	}
 	var c AgentConfiguration
 	if err != nil || strictyaml.Decode(data, &c) != nil || c.Source.URL != "" {
-		return nil
+		return nil //nolint:nilerr // Loading the configuration reports other errors.
 	}
 	return fmt.Errorf("%s: source.url is not set in the agent configuration; set it, then run: systemctl enable --now perch", path)
 }

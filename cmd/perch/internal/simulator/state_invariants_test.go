@@ -255,6 +255,6 @@ func (p *process) bequeaths() {
 func known(store *state.Store) string {
 	stored := store.State()
 	stored.APIVersion, stored.Kind = "", ""
-	text, _ := json.Marshal([]any{stored, store.Ownership()})
+	text, _ := json.Marshal([]any{stored, store.Ownership()}) //nolint:errchkjson // The values were read from JSON.
 	return string(text)
 }

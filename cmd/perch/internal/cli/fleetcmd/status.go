@@ -86,7 +86,7 @@ func watchFleet(o *cli.Options, cmd *cobra.Command, c fleet.Config) error {
 		frame, err := renderFrame(ctx, o, c, out)
 		switch {
 		case ctx.Err() != nil:
-			return nil
+			return nil //nolint:nilerr // An interrupt ends the watch normally.
 		case err != nil && first:
 			return wrapClusterError(c, err)
 		case err != nil && err.Error() != lastError:

@@ -140,7 +140,7 @@ func validateTree(ctx context.Context, tree fs.FS, before revisionTree, node str
 	if err != nil {
 		v.Error = err.Error()
 		v.Valid = false
-		return v, nil
+		return v, nil //nolint:nilerr // The result carries the error.
 	}
 	if err := scaffold.CheckBase(tree); err != nil {
 		v.Error = err.Error()

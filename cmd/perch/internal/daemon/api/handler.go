@@ -112,7 +112,7 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 	setWriteDeadline(w)
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	json.NewEncoder(w).Encode(body) //nolint:errcheck // A write fails only if the client has disconnected.
+	json.NewEncoder(w).Encode(body) //nolint:errcheck,errchkjson // A write fails only if the client has disconnected.
 }
 
 // setWriteDeadline limits the time for writing a response. The server has no write timeout because a client may wait a

@@ -98,7 +98,7 @@ func preparePath(path string) error {
 // ensureSecureDir creates dir if needed and verifies that other users cannot replace a socket in it.
 func ensureSecureDir(dir string) error {
 	if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // The socket itself is 0600.
 			return err
 		}
 		if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // This overrides the umask; the socket itself is 0600.

@@ -69,7 +69,7 @@ func (p *poller) serveAvailability(w http.ResponseWriter, _ *http.Request) {
 }
 
 func encodeJSON(value any) []byte {
-	data, _ := json.Marshal(value) // Callers pass only times and strings, which always encode.
+	data, _ := json.Marshal(value) //nolint:errchkjson // Callers pass only times and strings, which always encode.
 	return data
 }
 

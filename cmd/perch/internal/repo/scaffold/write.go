@@ -77,7 +77,7 @@ func (r Repository) newPaths() []string {
 func createDirs(dir string) (created string, err error) {
 	for path := dir; ; path = filepath.Dir(path) {
 		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-			return created, os.MkdirAll(dir, 0o755)
+			return created, os.MkdirAll(dir, 0o755) //nolint:gosec // Repository directories are not private.
 		}
 		created = path
 	}
