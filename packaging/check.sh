@@ -33,4 +33,4 @@ PATH=$workdir/bin:$PATH rpmlint --strict -c packaging/rpmlint.toml "$dist"/*.rpm
 [ ! -e /usr/share/licenses/perch ] || { echo 'rpmlint extracted the rpm into the root file system'; exit 1; }
 
 cd test
-PERCH_DIST=$dist ${GO:-go} test -tags packages -count=1 -timeout 20m ./contents
+PERCH_DIST=$dist ${GO:-go} test -tags packages -count=1 -timeout 20m ./integration/contents
