@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// fakeKubelet and runtime answer over real sockets what a test tells them to. What the real ones say, test/e2e/experiments shows.
+// fakeKubelet and runtime answer over real sockets what a test tells them to.
 type fakeKubelet struct {
 	podsv1alpha1.UnimplementedPodsServer
 	shut   bool // as before it has reached its API server
