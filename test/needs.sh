@@ -15,7 +15,10 @@ declare -A needs=(
 )
 parts=(demo test e2e package ci)
 
-[ $# = 1 ] && [ -n "${needs[$1]:-}" ] || { echo "usage: needs.sh ${parts[*]} lint" >&2; exit 2; }
+if [ $# != 1 ] || [ -z "${needs[$1]:-}" ]; then
+  echo "usage: needs.sh ${parts[*]} lint" >&2
+  exit 2
+fi
 case $1 in
   lint) parts=(lint) ;;
   e2e | package) [ "$(id -u)" = 0 ] || { echo 'these tests start a kubelet and a container runtime: run them as root' >&2; exit 1; } ;;
