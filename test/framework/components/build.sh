@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of the test node from their own Go modules, each once on a machine: the cache lies outside the checkout, keyed by the module's version.
-# Usage: build.sh [kubernetes-1.36|runc|sops|haproxy]   each of them only where it is named: few proofs need it. Prints the cache folder.
+# Usage: build.sh [kubernetes-1.36|stack-1.31|runc|sops|haproxy]   each of them only where it is named: few proofs need it. Prints the cache folder.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${PERCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/perch-test}
@@ -66,6 +66,29 @@ if [ "${1:-}" = haproxy ]; then
     for package in "$packages"/*.deb; do dpkg-deb -x "$package" "$cache/haproxy"; done
     rm -r "$packages"
   fi
+  exit
+fi
+
+# The oldest supported stack: Kubernetes 1.31, containerd 1.7 and etcd 3.5. Kubernetes comes prebuilt from conda-forge,
+# whose control plane binaries are static and run in single-file images. conda-forge and Debian 12 lack the other two.
+if [ "${1:-}" = stack-1.31 ]; then
+  version=v1.31.4 # Keep in sync with OldestKubernetes in ../node/stack.go.
+  out=$cache/kubernetes-$version
+  mkdir -p "$out"
+  exec 9>"$out/.lock" && flock 9
+  if [ ! -x "$out/kubelet" ]; then
+    command -v micromamba >/dev/null || { echo "micromamba is required to download Kubernetes $version from conda-forge" >&2; exit 1; }
+    rm -rf "$out/.conda"
+    micromamba create -y -q -r "$out/.conda" -p "$out/.conda/env" -c conda-forge --override-channels "kubernetes-server=${version#v}" >&2
+    # The kubelet is moved last because its presence marks the download as complete.
+    mv "$out"/.conda/env/bin/{kubeadm,kube-apiserver,kube-controller-manager,kube-scheduler,kubelet} "$out"
+    rm -rf "$out/.conda"
+  fi
+  ln -sfn "kubernetes-$version" "$cache/kubernetes-1.31"
+  build containerd-1.7 containerd github.com/containerd/containerd '' \
+    containerd=github.com/containerd/containerd/cmd/containerd ctr=github.com/containerd/containerd/cmd/ctr \
+    containerd-shim-runc-v2=github.com/containerd/containerd/cmd/containerd-shim-runc-v2
+  build etcd-3.5 etcd go.etcd.io/etcd/server/v3 '' etcd=go.etcd.io/etcd/server/v3
   exit
 fi
 

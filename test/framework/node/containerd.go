@@ -11,11 +11,11 @@ import (
 
 // StartContainerd starts containerd and waits until its CRI answers. Containers that ran when it stopped are found again.
 func (n *Node) StartContainerd(ctx context.Context) (err error) {
-	path := "PATH=" + filepath.Dir(n.programs.containerd()) + ":" + os.Getenv("PATH") // for the shim
+	path := "PATH=" + filepath.Dir(n.containerdBinary("containerd")) + ":" + os.Getenv("PATH") // for the shim
 	if n.options.UserNamespaces {
 		path = strings.Replace(path, "=", "="+n.programs.runc()+":", 1)
 	}
-	n.containerd, err = n.run(n.ContainerdLog, []string{path}, n.programs.containerd(), "--config", filepath.Join(n.Dir, "containerd.toml"))
+	n.containerd, err = n.run(n.ContainerdLog, []string{path}, n.containerdBinary("containerd"), "--config", filepath.Join(n.Dir, "containerd.toml"))
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (n *Node) makeCredentials(ctx context.Context) error {
 		{"init", "phase", "certs", "all", config},
 		{"init", "phase", "kubeconfig", "all", config, "--kubeconfig-dir=" + n.KubeconfigDir},
 	} {
-		if out, err := exec.CommandContext(ctx, n.programs.kubeadm(), args...).CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(ctx, n.kubernetesBinary("kubeadm"), args...).CombinedOutput(); err != nil {
 			return fmt.Errorf("kubeadm %v: %w\n%s", args[:4], err, out)
 		}
 	}
@@ -54,7 +54,7 @@ func (n *Node) UserKubeconfig(ctx context.Context, user, organization string, ow
 	if err := file.Close(); err != nil {
 		return nil, err
 	}
-	kubeadm := exec.CommandContext(ctx, n.programs.kubeadm(), "kubeconfig", "user", "--config="+file.Name(), "--client-name="+user, "--org="+organization)
+	kubeadm := exec.CommandContext(ctx, n.kubernetesBinary("kubeadm"), "kubeconfig", "user", "--config="+file.Name(), "--client-name="+user, "--org="+organization)
 	out, err := kubeadm.Output()
 	if err != nil {
 		return nil, fmt.Errorf("kubeadm kubeconfig user: %w", err)

@@ -38,6 +38,8 @@ const (
 	Etcd37     = "registry.k8s.io/etcd:3.7.3-0"
 )
 
+var controlPlaneComponents = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
+
 func (n *Node) wantedImages() []Image {
 	p := n.programs
 	images := append([]Image{
@@ -50,7 +52,10 @@ func (n *Node) wantedImages() []Image {
 	if n.Standalone {
 		return images
 	}
-	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+	if n.options.OldestStack {
+		return append(images, n.oldestStackImages()...)
+	}
+	for _, name := range controlPlaneComponents {
 		for _, version := range []string{KubernetesVersion, FormerKubernetes} {
 			images = append(images, Image{Name: "registry.k8s.io/" + name + ":" + version, Program: p.kube(name), As: name})
 		}
@@ -63,7 +68,7 @@ func (n *Node) ImportImages(ctx context.Context, images ...Image) error {
 	reader, writer := io.Pipe()
 	go func() { writer.CloseWithError(writeArchive(writer, images)) }()
 	defer reader.Close() // ends the writer, if ctr ends early
-	ctr := exec.CommandContext(ctx, n.programs.ctr(), "--address", n.At(n.CRISocket()), "-n", "k8s.io", "images", "import", "-")
+	ctr := exec.CommandContext(ctx, n.containerdBinary("ctr"), "--address", n.At(n.CRISocket()), "-n", "k8s.io", "images", "import", "-")
 	ctr.Stdin = reader
 	if out, err := ctr.CombinedOutput(); err != nil {
 		return fmt.Errorf("import images: %w\n%s", err, out)

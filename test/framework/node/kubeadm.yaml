@@ -9,7 +9,7 @@ nodeRegistration:
 ---
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.37.2
+kubernetesVersion: {{.KubeadmVersion}}
 certificatesDir: {{.PKI}}
 apiServer:
   certSANs: ["127.0.0.1"{{with .Member}}, "{{.Switch.IP}}"{{end}}]

@@ -26,7 +26,7 @@ func (n *Node) KubeadmManifests(ctx context.Context) (map[string][]byte, error) 
 	for _, phase := range [][]string{{"etcd", "local"}, {"control-plane", "all"}} {
 		args := append([]string{"init", "phase"}, phase...)
 		args = append(args, "--config=/kubeadm.yaml", "--rootfs="+root)
-		if out, err := exec.CommandContext(ctx, n.programs.kubeadm(), args...).CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(ctx, n.kubernetesBinary("kubeadm"), args...).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("kubeadm %v: %w\n%s", args[:4], err, out)
 		}
 	}

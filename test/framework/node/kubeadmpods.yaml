@@ -8,12 +8,12 @@ nodeRegistration:
 ---
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.37.2
+kubernetesVersion: {{.KubeadmVersion}}
 certificatesDir: {{.PKI}}
 etcd:
   local:
     dataDir: {{.EtcdDataDir}}
-    imageTag: 3.7.3-0
+    imageTag: {{.KubeadmEtcdTag}}
 {{- with .Member}}
     extraArgs:
     - {name: initial-cluster, value: "{{.EtcdMembers}}"}

@@ -15,6 +15,8 @@ import (
 var (
 	//go:embed containerd.toml
 	containerdConfig string
+	//go:embed containerd-1.7.toml
+	containerd17Config string
 	//go:embed kubelet.yaml
 	kubeletConfig string
 	//go:embed kubeadm.yaml
@@ -35,6 +37,9 @@ func layOut(o Options, p programs) (*Node, error) {
 	}
 	if o.Kubelet != NewestKubelet && o.Kubelet != OldKubelet {
 		return nil, fmt.Errorf("no kubelet %s: there is %s and %s", o.Kubelet, NewestKubelet, OldKubelet)
+	}
+	if o.OldestStack {
+		o.Kubelet = OldestKubelet
 	}
 	if o.Member != nil {
 		o.Ports = KubeadmPorts() // its loopback is its own
@@ -83,7 +88,7 @@ func (n *Node) writeFiles() error {
 	}
 	files := map[string]string{
 		n.KubeletConfig:                         kubeletConfig,
-		filepath.Join(n.Dir, "containerd.toml"): containerdConfig,
+		filepath.Join(n.Dir, "containerd.toml"): n.stack().containerdConfig,
 		filepath.Join(n.Dir, "kubeadm.yaml"):    kubeadmConfig,
 		n.KubeadmFlags:                          "KUBELET_KUBEADM_ARGS=\"" + strings.Join(n.kubeletFlags(), " ") + "\"\n",
 		filepath.Join(n.Dir, "resolv.conf"):     "",
@@ -91,7 +96,7 @@ func (n *Node) writeFiles() error {
 	if n.options.DropIn {
 		files[filepath.Join(n.dropIns(), "50-pods.conf")] = dropIn
 	}
-	if n.Member() != nil {
+	if n.Member() != nil || n.options.NetworkReady {
 		files[filepath.Join(n.Dir, "cni", "none.conflist")] = noPlugins
 	}
 	for path, text := range files {

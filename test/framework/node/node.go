@@ -25,6 +25,11 @@ type Options struct {
 	Standalone bool
 	// Kubelet is the kubelet's minor version: NewestKubelet, which is the default, or OldKubelet. All else is of the newest.
 	Kubelet string
+	// OldestStack selects the oldest supported versions: Kubernetes 1.31, containerd 1.7 and etcd 3.5. It overrides Kubelet.
+	// The components are downloaded and built on first use.
+	OldestStack bool
+	// NetworkReady adds a CNI configuration so that the Node becomes Ready. Members always have one.
+	NetworkReady bool
 	// Ports to use. A zero port becomes a free one.
 	Ports Ports
 	// DropIn has the kubelet's configuration name another staticPodPath, and a drop-in for it the one that counts.
@@ -114,6 +119,11 @@ func New(ctx context.Context, o Options) (*Node, error) {
 	programs, err := buildPrograms(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if o.OldestStack {
+		if err := buildOldestStack(ctx); err != nil {
+			return nil, err
+		}
 	}
 	n, err := layOut(o, programs)
 	if err != nil {
