@@ -53,7 +53,7 @@ func TestTheRulesFireWhenTheyHaveTo(t *testing.T) {
 // Somebody who is woken at night wants to know which node, how bad, and what to do.
 func TestEveryRuleSaysWhatToDoAndIsTestedBothWays(t *testing.T) {
 	fires, quiet := ruleTests(t)
-	pages := string(read(t, "../../../docs/monitoring.md")) + string(read(t, "README.md"))
+	pages := string(read(t, "../../docs/monitoring.md")) + string(read(t, "README.md"))
 	for _, rule := range alertRules(t) {
 		if severity := rule.Labels["severity"]; severity != "critical" && severity != "warning" {
 			t.Errorf("%s has the severity %q", rule.Alert, severity)
