@@ -11,12 +11,12 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// These annotations define a stand-in, which is a static Pod that runs only while the normal Pod that it replaces
+// These annotations define a stand-in, which is a static Pod that runs only while the regular Pod that it replaces
 // cannot. See package sync/standin.
 const (
-	// StandsInForAnnotation holds a label selector for the normal Pods, which must be in the same namespace.
+	// StandsInForAnnotation holds a label selector for the regular Pods, which must be in the same namespace.
 	StandsInForAnnotation = "perch/stands-in-for"
-	// StandsInUntilAnnotation, set to "ready", keeps the stand-in running until the normal Pod is ready.
+	// StandsInUntilAnnotation, set to "ready", keeps the stand-in running until the regular Pod is ready.
 	StandsInUntilAnnotation = "perch/stands-in-until"
 )
 
@@ -28,13 +28,13 @@ const (
 )
 
 // validateStandIn reports settings that would prevent a stand-in from starting when it is needed or from yielding to
-// the normal Pod afterward. pod has defaults applied; original is the same Pod as written in the manifest.
+// the regular Pod afterward. pod has defaults applied; original is the same Pod as written in the manifest.
 func validateStandIn(pod *core.Pod, original *corev1.Pod) (problems strictyaml.Problems) {
 	add := problems.Add
 	standsInFor, isStandIn := pod.Annotations[StandsInForAnnotation]
 	until, hasUntil := pod.Annotations[StandsInUntilAnnotation]
 	if hasUntil && until != "ready" {
-		add(annotationField(StandsInUntilAnnotation), "must be \"ready\", got %q; without the annotation, a stand-in stops as soon as the normal Pod has a container", until)
+		add(annotationField(StandsInUntilAnnotation), "must be \"ready\", got %q; without the annotation, a stand-in stops as soon as the regular Pod has a container", until)
 	}
 	if !isStandIn {
 		if hasUntil {
@@ -45,7 +45,7 @@ func validateStandIn(pod *core.Pod, original *corev1.Pod) (problems strictyaml.P
 	if selector, err := labels.Parse(standsInFor); err != nil {
 		add(annotationField(StandsInForAnnotation), "must be a label selector: %v", err)
 	} else if selector.Empty() {
-		add(annotationField(StandsInForAnnotation), "must select the normal Pods by a label: an empty selector selects all Pods")
+		add(annotationField(StandsInForAnnotation), "must select the regular Pods by a label: an empty selector selects all Pods")
 	}
 	validateStandInComponents(original, add)
 	if len(pod.Spec.NodeSelector) > 0 {
@@ -77,7 +77,7 @@ const (
 		"the registry may be unavailable while the API server is down; pin a version or set IfNotPresent"
 )
 
-// validateStandInComponents rejects control plane components that cannot run alongside the normal Pod.
+// validateStandInComponents rejects control plane components that cannot run alongside the regular Pod.
 func validateStandInComponents(pod *corev1.Pod, add func(field, format string, args ...any)) {
 	if controlplane.HasComponent(pod, controlplane.Etcd) {
 		add(annotationField(StandsInForAnnotation), "etcd cannot have a stand-in: it would be an additional member or a second instance with the same data; keep etcd as a static Pod")
@@ -85,7 +85,7 @@ func validateStandInComponents(pod *corev1.Pod, add func(field, format string, a
 	server, runs := controlplane.Find(pod, controlplane.APIServer)
 	if runs && server.IncompleteReason == "" && server.Get("permit-port-sharing") != "true" {
 		add("spec.containers", "a stand-in API server requires --permit-port-sharing=true, as does the normal one: "+
-			"the stand-in stops only after the normal Pod is ready, which cannot happen unless they share the port")
+			"the stand-in stops only after the regular Pod is ready, which cannot happen unless they share the port")
 	}
 }
 
@@ -94,7 +94,7 @@ func validateStandInContainers(field string, containers []core.Container, add fu
 		containerField := fmt.Sprintf("%s[%d]", field, i)
 		for j, port := range c.Ports {
 			if port.HostPort > 0 {
-				add(fmt.Sprintf("%s.ports[%d]", containerField, j), "must not use host port %d on a stand-in: the kubelet would permanently reject the normal Pod when it returns; "+
+				add(fmt.Sprintf("%s.ports[%d]", containerField, j), "must not use host port %d on a stand-in: the kubelet would permanently reject the regular Pod when it returns; "+
 					"remove the entry: with hostNetwork, a container can listen on an undeclared port", port.HostPort)
 			}
 		}

@@ -31,7 +31,7 @@ func TestWhatAStandInMustNotHave(t *testing.T) {
 		says            string // empty: it is accepted
 	}{
 		{"a good one", "", "", ""},
-		{"one that waits until the normal Pod is ready", "annotations: {", "annotations: {perch/stands-in-until: ready, ", ""},
+		{"one that waits until the regular Pod is ready", "annotations: {", "annotations: {perch/stands-in-until: ready, ", ""},
 		{"another word than ready", "annotations: {", "annotations: {perch/stands-in-until: now, ", `line 6: metadata.annotations[perch/stands-in-until]: must be "ready", got "now"`},
 		{"an end without a beginning", "stands-in-for: \"k8s-app in (dns, node-local-dns)\"", "stands-in-until: ready", "perch/stands-in-for is missing"},
 		{"no selector", "k8s-app in (dns, node-local-dns)", "k8s-app in dns", "line 6: metadata.annotations[perch/stands-in-for]: must be a label selector"},

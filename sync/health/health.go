@@ -71,7 +71,7 @@ type Config struct {
 	// FileCheckFrequency is the interval at which the kubelet relists the manifest directory.
 	FileCheckFrequency time.Duration
 
-	// GetPod reads a Pod from the API server with the given kubeconfig. It is used for the readiness of normal Pods if
+	// GetPod reads a Pod from the API server with the given kubeconfig. It is used for the readiness of regular Pods if
 	// the kubelet does not expose its Pods, and may be nil.
 	GetPod func(ctx context.Context, kubeconfig string, name types.NamespacedName) (*corev1.Pod, error)
 

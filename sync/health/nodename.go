@@ -23,7 +23,7 @@ var ErrNodeNameMismatch = errors.New("the kubelet uses a different node name")
 func (n *Node) checkNodeName(pods []*corev1.Pod, sandboxes []*criv1.PodSandbox) error {
 	for _, pod := range pods {
 		if name := pod.Spec.NodeName; name != "" && name != n.config.NodeName {
-			return fmt.Errorf("%w: %s (according to pod %s/%s) instead of %s; nothing was changed; set node.name: %s in the agent configuration and reload it",
+			return fmt.Errorf("%w: %s (according to Pod %s/%s) instead of %s; nothing was changed; set node.name: %s in the agent configuration and reload it",
 				ErrNodeNameMismatch, name, pod.Namespace, pod.Name, n.config.NodeName, name)
 		}
 	}
@@ -36,6 +36,6 @@ func (n *Node) checkNodeName(pods []*corev1.Pod, sandboxes []*criv1.PodSandbox) 
 	if len(staticPodNames) == 0 || slices.ContainsFunc(staticPodNames, func(pod string) bool { return strings.HasSuffix(pod, "-"+n.config.NodeName) }) {
 		return nil
 	}
-	return fmt.Errorf("%w: the name of static pod %s does not end with %s; nothing was changed; set node.name in the agent configuration to the node suffix of that name and reload it",
+	return fmt.Errorf("%w: the name of static Pod %s does not end with %s; nothing was changed; set node.name in the agent configuration to the node suffix of that name and reload it",
 		ErrNodeNameMismatch, staticPodNames[0], n.config.NodeName)
 }

@@ -32,8 +32,8 @@ func TestNothingIsBegunUnderAnotherNameThanTheKubelets(t *testing.T) {
 		{name: "the same name", kubelet: &fakeKubelet{pods: []*corev1.Pod{podAt("n")}}, sandboxes: []*criv1.PodSandbox{sandboxAt("n")}},
 		{name: "another one by the Pods API", kubelet: &fakeKubelet{pods: []*corev1.Pod{podAt("cp-1")}}, want: "set node.name: cp-1 in"},
 		{name: "another one by /pods", pods: podAt("cp-1"), want: "set node.name: cp-1 in"},
-		{name: "another one by the sandboxes", sandboxes: []*criv1.PodSandbox{sandboxAt("cp-1")}, want: "static pod etcd-cp-1 does not end with n"},
-		{name: "another one while the Pods API is shut", kubelet: &fakeKubelet{shut: true}, sandboxes: []*criv1.PodSandbox{sandboxAt("cp-1")}, want: "static pod etcd-cp-1"},
+		{name: "another one by the sandboxes", sandboxes: []*criv1.PodSandbox{sandboxAt("cp-1")}, want: "static Pod etcd-cp-1 does not end with n"},
+		{name: "another one while the Pods API is shut", kubelet: &fakeKubelet{shut: true}, sandboxes: []*criv1.PodSandbox{sandboxAt("cp-1")}, want: "static Pod etcd-cp-1"},
 		{name: "the node was renamed just now", sandboxes: []*criv1.PodSandbox{sandboxAt("old"), sandboxAt("n")}},
 		{name: "no Pod", kubelet: &fakeKubelet{}},
 	} {

@@ -14,7 +14,7 @@ import (
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
-// InspectNormalPods returns the state of the normal Pods that a stand-in covers. If isReplaced is true, another Pod is
+// InspectNormalPods returns the state of the regular Pods that a stand-in covers. If isReplaced is true, another Pod is
 // running in their place, and their exited containers may be removed. The kubelet and its API server are queried only
 // if the container runtime does not provide enough information.
 func (n *Node) InspectNormalPods(ctx context.Context, rule standin.Rule, isReplaced bool) (standin.Observation, error) {
@@ -55,7 +55,7 @@ func (n *Node) InspectNormalPods(ctx context.Context, rule standin.Rule, isRepla
 	return facts, nil
 }
 
-// listNormalContainers returns the containers of the normal Pods that a rule selects. It considers only ready
+// listNormalContainers returns the containers of the regular Pods that a rule selects. It considers only ready
 // sandboxes, which excludes those from before the last boot.
 func (n *Node) listNormalContainers(ctx context.Context, rule standin.Rule) ([]*criv1.Container, error) {
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
@@ -86,7 +86,7 @@ func isNormalPodSandbox(sandbox *criv1.PodSandbox, rule standin.Rule) bool {
 	return sandbox.Annotations[kubelet.AnnotationConfigSource] == kubelet.ConfigSourceAPI && rule.Matches(sandbox.Labels[kubelet.LabelPodNamespace], sandbox.Labels)
 }
 
-// removeExitedContainers removes the containers of normal Pods that exited in a power failure. While such a container
+// removeExitedContainers removes the containers of regular Pods that exited in a power failure. While such a container
 // exists, the kubelet counts each failed start as a crash (pkg/kubelet/kuberuntime/kuberuntime_manager.go, doBackOff),
 // and the first starts fail until it has read all Services. After the one crash caused by the port conflict with the
 // stand-in, it would then back off for up to five minutes.
@@ -116,7 +116,7 @@ func (n *Node) findSharedDirectory(ctx context.Context, rule standin.Rule, conta
 	return "", nil
 }
 
-// kubeletView is the state of the kubelet that matters for normal Pods.
+// kubeletView is the state of the kubelet that matters for regular Pods.
 type kubeletView struct {
 	pods []*corev1.Pod
 	// exposesPods is false if the kubelet has neither a Pods API nor an accessible /pods endpoint.
@@ -128,7 +128,7 @@ type kubeletView struct {
 	isInitializing bool
 }
 
-// inspectKubelet returns the kubelet's state. The containers are those of normal Pods.
+// inspectKubelet returns the kubelet's state. The containers are those of regular Pods.
 func (n *Node) inspectKubelet(ctx context.Context, containers []*criv1.Container) (kubeletView, error) {
 	pods, isLegacy, podsErr := n.client.DiscoverPods(ctx)
 	view := kubeletView{pods: pods, exposesPods: !isLegacy || podsErr == nil}

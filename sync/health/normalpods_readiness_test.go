@@ -18,7 +18,7 @@ import (
 )
 
 // newOlderWorker returns a node with a responsive API server, a kubelet that does not expose its Pods, and the
-// container of a normal Pod.
+// container of a regular Pod.
 func newOlderWorker(t *testing.T, container *criv1.Container, config Config) (*Node, *runtime) {
 	t.Helper()
 	container.Labels[kubelet.LabelPodNamespace] = "kube-system"

@@ -64,7 +64,7 @@ func TestCheckReachable_InfersStateOfOlderKubelet(t *testing.T) {
 		"URL not found":                    {kubeletAPIServer: up, staticPodURL: http.StatusNotFound, wantInitializing: true},
 		"URL responded earlier":            {kubeletAPIServer: up, staticPodURL: down, sandboxes: sandboxFrom(kubelet.ConfigSourceURL, now)},
 		"alpha Pods API":                   {kubeletAPIServer: down, podsAPI: &fakeKubelet{}, version: "v1.36.3", wantInitializing: true},
-		"alpha Pods API with a normal Pod": {kubeletAPIServer: down, podsAPI: &fakeKubelet{pods: []*corev1.Pod{apiPod}}, version: "v1.36.3"},
+		"alpha Pods API with a regular Pod": {kubeletAPIServer: down, podsAPI: &fakeKubelet{pods: []*corev1.Pod{apiPod}}, version: "v1.36.3"},
 		"beta Pods API":                    {kubeletAPIServer: down, podsAPI: &fakeKubelet{}, version: "v1.37.0"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -90,7 +90,7 @@ func (s oldSandbox) describe(age time.Duration, willStop bool) string {
 	if s.removed {
 		problem = fmt.Sprintf("sandbox %s is still running %d s after the Pod was removed", id, seconds)
 	}
-	message := fmt.Sprintf("pod %s: %s; its containers still hold their ports and files", s.manifest, problem)
+	message := fmt.Sprintf("Pod %s: %s; its containers still hold their ports and files", s.manifest, problem)
 	if willStop {
 		return message
 	}
@@ -110,11 +110,11 @@ func (n *Node) handleStuckSandboxes(ctx context.Context, o *observer, desired De
 		err := n.checkSafeToStop(ctx, o, old, sandboxes)
 		o.heartbeat()
 		if err != nil {
-			n.alert("pod %s: not stopping sandbox %s: %v; inspect it with: crictl inspectp %s", old.manifest, id, err, id)
+			n.alert("Pod %s: not stopping sandbox %s: %v; inspect it with: crictl inspectp %s", old.manifest, id, err, id)
 		} else if err := n.client.StopSandbox(ctx, id); err != nil {
-			n.alert("pod %s: failed to stop sandbox %s: %v; stop it with: crictl stopp %s", old.manifest, id, err, id)
+			n.alert("Pod %s: failed to stop sandbox %s: %v; stop it with: crictl stopp %s", old.manifest, id, err, id)
 		} else {
-			n.alert("pod %s: stopped sandbox %s because runtime.stopStuck is enabled", old.manifest, id)
+			n.alert("Pod %s: stopped sandbox %s because runtime.stopStuck is enabled", old.manifest, id)
 		}
 	}
 }

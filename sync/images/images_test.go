@@ -143,7 +143,7 @@ func TestWhatTheKubeletWouldPullIsPulled(t *testing.T) {
 		{name: "missing and IfNotPresent", spec: containers(`{"name": "e", "image": "` + missing + `", "imagePullPolicy": "IfNotPresent"}`), pulled: []string{missing}},
 		{name: "missing, by default", spec: containers(`{"name": "e", "image": "` + missing + `"}`), pulled: []string{missing}},
 		{name: "missing and Never", spec: containers(`{"name": "e", "image": "` + missing + `", "imagePullPolicy": "Never"}`),
-			want: "image " + missing + " for container e of pod kube-system/p (imagePullPolicy Never) is unavailable: the image is not on this node"},
+			want: "image " + missing + " for container e of Pod kube-system/p (imagePullPolicy Never) is unavailable: the image is not on this node"},
 		{name: "without a tag", spec: containers(`{"name": "e", "image": "present"}`), pulled: []string{"present:latest"}},
 		{name: "without a tag, but IfNotPresent", spec: containers(`{"name": "e", "image": "present", "imagePullPolicy": "IfNotPresent"}`)},
 		{name: "tagged latest", spec: containers(`{"name": "e", "image": "present:latest"}`), pulled: []string{"present:latest"}},

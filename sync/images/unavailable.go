@@ -25,7 +25,7 @@ type UnavailableError struct {
 }
 
 func (e *UnavailableError) Error() string {
-	return fmt.Sprintf("image %s for %s of pod %s (imagePullPolicy %s) is unavailable: %s", e.Image, e.UsedBy, e.Pod, e.Policy, e.Reason)
+	return fmt.Sprintf("image %s for %s of Pod %s (imagePullPolicy %s) is unavailable: %s", e.Image, e.UsedBy, e.Pod, e.Policy, e.Reason)
 }
 
 func (i image) newUnavailableError(reason string) error {

@@ -151,7 +151,7 @@ func (r *Rollout) restoreStandInImages(ctx context.Context, m render.Manifest, a
 	if isRecentlyPulled {
 		pull.isCollected = true
 		pull.problem = prefix + fmt.Sprintf("the kubelet removes its unused image %s soon after each pull; "+
-			"use the image of the normal Pod, pin the image in the container runtime, or check imageMaximumGCAge and the free disk space", absent)
+			"use the image of the regular Pod, pin the image in the container runtime, or check imageMaximumGCAge and the free disk space", absent)
 	}
 	if time.Now().Before(pull.retryAt) {
 		return false
@@ -172,7 +172,7 @@ func (r *Rollout) restoreStandInImages(ctx context.Context, m render.Manifest, a
 		}
 	case findAbsentImage(missing) != "":
 		pull.problem = prefix + fmt.Sprintf("its image %s is not on this node and runtime.pullImages is false; "+
-			"use the image of the normal Pod, or load and pin the image in the container runtime", absent)
+			"use the image of the regular Pod, or load and pin the image in the container runtime", absent)
 	default:
 		pull.pulledAt = time.Now()
 		if !pull.isCollected {

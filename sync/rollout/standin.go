@@ -14,7 +14,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// A stand-in is a static Pod that replaces a normal Pod while the API server is unavailable. It is part of a revision
+// A stand-in is a static Pod that replaces a regular Pod while the API server is unavailable. It is part of a revision
 // like any other Pod, but its manifest is in the manifest directory only while it is needed.
 
 // standInState holds the state of the stand-ins between checks.
@@ -61,7 +61,7 @@ func (r *Rollout) standIns() standInManager {
 	}
 }
 
-// SyncStandIns checks the normal Pods once, starts or stops their stand-ins, and returns the state of each stand-in.
+// SyncStandIns checks the regular Pods once, starts or stops their stand-ins, and returns the state of each stand-in.
 // Call it every ten seconds. During a change, call it only from Options.CheckStandIns.
 func (r *Rollout) SyncStandIns(ctx context.Context) []state.StandIn {
 	return r.standIns().syncAll(ctx, r.desiredStandIns())
@@ -142,7 +142,7 @@ func (s standInManager) syncStandIn(ctx context.Context, m render.Manifest) (sta
 	case standin.ActionStop:
 		if err = s.dir.Apply(manifestdir.Change{Action: manifestdir.Remove, File: m.File, Old: &found[0]}, 0); err == nil {
 			status.Running = false
-			log.Infof("stopped the stand-in: a normal Pod with %s is back", rule.Selector)
+			log.Infof("stopped the stand-in: a regular Pod with %s is back", rule.Selector)
 		}
 	case standin.ActionNone:
 	}
@@ -150,7 +150,7 @@ func (s standInManager) syncStandIn(ctx context.Context, m render.Manifest) (sta
 	if hasChanged && s.onChange != nil {
 		s.onChange()
 	}
-	if facts.SharedDir != "" { // The normal Pod was created or modified after the preflight check.
+	if facts.SharedDir != "" { // The regular Pod was created or modified after the preflight check.
 		status.Problem = "it " + describeSharedDirectory(rule, facts)
 	}
 	return status, err

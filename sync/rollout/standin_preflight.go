@@ -11,11 +11,11 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// normalPodRetryInterval is the delay before a waiting revision checks for a normal Pod again.
+// normalPodRetryInterval is the delay before a waiting revision checks for a regular Pod again.
 const normalPodRetryInterval = 10 * time.Second
 
-// checkStandIns delays a revision that turns a static Pod into a stand-in until a normal Pod exists, and delays the
-// reverse change until the normal Pod is gone. Otherwise the kubelet would run two conflicting Pods, or neither.
+// checkStandIns delays a revision that turns a static Pod into a stand-in until a regular Pod exists, and delays the
+// reverse change until the regular Pod is gone. Otherwise the kubelet would run two conflicting Pods, or neither.
 func (r *Rollout) checkStandIns(ctx context.Context, p *plan) error {
 	standIns := filterStandIns(p.next.Manifests)
 	if len(standIns) > 0 && r.NormalPods == nil {
@@ -45,7 +45,7 @@ func (r *Rollout) checkStandIns(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// checkStandInConflicts refuses a new stand-in that conflicts with an adopted Pod or with its normal Pod.
+// checkStandInConflicts refuses a new stand-in that conflicts with an adopted Pod or with its regular Pod.
 func (r *Rollout) checkStandInConflicts(ctx context.Context, p *plan, m render.Manifest) error {
 	found := p.inPlace.Of(m.File)
 	hasStaticPod := found != nil && !isStandIn(*found)
@@ -66,7 +66,7 @@ func (r *Rollout) checkStandInConflicts(ctx context.Context, p *plan, m render.M
 }
 
 func describeSharedDirectory(rule standin.Rule, facts standin.Observation) string {
-	return fmt.Sprintf("writes to %s, as does the normal Pod with %s, and both run for a few seconds during each handover", facts.SharedDir, rule.Selector)
+	return fmt.Sprintf("writes to %s, as does the regular Pod with %s, and both run for a few seconds during each handover", facts.SharedDir, rule.Selector)
 }
 
 // findStandInRule returns the rule of the stand-in that matches a static Pod by file name or by labels.
@@ -80,7 +80,7 @@ func findStandInRule(standIns render.Manifests, static render.Manifest) (standin
 	return standin.Rule{}, false
 }
 
-// checkNormalPodPresent delays the removal of a static Pod in favor of a stand-in until a normal Pod exists.
+// checkNormalPodPresent delays the removal of a static Pod in favor of a stand-in until a regular Pod exists.
 func (r *Rollout) checkNormalPodPresent(ctx context.Context, p *plan, standIns render.Manifests, removed render.Manifest) error {
 	rule, ok := findStandInRule(standIns, removed)
 	if !ok {
@@ -94,11 +94,11 @@ func (r *Rollout) checkNormalPodPresent(ctx context.Context, p *plan, standIns r
 	if rule.UntilReady {
 		condition = "is Ready"
 	}
-	return newNormalPodWaitError(fmt.Sprintf("revision %s is waiting because it replaces the static Pod %s with a stand-in, and no normal Pod with %s %s on this node; "+
+	return newNormalPodWaitError(fmt.Sprintf("revision %s is waiting because it replaces the static Pod %s with a stand-in, and no regular Pod with %s %s on this node; "+
 		"create that Pod in the cluster", p.next.Short(), removed, rule.Selector, condition))
 }
 
-// checkNormalPodAbsent delays turning a stand-in back into a static Pod until the normal Pod is gone, unless both can run
+// checkNormalPodAbsent delays turning a stand-in back into a static Pod until the regular Pod is gone, unless both can run
 // at the same time.
 func (r *Rollout) checkNormalPodAbsent(ctx context.Context, p *plan, standIns render.Manifests, added render.Manifest) error {
 	if r.NormalPods == nil {
@@ -112,7 +112,7 @@ func (r *Rollout) checkNormalPodAbsent(ctx context.Context, p *plan, standIns re
 	if err != nil || !facts.Active {
 		return err
 	}
-	return newNormalPodWaitError(fmt.Sprintf("revision %s is waiting because it makes %s a static Pod again, and a normal Pod with %s runs on this node; "+
+	return newNormalPodWaitError(fmt.Sprintf("revision %s is waiting because it makes %s a static Pod again, and a regular Pod with %s runs on this node; "+
 		"delete that Pod and its controller in the cluster", p.next.Short(), added, rule.Selector))
 }
 

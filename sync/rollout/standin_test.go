@@ -35,7 +35,7 @@ const (
 	standsInReady = "  annotations: {perch/stands-in-for: app=dns, perch/stands-in-until: ready}\n"
 )
 
-// standsInFor gives a machine on which a test decides what there is of the normal Pods.
+// standsInFor gives a machine on which a test decides what there is of the regular Pods.
 func standsInFor(t *testing.T) (*machine, *standin.Observation) {
 	m, facts := newMachine(t), &standin.Observation{}
 	m.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) { return *facts, nil }
@@ -205,9 +205,9 @@ func TestAStaticPodBecomesAStandInAndBack(t *testing.T) {
 	for _, c := range []struct {
 		name, annotations string
 		missing, there    standin.Observation
-		backBeside        bool // it need not wait until the normal Pod is gone
+		backBeside        bool // it need not wait until the regular Pod is gone
 	}{
-		{"one that excludes the normal Pod", standsIn, standin.Observation{}, standin.Observation{Active: true}, false},
+		{"one that excludes the regular Pod", standsIn, standin.Observation{}, standin.Observation{Active: true}, false},
 		{"one that can run beside it", standsInReady, standin.Observation{Active: true}, standin.Observation{Active: true, Ready: true}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -253,7 +253,7 @@ func TestAStaticPodWaitsForTheNormalOneWhateverItsStandInIsCalled(t *testing.T) 
 	}
 }
 
-// Nobody knows at that moment whether the normal Pod is there.
+// Nobody knows at that moment whether the regular Pod is there.
 func TestOnTheWayBackAStandInServesUntilTheNextLook(t *testing.T) {
 	m, facts := standsInFor(t)
 	m.apply(withDNS(t, "c1", "dns:1", standsIn), lifecycle.Confirmed)
@@ -330,7 +330,7 @@ func TestAStandInAndTheNormalPodDoNotWriteToOneFolder(t *testing.T) {
 	}
 	facts.SharedDir = ""
 	m.apply(next, lifecycle.Confirmed)
-	facts.SharedDir = "/var/lib/dns" // the normal Pod has changed
+	facts.SharedDir = "/var/lib/dns" // the regular Pod has changed
 	if now := m.SyncStandIns(t.Context()); len(now) != 1 || !strings.Contains(now[0].Problem, "writes to /var/lib/dns") {
 		t.Errorf("%+v", now)
 	}

@@ -1,7 +1,7 @@
-// Package standin decides when a static Pod must stand in for a normal Pod. It performs no I/O.
+// Package standin decides when a static Pod must stand in for a regular Pod. It performs no I/O.
 //
 // A kubelet that boots without its API server does not start any Pod from the API server. A stand-in for such a Pod is
-// kept in the repository and prepared on the node, but stays out of the manifest directory as long as the normal Pod
+// kept in the repository and prepared on the node, but stays out of the manifest directory as long as the regular Pod
 // can run.
 package standin
 
@@ -15,12 +15,12 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-// Rule describes the normal Pods that a stand-in covers. It is derived from the stand-in's manifest.
+// Rule describes the regular Pods that a stand-in covers. It is derived from the stand-in's manifest.
 type Rule struct {
 	Namespace string
-	// Selector selects the normal Pods.
+	// Selector selects the regular Pods.
 	Selector labels.Selector
-	// UntilReady is true if both Pods can run side by side, so that the stand-in keeps serving until a normal Pod is
+	// UntilReady is true if both Pods can run side by side, so that the stand-in keeps serving until a regular Pod is
 	// Ready.
 	UntilReady bool
 	// DataDirs are the host directories that the stand-in writes to.
@@ -28,7 +28,7 @@ type Rule struct {
 }
 
 // RuleFor returns the rule of a stand-in, or false if the Pod is not a stand-in. A stand-in for an API server always
-// runs until the normal Pod is Ready, because both share a port and a response may come from the stand-in.
+// runs until the regular Pod is Ready, because both share a port and a response may come from the stand-in.
 func RuleFor(pod *corev1.Pod) (Rule, bool) {
 	if pod == nil || pod.Annotations[podcheck.StandsInForAnnotation] == "" {
 		return Rule{}, false
@@ -51,21 +51,21 @@ func (r Rule) Matches(namespace string, podLabels map[string]string) bool {
 	return r.Namespace == namespace && r.Selector.Matches(labels.Set(podLabels))
 }
 
-// Observation is the state of a stand-in's normal Pods at one point in time. Normal Pods are those that match the rule
+// Observation is the state of a stand-in's regular Pods at one point in time. Normal Pods are those that match the rule
 // and come from the API server, which excludes the stand-in itself.
 type Observation struct {
-	// Active is true if a normal Pod has a container that is running or that the kubelet will restart. A sandbox alone
+	// Active is true if a regular Pod has a container that is running or that the kubelet will restart. A sandbox alone
 	// is not sufficient, because containers are created only once the Pod's configuration and image are available.
 	Active bool
-	// Ready is true if the kubelet reports a normal Pod as Ready. It is determined only if it affects the decision.
+	// Ready is true if the kubelet reports a regular Pod as Ready. It is determined only if it affects the decision.
 	Ready bool
 	// APIServerDown is true if the kubelet cannot reach its API server. It is determined only if Active is false.
 	APIServerDown bool
-	// SharedDir is a host directory that both a normal Pod and the stand-in write to. It is empty if none is known.
+	// SharedDir is a host directory that both a regular Pod and the stand-in write to. It is empty if none is known.
 	SharedDir string
 }
 
-// HasRecovered reports whether a normal Pod has recovered, so that the stand-in can be stopped. A responsive API server
+// HasRecovered reports whether a regular Pod has recovered, so that the stand-in can be stopped. A responsive API server
 // does not prove this, because it may be the stand-in or be reached through it.
 func (r Rule) HasRecovered(observed Observation) bool {
 	if r.UntilReady {

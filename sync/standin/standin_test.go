@@ -28,7 +28,7 @@ func TestWhichPodIsAStandIn(t *testing.T) {
 		{"no Pod", nil, false, false},
 		{"a static Pod", pod(nil), false, false},
 		{"a stand-in", pod(map[string]string{standsInFor: "app=a"}), true, false},
-		{"one that can run beside the normal Pod", pod(map[string]string{standsInFor: "app=a", until: "ready"}), true, true},
+		{"one that can run beside the regular Pod", pod(map[string]string{standsInFor: "app=a", until: "ready"}), true, true},
 		{"an API server, which always can", pod(map[string]string{standsInFor: "app=a"}, "kube-apiserver"), true, true},
 		{"a selector that is none", pod(map[string]string{standsInFor: "app in a"}), false, false},
 		{"a selector of everything", pod(map[string]string{standsInFor: " "}), false, false},
@@ -59,7 +59,7 @@ var (
 	gone  = standin.Observation{APIServerDown: true}
 	kept  = standin.Observation{Active: true}
 	ready = standin.Observation{Active: true, Ready: true}
-	alone = standin.Observation{} // the API server answers, and the normal Pod is not there
+	alone = standin.Observation{} // the API server answers, and the regular Pod is not there
 )
 
 // Each step is a look 20 s after the last one.
@@ -78,12 +78,12 @@ func TestWhenAStandInStartsAndStops(t *testing.T) {
 			[]look{{gone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionStart}}},
 		{"an API server that restarts starts none", false, false,
 			[]look{{gone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionNone}, {alone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionNone}}},
-		{"a normal Pod that runs keeps it back", false, false,
+		{"a regular Pod that runs keeps it back", false, false,
 			[]look{{gone, standin.ActionNone}, {gone, standin.ActionNone}, {gone, standin.ActionNone}, {kept, standin.ActionNone}, {gone, standin.ActionNone}}},
-		{"it makes way for a normal Pod that has a container", false, true, []look{{gone, standin.ActionNone}, {kept, standin.ActionStop}}},
+		{"it makes way for a regular Pod that has a container", false, true, []look{{gone, standin.ActionNone}, {kept, standin.ActionStop}}},
 		{"that the API server answers does not end it", false, true, []look{{alone, standin.ActionNone}, {alone, standin.ActionNone}}},
 		{"one that can run beside it waits until that is ready", true, true, []look{{kept, standin.ActionNone}, {ready, standin.ActionStop}}},
-		{"nor does that one start while a normal Pod has a container", true, false, []look{{kept, standin.ActionNone}, {kept, standin.ActionNone}}},
+		{"nor does that one start while a regular Pod has a container", true, false, []look{{kept, standin.ActionNone}, {kept, standin.ActionNone}}},
 	} {
 		var watch standin.Tracker
 		now := time.Now()
@@ -107,7 +107,7 @@ func TestALongTimeBetweenTwoLooksIsNotAMinuteOfNeed(t *testing.T) {
 	}
 }
 
-// Whatever happens: a stand-in starts only after a minute in which each look found it needed, stops only for a normal Pod that is back, and is never
+// Whatever happens: a stand-in starts only after a minute in which each look found it needed, stops only for a regular Pod that is back, and is never
 // started and stopped by the same facts.
 func TestNoOrderOfEventsMakesAStandInFlap(t *testing.T) {
 	for seed := range uint64(300) {
@@ -146,7 +146,7 @@ func TestNoOrderOfEventsMakesAStandInFlap(t *testing.T) {
 				runs = false
 			case standin.ActionNone:
 				if runs && rule.HasRecovered(facts) {
-					t.Fatalf("seed %d, step %d: it runs on beside a normal Pod that is back", seed, step)
+					t.Fatalf("seed %d, step %d: it runs on beside a regular Pod that is back", seed, step)
 				}
 				if !neededSince.IsZero() && now.Sub(neededSince) >= time.Minute {
 					t.Fatalf("seed %d, step %d: it is needed since %s and does not start", seed, step, now.Sub(neededSince))

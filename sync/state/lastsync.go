@@ -48,7 +48,7 @@ type LastSync struct {
 	// FallbackRefusal is set if source.url returns a commit that this node refuses.
 	FallbackRefusal *Refusal `json:"fallbackRefused,omitempty"`
 
-	// StandIns lists the static Pods that replace normal Pods while the API server is unavailable.
+	// StandIns lists the static Pods that replace regular Pods while the API server is unavailable.
 	StandIns []StandIn `json:"standIns,omitempty"`
 
 	// Warnings lists the persistent problems that do not stop the node from following Git.
@@ -59,7 +59,7 @@ type LastSync struct {
 type StandIn struct {
 	// Pod is the namespace/name of the stand-in.
 	Pod string `json:"pod"`
-	// Selector is the label selector of the normal Pods.
+	// Selector is the label selector of the regular Pods.
 	Selector string `json:"for"`
 	// Running is true if the stand-in is in the manifest directory.
 	Running bool `json:"runs"`

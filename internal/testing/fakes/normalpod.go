@@ -14,7 +14,7 @@ type normalPod struct {
 	firstOutage     time.Time
 }
 
-// LoseNormalPod removes the normal Pod for the given time. If isAPIServerDown is true, the kubelet also loses its API
+// LoseNormalPod removes the regular Pod for the given time. If isAPIServerDown is true, the kubelet also loses its API
 // server for that time. Otherwise the Pod was deleted on purpose, and needs no stand-in.
 func (k *Kubelet) LoseNormalPod(duration time.Duration, isAPIServerDown bool) {
 	k.mutex.Lock()
@@ -26,7 +26,7 @@ func (k *Kubelet) LoseNormalPod(duration time.Duration, isAPIServerDown bool) {
 	}
 }
 
-// NormalPodState returns the state of the normal Pod, even while the kubelet is stopped, and the time at which the
+// NormalPodState returns the state of the regular Pod, even while the kubelet is stopped, and the time at which the
 // kubelet first lost its API server.
 func (k *Kubelet) NormalPodState() (facts standin.Observation, firstOutage time.Time) {
 	k.mutex.Lock()
@@ -35,7 +35,7 @@ func (k *Kubelet) NormalPodState() (facts standin.Observation, firstOutage time.
 	return standin.Observation{Active: isRunning, Ready: isRunning, APIServerDown: !isRunning && k.normalPod.isAPIServerDown}, k.normalPod.firstOutage
 }
 
-// InspectNormalPods fakes health.Node.InspectNormalPods. While the normal Pod is running, only the container runtime is needed.
+// InspectNormalPods fakes health.Node.InspectNormalPods. While the regular Pod is running, only the container runtime is needed.
 func (k *Kubelet) InspectNormalPods(context.Context, standin.Rule, bool) (standin.Observation, error) {
 	facts, _ := k.NormalPodState()
 	k.mutex.Lock()

@@ -150,7 +150,7 @@ func (b balancer) getsAStandIn(r *rig) {
 	commit := r.pushed("a stand-in for the load balancer")
 	r.until(2*time.Minute, "the commit is confirmed", func() bool { return r.confirmed(commit) })
 	if _, runs := r.manifests()["haproxy-standin.yaml"]; runs {
-		r.Error("the stand-in runs beside the normal Pod")
+		r.Error("the stand-in runs beside the regular Pod")
 	}
 }
 
@@ -172,7 +172,7 @@ func (b balancer) comesBack(r *rig) {
 	r.reboot()
 	r.until(5*time.Minute, "the stand-in serves", func() bool { return b.answers(r.Context()) == nil })
 	r.tl.Add("test   the API server is reached %s after the power cut", time.Since(cut).Round(time.Second))
-	r.until(5*time.Minute, "the normal Pod has taken over", func() bool {
+	r.until(5*time.Minute, "the regular Pod has taken over", func() bool {
 		_, standsIn := r.manifests()["haproxy-standin.yaml"]
 		return !standsIn && b.answers(r.Context()) == nil
 	})

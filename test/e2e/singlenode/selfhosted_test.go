@@ -21,7 +21,7 @@ import (
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
-// The round trip: a control plane of static Pods becomes one of normal Pods. After a power cut its stand-ins bring the API back, and make way.
+// The round trip: a control plane of static Pods becomes one of regular Pods. After a power cut its stand-ins bring the API back, and make way.
 func TestASelfHostedControlPlane(t *testing.T) {
 	t.Parallel()
 	r := controlPlane(t, node.Options{Name: "self-1"}, "deadline: 3m, soak: 3s")
@@ -75,7 +75,7 @@ func (r *rig) sharesPorts() {
 func (r *rig) hostsItself() {
 	r.start()
 	commit := r.selfHosted("the control plane hosts itself", portsComponent, standInsComponent)
-	r.until(time.Minute, "the commit waits for the normal Pods", func() bool { return r.waits() == "standIn" })
+	r.until(time.Minute, "the commit waits for the regular Pods", func() bool { return r.waits() == "standIn" })
 	r.createDaemonSets()
 	r.until(6*time.Minute, "the commit is confirmed", func() bool { return r.confirmed(commit) })
 	r.onlyStatic(time.Minute, "etcd.yaml", "app.yaml")
@@ -138,10 +138,10 @@ func (r *rig) comesBackByStandIns() {
 	r.until(5*time.Minute, "the stand-ins bring the API back", answers)
 	r.tl.Add("test   the API server answers %s after the power cut", time.Since(cut).Round(time.Second))
 	r.onlyStatic(6*time.Minute, "etcd.yaml", "app.yaml")
-	r.tl.Add("test   the normal Pods have taken over %s after the power cut", time.Since(cut).Round(time.Second))
+	r.tl.Add("test   the regular Pods have taken over %s after the power cut", time.Since(cut).Round(time.Second))
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(time.Second) {
 		if _, standsIn := r.manifests()["kube-apiserver.yaml"]; standsIn {
-			r.Fatal("a stand-in has come back beside the normal Pod")
+			r.Fatal("a stand-in has come back beside the regular Pod")
 		}
 	}
 	r.apiServerAnswers()
@@ -157,7 +157,7 @@ func (r *rig) hostsItselfNoMore() {
 			r.Fatal(err)
 		}
 	}
-	r.until(2*time.Minute, "no normal Pod is left", func() bool {
+	r.until(2*time.Minute, "no regular Pod is left", func() bool {
 		var pods corev1.PodList
 		return r.n.APIGet(r.Context(), podsPath+"?labelSelector=k8s-app", &pods) == nil && len(pods.Items) == 0
 	})

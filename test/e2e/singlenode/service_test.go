@@ -43,7 +43,7 @@ spec:
 `, name, node.App1, port)
 }
 
-// testServiceEndpoints checks that a Service selects a static and a normal Pod together, before and after the static Pod is
+// testServiceEndpoints checks that a Service selects a static and a regular Pod together, before and after the static Pod is
 // updated in place. The Node must be Ready, or the node lifecycle controller marks its Pods as not ready.
 func testServiceEndpoints(r *rig) {
 	const file = "overlays/web/static.yaml"

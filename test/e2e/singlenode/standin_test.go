@@ -119,7 +119,7 @@ func (s served) manifest(metadata string) string {
 		"  hostNetwork: true\n  priorityClassName: system-node-critical\n  priority: 2000001000\n").Replace(appPod("served", 30, s.port))
 }
 
-// create has the API server make the normal Pod, as a DaemonSet would.
+// create has the API server make the regular Pod, as a DaemonSet would.
 func (s served) create(r *rig) {
 	r.Helper()
 	probe := &corev1.Probe{PeriodSeconds: 1, ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Host: "127.0.0.1", Path: "/readyz", Port: intstr.FromInt(s.port)}}}
@@ -140,7 +140,7 @@ func (s served) create(r *rig) {
 		r.Fatal(err)
 	}
 	refused := ""
-	r.until(2*time.Minute, "the API server takes the normal Pod", func() bool { // once there is the service account that Pods have by default
+	r.until(2*time.Minute, "the API server takes the regular Pod", func() bool { // once there is the service account that Pods have by default
 		err := r.n.APICreate(r.Context(), podsPath, pod)
 		if err != nil && err.Error() != refused {
 			refused = err.Error()
@@ -186,14 +186,14 @@ func (s served) becomesNormal(r *rig) {
 	before := r.manifests()["served.yaml"]
 	r.start()
 	r.put(appFile, s.manifest(", annotations: {perch/stands-in-for: app=served}"))
-	commit := r.pushed("the server is a normal Pod from now on, with a stand-in")
-	r.until(time.Minute, "the commit waits for the normal Pod", func() bool { return r.waits() == "standIn" })
+	commit := r.pushed("the server is a regular Pod from now on, with a stand-in")
+	r.until(time.Minute, "the commit waits for the regular Pod", func() bool { return r.waits() == "standIn" })
 	if r.manifests()["served.yaml"] != before || s.answers(r.Context()) != nil {
-		r.Error("something has happened before the normal Pod was there")
+		r.Error("something has happened before the regular Pod was there")
 	}
 	s.create(r)
 	r.until(3*time.Minute, "the commit is confirmed", func() bool { return r.confirmed(commit) })
-	s.isServedBy(r, false, 3*time.Minute, "the normal Pod serves")
+	s.isServedBy(r, false, 3*time.Minute, "the regular Pod serves")
 }
 
 // The kubelet knows all that a stand-in needs.
@@ -213,7 +213,7 @@ func (s served) isMadeFromTheNormalPod(r *rig) {
 	}
 }
 
-// The kubelet starts no normal Pod after this, and neither Git nor the API server answers.
+// The kubelet starts no regular Pod after this, and neither Git nor the API server answers.
 func (s served) standsInAfterAPowerCut(r *rig) {
 	back := r.loseAPIServer()
 	r.reboot()
@@ -223,7 +223,7 @@ func (s served) standsInAfterAPowerCut(r *rig) {
 	r.apiServerIsBack()
 	r.git.away.Store(false)
 	r.until(5*time.Minute, "the stand-in has made way", func() bool { _, inPlace := r.manifests()["served.yaml"]; return !inPlace })
-	s.isServedBy(r, false, time.Minute, "the normal Pod serves again") // after a crash or two, since the port was taken
+	s.isServedBy(r, false, time.Minute, "the regular Pod serves again") // after a crash or two, since the port was taken
 }
 
 // What runs goes on after a restart of the kubelet, but nobody starts it again.
@@ -235,21 +235,21 @@ func (s served) standsInOnlyOnceNothingRuns(r *rig) {
 	}
 	for end := time.Now().Add(100 * time.Second); time.Now().Before(end); time.Sleep(time.Second) {
 		if _, inPlace := r.manifests()["served.yaml"]; inPlace {
-			r.Fatal("the stand-in was started beside the normal Pod")
+			r.Fatal("the stand-in was started beside the regular Pod")
 		}
 	}
 	r.killContainers("normal")
-	s.isServedBy(r, true, 3*time.Minute, "the stand-in serves once the normal Pod has crashed")
+	s.isServedBy(r, true, 3*time.Minute, "the stand-in serves once the regular Pod has crashed")
 	back()
 	r.apiServerIsBack()
-	s.isServedBy(r, false, 5*time.Minute, "the normal Pod serves again")
+	s.isServedBy(r, false, 5*time.Minute, "the regular Pod serves again")
 }
 
 func (s served) becomesStatic(r *rig) {
 	r.start()
 	r.put(appFile, s.manifest(""))
 	commit := r.pushed("the server is a static Pod again")
-	r.until(time.Minute, "the commit waits until the normal Pod is gone", func() bool { return r.waits() == "standIn" })
+	r.until(time.Minute, "the commit waits until the regular Pod is gone", func() bool { return r.waits() == "standIn" })
 	if err := r.n.APIDelete(r.Context(), podsPath+"/served-x7k2p"); err != nil {
 		r.Fatal(err)
 	}

@@ -62,7 +62,7 @@ func (p *process) writes(path string) error {
 	case path == "manifests/"+standInFile:
 		n.checkStandInStart()
 		n.kubelet.TakeLatePulls()
-		n.pods = 0 // The normal Pod replaces a stand-in that stops.
+		n.pods = 0 // The regular Pod replaces a stand-in that stops.
 		if p.state().InProgress != nil {
 			n.manifests.Add(1)
 		}

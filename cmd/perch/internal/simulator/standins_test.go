@@ -23,10 +23,10 @@ const (
 
 // standInEvents occur only in worlds with a stand-in.
 var standInEvents = []happening{
-	{what: "lose the normal Pod and the API server", odds: 10, on: func(_ *world, n *simNode, e event) {
+	{what: "lose the regular Pod and the API server", odds: 10, on: func(_ *world, n *simNode, e event) {
 		n.kubelet.LoseNormalPod(time.Duration(20+e.a)*time.Second, true)
 	}},
-	{what: "delete the normal Pod", odds: 2, on: func(_ *world, n *simNode, e event) {
+	{what: "delete the regular Pod", odds: 2, on: func(_ *world, n *simNode, e event) {
 		n.kubelet.LoseNormalPod(time.Duration(20+e.a)*time.Second, false)
 	}},
 	{what: "cut the power of the cluster", odds: 3, on: func(_ *world, n *simNode, e event) {
@@ -54,7 +54,7 @@ func (n *simNode) isStandInInPlace() bool {
 }
 
 // checkStandInStart is called before an agent writes the stand-in's manifest. A stand-in starts only while the kubelet
-// has neither the normal Pod nor its API server, and not for a short outage.
+// has neither the regular Pod nor its API server, and not for a short outage.
 func (n *simNode) checkStandInStart() {
 	if n.isStandInInPlace() {
 		return
