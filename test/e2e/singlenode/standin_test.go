@@ -208,7 +208,7 @@ func (s served) isMadeFromTheNormalPod(r *rig) {
 	if zone, err := os.ReadFile(filepath.Join(clone, "standins/served-x7k2p/served/zone")); string(zone) != "cluster.local\n" {
 		r.Errorf("the ConfigMap says %q, %v", zone, err)
 	}
-	if _, out := r.perch("init", "--pod", "kube-system/"+r.n.Name, "--into", clone); !strings.Contains(out, "runs on this node") {
+	if _, out := r.perch("init", "--pod", "kube-system/"+r.n.Name, "--into", clone); !strings.Contains(out, "is not running on this node") {
 		r.Errorf("of a Pod that does not run: %s", out)
 	}
 }

@@ -233,7 +233,7 @@ func (s *site) otherWaysToLogIn() {
 	if by := s.annotations("fleet")["perch/paused"]; !strings.Contains(by, "olga on ") {
 		s.t.Errorf("%s", by)
 	}
-	s.perchOf(s.At("not-there")+":"+byProgram, 0, "goes on", "fleet", "resume") // several, as in $KUBECONFIG
+	s.perchOf(s.At("not-there")+":"+byProgram, 0, "resumed the fleet", "fleet", "resume") // several, as in $KUBECONFIG
 	s.perchOf(s.withUser("token.conf", map[string]any{"token": "s3cret"}), 1, "401 Unauthorized", "fleet", "status")
 	stranger := s.Kubeconfig(s.t, "stranger", strangerName)
 	s.perchOf(stranger, 1, "membership in the group perch:operators", "fleet", "resume")
