@@ -63,9 +63,9 @@ func (n *Node) checkKubeletPod(ctx context.Context, tracker *restartTracker, man
 		err := tracker.checkImageUpdated(manifest, spec, container)
 		switch {
 		case container == nil:
-			err = fmt.Errorf("Pod %s: container %s has not been created yet", manifest, spec.Name)
+			err = fmt.Errorf("pod %s: container %s has not been created yet", manifest, spec.Name)
 		case err == nil && !hasStatusForContainer(pod, spec.Name, container.Id):
-			err = fmt.Errorf("Pod %s: the kubelet has not reported the status of the new container %s yet", manifest, spec.Name)
+			err = fmt.Errorf("pod %s: the kubelet has not reported the status of the new container %s yet", manifest, spec.Name)
 		}
 		updateErr = cmp.Or(updateErr, err)
 	}
@@ -95,7 +95,7 @@ func (t *restartTracker) checkImageUpdated(manifest render.Manifest, spec corev1
 		return nil
 	}
 	t.baseline[uid+"/"+spec.Name] = kubelet.RestartCount(container) + 1
-	return fmt.Errorf("Pod %s: container %s still uses %s; the kubelet has not recreated it with image %s yet", manifest, spec.Name, describeOldImage(container), spec.Image)
+	return fmt.Errorf("pod %s: container %s still uses %s; the kubelet has not recreated it with image %s yet", manifest, spec.Name, describeOldImage(container), spec.Image)
 }
 
 // runningDigest returns the perch/digest of the Pod that is running in a sandbox, or an empty string if the Pod has
@@ -133,7 +133,7 @@ func (n *Node) UpdatableUID(ctx context.Context, installed render.Manifest) (str
 	hasOnlyOwnSandbox := len(podSandboxes) == 1 && isSandboxOf(podSandboxes[0], installed)
 	matchesKubelet := hasOnlyOwnSandbox && (uid == "" || podSandboxes[0].Labels[kubelet.LabelPodUID] == string(uid))
 	if !matchesKubelet {
-		return "", fmt.Errorf("Pod %s: expected a single sandbox that matches the installed manifest, found %d sandboxes", installed, len(podSandboxes))
+		return "", fmt.Errorf("pod %s: expected a single sandbox that matches the installed manifest, found %d sandboxes", installed, len(podSandboxes))
 	}
 	n.config.Heartbeat()
 	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: podSandboxes[0].Id})
@@ -152,15 +152,15 @@ func (n *Node) UpdatableUID(ctx context.Context, installed render.Manifest) (str
 func checkContainerUpdatable(installed render.Manifest, spec corev1.Container, container *criv1.Container) error {
 	switch {
 	case container == nil:
-		return fmt.Errorf("Pod %s: container %s has not been created yet", installed, spec.Name)
+		return fmt.Errorf("pod %s: container %s has not been created yet", installed, spec.Name)
 	case kubelet.MatchesImage(container, spec):
 		return nil
 	case installed.Stamp.UID == "":
 		// The Pod was never updated in place, so the container has the manifest's image and only the evidence is missing.
-		return fmt.Errorf("Pod %s: the container runtime does not report the image of container %s, and the kubelet's container hash "+
+		return fmt.Errorf("pod %s: the container runtime does not report the image of container %s, and the kubelet's container hash "+
 			"does not identify it; this requires kubelet 1.31 or later", installed, spec.Name)
 	case container.State != criv1.ContainerState_CONTAINER_EXITED:
-		return fmt.Errorf("Pod %s: container %s still uses %s from before an earlier update", installed, spec.Name, describeOldImage(container))
+		return fmt.Errorf("pod %s: container %s still uses %s from before an earlier update", installed, spec.Name, describeOldImage(container))
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ func (n *Node) runningUID(ctx context.Context, installed render.Manifest) (types
 	defer cancel()
 	switch source := watch.WaitForSync(syncCtx); {
 	case source == 0:
-		return "", fmt.Errorf("Pod %s: timed out waiting for the kubelet's list of Pods", installed)
+		return "", fmt.Errorf("pod %s: timed out waiting for the kubelet's list of Pods", installed)
 	case watch.IsInitializing():
 		return "", ErrKubeletInitializing
 	case source == kubelet.SourceRuntime:
@@ -186,10 +186,10 @@ func (n *Node) runningUID(ctx context.Context, installed render.Manifest) (types
 	case err != nil:
 		return "", err
 	case !isOnlyPodOf(pods, installed):
-		return "", fmt.Errorf("Pod %s: expected a single Pod that matches the installed manifest, but the kubelet has %d with that name", installed, len(pods))
+		return "", fmt.Errorf("pod %s: expected a single Pod that matches the installed manifest, but the kubelet has %d with that name", installed, len(pods))
 	case pods[0].Status.Phase != corev1.PodRunning && !kubelet.IsStatusMissing(pods[0]):
 		// A Pod without a status is exempt: it was admitted if it has a sandbox, which the caller checks.
-		return "", fmt.Errorf("Pod %s is %s", installed, pods[0].Status.Phase)
+		return "", fmt.Errorf("pod %s is %s", installed, pods[0].Status.Phase)
 	}
 	return pods[0].UID, nil
 }

@@ -105,13 +105,13 @@ func (n *Node) explainMissingPod(ctx context.Context, watch *kubelet.PodWatch, m
 	case err != nil:
 		return err
 	case isListed && hasPredecessor:
-		return fmt.Errorf("Pod %s is waiting for its predecessor to terminate", manifest)
+		return fmt.Errorf("pod %s is waiting for its predecessor to terminate", manifest)
 	case isListed:
-		return fmt.Errorf("Pod %s is waiting for the kubelet to start it", manifest)
+		return fmt.Errorf("pod %s is waiting for the kubelet to start it", manifest)
 	case hasPredecessor:
-		return fmt.Errorf("Pod %s: the kubelet still has the previous version", manifest)
+		return fmt.Errorf("pod %s: the kubelet still has the previous version", manifest)
 	default:
-		return &podMissingError{fmt.Errorf("Pod %s is unknown to the kubelet", manifest)}
+		return &podMissingError{fmt.Errorf("pod %s is unknown to the kubelet", manifest)}
 	}
 }
 
@@ -129,7 +129,7 @@ func (n *Node) checkPodStatus(pod *corev1.Pod, tracker *restartTracker) error {
 		return err
 	}
 	if pod.Status.Phase == corev1.PodFailed {
-		return &permanentError{fmt.Errorf("Pod %s has failed and the kubelet will not retry it: %s %s", name, pod.Status.Reason, pod.Status.Message)}
+		return &permanentError{fmt.Errorf("pod %s has failed and the kubelet will not retry it: %s %s", name, pod.Status.Reason, pod.Status.Message)}
 	}
 	var waitingErr error
 	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
@@ -144,12 +144,12 @@ func (n *Node) checkPodStatus(pod *corev1.Pod, tracker *restartTracker) error {
 		return waitingErr
 	}
 	if pod.Status.Phase != corev1.PodRunning {
-		return fmt.Errorf("Pod %s is %s", name, pod.Status.Phase)
+		return fmt.Errorf("pod %s is %s", name, pod.Status.Phase)
 	}
 	if isReady(pod) {
 		return nil
 	}
-	return fmt.Errorf("Pod %s is running but not Ready%s", name, describeUnreadyContainer(pod))
+	return fmt.Errorf("pod %s is running but not Ready%s", name, describeUnreadyContainer(pod))
 }
 
 func isReady(pod *corev1.Pod) bool {
@@ -160,7 +160,7 @@ func isReady(pod *corev1.Pod) bool {
 // if waiting cannot help.
 func (n *Node) checkContainerStatus(podName string, container corev1.ContainerStatus, restarts int) error {
 	if crashes := restarts + 1; hasCrashed(container) && crashes >= n.limits.maxCrashes {
-		return &permanentError{fmt.Errorf("Pod %s, container %s is crash-looping (crashed %d times)%s", podName, container.Name, crashes, terminationMessage(container))}
+		return &permanentError{fmt.Errorf("pod %s, container %s is crash-looping (crashed %d times)%s", podName, container.Name, crashes, terminationMessage(container))}
 	}
 	return checkWaitingState(podName, container)
 }

@@ -28,13 +28,13 @@ func (n *Node) checkPodViaRuntime(ctx context.Context, o *observer, manifest ren
 		}
 	}
 	if len(podSandboxes) == 0 {
-		return runningPod{}, fmt.Errorf("Pod %s: the container runtime has no sandbox for it yet", manifest)
+		return runningPod{}, fmt.Errorf("pod %s: the container runtime has no sandbox for it yet", manifest)
 	}
 	if err := o.checkInitialized(); err != nil {
-		return runningPod{}, fmt.Errorf("Pod %s: the previous version is still running, and %w, so it does not terminate Pods; "+
+		return runningPod{}, fmt.Errorf("pod %s: the previous version is still running, and %w, so it does not terminate Pods; "+
 			"if this persists, restart the kubelet (systemctl restart kubelet) to start the installed manifests", manifest, err)
 	}
-	return runningPod{}, fmt.Errorf("Pod %s: the previous version is still running", manifest)
+	return runningPod{}, fmt.Errorf("pod %s: the previous version is still running", manifest)
 }
 
 // checkSandbox checks the containers in a Pod's sandbox and returns the first problem. It continues after a transient
@@ -66,7 +66,7 @@ func (n *Node) checkSandbox(ctx context.Context, o *observer, manifest render.Ma
 		if err == nil {
 			err = o.prober.CheckReady(n.newProbeTarget(manifest, sandbox.Id, container, &spec))
 			if err != nil {
-				err = fmt.Errorf("Pod %s, container %s is not ready: %w", manifest, spec.Name, err)
+				err = fmt.Errorf("pod %s, container %s is not ready: %w", manifest, spec.Name, err)
 			}
 		}
 		firstErr = cmp.Or(firstErr, err)
@@ -79,12 +79,12 @@ func (n *Node) checkSandbox(ctx context.Context, o *observer, manifest render.Ma
 func (n *Node) checkContainerRunning(manifest render.Manifest, name string, container *criv1.Container, restarts int) error {
 	switch {
 	case container == nil:
-		return fmt.Errorf("Pod %s: container %s has not been created yet", manifest, name)
+		return fmt.Errorf("pod %s: container %s has not been created yet", manifest, name)
 	case container.State == criv1.ContainerState_CONTAINER_RUNNING:
 		return nil
 	case container.State == criv1.ContainerState_CONTAINER_EXITED && restarts+1 >= n.limits.maxCrashes:
-		return &permanentError{fmt.Errorf("Pod %s, container %s is crash-looping (crashed %d times)", manifest, name, restarts+1)}
+		return &permanentError{fmt.Errorf("pod %s, container %s is crash-looping (crashed %d times)", manifest, name, restarts+1)}
 	default:
-		return fmt.Errorf("Pod %s: container %s is not running (%s, %d restarts)", manifest, name, container.State, restarts)
+		return fmt.Errorf("pod %s: container %s is not running (%s, %d restarts)", manifest, name, container.State, restarts)
 	}
 }

@@ -21,7 +21,7 @@ func (n *Node) checkSingleSandbox(pod runningPod, sandboxes []*criv1.PodSandbox)
 		}
 	}
 	if own != 1 || others != 0 {
-		return fmt.Errorf("Pod %s has %d current sandboxes and %d from a previous version", pod.manifest, own, others)
+		return fmt.Errorf("pod %s has %d current sandboxes and %d from a previous version", pod.manifest, own, others)
 	}
 	return nil
 }
@@ -35,7 +35,7 @@ func (n *Node) checkSandboxes(healthy []runningPod, removed render.Manifests, sa
 	}
 	for _, manifest := range removed {
 		if remaining := len(n.filterSandboxes(manifest, sandboxes)); remaining > 0 {
-			return fmt.Errorf("Pod %s was removed but still has %d sandboxes", manifest, remaining)
+			return fmt.Errorf("pod %s was removed but still has %d sandboxes", manifest, remaining)
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@ func checkWaitingState(podName string, container corev1.ContainerStatus) error {
 	if waiting == nil {
 		return nil
 	}
-	err := fmt.Errorf("Pod %s, container %s: %s: %s", podName, container.Name, waiting.Reason, waiting.Message)
+	err := fmt.Errorf("pod %s, container %s: %s: %s", podName, container.Name, waiting.Reason, waiting.Message)
 	switch waiting.Reason {
 	case "", "ContainerCreating", "PodInitializing", "CrashLoopBackOff":
 		// The container is starting or has already run.
