@@ -27,7 +27,7 @@ func MatchesImage(container *criv1.Container, spec corev1.Container) bool {
 // only the name and the image (pkg/kubelet/container/helpers.go, HashContainer). It is stable across versions, because
 // a different hash would restart every container when the kubelet is upgraded.
 func hashContainer(spec corev1.Container) string {
-	fields, _ := json.Marshal(map[string]string{"name": spec.Name, "image": spec.Image}) // Strings always encode.
+	fields, _ := json.Marshal(map[string]string{"name": spec.Name, "image": spec.Image}) //nolint:errchkjson // Strings always encode.
 	hash := fnv.New32a()
 	hash.Write([]byte(dump.ForHash(fields)))
 	return strconv.FormatUint(uint64(hash.Sum32()), 16)

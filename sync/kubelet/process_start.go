@@ -16,6 +16,6 @@ func (p Process) StartedAt() (time.Time, error) {
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &uptime); err != nil {
 		return time.Time{}, fmt.Errorf("read the time since boot: %w", err)
 	}
-	age := time.Duration(uptime.Nano()) - time.Duration(p.StartTime)*clockTick
+	age := time.Duration(uptime.Nano()) - time.Duration(p.StartTime)*clockTick //nolint:gosec // The start time in clock ticks is far below the limit of int64.
 	return time.Now().Add(-age), nil
 }
