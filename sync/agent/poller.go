@@ -199,6 +199,9 @@ func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state
 		renderer = render.Overlays
 	}
 	manifests, renderErr := p.fleetFile.renderManifests(ctx, commit.FS(), p.Node, renderer)
+	if fileErr, ok := errors.AsType[strictyaml.FileError](renderErr); ok && fileErr.File == nodeselect.File {
+		renderErr = fmt.Errorf("invalid fleet file: %w", renderErr) // The agent configuration has the same file name.
+	}
 	windows, windowErr := p.fleetFile.maintenanceWindows(p.Node, commit.Urgent)
 	place, placeErr := p.fleetFile.fleet.Place(p.Node)
 	revision := state.Revision{

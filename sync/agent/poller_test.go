@@ -444,3 +444,13 @@ func TestACommitWhoseRenderingWasBrokenOffIsNotCalledUnusable(t *testing.T) {
 		t.Errorf("Git names %+v", n)
 	}
 }
+
+func TestPoller_NamesTheFleetFileInItsErrors(t *testing.T) {
+	s := newSite(t)
+	s.put("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlay: []\n")
+	s.push("etcd:1")
+	err := s.Poller.Poll(t.Context()).Err
+	if err == nil || !strings.Contains(err.Error(), "invalid fleet file: perch.yaml line ") || !strings.HasSuffix(err.Error(), "push a fix") {
+		t.Errorf("error = %v; want one that names the fleet file and asks for a fix", err)
+	}
+}
