@@ -110,6 +110,42 @@ func TestARollbackFurtherBackLeavesABadRevisionBlocked(t *testing.T) {
 	}
 }
 
+func TestAgent_DoesNotBlockAnInterruptedRevisionAfterAnOutage(t *testing.T) {
+	s := newSite(t)
+	s.push("etcd:1")
+	s.sync(lifecycle.Confirmed)
+	first := s.Store.State().Confirmed.Digest
+	s.push("etcd:2")
+	s.sync(lifecycle.Confirmed)
+	isPinned := false
+	s.judge = func(health.DesiredState) error {
+		if s.Rollout.ActiveRollback() != nil && !isPinned {
+			isPinned = true
+			s.hold(at(first))
+			s.Requests.RecheckHolds()
+			return context.Canceled
+		}
+		return &health.UnhealthyError{Reason: "the disk hangs"}
+	}
+	s.RollbackPollInterval = 20 * time.Millisecond
+	s.node.wait = func(ctx context.Context, want health.DesiredState) error {
+		if change := s.Rollout.ActiveRollback(); isPinned && change != nil && change.Change.To.Digest != first {
+			<-ctx.Done() // The pinned revision replaces this rollback.
+			return ctx.Err()
+		}
+		return s.judge(want)
+	}
+	s.push("etcd:3")
+	s.sync(lifecycle.Degraded)
+
+	s.judge = func(health.DesiredState) error { return nil }
+	s.hold(release)
+	s.sync(lifecycle.RolledBack)
+	if rejected := s.Store.State().Rejected; len(rejected) != 0 {
+		t.Errorf("blocked revisions = %+v, want none", rejected)
+	}
+}
+
 // It may lead to a revision that is no better, which the operator knows and perch would find out in minutes.
 func TestARollbackFurtherBackDoesNotWaitForTheOneInProgress(t *testing.T) {
 	s := newSite(t)

@@ -115,7 +115,7 @@ func TestStandIn_StartsAndStopsDuringAChange(t *testing.T) {
 		wantCommit      string
 	}{
 		"a good commit is confirmed":                       {image: "app:2", wantCommit: "b"},
-		"the regular Pod returns during the soak":           {image: "app:2", normalPodAfter: 75 * time.Second, wantCommit: "b"},
+		"the regular Pod returns during the soak":          {image: "app:2", normalPodAfter: 75 * time.Second, wantCommit: "b"},
 		"an unready stand-in is not held against a commit": {image: "app:2", isStandInBroken: true, wantCommit: "b"},
 		"a bad commit is rolled back":                      {image: "app:bad", wantCommit: "a"},
 	} {

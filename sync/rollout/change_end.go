@@ -113,6 +113,9 @@ func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outco
 	imageErr, lacksImages := errors.AsType[*missingImageError](healthErr)
 	lacksOnlyImages := lacksImages && imageErr.isRestHealthy
 	t.Rollback.AwaitsImages = lacksOnlyImages && (isFirstFailure || t.Rollback.AwaitsImages)
+	if !lacksOnlyImages {
+		t.PendingBlocks = nil // The node is unhealthy without these revisions too, so its recovery proves nothing about them.
+	}
 	t.Downtime = t.measureDowntime()
 	t.Rollback.DegradedReason = healthErr.Error()
 	r.change = new(t.Clone())
