@@ -27,8 +27,10 @@ type imageNode struct {
 	contactRegistry func(context.Context) error
 	// leavesPullsToKubelet corresponds to runtime.pullImages: false.
 	leavesPullsToKubelet bool
-	pulls                int
-	lookups              int
+	// afterPull, if set, is called after each pull of a missing image.
+	afterPull func()
+	pulls     int
+	lookups   int
 }
 
 func registryUp(context.Context) error   { return nil }
@@ -68,6 +70,9 @@ func (n *imageNode) Pull(ctx context.Context, set render.Manifests) error {
 		}
 		if cause == images.CauseAbsent {
 			delete(n.missing, image(manifest))
+		}
+		if n.afterPull != nil {
+			n.afterPull()
 		}
 	}
 	return nil
@@ -127,6 +132,27 @@ func TestRollout_EnsuresImagesBeforeEachWrite(t *testing.T) {
 			t.Errorf("missing images = %v, want none", n.missing)
 		}
 	})
+	runWithImages(t, "an image that is collected during the pull is pulled again", func(t *testing.T, m *machine, n *imageNode) {
+		m.onceInPlace("a:2", func() { n.collect("b:2") })
+		n.afterPull = func() {
+			if n.pulls < 3 {
+				n.collect("b:2")
+			}
+		}
+		m.apply(next, lifecycle.Confirmed)
+		if len(n.missing) > 0 {
+			t.Errorf("missing images = %v, want none", n.missing)
+		}
+	})
+	runWithImages(t, "the Pod keeps running if every pull is collected", func(t *testing.T, m *machine, n *imageNode) {
+		before := m.read("b.yaml").Stamp
+		m.onceInPlace("a:2", func() { n.collect("b:2") })
+		n.afterPull = func() { n.collect("b:2") }
+		m.apply(next, lifecycle.RolledBack)
+		if m.read("b.yaml").Stamp != before {
+			t.Error("b.yaml was rewritten")
+		}
+	})
 	for _, cause := range []images.Cause{images.CauseAbsent, images.CauseUnverified, images.CausePullAlways} {
 		runWithImages(t, "the Pod keeps running without a registry: "+string(cause), func(t *testing.T, m *machine, n *imageNode) {
 			before := m.read("b.yaml").Stamp
@@ -155,6 +181,7 @@ func TestRollout_EnsuresImagesBeforeEachWrite(t *testing.T) {
 	})
 	runWithImages(t, "pullImages: false leaves the pull to the kubelet", func(_ *testing.T, m *machine, n *imageNode) {
 		n.leavesPullsToKubelet = true
+		m.KubeletPullsImages = true
 		n.collect("b:2")
 		m.apply(next, lifecycle.Confirmed)
 	})
@@ -238,6 +265,7 @@ func TestRollout_RollsBackWithMissingImages(t *testing.T) {
 	runWithImages(t, "pullImages: false does not delay it", func(_ *testing.T, m *machine, n *imageNode) {
 		failAndCollect(m, n, "a:1", "b:1")
 		n.leavesPullsToKubelet = true
+		m.KubeletPullsImages = true
 		m.apply(bad, lifecycle.RolledBack)
 	})
 }

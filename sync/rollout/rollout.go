@@ -53,6 +53,8 @@ type Rollout struct {
 	// Volumes configures the directories that Pods mount in place of ConfigMaps and Secrets.
 	Volumes Volumes
 
+	// KubeletPullsImages is true if runtime.pullImages is false. Node.Pull then only checks the images.
+	KubeletPullsImages bool
 	// InterruptAPIServer kills the API server when the manifest of etcd is replaced; see interruptAPIServerForEtcd.
 	InterruptAPIServer bool
 	// RestartKubeletCommand, if not empty, is the command that restarts the kubelet; see restartStuckKubelet.

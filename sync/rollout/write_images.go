@@ -22,6 +22,8 @@ const (
 	// pullRetryTimeout is how long a change retries a failed pull before it is rolled back, which restarts Pods.
 	pullRetryTimeout  = 5 * time.Minute
 	pullRetryInterval = 20 * time.Second
+	// maxCollectionsPerWrite is how often the kubelet may remove the images of one write before the change is given up.
+	maxCollectionsPerWrite = 10
 	// registryCheckTTL is how long a successful pull counts as evidence that the kubelet can reach the registry.
 	registryCheckTTL = 5 * time.Minute
 	// rollbackPullTimeout is the total time for which pulls may delay the other writes of a rollback.
@@ -72,7 +74,7 @@ func (r *Rollout) prepareForwardWrite(ctx context.Context, checker *healthChecke
 	t := checker.in.transaction
 	change := changes[0]
 	successors := findSuccessors(changes)
-	for {
+	for collections := 0; ; {
 		missing, err := r.Node.FindMissingImages(ctx, successors)
 		if err != nil || len(missing) > 0 {
 			if !r.canRollBack(t) && !checker.stopsWorkingPod(ctx, change) {
@@ -81,7 +83,7 @@ func (r *Rollout) prepareForwardWrite(ctx context.Context, checker *healthChecke
 			if err := r.pullWithRetries(ctx, t, successors); err != nil {
 				return &missingImageError{pod: change.Pod(), cause: err}
 			}
-			missing, _ = r.Node.FindMissingImages(ctx, successors) // The remaining images are left to the kubelet.
+			missing = r.findImagesLeftToKubelet(ctx, successors)
 		}
 		checkedAt := time.Now()
 		if err := r.prepareWrite(ctx, t, change); err != nil {
@@ -93,7 +95,23 @@ func (r *Rollout) prepareForwardWrite(ctx context.Context, checker *healthChecke
 		if !wasCollected && !isRegistryCheckStale {
 			return context.Cause(ctx)
 		}
+		if wasCollected {
+			collections++
+		}
+		if collections == maxCollectionsPerWrite {
+			return &missingImageError{pod: change.Pod(), cause: errors.New("the kubelet keeps removing the images before they are used")}
+		}
 	}
+}
+
+// findImagesLeftToKubelet returns the missing images that another pull by perch would not provide. If perch pulls images,
+// an absent one is not among them: the kubelet has removed it while the others were being pulled.
+func (r *Rollout) findImagesLeftToKubelet(ctx context.Context, set render.Manifests) []images.Missing {
+	missing, _ := r.Node.FindMissingImages(ctx, set) // The health check reports an unreachable runtime.
+	if r.KubeletPullsImages {
+		return missing
+	}
+	return slices.DeleteFunc(missing, func(m images.Missing) bool { return m.Cause == images.CauseAbsent })
 }
 
 // pullWithRetries pulls images during a change. A drift repair does not retry, because the next one follows soon.

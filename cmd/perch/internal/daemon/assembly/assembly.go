@@ -111,6 +111,7 @@ func (n *Node) assemble() (err error) {
 		Peers:         n.newPeerTracker(),
 		Volumes:       rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)},
 	}
+	r.KubeletPullsImages = !*c.Runtime.PullImages
 	if err := n.wireKubelet(r); err != nil {
 		return err
 	}
