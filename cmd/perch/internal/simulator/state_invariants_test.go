@@ -16,25 +16,27 @@ import (
 
 // memory is what an observer has seen a node remember. The node forgets nothing of it but by an operator's word.
 type memory struct {
-	failed    map[string]bool            // the revisions that it has blocked, unless an operator wants them to be tried again
-	pardoned  map[string]time.Time       // when he wanted that; of "" all of them
-	put       map[string]state.Rejection // the revisions that it backs off from, as they were at first
-	hopeless  map[string]bool            // the changes with which the node was unhealthy, and with what was before, too, if there was anything
-	called    map[string]bool            // the changes that an operator has ended, or etcd
-	last      state.Record
-	returned  time.Time              // since when it returns from a change
-	left      map[string][]time.Time // when it began to return from a revision, each time
-	flew      state.Transaction      // the change that was under way last
-	ran       map[string]bool        // the commits that it was confirmed to run
-	runs      []string               // the revisions that it was confirmed to run, each once in a row
-	manifests atomic.Int64           // that perch has changed
-	began     int64                  // as many when it came to run the last of runs
-	moved     bool                   // for that one it had changed some
-	begun     string                 // the commit of Git that it has begun last
+	failed   map[string]bool            // the revisions that it has blocked, unless an operator wants them to be tried again
+	pardoned map[string]time.Time       // when he wanted that; of "" all of them
+	put      map[string]state.Rejection // the revisions that it backs off from, as they were at first
+	hopeless map[string]bool            // the changes with which the node was unhealthy, and with what was before, too, if there was anything
+	called   map[string]bool            // the changes that an operator has ended, or etcd
+	// awaitedImages holds the degraded rollbacks that only lacked an image. Their restored Pods had recovered.
+	awaitedImages map[string]bool
+	last          state.Record
+	returned      time.Time              // since when it returns from a change
+	left          map[string][]time.Time // when it began to return from a revision, each time
+	flew          state.Transaction      // the change that was under way last
+	ran           map[string]bool        // the commits that it was confirmed to run
+	runs          []string               // the revisions that it was confirmed to run, each once in a row
+	manifests     atomic.Int64           // that perch has changed
+	began         int64                  // as many when it came to run the last of runs
+	moved         bool                   // for that one it had changed some
+	begun         string                 // the commit of Git that it has begun last
 }
 
 func newMemory() memory {
-	return memory{failed: map[string]bool{}, pardoned: map[string]time.Time{}, put: map[string]state.Rejection{}, hopeless: map[string]bool{}, called: map[string]bool{}, ran: map[string]bool{}, left: map[string][]time.Time{}}
+	return memory{failed: map[string]bool{}, pardoned: map[string]time.Time{}, put: map[string]state.Rejection{}, hopeless: map[string]bool{}, awaitedImages: map[string]bool{}, called: map[string]bool{}, ran: map[string]bool{}, left: map[string][]time.Time{}}
 }
 
 // learns takes down what a node has stored, and that what a confirmed commit names is perch's from then on.
@@ -74,6 +76,7 @@ func (n *simNode) learns(stored state.State) {
 		}
 		key := inProgress.To.Digest + inProgress.Started.String()
 		n.hopeless[key], n.called[key] = inProgress.Problem() != "", inProgress.Rollback.Blameless
+		n.awaitedImages[key] = inProgress.Rollback.AwaitsImages
 	}
 	if stored.Confirmed == nil {
 		return
@@ -191,7 +194,9 @@ func (n *simNode) proves(change state.Record) {
 // blames sees that a revision which is blocked is to blame: it is unhealthy, and what was before it is not.
 func (n *simNode) blames(stored state.State, r state.Rejection) {
 	inProgress := stored.InProgress
-	if inProgress != nil && inProgress.To.Digest == r.Digest && inProgress.Problem() != "" || n.last.Digest == r.Digest && n.hopeless[r.Digest+n.last.Started.String()] {
+	key := r.Digest + n.last.Started.String()
+	stayedUnhealthy := n.last.Digest == r.Digest && n.hopeless[key] && !n.awaitedImages[key]
+	if inProgress != nil && inProgress.To.Digest == r.Digest && inProgress.Problem() != "" || stayedUnhealthy {
 		n.world.fault("blamed: node %s blocks revision %s, and was unhealthy with what it ran before, too", n.name, r.Short())
 	}
 	tried := n.last
