@@ -12,7 +12,8 @@ import (
 
 // faked makes gpg believe another time.
 func faked(date string) []string {
-	return list("--faked-system-time", date+"T000000")
+	// The "!" freezes the clock (gpg(1)). Otherwise a slow gpg dates a key later than the next command's time.
+	return list("--faked-system-time", date+"T000000!")
 }
 
 // What git and gpg say to an OpenPGP signature, and what we say.
