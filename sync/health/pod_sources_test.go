@@ -52,20 +52,20 @@ func TestCheckReachable_InfersStateOfOlderKubelet(t *testing.T) {
 		version                          string
 		wantInitializing                 bool
 	}{
-		"worker with API server":           {kubeletAPIServer: up},
-		"worker without API server":        {kubeletAPIServer: down, wantInitializing: true},
-		"load balancer down":               {kubeletAPIServer: down, localAPIServer: up, wantInitializing: true},
-		"only the local API server down":   {kubeletAPIServer: up, localAPIServer: down},
-		"sandbox from this kubelet":        {kubeletAPIServer: down, sandboxes: sandboxFrom(kubelet.ConfigSourceAPI, now)},
-		"sandbox from an earlier kubelet":  {kubeletAPIServer: down, sandboxes: sandboxFrom(kubelet.ConfigSourceAPI, yesterday), wantInitializing: true},
-		"sandbox of a static Pod":          {kubeletAPIServer: down, sandboxes: sandboxFrom(kubelet.ConfigSourceFile, now), wantInitializing: true},
-		"URL responds":                     {kubeletAPIServer: up, staticPodURL: up},
-		"URL requires a header":            {kubeletAPIServer: up, staticPodURL: http.StatusUnauthorized},
-		"URL not found":                    {kubeletAPIServer: up, staticPodURL: http.StatusNotFound, wantInitializing: true},
-		"URL responded earlier":            {kubeletAPIServer: up, staticPodURL: down, sandboxes: sandboxFrom(kubelet.ConfigSourceURL, now)},
-		"alpha Pods API":                   {kubeletAPIServer: down, podsAPI: &fakeKubelet{}, version: "v1.36.3", wantInitializing: true},
+		"worker with API server":            {kubeletAPIServer: up},
+		"worker without API server":         {kubeletAPIServer: down, wantInitializing: true},
+		"load balancer down":                {kubeletAPIServer: down, localAPIServer: up, wantInitializing: true},
+		"only the local API server down":    {kubeletAPIServer: up, localAPIServer: down},
+		"sandbox from this kubelet":         {kubeletAPIServer: down, sandboxes: sandboxFrom(kubelet.ConfigSourceAPI, now)},
+		"sandbox from an earlier kubelet":   {kubeletAPIServer: down, sandboxes: sandboxFrom(kubelet.ConfigSourceAPI, yesterday), wantInitializing: true},
+		"sandbox of a static Pod":           {kubeletAPIServer: down, sandboxes: sandboxFrom(kubelet.ConfigSourceFile, now), wantInitializing: true},
+		"URL responds":                      {kubeletAPIServer: up, staticPodURL: up},
+		"URL requires a header":             {kubeletAPIServer: up, staticPodURL: http.StatusUnauthorized},
+		"URL not found":                     {kubeletAPIServer: up, staticPodURL: http.StatusNotFound, wantInitializing: true},
+		"URL responded earlier":             {kubeletAPIServer: up, staticPodURL: down, sandboxes: sandboxFrom(kubelet.ConfigSourceURL, now)},
+		"alpha Pods API":                    {kubeletAPIServer: down, podsAPI: &fakeKubelet{}, version: "v1.36.3", wantInitializing: true},
 		"alpha Pods API with a regular Pod": {kubeletAPIServer: down, podsAPI: &fakeKubelet{pods: []*corev1.Pod{apiPod}}, version: "v1.36.3"},
-		"beta Pods API":                    {kubeletAPIServer: down, podsAPI: &fakeKubelet{}, version: "v1.37.0"},
+		"beta Pods API":                     {kubeletAPIServer: down, podsAPI: &fakeKubelet{}, version: "v1.37.0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

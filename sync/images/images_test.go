@@ -156,7 +156,7 @@ func TestWhatTheKubeletWouldPullIsPulled(t *testing.T) {
 			pulled: []string{"v:1", "w:latest", "i:1", "a:1"}},
 		{name: "a volume that is present", spec: `"volumes": [{"name": "v", "image": {"reference": "present", "pullPolicy": "IfNotPresent"}}], ` + containers(`{"name": "e", "image": "`+there+`"}`)},
 		{name: "a volume that must not be pulled", spec: `"volumes": [{"name": "v", "image": {"reference": "v:1", "pullPolicy": "Never"}}], ` + containers(`{"name": "e", "image": "`+there+`"}`),
-			want: "image v:1 for volume v of pod"},
+			want: "image v:1 for volume v of Pod"},
 		{name: "one that must not be pulled comes after others", want: "image n:1 for init container n",
 			spec: `"initContainers": [{"name": "m", "image": "m:1"}, {"name": "n", "image": "n:1", "imagePullPolicy": "Never"}], ` + containers(`{"name": "e", "image": "`+missing+`"}`)},
 		{name: "what one container pulls another one finds",

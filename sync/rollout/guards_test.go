@@ -311,6 +311,12 @@ func TestWhatAnOlderKubeletRefusesIsNotWritten(t *testing.T) {
 	if !strings.Contains(err.Error(), `of: "kubelet 1.34 with kube-system/web spec.containers[0].restartPolicy"`) || m.files() != "" {
 		t.Errorf("%v; in place: %s", err, m.files())
 	}
+	// The feature gate takes effect for static Pods only from 1.35.
+	m.KubeletConfig.FeatureGates["ContainerRestartRules"] = true
+	m.apply(next, lifecycle.Refused)
+	m.Version = "v1.35.4"
+	m.KubeletConfig.FeatureGates = map[string]bool{"ContainerRestartRules": false, "RestartAllContainersOnContainerExits": false}
+	m.apply(next, lifecycle.Refused)
 	m.KubeletConfig.FeatureGates["ContainerRestartRules"] = true
 	m.apply(next, lifecycle.Confirmed)
 }
