@@ -29,7 +29,7 @@ func (r *Rollout) useStandInCheck(o Options) (restore func()) {
 }
 
 // runBlocking runs a step that may block for a long time, and maintains stand-ins and volumes in the meantime. If the
-// node has either, the step runs on another goroutine. It must hold r.writeMutex while it uses the manifest directory or
+// node has either, the step runs on another goroutine. It must hold r.writeLock while it uses the manifest directory or
 // the state.
 func (r *Rollout) runBlocking(ctx context.Context, step func()) {
 	next := r.runMaintenance(ctx)
@@ -55,8 +55,8 @@ func (r *Rollout) runBlocking(ctx context.Context, step func()) {
 // runMaintenance runs the volume check and the stand-in check if they are due. It returns the time of the next check, or
 // zero if the node has neither volumes nor stand-ins.
 func (r *Rollout) runMaintenance(ctx context.Context) time.Time {
-	r.writeMutex.Lock()
-	defer r.writeMutex.Unlock()
+	r.writeLock.Lock()
+	defer r.writeLock.Unlock()
 	nextVolumeCheck := r.volumes().restoreIfDue(r.changeManifests)
 	nextStandInCheck := r.standInState.runCheck(ctx)
 	if nextVolumeCheck.IsZero() {
@@ -95,8 +95,8 @@ func (r *Rollout) waitForHealth(ctx context.Context, want health.DesiredState) (
 func (r *Rollout) waitForTermination(ctx context.Context, old render.Manifest, write func() error) (terminated bool, err error) {
 	r.runBlocking(ctx, func() {
 		terminated, err = r.Node.ReplaceAndAwaitTermination(ctx, old, func() error {
-			r.writeMutex.Lock()
-			defer r.writeMutex.Unlock()
+			r.writeLock.Lock()
+			defer r.writeLock.Unlock()
 			if ctx.Err() != nil && errors.Is(context.Cause(ctx), errStandInChanged) {
 				return errStandInChanged
 			}

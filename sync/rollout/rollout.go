@@ -11,7 +11,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -80,8 +79,8 @@ type Rollout struct {
 	mirrorState  mirrorState
 	standInState standInState
 
-	// writeMutex serializes a blocking step with the maintenance that runs alongside it; see runBlocking.
-	writeMutex sync.Mutex
+	// writeLock serializes a blocking step with the maintenance that runs alongside it; see runBlocking.
+	writeLock writeLock
 }
 
 // Options configures one change. All functions are optional.

@@ -96,8 +96,8 @@ func (n *simNode) refuses(path string) error {
 	return nil
 }
 
-// canWritesBlock reports whether virtual time may pass during a write. On a node with a stand-in, goroutines share a
-// sync.Mutex around writes, and synctest does not advance the time while a goroutine waits for a mutex.
+// canWritesBlock reports whether virtual time may pass during a write. Writes take no time in worlds with a stand-in,
+// so the simulator does not cover a stand-in check that waits for a slow write.
 func (w *world) canWritesBlock() bool { return !w.begin.hasStandIn }
 
 // nextEventOffset separates the events that writes trigger at the same instant, because timers that expire together fire in any order.
