@@ -86,7 +86,11 @@ func (n *simNode) ages() {
 		n.world.commits.Store(commit, old)
 		revision := state.Revision{Origin: state.Origin{Commit: commit, Subject: "long ago", Time: time.Now().Add(time.Duration(i-2000) * time.Hour)}}
 		for _, pod := range slices.Sorted(maps.Keys(old)) {
-			manifest, err := fakes.Parse(pod+".yaml", []byte(manifestOf(pod, old[pod])))
+			text := manifestOf(pod, old[pod])
+			if pod == standInPod {
+				text = standInManifestOf(old[pod])
+			}
+			manifest, err := fakes.Parse(pod+".yaml", []byte(text))
 			if pod == withFiles {
 				manifest, err = mountedOf(old[pod])
 			}
