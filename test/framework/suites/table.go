@@ -188,7 +188,7 @@ func scaleShards() []Shard {
 			Name: "scale-faults", tests: []string{rollout},
 			full: variant{nodes: 1, exclusive: true, args: "-only=faults"},
 			// Four groups are the fewest in which two slot holders die, so that one of them is deleted.
-			smoke: variant{nodes: 1, args: "-only=faults -nodes=20 -groups=4"},
+			smoke: variant{nodes: 1, args: "-only=faults -nodes=80 -groups=4 -upgrade=200ms -patient=10m"},
 		},
 	)
 }
