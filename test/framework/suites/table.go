@@ -187,8 +187,9 @@ func scaleShards() []Shard {
 		Shard{
 			Name: "scale-faults", tests: []string{rollout},
 			full: variant{nodes: 1, exclusive: true, args: "-only=faults"},
-			// Four groups are the fewest in which two slot holders die, so that one of them is deleted.
-			smoke: variant{nodes: 1, args: "-only=faults -nodes=80 -groups=4 -upgrade=200ms -patient=10m"},
+			// Four groups are the fewest in which two slot holders die, so that one of them is deleted. Its group has two
+			// slots both before and after that, so its slot is taken over.
+			smoke: variant{nodes: 1, args: "-only=faults -nodes=20 -groups=4 -percent=50 -patient=10m"},
 		},
 	)
 }

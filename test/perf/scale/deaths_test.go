@@ -31,8 +31,8 @@ func (s *site) withDeaths(t *testing.T, commit string) deaths {
 	var lifecycle sync.WaitGroup
 	alive := map[string]bool{}
 	size := len(s.nodes) / *groups
-	if size*percent/100 < 2 {
-		t.Fatalf("a group of %d nodes has a single slot, and a dead node counts against maxUnavailable; use at least %d nodes per group", size, 2*100/percent)
+	if size*(*percent)/100 < 2 {
+		t.Fatalf("a group of %d nodes has a single slot, and a dead node counts against maxUnavailable; raise -nodes or -percent", size)
 	}
 	random := rand.New(rand.NewPCG(1, 2))
 	doomed := map[*node]bool{} // true: while it holds the slot

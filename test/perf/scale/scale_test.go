@@ -19,6 +19,7 @@ var (
 	idle    = flag.Duration("idle", 90*time.Second, "how long nothing happens")
 	patient = flag.Duration("patient", 30*time.Minute, "how long a rollout may take")
 	groups  = flag.Int("groups", 10, "how many groups")
+	percent = flag.Int("percent", 10, "the maxUnavailable of each group, as a percentage")
 	only    = flag.String("only", "", "push: leave out the deaths and the restarts; faults: leave out what comes before them")
 )
 
@@ -70,7 +71,7 @@ func (s *site) judge(t *testing.T, phases []*phase, commits []string, missed map
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := Rules{Percent: percent, Soak: *soak}
+	rules := Rules{Percent: *percent, Soak: *soak}
 	for _, g := range s.groups {
 		rules.Groups = append(rules.Groups, g.Name)
 	}
@@ -131,7 +132,7 @@ func (s *site) names(which func(*node) bool) []string {
 // ideal is how long a rollout takes if nobody ever waits for anything but the rules.
 func (s *site) ideal() time.Duration {
 	size := len(s.nodes) / *groups
-	at := max(1, size*percent/100)
+	at := max(1, size*(*percent)/100)
 	rounds := time.Duration((size + at - 1) / at)
 	return time.Duration(*groups)*rounds*(*upgrade) + time.Duration(*groups-1)*(*soak)
 }

@@ -44,7 +44,7 @@ func newSite(t *testing.T, nodes, groups int, soak time.Duration) *site {
 	t.Cleanup(s.meter.stop)
 	s.applyExample(t)
 	for i := range groups {
-		s.groups = append(s.groups, nodeselect.Group{Name: fmt.Sprintf("ring-%d", i), MaxUnavailable: new(intstr.FromString(fmt.Sprint(percent, "%"))), Soak: metav1.Duration{Duration: soak}})
+		s.groups = append(s.groups, nodeselect.Group{Name: fmt.Sprintf("ring-%d", i), MaxUnavailable: new(intstr.FromString(fmt.Sprint(*percent, "%"))), Soak: metav1.Duration{Duration: soak}})
 	}
 	log := logrus.New()
 	log.SetOutput(&quiet{t: t})
@@ -77,8 +77,6 @@ func newSite(t *testing.T, nodes, groups int, soak time.Duration) *site {
 	making.Wait()
 	return s
 }
-
-const percent = 10
 
 // quiet keeps what thousand agents say of each slot to itself, but not what goes wrong.
 type quiet struct{ t *testing.T }

@@ -80,7 +80,7 @@ func (s *site) clean(t *testing.T) *Ledger {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := Rules{Percent: percent}
+	rules := Rules{Percent: *percent}
 	for _, g := range s.groups {
 		rules.Groups = append(rules.Groups, g.Name)
 	}
