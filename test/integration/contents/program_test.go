@@ -151,8 +151,11 @@ func commands(t *testing.T, program string, words []string) [][]string {
 	t.Helper()
 	all := [][]string{words}
 	help := run(t, program, append(slices.Clone(words), "--help")...)
-	_, list, _ := strings.Cut(help, "\nAvailable Commands:\n")
-	list, _, _ = strings.Cut(list, "\n\n")
+	var list string
+	for _, group := range strings.Split(help, " Commands:\n")[1:] {
+		group, _, _ = strings.Cut(group, "\n\n")
+		list += group + "\n"
+	}
 	for line := range strings.Lines(list) {
 		if name := strings.Fields(line)[0]; name != "help" {
 			all = append(all, commands(t, program, append(slices.Clone(words), name))...)
