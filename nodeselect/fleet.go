@@ -14,7 +14,13 @@
 // An overlay applies to a node if its nodeSelector matches the node's labels and one of its nodeNames matches the
 // node's name. An omitted field matches every node.
 //
-// The fleet file can override a guard that blocks a change. The guard's error message includes the lines to add:
+// The fleet file can list nodes with their variables, to which manifests and ConfigMaps refer as ${node.KEY}:
+//
+//	nodes:
+//	- name: cp-1
+//	  vars: {ip: 10.0.0.11}
+//
+// It can override a guard that blocks a change. The guard's error message includes the lines to add:
 //
 //	overrides:
 //	- guard: EtcdVersion
@@ -68,6 +74,9 @@ type Fleet struct {
 	// a mistyped label would remove a control plane.
 	AllowEmpty bool      `json:"allowEmpty,omitempty"`
 	Overlays   []Overlay `json:"overlays"`
+	// Nodes lists the nodes and their variables. If this field is present, even if it is empty, ${node.name} and
+	// ${node.KEY} are substituted in manifests and ConfigMaps. The list is also the default inventory.
+	Nodes []Node `json:"nodes,omitzero"`
 	// Overrides each allow one change that a guard would block.
 	Overrides []Override `json:"overrides,omitempty"`
 	// Maintenance lists the maintenance windows.
@@ -100,7 +109,10 @@ func Parse(data []byte) (Fleet, error) {
 	}
 	var f Fleet
 	// Validate the decodable fields as well, so that all problems are reported at once.
-	problems := strictyaml.DecodePartial(data, &f)
+	problems := strictyaml.DecodePartialWithText(data, &f, "nodes.vars")
+	if f.Nodes == nil && doc.Line("nodes") > 0 {
+		f.Nodes = []Node{} // A null value also enables substitution.
+	}
 	for i, p := range problems {
 		// Use the whole remainder of the path, because most label keys contain dots.
 		_, label, inSelector := strings.Cut(p.Field, ".nodeSelector.")

@@ -34,11 +34,11 @@ func TestANodeHasTheWindowsThatAreForIt(t *testing.T) {
 		want string
 	}{
 		"one that all have":               {Node{Name: "n"}, "opens at 2026-12-01 00:00 UTC"},
-		"by a label":                      {Node{"cp-1", map[string]string{"node-role.kubernetes.io/control-plane": ""}}, "opens at 2026-11-28 02:00 CET"},
-		"by a label and the name":         {Node{"edge-1", map[string]string{"zone": "b"}}, "opens at 2026-11-25 01:30 EST"},
-		"the name alone is not enough":    {Node{"edge-1", nil}, "opens at 2026-12-01 00:00 UTC"},
-		"the labels alone are not":        {Node{"core-1", map[string]string{"zone": "b"}}, "opens at 2026-12-01 00:00 UTC"},
-		"of several the one that is next": {Node{"edge-1", map[string]string{"zone": "b", "node-role.kubernetes.io/control-plane": ""}}, "opens at 2026-11-25 01:30 EST"},
+		"by a label":                      {Node{Name: "cp-1", Labels: map[string]string{"node-role.kubernetes.io/control-plane": ""}}, "opens at 2026-11-28 02:00 CET"},
+		"by a label and the name":         {Node{Name: "edge-1", Labels: map[string]string{"zone": "b"}}, "opens at 2026-11-25 01:30 EST"},
+		"the name alone is not enough":    {Node{Name: "edge-1"}, "opens at 2026-12-01 00:00 UTC"},
+		"the labels alone are not":        {Node{Name: "core-1", Labels: map[string]string{"zone": "b"}}, "opens at 2026-12-01 00:00 UTC"},
+		"of several the one that is next": {Node{Name: "edge-1", Labels: map[string]string{"zone": "b", "node-role.kubernetes.io/control-plane": ""}}, "opens at 2026-11-25 01:30 EST"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ws, err := f.Windows(tt.node)

@@ -15,12 +15,18 @@ import (
 // Node is a node as described by its agent configuration. It has only the configured labels. Neither
 // kubernetes.io/hostname nor a role label is implied, because the Node object may be unreachable or may not exist yet.
 type Node struct {
-	Name   string            `json:"name,omitempty"`
+	// Name is the name of the node, as in its Node object.
+	Name string `json:"name,omitempty"`
+	// Labels are matched by the node selectors of the fleet file. An agent uses only the labels in its own
+	// configuration; labels in the fleet file serve only to check the repository.
 	Labels map[string]string `json:"labels,omitempty"`
+	// Vars holds the values of ${node.KEY} by key. A value in the fleet file takes precedence over one in the agent
+	// configuration.
+	Vars Vars `json:"vars,omitempty"`
 }
 
-// Validate checks that the name and labels are valid for a Kubernetes Node. The error is of type strictyaml.Problems,
-// with the fields name and labels[KEY].
+// Validate checks that the name and labels are valid for a Kubernetes Node, and checks the variables. The error is of
+// type strictyaml.Problems, with the fields name, labels[KEY], vars and vars[KEY].
 func (n Node) Validate() error {
 	var ps strictyaml.Problems
 	for _, msg := range validation.IsDNS1123Subdomain(n.Name) {
@@ -35,7 +41,7 @@ func (n Node) Validate() error {
 			ps.Add(field, "%q: %s", n.Labels[key], msg)
 		}
 	}
-	return ps.Err()
+	return append(ps, n.Vars.findProblems()...).Err()
 }
 
 // String returns the name and labels, such as `"cp-1" (role=control-plane,zone=a)`.

@@ -33,15 +33,15 @@ func TestSelectReturnsTheOverlaysOfANodeInTheOrderOfTheFile(t *testing.T) {
 		node Node
 		want string
 	}{
-		"a label with an empty value":             {Node{"cp-1", map[string]string{"node-role.kubernetes.io/control-plane": ""}}, "everywhere control-plane"},
-		"a label with another value":              {Node{"cp-1", map[string]string{"node-role.kubernetes.io/control-plane": "x"}}, "everywhere"},
-		"no label is implied by the name":         {Node{"control-plane", nil}, "everywhere"},
-		"a name that a pattern matches":           {Node{"edge-7", nil}, "everywhere edge"},
-		"a name that the second pattern matches":  {Node{"far-3", nil}, "everywhere edge"},
-		"a pattern must match the whole name":     {Node{"my-edge-7", nil}, "everywhere"},
-		"name and labels match":                   {Node{"edge-7", map[string]string{"zone": "b"}}, "everywhere edge edge-a"},
-		"the labels match but not the name":       {Node{"core-7", map[string]string{"zone": "b"}}, "everywhere"},
-		"the name matches but a label's value no": {Node{"edge-7", map[string]string{"zone": "c"}}, "everywhere edge"},
+		"a label with an empty value":             {Node{Name: "cp-1", Labels: map[string]string{"node-role.kubernetes.io/control-plane": ""}}, "everywhere control-plane"},
+		"a label with another value":              {Node{Name: "cp-1", Labels: map[string]string{"node-role.kubernetes.io/control-plane": "x"}}, "everywhere"},
+		"no label is implied by the name":         {Node{Name: "control-plane"}, "everywhere"},
+		"a name that a pattern matches":           {Node{Name: "edge-7"}, "everywhere edge"},
+		"a name that the second pattern matches":  {Node{Name: "far-3"}, "everywhere edge"},
+		"a pattern must match the whole name":     {Node{Name: "my-edge-7"}, "everywhere"},
+		"name and labels match":                   {Node{Name: "edge-7", Labels: map[string]string{"zone": "b"}}, "everywhere edge edge-a"},
+		"the labels match but not the name":       {Node{Name: "core-7", Labels: map[string]string{"zone": "b"}}, "everywhere"},
+		"the name matches but a label's value no": {Node{Name: "edge-7", Labels: map[string]string{"zone": "c"}}, "everywhere edge"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := f.Select(tt.node)
@@ -65,7 +65,7 @@ func TestANodeThatNoOverlayIsForIsAnErrorThatSaysWhatToCompare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = f.Select(Node{"n1", map[string]string{"role": "worker", "zone": "a"}})
+	_, err = f.Select(Node{Name: "n1", Labels: map[string]string{"role": "worker", "zone": "a"}})
 	var none *NoMatchError
 	if !errors.As(err, &none) || none.Node.Name != "n1" {
 		t.Fatalf("got %v", err)
@@ -131,10 +131,10 @@ func TestParseSaysLineAndFieldOfEverythingThatIsWrong(t *testing.T) {
 }
 
 func TestNodeValidate(t *testing.T) {
-	if err := (Node{"cp-1.example.com", map[string]string{"node-role.kubernetes.io/control-plane": "", "a": "B_c.d"}}).Validate(); err != nil {
+	if err := (Node{Name: "cp-1.example.com", Labels: map[string]string{"node-role.kubernetes.io/control-plane": "", "a": "B_c.d"}}).Validate(); err != nil {
 		t.Error(err)
 	}
-	err := Node{"CP 1", map[string]string{"a b": "ok", "c": "not ok"}}.Validate()
+	err := Node{Name: "CP 1", Labels: map[string]string{"a b": "ok", "c": "not ok"}}.Validate()
 	var ps strictyaml.Problems
 	if !errors.As(err, &ps) || len(ps) != 3 || ps[0].Field != "name" || ps[1].Field != "labels[a b]" || ps[2].Field != "labels[c]" {
 		t.Errorf("got %v", err)

@@ -58,6 +58,7 @@ func (v *validator) validateFleet(f Fleet) {
 		}
 		firstIndex[o.Path] = i
 	}
+	v.validateNodeEntries(f.Nodes)
 	v.validateOverrides(f.Overrides)
 	v.validateWindows(f.Maintenance)
 	v.validateRollout(f.Rollout)

@@ -49,7 +49,11 @@ func DecodePartial(data []byte, into any) (problems Problems) {
 		errors.As(err, &problems)
 		return problems
 	}
-	problems, text := doc.validate(data, into)
+	return doc.decodePartial(data, into)
+}
+
+func (d Document) decodePartial(data []byte, into any) Problems {
+	problems, text := d.validate(data, into)
 	if text == nil {
 		return problems
 	}

@@ -66,7 +66,7 @@ func Parse(data []byte) ([]nodeselect.Node, error) {
 	}
 	var f File
 	// Validation continues after decoding errors, so that all problems are reported at once.
-	problems := strictyaml.DecodePartial(data, &f)
+	problems := strictyaml.DecodePartialWithText(data, &f, "nodes.vars")
 	if slices.ContainsFunc(problems, func(p strictyaml.Problem) bool { return p.Field == "" }) {
 		return nil, problems // The document as a whole could not be decoded.
 	}

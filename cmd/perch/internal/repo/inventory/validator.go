@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -37,11 +38,13 @@ func (v *validator) addNode(i int, n nodeselect.Node) {
 	element := fmt.Sprintf("%s[%d].", v.listField, i)
 	problems, _ := errors.AsType[strictyaml.Problems](n.Validate())
 	for _, p := range problems {
-		field := element + v.nameField
-		if p.Field != "name" {
-			field = element + v.labelsField + p.Field[len("labels"):]
+		field := p.Field
+		if field == "name" {
+			field = v.nameField
+		} else if key, isLabel := strings.CutPrefix(field, "labels"); isLabel {
+			field = v.labelsField + key
 		}
-		v.addProblem(field, "%s", p.Message)
+		v.addProblem(element+field, "%s", p.Message)
 	}
 	if v.indexByName == nil {
 		v.indexByName = map[string]int{}
