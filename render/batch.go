@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,11 +15,14 @@ import (
 	"sigs.k8s.io/kustomize/api/resmap"
 	"sigs.k8s.io/kustomize/api/resource"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
+
+	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // Batch renders one tree for many nodes. It returns the same results as Overlays, but builds each overlay only once.
 // This works because kustomize's output does not depend on the node, and only two Pod checks do: they use the length of
-// the node name and compare the name with spec.nodeName.
+// the node name and compare the name with spec.nodeName. Nodes share a result only if they also agree on every variable
+// that their overlays refer to.
 //
 // The timeout applies to each overlay instead of to all overlays of a node. A Batch is not safe for concurrent use.
 type Batch struct {
@@ -55,6 +59,12 @@ func (b *Batch) Beside(tree fs.FS) *Batch { return b.renderer.newBatch(tree, b.b
 // Overlays is like the package-level Overlays function, for the batch's tree. The returned Pods are shared between
 // nodes and must not be modified.
 func (b *Batch) Overlays(ctx context.Context, overlays []string, nodeName string) (Manifests, error) {
+	return b.OverlaysWithVariables(ctx, overlays, nodeName, nil)
+}
+
+// OverlaysWithVariables is like the package-level OverlaysWithVariables function, for the batch's tree. The returned Pods
+// are shared between nodes and must not be modified.
+func (b *Batch) OverlaysWithVariables(ctx context.Context, overlays []string, nodeName string, vars nodeselect.Vars) (Manifests, error) {
 	var parts []builtOverlay
 	for _, overlay := range sortedUnique(overlays) {
 		part, err := b.buildOverlay(ctx, overlay)
@@ -63,15 +73,15 @@ func (b *Batch) Overlays(ctx context.Context, overlays []string, nodeName string
 		}
 		parts = append(parts, part)
 	}
-	key := resultKey(parts, nodeName)
+	key := resultKey(parts, nodeName, vars)
 	if cached, ok := b.results[key]; ok {
 		return slices.Clone(cached.manifests), cached.err
 	}
 	var result nodeResult
 	if b.exceedsLimits(parts) {
-		result.manifests, result.err = b.renderer.renderOverlays(ctx, b.tree, overlays, nodeName)
+		result.manifests, result.err = b.renderer.withVariables(vars).renderOverlays(ctx, b.tree, overlays, nodeName)
 	} else {
-		result.manifests, result.err = joinOverlays(parts, nodeName)
+		result.manifests, result.err = joinOverlays(parts, nodeName, vars)
 	}
 	if isCacheable(result.err, nodeName) {
 		b.results[key] = result
@@ -94,6 +104,8 @@ func (b *Batch) buildOverlay(ctx context.Context, overlay string) (builtOverlay,
 	}
 	// Release the file system, which holds a copy of every file.
 	part.walker.memory = nil
+	part.walker.sharedPods = map[sharedPodKey]Manifest{}
+	part.variableKeys = sync.OnceValue(part.findVariableKeys)
 	b.builtOverlays[overlay] = part
 	return part, nil
 }
@@ -116,28 +128,55 @@ func (b *Batch) runCached(memory filesys.FileSystem, dir string) (resmap.ResMap,
 }
 
 // resultKey returns a key that is equal for two nodes only if their results differ in nothing but the node name.
-func resultKey(parts []builtOverlay, nodeName string) string {
+func resultKey(parts []builtOverlay, nodeName string, vars nodeselect.Vars) string {
 	var key strings.Builder
-	dependsOnlyOnLength := len(validation.IsDNS1123Subdomain(nodeName)) == 0
 	for _, part := range parts {
 		key.WriteString(strconv.Quote(part.walker.overlay))
-		dependsOnlyOnLength = dependsOnlyOnLength && !part.hasNodeName()
 	}
-	if dependsOnlyOnLength {
-		return key.String() + strconv.Itoa(len(nodeName))
+	fmt.Fprintf(&key, " %q %t", nodeNameKey(nodeName, slices.ContainsFunc(parts, builtOverlay.hasNodeName)), vars == nil)
+	// The keys of unused variables are included, because the error about an undefined variable lists them.
+	for _, name := range slices.Sorted(maps.Keys(vars)) {
+		fmt.Fprintf(&key, " %q", name)
+		if slices.ContainsFunc(parts, func(part builtOverlay) bool { return part.variableKeys()[name] }) {
+			fmt.Fprintf(&key, "=%q", vars[name])
+		}
 	}
-	return key.String() + nodeName
+	return key.String()
+}
+
+// nodeNameKey returns a key that is equal for two node names only if the Pod checks treat them alike. isCompared is true
+// if a Pod sets spec.nodeName.
+func nodeNameKey(nodeName string, isCompared bool) string {
+	if isCompared || len(validation.IsDNS1123Subdomain(nodeName)) > 0 {
+		return "name " + nodeName
+	}
+	return "length " + strconv.Itoa(len(nodeName))
 }
 
 // hasNodeName reports whether any object sets spec.nodeName.
 func (b builtOverlay) hasNodeName() bool {
+	return b.objects != nil && slices.ContainsFunc(b.objects.Resources(), hasNodeName)
+}
+
+func hasNodeName(object *resource.Resource) bool {
+	_, err := object.GetFieldValue("spec.nodeName")
+	return err == nil
+}
+
+// findVariableKeys returns the keys of the variables that the objects refer to. It searches their JSON form, in which
+// references need no escaping.
+func (b builtOverlay) findVariableKeys() map[string]bool {
+	keys := map[string]bool{}
 	if b.objects == nil {
-		return false
+		return keys
 	}
-	return slices.ContainsFunc(b.objects.Resources(), func(object *resource.Resource) bool {
-		_, err := object.GetFieldValue("spec.nodeName")
-		return err == nil
-	})
+	for _, object := range b.objects.Resources() {
+		text, _ := object.MarshalJSON() //nolint:errcheck // Rendering the object reports this error for every node.
+		for _, match := range tokenPattern.FindAllSubmatch(text, -1) {
+			keys[string(match[1])] = true
+		}
+	}
+	return keys
 }
 
 // isCacheable reports whether a result is valid for all nodes with the same key. An error is not cacheable if it

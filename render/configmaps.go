@@ -1,7 +1,9 @@
 package render
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,7 +16,6 @@ import (
 	"sigs.k8s.io/kustomize/api/resource"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/render/podcheck"
 )
@@ -29,16 +30,23 @@ type configObjects struct {
 	// resources is keyed by kind and then by namespace/name.
 	resources map[string]map[string]*resource.Resource
 	decoded   map[*resource.Resource]*configmap.Object
-	// fleet is loaded on first use.
-	fleet *nodeselect.Fleet
+	// hasReferences holds the decoded ConfigMaps that refer to node variables.
+	hasReferences map[*resource.Resource]bool
 
 	// podWarnings holds the warnings about the Pod that is being rendered.
 	podWarnings strictyaml.Problems
+	// podUsesVariables is true if that Pod, or a ConfigMap that it uses, refers to node variables.
+	podUsesVariables bool
 }
 
 // splitConfigObjects separates the ConfigMaps and Secrets from the other objects.
 func (w *walker) splitConfigObjects(objects []*resource.Resource) (c *configObjects, others []*resource.Resource) {
-	c = &configObjects{walker: w, resources: map[string]map[string]*resource.Resource{"ConfigMap": {}, "Secret": {}}, decoded: map[*resource.Resource]*configmap.Object{}}
+	c = &configObjects{
+		walker:        w,
+		resources:     map[string]map[string]*resource.Resource{"ConfigMap": {}, "Secret": {}},
+		decoded:       map[*resource.Resource]*configmap.Object{},
+		hasReferences: map[*resource.Resource]bool{},
+	}
 	for _, object := range objects {
 		if ofKind := c.resources[object.GetKind()]; ofKind != nil && object.GetApiVersion() == "v1" {
 			ofKind[cmp.Or(object.GetNamespace(), metav1.NamespaceDefault)+"/"+object.GetName()] = object
@@ -69,7 +77,10 @@ func (c *configObjects) resolveReferences(doc map[string]any, text []byte, nodeN
 
 // Get returns a ConfigMap or Secret, or nil if the overlay does not render one with that name.
 func (c *configObjects) Get(kind, namespace, name string) *configmap.Object {
-	return c.get(kind, namespace+"/"+name)
+	key := namespace + "/" + name
+	object := c.get(kind, key)
+	c.podUsesVariables = c.podUsesVariables || c.hasReferences[c.resources[kind][key]]
+	return object
 }
 
 func (c *configObjects) get(kind, name string) *configmap.Object {
@@ -85,13 +96,55 @@ func (c *configObjects) get(kind, name string) *configmap.Object {
 	} else if kind == "Secret" {
 		problems = c.readSecret(res, text, object)
 	} else {
-		object.ConfigMap, problems = podcheck.DecodeConfigMap(text)
+		object.ConfigMap, problems = c.readConfigMap(res, text)
 		object.Unusable = c.findCiphertext(name, object.ConfigMap)
 	}
 	for _, p := range problems {
 		c.addProblem(kind, name, p)
 	}
 	return object
+}
+
+// readConfigMap substitutes the node variables in a ConfigMap, whose JSON form is text, and then decodes and validates it.
+func (c *configObjects) readConfigMap(res *resource.Resource, text []byte) (*corev1.ConfigMap, strictyaml.Problems) {
+	if !bytes.Contains(text, []byte("${")) {
+		return podcheck.DecodeConfigMap(text)
+	}
+	doc, err := toUnstructured(res)
+	if err != nil {
+		return new(corev1.ConfigMap), toProblems(err)
+	}
+	s := c.walker.newSubstitution()
+	doc = s.substituteFields(doc, "", "data")
+	// A kustomization's labels and annotations are added to its ConfigMaps as well as to its Pods.
+	doc["metadata"] = s.substituteFields(cloneMapping(doc["metadata"]), "metadata.", "labels", "annotations")
+	c.hasReferences[res] = len(s.firstReferences) > 0
+	isSubstituted := c.walker.finishSubstitution(s, "", func(field string) location { return c.locateContent(res, field) })
+	if text, err = json.Marshal(doc); err != nil {
+		return new(corev1.ConfigMap), toProblems(err)
+	}
+	configMap, problems := podcheck.DecodeConfigMap(text)
+	if !isSubstituted {
+		return configMap, nil // The references that remain would cause follow-up errors.
+	}
+	return configMap, problems
+}
+
+// locateContent returns the source location of a field of a ConfigMap. For a key that a generator reads from a file, it
+// returns that file.
+func (c *configObjects) locateContent(res *resource.Resource, field string) location {
+	if key, isData := strings.CutPrefix(field, "data."); isData {
+		field = "data[" + key + "]"
+	}
+	at, _ := c.locate(res, strictyaml.Problem{Field: field})
+	for _, g := range c.walker.generators {
+		for _, source := range g.keys {
+			if source.location == at && source.file != "" {
+				return location{file: source.file}
+			}
+		}
+	}
+	return at
 }
 
 func (c *configObjects) addProblem(kind, name string, p strictyaml.Problem) {

@@ -5,6 +5,8 @@
 // not need are never read. Each Pod is then validated with the kubelet's rules and some stricter ones; see package
 // podcheck.
 //
+// Node variables are substituted after kustomize has run and before validation; see OverlaysWithVariables.
+//
 // kustomize merges lists based on its built-in Kubernetes 1.21 schema. A strategic merge patch therefore replaces newer
 // list fields that kubectl would merge.
 package render

@@ -20,6 +20,8 @@ type Problem struct {
 	Pod     string
 	Field   string
 	Message string
+	// UndefinedVariable is the key of the node variable whose absence is the problem, if any.
+	UndefinedVariable string
 }
 
 // String formats the problem on one line:

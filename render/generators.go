@@ -35,6 +35,8 @@ type generator struct {
 type keySource struct {
 	location  location
 	inEnvFile bool
+	// file is the path of the file whose whole content is the value, if there is one.
+	file string
 }
 
 func (g *generator) modifiesExisting() bool {
@@ -97,7 +99,11 @@ func (w *walker) readGenerator(kind, file string, doc strictyaml.Document, field
 		case key == "":
 			w.addProblemAt(at, `has no key before "=": use FILE or KEY=FILE`)
 		default:
-			w.addKey(g, key, keySource{location: at})
+			written, _ := doc.Scalar(at.field)
+			if _, name, hasKey := strings.Cut(written, "="); hasKey {
+				written = name
+			}
+			w.addKey(g, key, keySource{location: at, file: path.Join(path.Dir(file), written)})
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/kustomize/api/resmap"
 	"sigs.k8s.io/kustomize/api/types"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
@@ -23,8 +24,20 @@ import (
 // If the content of the repository is invalid, the error is of type Problems and lists every problem. Any other error
 // (the tree is unreadable, ctx is done, or the 30-second timeout expires) implies nothing about the repository. No
 // manifests are returned with an error.
+//
+// Overlays does not substitute node variables. Use OverlaysWithVariables for a repository whose fleet file may list nodes.
 func Overlays(ctx context.Context, tree fs.FS, overlays []string, nodeName string) (Manifests, error) {
 	return newRenderer().renderOverlays(ctx, tree, overlays, nodeName)
+}
+
+// OverlaysWithVariables is like Overlays, but replaces each ${node.KEY} with vars[KEY], and each $${ with ${. If vars is
+// nil, it is equivalent to Overlays. nodeselect.Fleet.Variables returns the variables of a node.
+//
+// Substitution applies to the string values of Pods, and to the data, labels and annotations of ConfigMaps. It cannot
+// change the structure of an object, with one exception: a list item that is exactly one reference to an empty variable
+// is dropped. A reference to an undefined variable is an error.
+func OverlaysWithVariables(ctx context.Context, tree fs.FS, overlays []string, nodeName string, vars nodeselect.Vars) (Manifests, error) {
+	return newRenderer().withVariables(vars).renderOverlays(ctx, tree, overlays, nodeName)
 }
 
 func newRenderer() renderer {
@@ -35,11 +48,17 @@ func newRenderer() renderer {
 	return r
 }
 
-// renderer holds the dependencies that tests replace.
+// renderer holds the node variables, and the dependencies that tests replace.
 type renderer struct {
 	limits limits
 	guards networkGuards
 	run    runFunc
+	vars   nodeselect.Vars
+}
+
+func (r renderer) withVariables(vars nodeselect.Vars) renderer {
+	r.vars = vars
+	return r
 }
 
 var errRenderTimeout = errors.New("rendering timed out")
@@ -56,7 +75,7 @@ func (r renderer) renderOverlays(ctx context.Context, tree fs.FS, overlays []str
 		}
 		parts = append(parts, part)
 	}
-	return joinOverlays(parts, nodeName)
+	return joinOverlays(parts, nodeName, r.vars)
 }
 
 func sortedUnique(overlays []string) []string {
@@ -68,6 +87,8 @@ type builtOverlay struct {
 	walker *walker
 	// objects is nil if the overlay has problems.
 	objects resmap.ResMap
+	// variableKeys returns the cached result of findVariableKeys. Only a Batch sets it.
+	variableKeys func() map[string]bool
 }
 
 // build runs kustomize on one overlay. Problems in the repository are recorded in the walker; the returned error is for
@@ -97,26 +118,27 @@ func (r renderer) build(ctx context.Context, src *treeReader, overlay string) (b
 		w.addProblem(at.file, at.line, at.field, "%v", err)
 		return builtOverlay{walker: w}, nil
 	}
-	return builtOverlay{w, objects}, nil
+	return builtOverlay{walker: w, objects: objects}, nil
 }
 
 // manifests validates the objects for a node and returns their manifests. It may be called for many nodes.
-func (b builtOverlay) manifests(nodeName string) (Manifests, Problems, error) {
+func (b builtOverlay) manifests(nodeName string, vars nodeselect.Vars) (Manifests, Problems, error) {
 	if b.objects == nil {
 		return nil, b.walker.problems, nil
 	}
 	w := *b.walker
 	w.problems = nil
+	w.vars = vars
 	ms, err := w.renderPods(b.objects, nodeName)
 	return ms, w.problems, err
 }
 
 // joinOverlays combines the manifests of a node's overlays and checks them for conflicts.
-func joinOverlays(parts []builtOverlay, nodeName string) (Manifests, error) {
+func joinOverlays(parts []builtOverlay, nodeName string, vars nodeselect.Vars) (Manifests, error) {
 	var all Manifests
 	var problems Problems
 	for _, part := range parts {
-		ms, ps, err := part.manifests(nodeName)
+		ms, ps, err := part.manifests(nodeName, vars)
 		if err != nil {
 			return nil, fmt.Errorf("render overlay %q: %w", part.walker.overlay, err)
 		}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	kjson "sigs.k8s.io/json"
 	"sigs.k8s.io/kustomize/api/resmap"
@@ -46,12 +47,10 @@ func (w *walker) renderPods(objects resmap.ResMap, nodeName string) (Manifests, 
 	var ms Manifests
 	size := 0
 	for _, object := range others {
-		doc, err := toUnstructured(object)
+		m, ok, err := w.renderObject(object, nodeName, configs)
 		if err != nil {
 			return nil, err
 		}
-		origin := w.takeOrigin(object, doc)
-		m, ok := w.renderPod(doc, origin, nodeName, configs)
 		if size += len(m.Data) + m.volumeBytes(); size > w.src.limits.maxRenderedBytes {
 			w.addProblem("", 0, "", "rendered output exceeds %d bytes", w.src.limits.maxRenderedBytes)
 			return nil, nil
@@ -64,6 +63,34 @@ func (w *walker) renderPods(objects resmap.ResMap, nodeName string) (Manifests, 
 		ms[0].warnings = w.warnings
 	}
 	return ms, nil
+}
+
+// sharedPodKey identifies a manifest that all nodes with equivalent names share, regardless of their variables.
+type sharedPodKey struct {
+	object *resource.Resource
+	// nodeName is the result of nodeNameKey.
+	nodeName string
+}
+
+// renderObject returns the manifest of one object, and reports whether the object is valid. In a Batch, a Pod that uses
+// no variables is validated only once, even if other Pods of the overlay differ between nodes.
+func (w *walker) renderObject(object *resource.Resource, nodeName string, configs *configObjects) (Manifest, bool, error) {
+	canShare := w.sharedPods != nil && w.vars != nil
+	key := sharedPodKey{object, nodeNameKey(nodeName, hasNodeName(object))}
+	if m, isCached := w.sharedPods[key]; isCached && canShare {
+		return m, true, nil
+	}
+	doc, err := toUnstructured(object)
+	if err != nil {
+		return Manifest{}, false, err
+	}
+	origin := w.takeOrigin(object, doc)
+	m, ok := w.renderPod(doc, origin, nodeName, configs)
+	hasFindings := len(w.problems) > 0 || len(configs.podWarnings) > 0
+	if canShare && !hasFindings && !configs.podUsesVariables {
+		w.sharedPods[key] = m
+	}
+	return m, ok, nil
 }
 
 // toUnstructured converts an object to the unstructured JSON form that the digest covers.
@@ -96,7 +123,7 @@ func (w *walker) takeOrigin(object *resource.Resource, doc map[string]any) strin
 	return path.Join(w.overlay, restoreTreePaths(cmp.Or(o.Path, o.ConfiguredIn)))
 }
 
-// renderPod validates one object and returns its manifest.
+// renderPod substitutes the node variables in one object, validates it and returns its manifest.
 func (w *walker) renderPod(doc map[string]any, origin, nodeName string, configs *configObjects) (Manifest, bool) {
 	apiVersion, kind := fmt.Sprint(doc["apiVersion"]), fmt.Sprint(doc["kind"])
 	metadata, _ := doc["metadata"].(map[string]any)
@@ -116,14 +143,26 @@ func (w *walker) renderPod(doc map[string]any, origin, nodeName string, configs 
 	if ns, ok := metadata["namespace"]; ok {
 		pod = fmt.Sprint(ns) + "/" + name
 	}
+	s := w.newSubstitution()
+	substituted := s.substituteFields(doc, "", "metadata", "spec")
+	source := sync.OnceValue(func() []byte { return marshal(doc) })
+	locateInSource := func(field string) location { return w.locate(source(), name, field, origin) }
+	if !w.finishSubstitution(s, pod, locateInSource) {
+		return Manifest{}, false
+	}
 	configs.podWarnings = nil
-	m, text, err := configs.buildManifest(doc, nodeName)
+	configs.podUsesVariables = len(s.firstReferences) > 0
+	m, text, err := configs.buildManifest(substituted, nodeName)
 	if err != nil {
 		for _, p := range toProblems(err) {
 			at := w.locate(text, name, p.Field, origin)
 			if patchAt, explanation := w.explainAddedContainer(text, name, p.Field, at.file); explanation != "" {
 				at = patchAt
 				p.Message += explanation
+			}
+			if ref, found := s.findReference(p.Field); found {
+				at = w.locateReference(ref, locateInSource(ref.source))
+				p.Message += s.explainInvalidValue(ref, p.Message)
 			}
 			w.problems = append(w.problems, Problem{Overlay: w.overlay, File: at.file, Line: at.line, Pod: pod, Field: p.Field, Message: p.Message})
 		}

@@ -51,13 +51,14 @@ func describePlaintext(secret *configmap.Object, key string) string {
 // allowsPlaintext reports whether the tree's fleet file allows plaintext Secrets. Errors in the fleet file are reported
 // elsewhere.
 func (c *configObjects) allowsPlaintext() bool {
-	if c.fleet == nil {
-		c.fleet = new(nodeselect.Fleet)
-		if data, err := fs.ReadFile(c.walker.src.tree, nodeselect.File); err == nil {
-			*c.fleet, _ = nodeselect.Parse(data) //nolint:errcheck // An invalid fleet file allows nothing.
+	src := c.walker.src
+	if src.fleet == nil {
+		src.fleet = new(nodeselect.Fleet)
+		if data, err := fs.ReadFile(src.tree, nodeselect.File); err == nil {
+			*src.fleet, _ = nodeselect.Parse(data) //nolint:errcheck // An invalid fleet file allows nothing.
 		}
 	}
-	return c.fleet.AllowPlainSecrets
+	return src.fleet.AllowPlainSecrets
 }
 
 // readSecret decodes and validates a Secret. Encrypted values stay encrypted, because only the node that mounts them

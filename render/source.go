@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
+	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // treeReader reads files from the tree within the limits. It reads each file once, reads only regular files, and never
@@ -26,6 +27,9 @@ type treeReader struct {
 	// parsed caches the results of parseDocuments by input.
 	parsed      map[string][]strictyaml.Document
 	parsedBytes int
+
+	// fleet is the parsed fleet file, which is loaded on first use.
+	fleet *nodeselect.Fleet
 }
 
 func newTreeReader(ctx context.Context, tree fs.FS, l limits) *treeReader {

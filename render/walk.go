@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
@@ -46,6 +47,13 @@ type walker struct {
 	// deferredProblems holds problems with encrypted manifests, which are reported only if the overlay renders one.
 	deferredProblems Problems
 	warnings         Problems
+
+	// vars holds the variables of the node that is being rendered. It is nil if substitution is disabled.
+	vars nodeselect.Vars
+	// substitutedBytes is the total size of the values that have been substituted for that node.
+	substitutedBytes int
+	// sharedPods holds the manifests that do not depend on variables. It is nil outside a Batch.
+	sharedPods map[sharedPodKey]Manifest
 }
 
 // fileVisit identifies a file in one role. The same file can be both a Pod and ConfigMap data.
