@@ -11,9 +11,9 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// contentID identifies everything in a commit that decides which Pods the nodes run: the overlays of the fleet file,
-// and all other files. Unlike a revision's digest it is the same on all nodes, and unlike the commit's hash it does not
-// change when an override is added.
+// contentID identifies everything in a commit that decides which Pods the nodes run: the overlays and node variables
+// of the fleet file, and all other files. Unlike a revision's digest it is the same on all nodes, and unlike the commit's
+// hash it does not change when an override is added.
 //
 // Users copy the ID into their overrides, so the way it is computed must not change.
 func contentID(commit *gitsrc.Commit, fleet nodeselect.Fleet) (string, error) {
@@ -25,6 +25,18 @@ func contentID(commit *gitsrc.Commit, fleet nodeselect.Fleet) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("encode the overlays of %s: %w", nodeselect.File, err)
 	}
-	sum := sha256.Sum256(append([]byte(files), overlays...))
+	content := append([]byte(files), overlays...)
+	if fleet.Nodes != nil {
+		varsByNode := map[string]nodeselect.Vars{}
+		for _, node := range fleet.Nodes {
+			varsByNode[node.Name] = node.Vars
+		}
+		vars, err := json.Marshal(varsByNode)
+		if err != nil {
+			return "", fmt.Errorf("encode the node variables of %s: %w", nodeselect.File, err)
+		}
+		content = append(content, vars...)
+	}
+	sum := sha256.Sum256(content)
 	return sanitize.ShortHash(hex.EncodeToString(sum[:])), nil
 }

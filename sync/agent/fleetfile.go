@@ -13,7 +13,7 @@ import (
 
 // RenderManifests renders a node's manifests from a fleet repository.
 func RenderManifests(ctx context.Context, tree fs.FS, node nodeselect.Node) (render.Manifests, error) {
-	return new(fleetFile).renderManifests(ctx, tree, node, render.Overlays)
+	return new(fleetFile).renderManifests(ctx, tree, node, render.OverlaysWithVariables)
 }
 
 // fleetFile caches the parsed fleet file. The file is long in a large fleet and rarely changes, and the cost of a
@@ -31,8 +31,8 @@ func (f *fleetFile) maintenanceWindows(node nodeselect.Node, urgent bool) (windo
 	return f.fleet.Windows(node)
 }
 
-// Renderer renders overlays of a tree, as render.Overlays does.
-type Renderer func(ctx context.Context, tree fs.FS, overlays []string, node string) (render.Manifests, error)
+// Renderer renders overlays of a tree, as render.OverlaysWithVariables does.
+type Renderer func(ctx context.Context, tree fs.FS, overlays []string, node string, vars nodeselect.Vars) (render.Manifests, error)
 
 // renderManifests reads the fleet file of a tree, and renders the overlays that it selects for a node.
 func (f *fleetFile) renderManifests(ctx context.Context, tree fs.FS, node nodeselect.Node, renderer Renderer) (render.Manifests, error) {
@@ -51,5 +51,5 @@ func (f *fleetFile) renderManifests(ctx context.Context, tree fs.FS, node nodese
 	if err != nil {
 		return nil, err
 	}
-	return renderer(ctx, tree, overlays, node.Name)
+	return renderer(ctx, tree, overlays, node.Name, f.fleet.Variables(node))
 }

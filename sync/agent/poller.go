@@ -38,7 +38,7 @@ type Poller struct {
 	Log    logrus.FieldLogger
 	// ManifestDir is the kubelet's staticPodPath. The Poller reads it only to warn about unrecognized control planes.
 	ManifestDir string
-	// Render replaces render.Overlays if it is not nil.
+	// Render replaces render.OverlaysWithVariables if it is not nil.
 	Render Renderer
 
 	mutex     sync.Mutex
@@ -196,7 +196,7 @@ func (p *Poller) fetch(ctx context.Context) (*gitsrc.Commit, fetchResult, error)
 func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state.Revision, error) {
 	renderer := p.Render
 	if renderer == nil {
-		renderer = render.Overlays
+		renderer = render.OverlaysWithVariables
 	}
 	manifests, renderErr := p.fleetFile.renderManifests(ctx, commit.FS(), p.Node, renderer)
 	if fileErr, ok := errors.AsType[strictyaml.FileError](renderErr); ok && fileErr.File == nodeselect.File {

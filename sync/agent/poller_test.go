@@ -14,6 +14,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -433,7 +434,7 @@ func TestACommitWhoseRenderingWasBrokenOffIsNotCalledUnusable(t *testing.T) {
 	s.push("etcd:2")
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:3")
-	s.Poller.Render = func(ctx context.Context, _ fs.FS, _ []string, _ string) (render.Manifests, error) {
+	s.Poller.Render = func(ctx context.Context, _ fs.FS, _ []string, _ string, _ nodeselect.Vars) (render.Manifests, error) {
 		s.hold(at(first))
 		s.Requests.RecheckHolds()
 		<-ctx.Done()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/robfig/cron/v3"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -21,7 +22,7 @@ func TestWhatThisMachineCouldNotRenderIsRenderedWhenSomebodyAsks(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")
-	s.Poller.Render = func(context.Context, fs.FS, []string, string) (render.Manifests, error) {
+	s.Poller.Render = func(context.Context, fs.FS, []string, string, nodeselect.Vars) (render.Manifests, error) {
 		return nil, fmt.Errorf("kustomize did not end: %w", context.DeadlineExceeded)
 	}
 	if log := s.sync(lifecycle.Failed); strings.Contains(log, "push a fix") || !strings.Contains(log, "rendering is retried after 10m, or immediately by `perch sync`") {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -266,13 +267,13 @@ var renderCache sync.Map
 
 // Render implements agent.Renderer. It caches the real renderer's output for each overlay, which does not depend on the
 // other overlays.
-func (s *Source) Render(ctx context.Context, files fs.FS, overlays []string, node string) (render.Manifests, error) {
+func (s *Source) Render(ctx context.Context, files fs.FS, overlays []string, node string, vars nodeselect.Vars) (render.Manifests, error) {
 	s.git.mutex.Lock()
 	last := s.lastCommit
 	trees := s.git.trees[last.Hash]
 	s.git.mutex.Unlock()
-	if last.FS() != files {
-		return render.Overlays(ctx, files, overlays, node)
+	if last.FS() != files || vars != nil {
+		return render.OverlaysWithVariables(ctx, files, overlays, node, vars)
 	}
 	var all render.Manifests
 	for _, overlay := range overlays {

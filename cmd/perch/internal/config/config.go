@@ -226,7 +226,7 @@ func load(path string, checkHost func(*AgentConfiguration) strictyaml.Problems) 
 func parse(path string, data []byte, checkHost func(*AgentConfiguration) strictyaml.Problems) (c AgentConfiguration, err error) {
 	problems := rejectFleetFile(data)
 	if problems == nil {
-		problems = strictyaml.DecodePartial(data, &c)
+		problems = strictyaml.DecodePartialWithText(data, &c, "node.vars")
 	}
 	for i, p := range problems {
 		problems[i].Message += fieldHints[p.Field]

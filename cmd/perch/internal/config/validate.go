@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"net"
 	"net/url"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
@@ -28,6 +30,8 @@ func (c AgentConfiguration) validate() strictyaml.Problems {
 	}
 	c.Source.validate(report)
 	c.Secrets.validate(report)
+	varsProblems, _ := errors.AsType[strictyaml.Problems](c.Node.Vars.Validate())
+	report.addAll("node.", varsProblems)
 	report.addAll("webhook.", c.Webhook.Validate())
 	report.addAll("metrics.", c.Metrics.Validate())
 	report.addAll("notifications", notify.Validate(c.Notifications))
@@ -131,6 +135,6 @@ func (c AgentConfiguration) validateResolved() strictyaml.Problems {
 		problems.Add("kubelet.staticPodPath", "is not set in the agent configuration or in %s, so the kubelet runs no static Pods",
 			cmp.Or(c.Kubelet.Config, "the kubelet's flags"))
 	}
-	problems.AddError("node", c.Node.Validate())
+	problems.AddError("node", nodeselect.Node{Name: c.Node.Name, Labels: c.Node.Labels}.Validate())
 	return problems
 }
