@@ -34,7 +34,7 @@ mv "$common"/*.5 "$common/man5"
 cp -r packaging/{nfpm.yaml,perch.service,perch.yaml,copyright,lintian-overrides,maintainer} LICENSE README.md SECURITY.md CHANGELOG.md docs "$common"
 mkdir "$common/examples"
 cp -r examples/*/ "$common/examples"
-rm -r "$common/examples/testdata"
+rm -r "$common/examples/testdata" "$common/examples/cluster/embed.go"
 chmod -R u=rwX,go=rX "$common"/{docs,examples}
 gzip -9nk "$common/CHANGELOG.md"
 gzip -9n "$common"/man?/*

@@ -57,6 +57,7 @@ var floor = map[string]int{
 	"internal/strictyaml":                    -2,
 	"internal/sops":                          -1,
 	"internal/controlplane":                  -1,
+	"examples/cluster":                       -1,
 	"packaging":                              -1,
 	"internal/durable":                       -1,
 	"internal/sanitize":                      -3,
