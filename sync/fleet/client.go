@@ -3,12 +3,10 @@ package fleet
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -16,7 +14,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/perch-gitops/perch/gitsrc/access"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
@@ -24,82 +21,94 @@ import (
 // rotated. It does not use client-go's transports because they are cached forever.
 type apiClient struct {
 	Config
-	// baseURL has the form https://host:port.
-	baseURL   string
-	http      *http.Client
+	// endpoints lists the known API servers in order of preference.
+	endpoints []*endpoint
+	// selected is the endpoint that receives the requests. It is nil until the first request.
+	selected  *endpoint
 	createdAt time.Time
 	// leaseCache holds the slot Leases by name, as of the last list request for each group.
 	leaseCache map[string]*coordinationv1.Lease
 	// serverTime is the API server's time at its last response.
 	serverTime time.Time
-	// transport is the transport beneath the authentication wrapper, which does not forward CloseIdleConnections.
-	transport *http.Transport
 }
 
 // newAPIClient loads the kubeconfig and returns a client. It does not open a connection.
 func newAPIClient(c Config, timeout time.Duration) (*apiClient, error) {
+	endpoints, err := loadEndpoints(c, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return &apiClient{Config: c, endpoints: endpoints, createdAt: time.Now(), leaseCache: map[string]*coordinationv1.Lease{}}, nil
+}
+
+func loadEndpoints(c Config, timeout time.Duration) ([]*endpoint, error) {
 	if c.Transport != nil {
-		return &apiClient{Config: c, baseURL: "https://kubernetes", createdAt: time.Now(), leaseCache: map[string]*coordinationv1.Lease{}, transport: &http.Transport{},
-			http: &http.Client{Transport: c.Transport, Timeout: timeout}}, nil
+		return []*endpoint{{url: "https://kubernetes", transport: &http.Transport{}, http: &http.Client{Transport: c.Transport, Timeout: timeout}}}, nil
 	}
-	load := readKubeconfig
-	if c.IsOperator {
-		load = readOperatorKubeconfig
-	}
-	config, err := load(c.Kubeconfig)
+	config, err := c.loadRESTConfig()
 	if err != nil {
 		return nil, err
 	}
 	if config.ExecProvider != nil {
 		timeout = execPluginTimeout
 	}
-	config.UserAgent = "perch/" + c.Version
-	tlsConfig, err := rest.TLSConfigFor(config)
-	if err != nil {
-		return nil, &permanentError{fmt.Errorf("kubernetes.kubeconfig %s: %w", c.Kubeconfig, err)}
+	return newEndpoints(c, config, timeout)
+}
+
+// loadRESTConfig reads the kubeconfig according to the rules for its owner.
+func (c Config) loadRESTConfig() (*rest.Config, error) {
+	switch {
+	case c.IsOperator:
+		return readOperatorKubeconfig(c.Kubeconfig)
+	case c.Kubelet != nil:
+		return readKubeletIdentity(c)
+	default:
+		return readKubeconfig(c)
 	}
-	transport := &http.Transport{Proxy: config.Proxy, DialContext: (&net.Dialer{Timeout: timeout}).DialContext, TLSClientConfig: tlsConfig,
-		TLSHandshakeTimeout: timeout, IdleConnTimeout: 2 * idleTimeout, MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}
-	if transport.Proxy == nil {
-		proxyForURL, err := access.ProxyFromEnvironment()
-		if err != nil {
-			return nil, &permanentError{err}
-		}
-		transport.Proxy = func(r *http.Request) (*url.URL, error) { return proxyForURL(r.URL) }
-		transport.OnProxyConnectResponse = access.CheckProxyResponse
+}
+
+// kubeconfigField returns the field of the agent configuration that holds the path of the kubeconfig.
+func (c Config) kubeconfigField() string {
+	if c.Kubelet != nil {
+		return "kubelet.kubeconfig"
 	}
-	authenticated, err := rest.HTTPWrappersForConfig(config, transport)
-	if err != nil {
-		return nil, &permanentError{fmt.Errorf("kubernetes.kubeconfig %s: %w", c.Kubeconfig, err)}
-	}
-	return &apiClient{Config: c, baseURL: strings.TrimRight(config.Host, "/"), createdAt: time.Now(), leaseCache: map[string]*coordinationv1.Lease{}, transport: transport, http: &http.Client{Transport: authenticated, Timeout: timeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}, nil
+	return "kubernetes.kubeconfig"
+}
+
+// newKubeconfigError reports a problem with the content of the kubeconfig.
+func (c Config) newKubeconfigError(err error) error {
+	return &permanentError{fmt.Errorf("%s %s: %w", c.kubeconfigField(), c.Kubeconfig, err)}
 }
 
 // execPluginTimeout is the request timeout when an exec plugin is used, which may prompt the user to log in.
 const execPluginTimeout = 2 * time.Minute
 
-func (c *apiClient) close() { c.transport.CloseIdleConnections() }
+func (c *apiClient) close() {
+	for _, e := range c.endpoints {
+		e.close()
+	}
+}
 
 // readKubeconfig reads an agent's kubeconfig, applying the rules for secret files. A missing file is a temporary error,
 // because the kubelet creates it after joining the cluster.
-func readKubeconfig(name string) (*rest.Config, error) {
-	data, err := secretfile.Read(name)
+func readKubeconfig(c Config) (*rest.Config, error) {
+	data, err := secretfile.Read(c.Kubeconfig)
 	if err != nil {
-		err = fmt.Errorf("kubernetes.kubeconfig: %w", err)
+		err = fmt.Errorf("%s: %w", c.kubeconfigField(), err)
 		if errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
 		return nil, &permanentError{err}
 	}
-	config, err := parseKubeconfig(data, name)
+	config, err := parseKubeconfig(data, c.Kubeconfig)
 	if err != nil {
-		return nil, &permanentError{fmt.Errorf("kubernetes.kubeconfig %s: %w", name, err)}
+		return nil, c.newKubeconfigError(err)
 	}
 	return config, nil
 }
 
-func parseKubeconfig(data []byte, name string) (*rest.Config, error) {
+// decodeKubeconfig decodes the kubeconfig with the given file name, and makes the paths in it absolute.
+func decodeKubeconfig(data []byte, name string) (*api.Config, error) {
 	file, err := clientcmd.Load(data)
 	if err != nil {
 		// The parser's error is dropped because it may quote the file's contents.
@@ -114,7 +123,12 @@ func parseKubeconfig(data []byte, name string) (*rest.Config, error) {
 	for _, user := range file.AuthInfos {
 		user.LocationOfOrigin = name
 	}
-	if err := clientcmd.ResolveLocalPaths(file); err != nil {
+	return file, clientcmd.ResolveLocalPaths(file)
+}
+
+func parseKubeconfig(data []byte, name string) (*rest.Config, error) {
+	file, err := decodeKubeconfig(data, name)
+	if err != nil {
 		return nil, err
 	}
 	if current := file.Contexts[file.CurrentContext]; current != nil {
@@ -136,12 +150,16 @@ func restConfig(file *api.Config) (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	server, err := url.Parse(config.Host)
 	switch {
-	case err != nil || server.Scheme != "https" || server.Host == "":
+	case !isHTTPSURL(config.Host):
 		return nil, errors.New("server must be a URL such as https://192.0.2.10:6443")
 	case config.Insecure:
 		return nil, errors.New("insecure-skip-tls-verify is not allowed because the API server could be impersonated; set certificate-authority instead")
 	}
 	return config, nil
+}
+
+func isHTTPSURL(address string) bool {
+	server, err := url.Parse(address)
+	return err == nil && server.Scheme == "https" && server.Host != ""
 }

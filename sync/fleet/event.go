@@ -44,7 +44,7 @@ func (c *apiClient) createEvent(ctx context.Context, e Event) error {
 	return err
 }
 
-func (c *apiClient) buildEvent(e Event) eventsv1.Event {
+func (c Config) buildEvent(e Event) eventsv1.Event {
 	sum := sha256.Sum256([]byte(e.ID))
 	kind := corev1.EventTypeNormal
 	if e.Warning {

@@ -8,8 +8,9 @@
 // server is down, slow or rejecting requests, a goroutine retries and eventually publishes the current status. No
 // requests are sent while nothing changes.
 //
-// The agent uses its own credential, perch:node:NAME; see examples/cluster. The kubelet's credential is sufficient only
-// for annotations and Events, because NodeRestriction denies it access to any Lease but the kubelet's own.
+// The agent acts as the user perch:node:NAME; see examples/cluster. It either has a credential for that user, or
+// impersonates it with the kubelet's credential, which Enroll permits. Without impersonation, the kubelet's credential
+// is sufficient only for annotations and Events, because NodeRestriction denies it access to any Lease but its own.
 package fleet
 
 import (
@@ -31,6 +32,8 @@ type Config struct {
 	// IsOperator is true if Kubeconfig belongs to an operator. It is then a path list like $KUBECONFIG, and is loaded
 	// the way kubectl loads it.
 	IsOperator bool
+	// Kubelet is set if Kubeconfig belongs to the kubelet, and the agent impersonates its own user with that credential.
+	Kubelet *KubeletIdentity
 	// Node is the name of this node's Node object.
 	Node string
 	// Namespace is the namespace of the fleet's Leases.
@@ -44,6 +47,9 @@ type Config struct {
 	// Random is the source of jitter and must not be shared. If it is nil, the global source is used.
 	Random *rand.Rand
 	Limits Limits
+
+	// requiresAdmin is true if the requests need more permissions than the group perch:operators has.
+	requiresAdmin bool
 }
 
 // Cluster is an agent's client for its cluster. Report, Acquire and SyncStatus are safe for concurrent use and are

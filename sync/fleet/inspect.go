@@ -94,6 +94,6 @@ func (c *apiClient) checkNamespace(ctx context.Context) error {
 }
 
 func (c *apiClient) newNamespaceError() error {
-	return fmt.Errorf("namespace %s for the fleet's rollout slots does not exist; create it with `kubectl apply -f "+
-		"examples/cluster/namespace.yaml`, or select another one with --namespace", c.Namespace)
+	return fmt.Errorf("namespace %s for the fleet's rollout slots does not exist; create it with `perch fleet enroll NODE` or "+
+		"`kubectl apply -f examples/cluster/namespace.yaml`, or select another one with --namespace", c.Namespace)
 }

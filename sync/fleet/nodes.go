@@ -111,10 +111,12 @@ func (c *apiClient) listNodesPage(ctx context.Context, query url.Values) (member
 	return members, list.Continue, nil
 }
 
+func nodePath(name string) string { return "/api/v1/nodes/" + url.PathEscape(name) }
+
 // getNodeMetadata returns a Node's metadata. The name is empty if the Node does not exist.
 func (c *apiClient) getNodeMetadata(ctx context.Context, name string) (metav1.ObjectMeta, error) {
 	var node metav1.PartialObjectMetadata
-	err := c.get(ctx, "/api/v1/nodes/"+url.PathEscape(name), &node)
+	err := c.get(ctx, nodePath(name), &node)
 	if hasStatusCode(err, http.StatusNotFound) {
 		return metav1.ObjectMeta{}, nil
 	}

@@ -41,12 +41,19 @@ func LookupUser(ctx context.Context, c Config) string {
 		return ""
 	}
 	defer client.close()
-	var review authenticationv1.SelfSubjectReview
-	review.TypeMeta = metav1.TypeMeta{APIVersion: "authentication.k8s.io/v1", Kind: "SelfSubjectReview"}
-	if err := client.doRequest(ctx, http.MethodPost, "/apis/authentication.k8s.io/v1/selfsubjectreviews", review, &review); err != nil {
+	user, err := client.getUser(ctx)
+	if err != nil {
 		return ""
 	}
-	return review.Status.UserInfo.Username
+	return user.Username
+}
+
+// getUser returns the client's user as the API server sees it.
+func (c *apiClient) getUser(ctx context.Context) (authenticationv1.UserInfo, error) {
+	var review authenticationv1.SelfSubjectReview
+	review.TypeMeta = metav1.TypeMeta{APIVersion: "authentication.k8s.io/v1", Kind: "SelfSubjectReview"}
+	err := c.doRequest(ctx, http.MethodPost, "/apis/authentication.k8s.io/v1/selfsubjectreviews", review, &review)
+	return review.Status.UserInfo, err
 }
 
 // Pause prevents a group from starting new changes. If group is empty, it pauses all groups. It returns the pause that
@@ -174,9 +181,7 @@ func editControlLease(ctx context.Context, c Config, edit func(*coordinationv1.L
 
 // wrapWriteError adds a note that the write may have been applied, unless the API server has clearly rejected it.
 func wrapWriteError(err error) error {
-	statusErr, ok := errors.AsType[*statusError](err)
-	isRejected := ok && statusErr.code < http.StatusInternalServerError
-	if err == nil || isRejected {
+	if hasResponded(err) {
 		return err
 	}
 	return fmt.Errorf("%w; the request may still have been applied: check `perch fleet status`", err)

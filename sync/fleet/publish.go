@@ -136,7 +136,7 @@ func (c *Cluster) patchNode(ctx context.Context, client *apiClient, next nodeMet
 			}
 		}
 	}
-	err := client.doRequest(ctx, http.MethodPatch, "/api/v1/nodes/"+url.PathEscape(client.Node), map[string]any{"metadata": metadata}, nil)
+	err := client.doRequest(ctx, http.MethodPatch, nodePath(client.Node), map[string]any{"metadata": metadata}, nil)
 	if err != nil {
 		// The patch may still be applied despite the error.
 		c.patchInFlightUntil = time.Now().Add(defaultInFlightTimeout)
@@ -158,7 +158,7 @@ func (c *Cluster) isPublished(next nodeMetadata) bool {
 
 // apiServerAddress returns the host and port of the server in the kubeconfig.
 func (c *Cluster) apiServerAddress() string {
-	config, err := readKubeconfig(c.config.Kubeconfig)
+	config, err := readKubeconfig(c.config)
 	if err != nil {
 		return ""
 	}

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -37,8 +39,10 @@ func (e *permanentError) Unwrap() error { return e.err }
 
 // statusError is a response with an HTTP error status.
 type statusError struct {
-	code       int
-	message    string
+	code    int
+	message string
+	// reason is the API server's complete message. It is not safe for display.
+	reason     string
 	retryAfter time.Duration
 }
 
@@ -51,72 +55,167 @@ func (c *apiClient) get(ctx context.Context, path string, out any) error {
 
 // doRequest sends a request and decodes the response into out, unless out is nil. PATCH requests are merge patches.
 func (c *apiClient) doRequest(ctx context.Context, method, path string, body, out any) error {
-	var payload io.Reader
-	if body != nil {
-		data, err := json.Marshal(body)
-		if err != nil {
-			return err
-		}
-		payload = bytes.NewReader(data)
-		path += "?fieldManager=perch"
-	}
-	request, err := http.NewRequestWithContext(ctx, method, c.baseURL+path, payload)
-	if err != nil {
-		return err
-	}
-	request.Header.Set("Accept", acceptHeader(out))
-	if method == http.MethodPatch {
-		request.Header.Set("Content-Type", "application/merge-patch+json")
-	} else if body != nil {
-		request.Header.Set("Content-Type", mediaTypeJSON)
-	}
-	return c.send(request, path, out)
+	return c.do(ctx, apiRequest{method: method, path: path, body: body}, out)
 }
 
-// send sends a prepared request. The API server's error message is sanitized and truncated for display.
-func (c *apiClient) send(request *http.Request, path string, out any) error {
-	method := request.Method
-	response, err := c.http.Do(request)
+// apiRequest describes a request independently of the server that receives it.
+type apiRequest struct {
+	method string
+	path   string
+	body   any
+	// isDryRun makes the API server authorize and admit a write without storing it.
+	isDryRun bool
+	// header overrides the default headers.
+	header http.Header
+}
+
+// target returns the path with the query parameters of a write.
+func (r apiRequest) target() string {
+	if r.body == nil {
+		return r.path
+	}
+	separator := "?"
+	if strings.Contains(r.path, "?") {
+		separator = "&"
+	}
+	target := r.path + separator + "fieldManager=perch"
+	if r.isDryRun {
+		target += "&dryRun=All"
+	}
+	return target
+}
+
+// do sends a request to the selected API server. If a server that was selected earlier has gone away, a read is
+// repeated on another one. A write is never repeated, because it may have been applied although its response was lost.
+func (c *apiClient) do(ctx context.Context, r apiRequest, out any) error {
+	canRepeat := r.method == http.MethodGet && c.selected != nil && len(c.endpoints) > 1
+	if c.selected == nil {
+		var err error
+		if c.selected, err = c.selectEndpoint(ctx); err != nil {
+			return err
+		}
+	}
+	serverTime, err := c.selected.send(ctx, r, out)
+	if !serverTime.IsZero() {
+		c.serverTime = serverTime
+	}
+	if canRepeat && !hasResponded(err) && ctx.Err() == nil {
+		c.selected = nil
+		return c.do(ctx, r, out)
+	}
+	return c.explainRejection(err)
+}
+
+// hasResponded reports whether err is nil or comes from a working API server. A 5xx response may come from a load
+// balancer instead.
+func hasResponded(err error) bool {
+	failure, ok := errors.AsType[*statusError](err)
+	return err == nil || (ok && failure.code < http.StatusInternalServerError)
+}
+
+// send sends a request and returns the server's time, if known. The API server's error message is sanitized and
+// truncated for display.
+func (e *endpoint) send(ctx context.Context, r apiRequest, out any) (serverTime time.Time, err error) {
+	request, err := r.build(ctx, e.url, out)
+	if err != nil {
+		return serverTime, err
+	}
+	operation := r.method + " " + r.target()
+	response, err := e.http.Do(request)
 	if err != nil {
 		if urlErr, ok := errors.AsType[*url.Error](err); ok {
 			err = urlErr.Err
 		}
-		return fmt.Errorf("%s %s: %w", method, path, err)
+		return serverTime, fmt.Errorf("%s: %w", operation, err)
 	}
 	defer response.Body.Close() //nolint:errcheck // The body is only read.
-	if serverTime, err := http.ParseTime(response.Header.Get("Date")); err == nil {
-		c.serverTime = serverTime
-	}
+	serverTime, _ = http.ParseTime(response.Header.Get("Date"))
 	if response.StatusCode/100 == 2 {
 		if err := readResponse(response.Body, out); err != nil {
-			return fmt.Errorf("%s %s: read response: %w", method, path, err)
+			return serverTime, fmt.Errorf("%s: read response: %w", operation, err)
 		}
-		return nil
+		return serverTime, nil
 	}
 	// The status code is still meaningful if the body is truncated.
 	body, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBytes))
-	failure := &statusError{code: response.StatusCode, message: fmt.Sprintf("%s %s: %d %s", method, path, response.StatusCode, http.StatusText(response.StatusCode))}
+	failure := &statusError{code: response.StatusCode, message: fmt.Sprintf("%s: %d %s", operation, response.StatusCode, http.StatusText(response.StatusCode))}
 	var status metav1.Status
 	if decodeResponse(body, &status) == nil && status.Message != "" {
+		failure.reason = status.Message
 		failure.message += ": " + sanitize.Message(status.Message, 500)
 	}
 	if seconds, err := strconv.Atoi(response.Header.Get("Retry-After")); err == nil {
 		failure.retryAfter = min(max(0, time.Duration(min(seconds, 3600))*time.Second), maxRetryAfter)
 	}
-	switch {
-	case response.StatusCode == http.StatusUnauthorized:
-		err = fmt.Errorf("%w; the credential in %s is invalid or has expired; renew it (see examples/cluster/README.md)", failure, c.Kubeconfig)
-		// An operator's kubeconfig may have a relative path.
-		if !c.IsOperator {
-			err = secretfile.WithRotationHint(err, c.Kubeconfig)
+	return serverTime, failure
+}
+
+func (r apiRequest) build(ctx context.Context, baseURL string, out any) (*http.Request, error) {
+	var payload io.Reader
+	if r.body != nil {
+		data, err := json.Marshal(r.body)
+		if err != nil {
+			return nil, err
 		}
-		return &permanentError{err}
-	case response.StatusCode == http.StatusForbidden && c.IsOperator:
-		return &permanentError{fmt.Errorf("%w; this requires membership in the group perch:operators and the RBAC rules from `kubectl apply -k examples/cluster`", failure)}
-	case response.StatusCode == http.StatusForbidden:
-		return &permanentError{fmt.Errorf("%w; %s must use this agent's own identity, and examples/cluster must be applied", failure, c.Kubeconfig)}
+		payload = bytes.NewReader(data)
 	}
-	return failure
+	request, err := http.NewRequestWithContext(ctx, r.method, baseURL+r.target(), payload)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Accept", acceptHeader(out))
+	if r.method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	} else if r.body != nil {
+		request.Header.Set("Content-Type", mediaTypeJSON)
+	}
+	maps.Copy(request.Header, r.header)
+	return request, nil
+}
+
+// explainRejection adds the fix to an authentication or authorization failure. It returns other errors unchanged.
+func (c Config) explainRejection(err error) error {
+	switch {
+	case hasStatusCode(err, http.StatusUnauthorized):
+		return &permanentError{c.explainUnauthorized(err)}
+	case hasStatusCode(err, http.StatusForbidden):
+		return &permanentError{c.explainForbidden(err)}
+	}
+	return err
+}
+
+func (c Config) explainUnauthorized(err error) error {
+	if c.Kubelet != nil {
+		return fmt.Errorf("%w; the kubelet's credential in %s is invalid or has expired; check journalctl -u kubelet", err, c.Kubeconfig)
+	}
+	err = fmt.Errorf("%w; the credential in %s is invalid or has expired; renew it (see examples/cluster/README.md)", err, c.Kubeconfig)
+	// An operator's kubeconfig may have a relative path.
+	if c.IsOperator {
+		return err
+	}
+	return secretfile.WithRotationHint(err, c.Kubeconfig)
+}
+
+func (c Config) explainForbidden(err error) error {
+	switch {
+	case c.requiresAdmin:
+		return fmt.Errorf("%w; enrollment requires the kubeconfig of a cluster administrator", err)
+	case c.IsOperator:
+		return fmt.Errorf("%w; this requires membership in the group perch:operators and the RBAC rules from `perch fleet enroll` or `kubectl apply -k examples/cluster`", err)
+	case c.Kubelet == nil:
+		return fmt.Errorf("%w; %s must use this agent's own identity, and examples/cluster must be applied", err, c.Kubeconfig)
+	// The authorizers use this wording for a missing grant and for missing RBAC rules alike
+	// (k8s.io/apiserver/pkg/endpoints/handlers/responsewriters, forbiddenMessage).
+	case isForbiddenWith(err, `" cannot `):
+		return fmt.Errorf("%w; %w: as a cluster administrator, run `%s`", err, ErrNotEnrolled, EnrollCommand(c.Node, c.Namespace))
+	}
+	return err
+}
+
+// isForbiddenWith reports whether err is a 403 response whose message contains text.
+func isForbiddenWith(err error, text string) bool {
+	failure, ok := errors.AsType[*statusError](err)
+	return ok && failure.code == http.StatusForbidden && strings.Contains(failure.reason, text)
 }
 
 func readResponse(body io.Reader, out any) error {

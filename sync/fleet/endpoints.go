@@ -1,0 +1,151 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/perch-gitops/perch/gitsrc/access"
+)
+
+// endpoint is the connection to one API server or load balancer.
+type endpoint struct {
+	// url has the form https://host:port.
+	url string
+	// source describes where the URL was found.
+	source string
+	http   *http.Client
+	// transport is the transport beneath the authentication wrapper, which does not forward CloseIdleConnections.
+	transport *http.Transport
+}
+
+// newEndpoints returns the endpoint of config, followed by the fallbacks of a kubelet identity. All of them verify the
+// server against the CA of config, so a wrong address never receives the credential.
+func newEndpoints(c Config, config *rest.Config, timeout time.Duration) ([]*endpoint, error) {
+	config.UserAgent = "perch/" + c.Version
+	var endpoints []*endpoint
+	for i, address := range listServers(c, config.Host) {
+		serverConfig := rest.CopyConfig(config)
+		serverConfig.Host = address.url
+		if i > 0 {
+			serverConfig.ServerName = "" // tls-server-name applies only to the server of the kubeconfig.
+		}
+		e, err := newEndpoint(c, serverConfig, timeout)
+		if err != nil {
+			return nil, err
+		}
+		e.source = address.source
+		endpoints = append(endpoints, e)
+	}
+	return endpoints, nil
+}
+
+func newEndpoint(c Config, config *rest.Config, timeout time.Duration) (*endpoint, error) {
+	tlsConfig, err := rest.TLSConfigFor(config)
+	if err != nil {
+		return nil, c.newKubeconfigError(err)
+	}
+	transport := &http.Transport{Proxy: config.Proxy, DialContext: (&net.Dialer{Timeout: timeout}).DialContext, TLSClientConfig: tlsConfig,
+		TLSHandshakeTimeout: timeout, IdleConnTimeout: 2 * idleTimeout, MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}
+	if transport.Proxy == nil {
+		proxyForURL, err := access.ProxyFromEnvironment()
+		if err != nil {
+			return nil, &permanentError{err}
+		}
+		transport.Proxy = func(r *http.Request) (*url.URL, error) { return proxyForURL(r.URL) }
+		transport.OnProxyConnectResponse = access.CheckProxyResponse
+	}
+	authenticated, err := rest.HTTPWrappersForConfig(config, transport)
+	if err != nil {
+		return nil, c.newKubeconfigError(err)
+	}
+	client := &http.Client{Transport: authenticated, Timeout: timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return &endpoint{url: config.Host, http: client, transport: transport}, nil
+}
+
+func (e *endpoint) close() { e.transport.CloseIdleConnections() }
+
+// probe reads the agent's Node. Unlike /readyz, this also fails on an API server that is ready but rejects the agent,
+// for example after a change to its authentication flags.
+func (e *endpoint) probe(ctx context.Context, node string) error {
+	_, err := e.send(ctx, apiRequest{method: http.MethodGet, path: nodePath(node)}, nil)
+	if hasStatusCode(err, http.StatusNotFound) {
+		return nil
+	}
+	return err
+}
+
+// fallbackDelay is how long a server may take to respond to a probe before the next one is probed as well. An API
+// server whose etcd is down accepts requests and then hangs.
+const fallbackDelay = 500 * time.Millisecond
+
+// selectEndpoint returns an endpoint that serves this agent, preferring earlier ones. A sole endpoint is not probed.
+func (c *apiClient) selectEndpoint(ctx context.Context) (*endpoint, error) {
+	if len(c.endpoints) == 1 {
+		return c.endpoints[0], nil
+	}
+	selected, errs := findEndpoint(ctx, c.endpoints, func(ctx context.Context, e *endpoint) error { return e.probe(ctx, c.Node) })
+	for _, e := range c.endpoints {
+		if e != selected {
+			e.close()
+		}
+	}
+	if selected == nil {
+		return nil, c.newNoEndpointError(errs)
+	}
+	if selected != c.endpoints[0] && c.Log != nil {
+		c.Log.WithError(errs[0]).WithField("server", selected.url).Debug("falling back to another API server")
+	}
+	return selected, nil
+}
+
+// findEndpoint returns the first endpoint to pass check, or nil, and the result of each check. It starts the checks in
+// order, each as soon as the previous one has failed or has run for fallbackDelay.
+func findEndpoint(ctx context.Context, endpoints []*endpoint, check func(context.Context, *endpoint) error) (*endpoint, []error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	errs := make([]error, len(endpoints))
+	passed := make(chan *endpoint, len(endpoints))
+	var checks sync.WaitGroup
+	for i, e := range endpoints {
+		if errs[i] = context.Cause(ctx); errs[i] != nil {
+			continue
+		}
+		done := make(chan struct{})
+		checks.Go(func() {
+			defer close(done)
+			if errs[i] = check(ctx, e); errs[i] == nil {
+				passed <- e
+				cancel()
+			}
+		})
+		select {
+		case <-done:
+		case <-time.After(fallbackDelay):
+		}
+	}
+	checks.Wait()
+	close(passed)
+	return <-passed, errs
+}
+
+// newNoEndpointError combines the failed probes. If a server rejected the agent, only that is reported, because the
+// other servers are then irrelevant to the fix.
+func (c *apiClient) newNoEndpointError(errs []error) error {
+	var failures []string
+	for i, err := range errs {
+		if hasStatusCode(err, http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests) {
+			return fmt.Errorf("%s: %w", c.endpoints[i].url, c.explainRejection(err))
+		}
+		failures = append(failures, c.endpoints[i].url+": "+err.Error())
+	}
+	return fmt.Errorf("no API server is available: %s", strings.Join(failures, "; "))
+}
