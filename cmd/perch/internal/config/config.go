@@ -84,6 +84,9 @@ type Kubelet struct {
 	Healthz string `json:"healthz,omitempty"`
 	// RootDir is the kubelet's root directory. It defaults to the kubelet's --root-dir, or to /var/lib/kubelet.
 	RootDir string `json:"rootDir,omitempty"`
+	// KubeconfigPath is the kubeconfig from which kubernetes.identity takes the kubelet's credential. It defaults to the
+	// kubelet's --kubeconfig, or to /etc/kubernetes/kubelet.conf.
+	KubeconfigPath string `json:"kubeconfig,omitempty"`
 	// NodeIP is the node's address. By default it is resolved as in the kubelet, but without DNS.
 	NodeIP string `json:"nodeIP,omitempty"`
 	// Restart is the command that restarts the kubelet. A kubelet that started without its API server terminates no
@@ -97,6 +100,8 @@ type Kubelet struct {
 	FileCheckInterval time.Duration `json:"-"`
 	// CertDir is the kubelet's --cert-dir, in which it rotates its client certificate.
 	CertDir string `json:"-"`
+	// RotatesCertificates is true if the kubelet renews its client certificate.
+	RotatesCertificates bool `json:"-"`
 	// Rules holds the kubelet's settings for admitting Pods and pulling images.
 	Rules PodRules `json:"-"`
 	// Kubeconfig is the path of the kubelet's kubeconfig. It is empty if the kubelet runs standalone, and nil if the
@@ -131,12 +136,17 @@ type Health struct {
 
 // Kubernetes configures access to the cluster that this node belongs to.
 type Kubernetes struct {
-	// Kubeconfig is the path of the agent's kubeconfig, which is reread on each use. If it is empty, the agent does not
-	// contact the cluster.
+	// Identity is IdentityKubelet or empty. With IdentityKubelet, the agent uses the kubelet's rotating credential and
+	// impersonates perch:node:NAME, which `perch fleet enroll` permits.
+	Identity string `json:"identity,omitempty"`
+	// Servers lists the URLs of additional API servers for IdentityKubelet, in case the kubelet's is down.
+	Servers []string `json:"servers,omitempty"`
+	// Kubeconfig is the path of the agent's own kubeconfig, which is reread on each use. It is the alternative to
+	// Identity. If both are empty, the agent does not contact the cluster.
 	Kubeconfig string `json:"kubeconfig,omitempty"`
-	// Coordination selects how this node waits for other nodes. With CoordinationRequired, the default if Kubeconfig is
-	// set, the node acquires rollout slots. With CoordinationNone it never waits. If the field is empty, the node
-	// acquires no slots, but restarts its API server only while the API servers of its peers are ready.
+	// Coordination selects how this node waits for other nodes. With CoordinationRequired, the default if Identity or
+	// Kubeconfig is set, the node acquires rollout slots. With CoordinationNone it never waits. If the field is empty, the
+	// node acquires no slots, but restarts its API server only while the API servers of its peers are ready.
 	Coordination string `json:"coordination,omitempty"`
 	// Namespace is the namespace of the fleet's Leases. It defaults to DefaultNamespace.
 	Namespace string `json:"namespace,omitempty"`
@@ -300,7 +310,7 @@ func (c *AgentConfiguration) setDefaults() {
 	setDefault(&c.Etcd.Snapshots, filepath.Join(c.State.Dir, "etcd"))
 	setDefault(&c.Etcd.Keep, 3)
 	setDefault(&c.Kubernetes.Namespace, DefaultNamespace)
-	if c.Kubernetes.Kubeconfig != "" {
+	if c.Kubernetes.IsEnabled() {
 		setDefault(&c.Kubernetes.Coordination, CoordinationRequired)
 	}
 	setDefault(&c.Socket, c.defaultSocket())

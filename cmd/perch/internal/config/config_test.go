@@ -184,6 +184,9 @@ func TestTheSampleIsTrue(t *testing.T) {
 	named.Kubelet.NodeIP, named.Kubelet.API = "", kubelet.APIConfig{}
 	named.Source.Semver, named.Source.Auth, named.Source.Mirrors, named.Webhook, named.Metrics = "", access.Config{}, nil, webhook.Config{}, monitor.Config{}
 	named.Notifications, named.Kubernetes.Kubeconfig, named.Secrets = nil, "", Secrets{}
+	named.Kubernetes.Identity = ""
+	named.Kubernetes.Servers = nil
+	named.Kubelet.KubeconfigPath = ""
 	named.Kubernetes.Coordination = "" // its default depends on the kubeconfig
 	named.Etcd.Endpoint, named.Etcd.CertificateAuthority, named.Etcd.ClientCertificate, named.Etcd.ClientKey = "", "", "", ""
 	named.Source.Verify, named.Source.Limits = short.Source.Verify, short.Source.Limits
@@ -270,6 +273,7 @@ func TestEachFileThatIsNamedIsLookedFor(t *testing.T) {
 	var fields []string
 	c := AgentConfiguration{Source: Source{Mirrors: make([]gitsrc.Mirror, 1)}, Notifications: make([]notify.Config, 1)}
 	c.Source.Auth.GitHubApp, c.Source.Mirrors[0].Auth.GitHubApp = new(access.GitHubApp), new(access.GitHubApp)
+	c.Kubernetes.Identity = IdentityKubelet // Only this identity uses kubelet.kubeconfig.
 	name(reflect.ValueOf(&c).Elem(), "", &fields)
 	missing := c.checkFiles()
 	for _, field := range fields {

@@ -31,6 +31,9 @@ func (c AgentConfiguration) fileReferences() []fileReference {
 		fileReference{"etcd.certificateAuthority", c.Etcd.CertificateAuthority, os.ReadFile},
 		fileReference{"etcd.clientCertificate", c.Etcd.ClientCertificate, os.ReadFile},
 		fileReference{"etcd.clientKey", c.Etcd.ClientKey, os.ReadFile})
+	if c.Kubernetes.Identity == IdentityKubelet {
+		files = append(files, fileReference{"kubelet.kubeconfig", c.Kubelet.KubeconfigPath, secretfile.Read})
+	}
 	for i, m := range c.Source.Mirrors {
 		files = append(files, authFileReferences(fmt.Sprintf("source.mirrors[%d].auth.", i), m.Auth)...)
 	}

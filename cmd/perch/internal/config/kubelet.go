@@ -76,6 +76,8 @@ func (c *AgentConfiguration) applyKubeletSettings(flags kubeletFlags, isRunning 
 	setDefault(&c.Kubelet.RootDir, "/var/lib/kubelet")
 	// The default does not follow --root-dir (cmd/kubelet/app/options/options.go, NewKubeletFlags).
 	c.Kubelet.CertDir = cmp.Or(flags.resolvePath("cert-dir"), "/var/lib/kubelet/pki")
+	c.Kubelet.RotatesCertificates = isCertificateRotationEnabled(file, flags)
+	setDefault(&c.Kubelet.KubeconfigPath, cmp.Or(flags.resolvePath("kubeconfig"), defaultKubeletKubeconfig))
 	setDefault(&c.Kubelet.Healthz, resolveHealthzURL(file, flags))
 	if c.Kubelet.Healthz == "" && c.Health.Mode != HealthNone {
 		problems.Add("kubelet.healthz", "the kubelet's healthzPort is 0, so its health cannot be checked; "+

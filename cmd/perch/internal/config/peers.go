@@ -35,6 +35,14 @@ func (c AgentConfiguration) NewPeerTracker(settings peers.Config) *peers.Tracker
 	}
 	settings.APIServer = c.Health.APIServer
 	settings.HasSlots = c.Kubernetes.Coordination == CoordinationRequired
-	settings.File = filepath.Join(c.State.Dir, "peers.json")
+	settings.File = c.peersFile()
 	return peers.New(settings)
 }
+
+// ListPeerAPIServers returns the URLs of the API servers on the other control-plane nodes, as last observed by the
+// agent. The port is used for a peer that has never been observed ready.
+func (c AgentConfiguration) ListPeerAPIServers(port string) []string {
+	return peers.ListAPIServers(c.peersFile(), port)
+}
+
+func (c AgentConfiguration) peersFile() string { return filepath.Join(c.State.Dir, "peers.json") }

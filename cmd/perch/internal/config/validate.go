@@ -9,10 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/validation"
-
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
-	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/kubelet"
@@ -35,20 +32,7 @@ func (c AgentConfiguration) validate() strictyaml.Problems {
 	report.addAll("webhook.", c.Webhook.Validate())
 	report.addAll("metrics.", c.Metrics.Validate())
 	report.addAll("notifications", notify.Validate(c.Notifications))
-	if name := c.Kubernetes.Kubeconfig; name != "" {
-		if err := secretfile.Validate(name); err != nil {
-			report("kubernetes.kubeconfig", "%v", err)
-		}
-	}
-	for _, message := range validation.IsDNS1123Label(c.Kubernetes.Namespace) {
-		report("kubernetes.namespace", "%q: %s", c.Kubernetes.Namespace, message)
-	}
-	if c.Kubernetes.Coordination != "" {
-		report.requireOneOf("kubernetes.coordination", c.Kubernetes.Coordination, CoordinationRequired, CoordinationNone)
-	}
-	if coordination := c.Kubernetes.Coordination; coordination == CoordinationRequired && c.Kubernetes.Kubeconfig == "" {
-		report("kubernetes.coordination", "must not be %q unless kubernetes.kubeconfig is set", coordination)
-	}
+	c.Kubernetes.validate(report)
 	report.requireOneOf("health.mode", c.Health.Mode, HealthFull, HealthNone)
 	report.requireOneOf("etcd.mode", c.Etcd.Mode, HealthFull, HealthNone)
 	report.requireOneOf("drift", c.Drift, DriftRepair, DriftReport)
@@ -79,6 +63,7 @@ func (c AgentConfiguration) validate() strictyaml.Problems {
 		"state.volumes":                    c.State.Volumes,
 		"socket":                           c.Socket,
 		"kubelet.staticPodPath":            c.Kubelet.StaticPodPath,
+		"kubelet.kubeconfig":               c.Kubelet.KubeconfigPath,
 		"kubelet.rootDir":                  c.Kubelet.RootDir,
 		"kubelet.api.clientCertificate":    c.Kubelet.API.ClientCertificate,
 		"kubelet.api.clientKey":            c.Kubelet.API.ClientKey,

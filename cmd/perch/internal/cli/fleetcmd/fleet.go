@@ -19,6 +19,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/fleet"
@@ -51,12 +52,14 @@ func NewFleetCommand(o *cli.Options) *cobra.Command {
 	parent := cli.NewCommandGroup(&cobra.Command{
 		Use:   "fleet",
 		Short: "Manage fleet rollouts",
-		Long: `Nodes that have kubernetes.kubeconfig set roll out each commit group by group, in
-the order defined in the fleet file. Within a group, maxUnavailable limits how many
-nodes change at once. These commands show and control the progress of a rollout.
-They run on any machine with a kubeconfig and need no agent configuration.
+		Long: `Nodes that have kubernetes.identity or kubernetes.kubeconfig set roll out each commit
+group by group, in the order defined in the fleet file. Within a group,
+maxUnavailable limits how many nodes change at once. These commands enroll nodes, and
+show and control the progress of a rollout. They run on any machine with a kubeconfig
+and need no agent configuration.
 
-See examples/cluster/operators.yaml for the required RBAC permissions.
+See examples/cluster/operators.yaml for the required RBAC permissions. Enrollment
+requires a cluster administrator.
 
 Exit codes:
   0  success
@@ -76,49 +79,71 @@ Exit codes:
 		newResumeCommand(o, cluster),
 		newUnlockCommand(o, cluster),
 		newServeCommand(o, cluster),
+		newEnrollCommand(o, cluster),
 	)
 	return parent
 }
 
 func (f *ClusterFlags) addFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&f.Kubeconfig, "kubeconfig", "", "path to the kubeconfig `file` (default: $KUBECONFIG, kubernetes.kubeconfig in the agent\n"+
-		"configuration for read-only commands, /etc/kubernetes/admin.conf, or ~/.kube/config)")
+	flags.StringVar(&f.Kubeconfig, "kubeconfig", "", "path to the kubeconfig `file` (default: $KUBECONFIG, the identity of this node's agent\n"+
+		"for read-only commands, /etc/kubernetes/admin.conf, or ~/.kube/config)")
 	flags.StringVar(&f.Namespace, "namespace", "", "`namespace` of the fleet's Leases (default: from the agent configuration, or perch-system)")
 }
 
 // ToReadConfig returns the client configuration for commands that only read the fleet.
 func (f ClusterFlags) ToReadConfig(o *cli.Options) (fleet.Config, error) { return f.toConfig(o, true) }
 
-// toConfig returns the client configuration. It considers the agent's kubeconfig only if readOnly is true, because an
-// agent's credentials must not be able to modify the whole fleet.
-func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, error) {
+// loadAgentConfig returns the agent configuration, or the zero value on a machine that has no valid one.
+func loadAgentConfig(o *cli.Options) config.AgentConfiguration {
 	agentConfig, err := config.Load(o.ConfigPath)
 	if err != nil {
-		// Only nodes have an agent configuration.
-		agentConfig = config.AgentConfiguration{}
+		return config.AgentConfiguration{}
 	}
-	c := fleet.Config{IsOperator: true, Version: cli.Version}
-	c.Namespace = cmp.Or(f.Namespace, agentConfig.Kubernetes.Namespace, config.DefaultNamespace)
+	return agentConfig
+}
+
+func (f ClusterFlags) resolveNamespace(agentConfig config.AgentConfiguration) string {
+	return cmp.Or(f.Namespace, agentConfig.Kubernetes.Namespace, config.DefaultNamespace)
+}
+
+// toConfig returns the client configuration. It considers the agent's identity only if readOnly is true, because an
+// agent's credentials must not be able to modify the whole fleet.
+func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, error) {
+	agentConfig := loadAgentConfig(o)
+	c := fleet.Config{IsOperator: true, Version: cli.Version, Namespace: f.resolveNamespace(agentConfig)}
 	c.Kubeconfig = cmp.Or(f.Kubeconfig, os.Getenv("KUBECONFIG"))
 	if c.Kubeconfig != "" {
 		return c, nil
 	}
 	var candidates []string
-	if readOnly && agentConfig.Kubernetes.Kubeconfig != "" {
-		candidates = append(candidates, agentConfig.Kubernetes.Kubeconfig)
+	if readOnly && agentConfig.Kubernetes.IsEnabled() {
+		agent := assembly.ClusterConfig(agentConfig, cli.Version)
+		if agent.Kubelet != nil && isReadable(agent.Kubeconfig) {
+			agent.Namespace = c.Namespace
+			return agent, nil
+		}
+		candidates = append(candidates, agent.Kubeconfig)
 	}
 	candidates = append(candidates, "/etc/kubernetes/admin.conf")
 	if home, err := os.UserHomeDir(); err == nil {
 		candidates = append(candidates, filepath.Join(home, ".kube", "config"))
 	}
 	for _, path := range candidates {
-		if file, err := os.Open(path); err == nil {
-			file.Close() //nolint:errcheck // The file was opened only to check that it is readable.
+		if isReadable(path) {
 			c.Kubeconfig = path
 			return c, nil
 		}
 	}
 	return c, cli.WithExitCode(cli.ExitUsage, fmt.Errorf("no readable kubeconfig found (tried %s); set --kubeconfig or $KUBECONFIG", strings.Join(candidates, ", ")))
+}
+
+func isReadable(path string) bool {
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	file.Close() //nolint:errcheck // The file was opened only to check that it is readable.
+	return true
 }
 
 // modifyFleet calls modify with the operator's credentials and prints the result.

@@ -76,7 +76,7 @@ type Node struct {
 	options  Options
 	schedule cron.Schedule
 	progress *progressReporter
-	cluster  *fleet.Cluster // This is nil without a kubeconfig.
+	cluster  *fleet.Cluster // This is nil if the agent has no identity in the cluster.
 	closers  []func() error
 }
 
@@ -249,23 +249,18 @@ func (n *Node) newPeerTracker() *peers.Tracker {
 	})
 }
 
-// wireCluster connects the agent to the cluster if there is a kubeconfig, and makes it acquire rollout slots if the
+// wireCluster connects the agent to the cluster if it has an identity, and makes it acquire rollout slots if the
 // agent configuration requires coordination.
 func (n *Node) wireCluster(r *rollout.Rollout) {
 	c, o := n.config, n.options
-	if c.Kubernetes.Kubeconfig == "" {
+	if !c.Kubernetes.IsEnabled() {
 		return
 	}
-	fleetConfig := fleet.Config{
-		Kubeconfig: c.Kubernetes.Kubeconfig,
-		Namespace:  c.Kubernetes.Namespace,
-		Node:       c.Node.Name,
-		Version:    o.Version,
-		Log:        o.Log,
-		Transport:  o.Dependencies.ClusterTransport,
-		Random:     o.Dependencies.ClusterRandom,
-		Limits:     o.Limits.Fleet,
-	}
+	fleetConfig := ClusterConfig(c, o.Version)
+	fleetConfig.Log = o.Log
+	fleetConfig.Transport = o.Dependencies.ClusterTransport
+	fleetConfig.Random = o.Dependencies.ClusterRandom
+	fleetConfig.Limits = o.Limits.Fleet
 	if c.Kubernetes.Coordination != config.CoordinationRequired {
 		n.cluster = fleet.New(fleetConfig, "")
 		return

@@ -2,7 +2,6 @@ package assembly
 
 import (
 	"context"
-	"path/filepath"
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
@@ -20,10 +19,14 @@ const certificateCheckInterval = 10 * time.Minute
 // listCertificates returns the certificates that this node's Pods, its kubelet and perch use.
 func listCertificates(c config.AgentConfiguration, pods render.Manifests) []certificates.Certificate {
 	kubeconfig, _ := secretfile.ResolvePath(c.Kubernetes.Kubeconfig) // An error means that there is no kubeconfig.
-	// The kubelet rotates its client certificate in this file.
-	kubeletCertificate := filepath.Join(c.Kubelet.CertDir, "kubelet-client-current.pem")
+	// Without rotation, the agent depends on the certificate in the kubelet's kubeconfig.
+	var kubeletKubeconfig string
+	if c.Kubernetes.Identity == config.IdentityKubelet && !c.Kubelet.RotatesCertificates {
+		kubeletKubeconfig = c.Kubelet.KubeconfigPath
+	}
 	return certificates.Find(pods,
-		certificates.ExtraFile{UsedBy: "kubelet", File: kubeletCertificate},
+		certificates.ExtraFile{UsedBy: "kubelet", File: c.Kubelet.ClientCertificatePath()},
+		certificates.ExtraFile{UsedBy: "kubelet", File: kubeletKubeconfig},
 		certificates.ExtraFile{UsedBy: "perch", File: kubeconfig})
 }
 

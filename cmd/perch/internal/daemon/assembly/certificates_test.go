@@ -62,3 +62,25 @@ func TestTheCertificateOfTheAgentItselfIsWatched(t *testing.T) {
 		}
 	}
 }
+
+func TestListCertificates_IncludesAKubeletKubeconfigThatIsNotRotated(t *testing.T) {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	dir := t.TempDir()
+	c := config.AgentConfiguration{
+		Kubernetes: config.Kubernetes{Identity: config.IdentityKubelet},
+		Kubelet:    config.Kubelet{CertDir: dir, KubeconfigPath: filepath.Join(dir, "kubelet.conf")},
+	}
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	kubeconfig := "clusters: []\ncurrent-context: c\ncontexts: [{name: c, context: {user: u}}]\nusers: [{name: u, user: {client-certificate-data: " + base64.StdEncoding.EncodeToString(certificate) + "}}]\n"
+	if err := os.WriteFile(c.Kubelet.KubeconfigPath, []byte(kubeconfig), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if found := listCertificates(c, nil); len(found) != 1 || found[0].File != c.Kubelet.KubeconfigPath {
+		t.Errorf("certificates without rotation = %+v, want the one in kubelet.conf", found)
+	}
+	c.Kubelet.RotatesCertificates = true
+	if found := listCertificates(c, nil); len(found) != 0 {
+		t.Errorf("certificates with rotation = %+v, want none because the one in kubelet.conf is superseded", found)
+	}
+}

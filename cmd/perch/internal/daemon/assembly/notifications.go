@@ -12,8 +12,8 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// StartNotifications reports the result of each sync to the notification targets, and to the cluster if there is a
-// kubeconfig. Reporting never blocks the agent. The function onResult receives the result of each delivery attempt.
+// StartNotifications reports the result of each sync to the notification targets, and to the cluster if the agent has
+// an identity. Reporting never blocks the agent. The function onResult receives the result of each delivery attempt.
 //
 // Canceling the context does not stop the reports, because a canceled sync may still produce a result. Call the
 // returned function after the agent has stopped; it waits for the last reports.
