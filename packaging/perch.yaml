@@ -57,6 +57,7 @@ source:
 #   staticPodPath: /etc/kubernetes/manifests
 #   healthz: http://127.0.0.1:10248/healthz
 #   rootDir: /var/lib/kubelet
+#   kubeconfig: /etc/kubernetes/kubelet.conf   # For kubernetes.identity. Defaults to the kubelet's --kubeconfig.
 #   nodeIP: 192.0.2.10                     # Defaults to --node-ip, then the node's /etc/hosts entry, then the address of the default route.
 #   restart: [systemctl, restart, kubelet]   # Run if the kubelet started without its API server and a bad API server must be rolled back. [] disables this.
 #   api:                                   # For kubelets before 1.37. If unset, health comes from the container runtime and the Pods' probes.
@@ -108,6 +109,8 @@ source:
 #   caFile: /etc/perch/ca.crt              # Replaces the system CA certificates.
 #   timeout: 10s                           # The timeout for each delivery attempt.
 # kubernetes:                              # Coordinates rollouts across nodes and publishes this node's status on its Node. Disabled by default.
-#   kubeconfig: /etc/perch/kubeconfig      # Credentials for this agent's own identity, perch:node:NAME.
-#   coordination: required                 # With "required" (the default with a kubeconfig), every change needs a rollout slot. With "none", the node never waits for others.
+#   identity: kubelet                      # Act as perch:node:NAME with the kubelet's rotating credential. Requires `perch fleet enroll NAME`.
+#   servers: ["https://192.0.2.1:6443"]    # With identity: additional API servers. Those in admin.conf and on the other etcd members' nodes are found automatically.
+#   kubeconfig: /etc/perch/kubeconfig      # Instead of identity: a separate credential for perch:node:NAME, which you must renew.
+#   coordination: required                 # With "required" (the default with identity or kubeconfig), every change needs a rollout slot. With "none", the node never waits for others.
 #   namespace: perch-system                # The namespace of the rollout slot Leases.
