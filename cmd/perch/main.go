@@ -117,6 +117,7 @@ Exit codes:
 	addCommandGroup(root, "repository", "Repository Commands:",
 		repocmd.NewInit(o, nodecmd.FindPod),
 		repocmd.NewRender(o),
+		repocmd.NewPrepareJoin(o),
 		repocmd.NewValidate(o),
 		repocmd.NewDiff(o),
 	)
