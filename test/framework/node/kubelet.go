@@ -29,6 +29,7 @@ func (n *Node) StartKubelet(ctx context.Context) (err error) {
 	}
 	if !n.Standalone {
 		argv = append(argv, "--kubeconfig="+filepath.Join(n.KubeconfigDir, "kubelet.conf"))
+		argv = append(argv, n.bootstrapFlags()...)
 	}
 	if n.kubelet, err = n.run(n.KubeletLog, nil, argv...); err != nil {
 		return err
