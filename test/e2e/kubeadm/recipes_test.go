@@ -3,8 +3,10 @@
 package kubeadm
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
-	"fmt"
+	"encoding/pem"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,27 +20,34 @@ import (
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
-// A cluster of kubeadm goes from 1.36 to 1.37 by the commands of docs/operations.md. Then a second control-plane node joins it, by the steps of docs/disaster.md.
+// A kubeadm cluster with encryption at rest and an audit policy from Git is upgraded from 1.36 to 1.37, and then gets a second
+// control-plane node, both by the commands in docs/operations.md. No API server ever serves without encryption and audit.
+// Each subtest can also run alone.
 func TestAnUpgradeAndAJoinAsTheyAreWritten(t *testing.T) {
 	u := newUpgraded(t, "cp-1")
-	u.installsAddons()
-	blocks := u.page("operations.md", "Upgrade Kubernetes by a minor version", 4)
+	// The Pods of kube-proxy would need this machine's iptables.
+	u.git.Edit("base/kube-controller-manager.yaml", "--controllers=*,", "--controllers=*,-daemonset-controller,")
+	u.enableEncryptionAndAudit()
+	u.protectAgainstPlainKubeadm()
+	blocks := u.blocks("sh", "operations.md", "Upgrade Kubernetes by a minor version", 5)
 	if testing.Short() {
 		return // The smoke size ends before the upgrade.
 	}
-	u.upgradesEtcd(u.types(blocks[0]))
-	u.upgradesControlPlane(blocks[1])
-	u.upgradesAddons(blocks[2])
-	u.upgradesKubelet(blocks[3])
-	u.isJoinedBy("cp-2")
+	u.step("Upgrade", func(u *upgraded) {
+		u.installsAddons()
+		observer := u.observe(u.n)
+		u.upgradesEtcd(u.types(blocks[0]))
+		u.upgradesControlPlane(blocks[1], blocks[2])
+		u.upgradesAddons(blocks[3])
+		u.upgradesKubelet(blocks[4])
+		u.assertProtected(observer, 2)
+	})
+	u.step("Join", (*upgraded).joinSecondNode)
 }
 
 // installsAddons gives the cluster CoreDNS and kube-proxy. Neither gets a Pod that runs: they would need a Pod network, and this machine's iptables.
 func (u *upgraded) installsAddons() {
 	u.Helper()
-	u.git.Edit("base/kube-controller-manager.yaml", "--controllers=*,", "--controllers=*,-daemonset-controller,")
-	u.confirms(u.git.CommitAll("no Pods for DaemonSets"))
-	u.tellKubeadm()
 	if err := u.n.Cordon(u.Context()); err != nil {
 		u.Fatal(err)
 	}
@@ -59,14 +68,27 @@ func (u *upgraded) upgradesEtcd(images string) {
 	u.confirms(u.git.CommitAll("etcd 3.7"))
 }
 
-func (u *upgraded) upgradesControlPlane(block string) {
+// upgradesControlPlane renews the certificates and pushes the new images. The new API server must present its new certificate.
+func (u *upgraded) upgradesControlPlane(renew, push string) {
 	u.Helper()
+	certificateFile := filepath.Join(u.n.PKI, "apiserver.crt")
+	old := u.readFile(certificateFile)
+	u.types(renew)
 	clone := filepath.Join(u.n.Dir, "fleet")
 	u.git.Git("config", "receive.denyCurrentBranch", "updateInstead")
 	u.git.Git("clone", "-q", ".", clone)
-	u.types("cd " + clone + "\n" + block)
+	u.types("cd " + clone + "\n" + push)
 	u.confirms(u.git.Head())
 	u.runs(node.KubernetesVersion)
+	authorities := x509.NewCertPool()
+	authorities.AppendCertsFromPEM([]byte(u.readFile(filepath.Join(u.n.PKI, "ca.crt"))))
+	connection, err := tls.Dial("tcp", u.n.IP+":6443", &tls.Config{RootCAs: authorities, MinVersion: tls.VersionTLS13})
+	u.must(err)
+	served := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: connection.ConnectionState().PeerCertificates[0].Raw}))
+	u.must(connection.Close())
+	if served == old || served != u.readFile(certificateFile) {
+		u.Error("the API server does not present a renewed certificate")
+	}
 }
 
 // upgradesAddons sees that kubeadm does what the page leaves to it, and nothing that is perch's. It renews no certificate either.
@@ -82,8 +104,8 @@ func (u *upgraded) upgradesAddons(block string) {
 	}
 	var config corev1.ConfigMap
 	u.get("/api/v1/namespaces/kube-system/configmaps/kubeadm-config", &config)
-	if text := config.Data["ClusterConfiguration"]; !strings.Contains(text, "kubernetesVersion: "+node.KubernetesVersion) {
-		u.Errorf("kubeadm does not know the new version:\n%s", text)
+	if text := config.Data["ClusterConfiguration"]; !strings.Contains(text, "kubernetesVersion: "+node.KubernetesVersion) || !strings.Contains(text, "encryption-provider-config") {
+		u.Errorf("kubeadm's configuration lacks the new version or the protection:\n%s", text)
 	}
 	if u.types("cat /etc/kubernetes/pki/apiserver.crt") != certificate {
 		u.Error("the API server's certificate was renewed, and the page says that it is not")
@@ -118,37 +140,6 @@ func (u *upgraded) upgradesKubelet(block string) {
 	if err := json.Unmarshal([]byte(u.perch(0, "status", "-o", "json")), &now); err != nil || now.Health != "Healthy" || !strings.Contains(now.Evidence, "Pods API") {
 		u.Errorf("with the new kubelet the status is %+v: %v", now, err)
 	}
-	u.confirms(u.git.Revert()) // kubeadm does not know that flag, and a node is about to join
-}
-
-// isJoinedBy has kubeadm add a control-plane node, and takes that into the repository. No Pod restarts for it, and the next push reaches both nodes.
-func (u *upgraded) isJoinedBy(name string) {
-	u.Helper()
-	member := *u.n.Member()
-	member.IP = member.Switch.Address(12)
-	joins := &upgraded{T: u.T, git: u.git, tl: u.tl}
-	joins.n = node.Start(u.T, node.Options{Name: name, Kubeadm: true, Member: &member, Images: u.n.KubeadmEtcds()})
-	// The test runs the kubelet, and has copied the certificate authorities.
-	joins.types(fmt.Sprintf("kubeadm join --control-plane --discovery-file=/etc/kubernetes/admin.conf --node-name=%s --apiserver-advertise-address=%s --cri-socket=%s "+
-		"--skip-phases=preflight,kubelet-start,kubelet-wait-bootstrap", name, member.IP, joins.n.CRIEndpoint))
-	joins.configure()
-	first, second := u.containers(), joins.containers()
-	joins.perch(0, "init", "--into", u.git.Dir, "--node", name, "--manifests", joins.n.ManifestDir)
-	commit := u.git.CommitAll("take over " + name)
-	joins.startAgent()
-	u.confirms(commit)
-	joins.confirms(commit)
-	u.restartsNothing(first)
-	joins.restartsNothing(second)
-
-	u.git.Edit("base/kube-scheduler.yaml", "    - kube-scheduler\n", "    - kube-scheduler\n    - --kube-api-burst=101\n")
-	commit = u.git.CommitAll("the schedulers may ask more at once")
-	for _, on := range []*upgraded{u, joins} {
-		on.confirms(commit)
-		if text := on.manifest("kube-scheduler"); !strings.Contains(text, "--kube-api-burst=101") {
-			u.Errorf("an edit of base has not reached %s:\n%s", on.n.Name, text)
-		}
-	}
 }
 
 func (u *upgraded) get(path string, to any) {
@@ -158,20 +149,16 @@ func (u *upgraded) get(path string, to any) {
 	}
 }
 
-// page returns the blocks of commands below a heading of a document, which has to have so many.
-func (u *upgraded) page(name, heading string, want int) (blocks []string) {
+// blocks returns the code blocks of one language in a section of a document. It fails unless there are exactly want.
+func (u *upgraded) blocks(language, name, heading string, want int) (blocks []string) {
 	u.Helper()
-	data, err := os.ReadFile("../../../docs/" + name)
-	if err != nil {
-		u.Fatal(err)
-	}
-	_, text, _ := strings.Cut(string(data), "\n## "+heading+"\n")
+	_, text, _ := strings.Cut(u.readFile(projectRoot+"docs/"+name), "\n## "+heading+"\n")
 	text, _, _ = strings.Cut(text, "\n## ")
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
+	for _, block := range regexp.MustCompile("(?s)```"+language+"\n(.*?) *```").FindAllStringSubmatch(text, -1) {
 		blocks = append(blocks, block[1])
 	}
 	if len(blocks) != want {
-		u.Fatalf("docs/%s has %d blocks of commands below %q, want %d", name, len(blocks), heading, want)
+		u.Fatalf("docs/%s has %d %s blocks below %q, want %d", name, len(blocks), language, heading, want)
 	}
 	return blocks
 }
@@ -183,11 +170,12 @@ const anyMachine = `kubeadm() { [ "$1" != upgrade ] || set -- "$@" --ignore-pref
 // types runs commands on the node, with the newest kubeadm, and returns what they said.
 func (u *upgraded) types(commands string) string {
 	u.Helper()
-	path := "PATH=" + filepath.Dir(u.n.Kubeadm()) + ":" + filepath.Dir(u.binary()) + ":" + os.Getenv("PATH")
+	path := "PATH=" + u.stubDir() + ":" + filepath.Dir(u.n.Kubeadm()) + ":" + filepath.Dir(u.binary()) + ":" + os.Getenv("PATH")
 	said, err := u.n.Do(u.Context(), append(append([]string{"env", path}, gittest.Env...), "bash", "-euc", anyMachine+commands)...)
 	if err != nil {
 		u.Fatalf("%s\n%v", commands, err)
 	}
 	u.tl.Add("test    typed: %s", strings.Join(strings.Fields(commands), " "))
+	u.Log(said)
 	return said
 }

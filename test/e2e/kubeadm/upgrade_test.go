@@ -105,7 +105,9 @@ type upgraded struct {
 	git    *gittest.Repo
 	tl     *node.Timeline
 	config string
-	etcd   string // its version in the end
+	// stateDir is the agent's state directory, as seen from outside the node's mount namespace.
+	stateDir string
+	etcd     string // its version in the end
 }
 
 func newUpgraded(t *testing.T, name string) *upgraded {
@@ -164,6 +166,8 @@ func (u *upgraded) binary() string {
 func (u *upgraded) configure() {
 	u.Helper()
 	u.config = filepath.Join(u.n.Dir, "perch.yaml")
+	u.stateDir = filepath.Join(u.n.Dir, "state")
+	u.installKey("age.txt")
 	config := fmt.Sprintf(`apiVersion: perch/v1alpha1
 kind: AgentConfiguration
 source: {url: %q, schedule: "@every 2s"}
@@ -175,9 +179,10 @@ kubelet:
   api: {clientCertificate: %q, clientKey: %q}
 runtime: {endpoint: %q}
 health: {deadline: 5m, soak: 3s}
+secrets: {identities: [/etc/perch/age.txt]}
 state: {dir: %q}
 socket: %q
-`, u.git.Dir, u.n.Name, u.n.KubeletConfig, u.n.KubeadmFlags, u.n.KubeletClientCert, u.n.KubeletClientKey, u.n.CRIEndpoint, filepath.Join(u.n.Dir, "state"), filepath.Join(u.n.Dir, "perch.sock"))
+`, u.git.Dir, u.n.Name, u.n.KubeletConfig, u.n.KubeadmFlags, u.n.KubeletClientCert, u.n.KubeletClientKey, u.n.CRIEndpoint, u.stateDir, filepath.Join(u.n.Dir, "perch.sock"))
 	if err := os.WriteFile(u.config, []byte(config), 0o600); err != nil {
 		u.Fatal(err)
 	}
@@ -237,7 +242,7 @@ func (u *upgraded) drifts(want int) error {
 func (u *upgraded) confirms(commit string) {
 	u.Helper()
 	u.until(5*time.Minute, "the commit is confirmed", func() error {
-		data, err := os.ReadFile(filepath.Join(u.n.Dir, "state", "state.json"))
+		data, err := os.ReadFile(filepath.Join(u.stateDir, "state.json"))
 		var state struct {
 			Confirmed struct{ Commit string }
 			InFlight  any

@@ -1,0 +1,156 @@
+//go:build e2ekubeadm
+
+package kubeadm
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/test/framework/node"
+)
+
+// joiningName is the name of the new node in docs/operations.md.
+const joiningName = "cp-3"
+
+// joinSecondNode adds a blank machine to the control plane by the documented procedure. The kubelet gets its credential
+// through the new API server, as on a real node. No Pod restarts when perch adopts the node, and the next push reaches both.
+func (u *upgraded) joinSecondNode() {
+	joining := u.startBlankNode()
+	credentials, err := u.n.AllowJoin(u.Context())
+	u.must(err)
+	examples := strings.NewReplacer(
+		"cp-2=https://192.0.2.12:2380,", "", "cp-2, ", "",
+		"192.0.2.11", u.n.IP, "192.0.2.13", joining.n.IP,
+		"https://git.example.com/fleet.git", u.git.Dir,
+		"ENDPOINT", u.n.Member().Endpoint, "TOKEN", credentials.Token, "HASH", credentials.CACertHash, "KEY", credentials.CertificateKey,
+	)
+	const heading = "Join a control-plane node"
+	blocks := u.blocks("sh", "operations.md", heading, 3)
+	first := u.containers()
+	observers := []*observer{u.observe(u.n), u.observe(joining.n)}
+
+	u.addToFleetFile(examples.Replace(u.blocks("yaml", "operations.md", heading, 1)[0]))
+	u.appendToFile(".sops.yaml", "  - "+joining.installKey("other.txt")+"\n")
+	u.sops("updatekeys", "--yes", encryptionFile)
+	commit := u.git.CommitAll("Add " + joiningName)
+	if output := joining.types("cd " + joining.n.Dir + "\n" + examples.Replace(blocks[0])); strings.Contains(output, "Warning") {
+		u.Errorf("got a warning:\n%s", output)
+	}
+	joining.runKubeadmJoin(examples.Replace(blocks[1]))
+	u.assertControlPlaneNode(joiningName)
+	var second string
+	u.until(time.Minute, "the kubelet reports all four containers", func() error {
+		if second = joining.containers(); strings.Count(second, "containerd://") < 4 {
+			return fmt.Errorf("it reports %s", second)
+		}
+		return nil
+	})
+	go joining.follow(joiningName, filepath.Join(joining.n.Dir, "perch.log"))
+	joining.types(examples.Replace(blocks[2]))
+	u.confirms(commit)
+	joining.confirms(commit)
+	u.restartsNothing(first)
+	joining.restartsNothing(second)
+
+	u.git.Edit("base/kube-scheduler.yaml", "    - kube-scheduler\n", "    - kube-scheduler\n    - --kube-api-burst=101\n")
+	commit = u.git.CommitAll("Raise the burst of the schedulers")
+	for _, member := range []*upgraded{u, joining} {
+		member.confirms(commit)
+		if text := member.manifest("kube-scheduler"); !strings.Contains(text, "--kube-api-burst=101") {
+			u.Errorf("an edit of base has not reached %s:\n%s", member.n.Name, text)
+		}
+	}
+	// The Secrets of both API servers are read from the first etcd member, which also proves that there is only one cluster.
+	for _, observer := range observers {
+		u.assertProtected(observer, 1)
+	}
+}
+
+// startBlankNode starts a machine that has no credentials, no running kubelet and no agent configuration.
+func (u *upgraded) startBlankNode() *upgraded {
+	u.Helper()
+	member := *u.n.Member()
+	member.IP = member.Switch.Address(13)
+	// The kubelet runs briefly while the machine is set up, and must not register then.
+	member.Endpoint = member.IP + ":6443"
+	options := node.Options{Name: joiningName, Kubeadm: true, Member: &member}
+	if strings.Contains(u.manifest("kube-apiserver"), ":"+node.Kubernetes36) {
+		options.Kubelet = node.OldKubelet
+	}
+	blank := &upgraded{T: u.T, git: u.git, tl: u.tl, n: node.Start(u.T, options), config: "/etc/perch/perch.yaml"}
+	blank.stateDir = filepath.Join(blank.n.Dir, "var-lib", "perch")
+	u.must(blank.n.ResetForJoin(u.Context()))
+	u.must(os.Mkdir(blank.stubDir(), 0o700))
+	u.must(os.WriteFile(filepath.Join(blank.stubDir(), "systemctl"), []byte(systemctlStub), 0o700)) //nolint:gosec // It is a program.
+	return blank
+}
+
+// stubDir is the first directory in the PATH of the documented commands.
+func (u *upgraded) stubDir() string { return filepath.Join(u.n.Dir, "stubs") }
+
+// systemctlStub replaces systemd, which the test nodes lack. It starts perch itself, and leaves the kubelet to the test.
+const systemctlStub = `#!/bin/sh
+node=$(dirname "$0")/..
+case "$1 $2" in
+"start kubelet" | "restart kubelet") touch "$node/kubelet-requested" ;;
+"show perch.service")
+  echo LoadState=loaded
+  [ ! -S /run/perch/perch.sock ] || printf 'ActiveState=active\nUnitFileState=enabled\n' ;;
+"enable perch.service")
+  mkdir -p /run/perch
+  setsid perch run </dev/null >>"$node/perch.log" 2>&1 &
+  timeout 60 sh -c 'until [ -S /run/perch/perch.sock ]; do sleep 0.2; done' ;;
+esac
+`
+
+// addToFleetFile merges the documented excerpt into the fleet file.
+func (u *upgraded) addToFleetFile(excerpt string) {
+	u.Helper()
+	excerpt = regexp.MustCompile(`(?m)^   `).ReplaceAllString(excerpt, "")
+	nodeNames := regexp.MustCompile(`nodeNames: \[.*\]`)
+	_, entry, _ := strings.Cut(excerpt, "\nnodes:\n")
+	u.git.Edit("perch.yaml", "nodeNames: ["+u.n.Name+"]", nodeNames.FindString(excerpt))
+	u.git.Edit("perch.yaml", "\nnodes:\n", "\nnodes:\n"+entry)
+}
+
+// runKubeadmJoin runs a join command, and starts the kubelet when kubeadm requests it. It adds the arguments that a test node
+// needs. The preflight phase is skipped because it would pull images from a registry.
+func (u *upgraded) runKubeadmJoin(command string) {
+	u.Helper()
+	ctx, cancel := context.WithCancel(u.Context())
+	done := make(chan struct{})
+	defer func() {
+		cancel()
+		<-done
+	}()
+	go func() {
+		defer close(done)
+		for wait.Sleep(ctx, 100*time.Millisecond) {
+			if _, err := os.Stat(filepath.Join(u.n.Dir, "kubelet-requested")); err == nil {
+				if err := u.n.StartKubelet(ctx); err != nil {
+					u.Error(err)
+				}
+				return
+			}
+		}
+	}()
+	u.types(fmt.Sprintf("%s --node-name=%s --apiserver-advertise-address=%s --cri-socket=%s --skip-phases=preflight",
+		strings.TrimSpace(command), u.n.Name, u.n.IP, u.n.CRIEndpoint))
+}
+
+func (u *upgraded) assertControlPlaneNode(name string) {
+	u.Helper()
+	var registered corev1.Node
+	u.get("/api/v1/nodes/"+name, &registered)
+	if _, isControlPlane := registered.Labels["node-role.kubernetes.io/control-plane"]; !isControlPlane {
+		u.Errorf("Node %s has the labels %v, want the control-plane role", name, registered.Labels)
+	}
+}

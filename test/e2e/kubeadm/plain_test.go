@@ -1,0 +1,72 @@
+//go:build e2ekubeadm
+
+package kubeadm
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/test/framework/node"
+)
+
+// The documented protection stops the API server of a plain kubeadm upgrade. Without the protection, the same upgrade
+// triggers every check of the observer, which shows that the other tests would notice an unprotected API server.
+func TestPlainKubeadmUpgrade_ServesWithoutEncryptionUnlessProtected(t *testing.T) {
+	u := newUpgraded(t, "plain")
+	u.etcd = "3.6.8-0"
+	u.enableEncryptionAndAudit()
+	protection := u.protectAgainstPlainKubeadm()
+	u.editKubeadmConfig("forceUpgrade: true", "forceUpgrade: true\n  etcdUpgrade: false")
+	const timeouts = "timeouts: {upgradeManifests: 1m}\n"
+	u.editKubeadmConfig("kind: UpgradeConfiguration\n", "kind: UpgradeConfiguration\n"+timeouts)
+
+	u.step("with the protection, kubeadm fails and restores the manifest", func(u *upgraded) {
+		observer := u.observe(u.n)
+		log := filepath.Join(u.n.Dir, "protected-kubeadm.log")
+		go u.follow("kubeadm", log)
+		err := u.n.KubeadmUpgrade(u.Context(), log)
+		if err == nil || !strings.Contains(err.Error(), "recover everything into the earlier state") {
+			u.Fatalf("got %v, want kubeadm to roll back", err)
+		}
+		u.runs(node.Kubernetes36)
+		u.assertProtected(observer, 2)
+		if logs := observer.readLogs(u); !strings.Contains(logs, "no such file or directory") {
+			u.Error("kubeadm's API server did not exit because of a missing file")
+		}
+	})
+	u.step("without the protection, the observer notices", func(u *upgraded) {
+		u.editKubeadmConfig(protection, "")
+		u.editKubeadmConfig(timeouts, "")
+		observer := u.observe(u.n)
+		u.upgrade()
+		result := observer.stop(u)
+		if min(len(result.missingFlags), len(result.unreadable), len(result.plaintext), len(result.unaudited)) == 0 {
+			u.Errorf("observed %s, want evidence of every kind", result)
+		}
+	})
+	u.step("a push of the new version restores encryption and audit", func(u *upgraded) {
+		for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+			u.git.Edit("base/"+name+".yaml", ":"+node.Kubernetes36, ":"+node.KubernetesVersion)
+		}
+		u.confirms(u.git.CommitAll("Complete the upgrade"))
+		u.runs(node.KubernetesVersion)
+		u.assertProtected(u.observe(u.n), 1)
+	})
+}
+
+// step runs a subtest on the same node, and ends the test if it fails.
+func (u *upgraded) step(name string, run func(*upgraded)) {
+	u.Helper()
+	isPassed := u.Run(name, func(t *testing.T) {
+		sub := *u
+		git := *u.git
+		sub.T = t
+		sub.git = &git
+		git.T = t
+		run(&sub)
+	})
+	if !isPassed {
+		u.FailNow()
+	}
+}
