@@ -163,7 +163,7 @@ func fleetShards() []Shard {
 func kubeadmShards() []Shard {
 	return withDefaults(Shard{module: "test", packages: []string{"e2e/kubeadm"}, tag: "e2ekubeadm", setup: []string{buildComponents + " kubernetes-1.36"}},
 		Shard{
-			Name: "kubeadm-upgrade", tests: []string{"TestKubeadmUpgradesANode"},
+			Name: "kubeadm-upgrade", tests: []string{"TestKubeadmUpgradesANode", "TestPlainKubeadmUpgrade_ServesWithoutEncryptionUnlessProtected"},
 			full:  variant{nodes: 4},
 			smoke: variant{nodes: 1, args: "-short", tests: subtests("TestKubeadmUpgradesANode", "with_a_hold")},
 		},

@@ -38,6 +38,7 @@ var toured = map[string]map[string]string{
 		"Change the agent's configuration": "TestOperationsAsTheyAreWritten",
 
 		"Upgrade Kubernetes by a minor version": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
+		"Join a control-plane node":             "TestAnUpgradeAndAJoinAsTheyAreWritten",
 	},
 	"docs/rollouts.md": {"Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
 	"docs/disaster.md": { // which needs three nodes, and so is in test/e2e/multinode
