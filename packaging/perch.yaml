@@ -78,6 +78,7 @@ source:
 #   clientKey: /etc/kubernetes/pki/etcd/healthcheck-client.key
 #   snapshots: /var/lib/perch/etcd
 #   keep: 3                                # The number of snapshots to keep per member.
+#   allowBootstrap: true                   # Set to false, as `perch setup` does, to refuse an etcd that has no data and could create a new cluster.
 # health:
 #   mode: full                             # Set to "none" to disable health checks, for image builds and experiments.
 #   deadline: 5m                           # How long a Pod may take to become healthy.

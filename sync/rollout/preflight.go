@@ -84,6 +84,7 @@ func (r *Rollout) preflightChecks() []preflightCheck {
 			{run: r.checkGuards},
 			{run: r.checkSecrets},
 			{run: r.checkStandIns},
+			{run: r.checkEtcdBootstrapAllowed},
 			{run: r.checkEtcdBootstrap, hasSideEffects: true},
 			{run: r.pullImages, hasSideEffects: true},
 			{run: r.checkNotBlockedByFleet, hasSideEffects: true},

@@ -54,6 +54,8 @@ type Rollout struct {
 
 	// KubeletPullsImages is true if runtime.pullImages is false. Node.Pull then only checks the images.
 	KubeletPullsImages bool
+	// ForbidEtcdBootstrap refuses every change that could create an etcd cluster; see checkEtcdBootstrapAllowed.
+	ForbidEtcdBootstrap bool
 	// InterruptAPIServer kills the API server when the manifest of etcd is replaced; see interruptAPIServerForEtcd.
 	InterruptAPIServer bool
 	// RestartKubeletCommand, if not empty, is the command that restarts the kubelet; see restartStuckKubelet.

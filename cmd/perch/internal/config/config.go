@@ -171,6 +171,9 @@ type Etcd struct {
 	Snapshots string `json:"snapshots,omitempty"`
 	// Keep is the number of snapshots to retain per member. It defaults to 3.
 	Keep int `json:"keep,omitempty"`
+	// AllowBootstrap lets the agent start an etcd member that could create a new cluster. It defaults to true, but
+	// `perch setup` sets it to false.
+	AllowBootstrap *bool `json:"allowBootstrap,omitempty"`
 }
 
 // State configures where the agent stores its data.
@@ -309,6 +312,7 @@ func (c *AgentConfiguration) setDefaults() {
 	setDefault(&c.Etcd.Mode, HealthFull)
 	setDefault(&c.Etcd.Snapshots, filepath.Join(c.State.Dir, "etcd"))
 	setDefault(&c.Etcd.Keep, 3)
+	setDefault(&c.Etcd.AllowBootstrap, new(true))
 	setDefault(&c.Kubernetes.Namespace, DefaultNamespace)
 	if c.Kubernetes.IsEnabled() {
 		setDefault(&c.Kubernetes.Coordination, CoordinationRequired)

@@ -112,6 +112,7 @@ func (n *Node) assemble() (err error) {
 		Volumes:       rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)},
 	}
 	r.KubeletPullsImages = !*c.Runtime.PullImages
+	r.ForbidEtcdBootstrap = !*c.Etcd.AllowBootstrap
 	if err := n.wireKubelet(r); err != nil {
 		return err
 	}

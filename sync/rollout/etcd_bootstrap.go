@@ -1,0 +1,50 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
+)
+
+// checkEtcdBootstrapAllowed enforces ForbidEtcdBootstrap. Unlike checkEtcdBootstrap, it does not depend on reaching the
+// cluster, and the fleet file cannot override it: an override from the day the cluster was created would otherwise also
+// apply to a replacement of its first node.
+func (r *Rollout) checkEtcdBootstrapAllowed(_ context.Context, p *plan) error {
+	if !r.ForbidEtcdBootstrap {
+		return nil
+	}
+	member := FindBootstrappingMember(p.inPlace, p.incomingManifests())
+	if member == nil {
+		return nil
+	}
+	return newRefusalError(CheckGuard, fmt.Errorf("perch found no etcd data for Pod %s on this node, so it could bootstrap a new cluster, and etcd.allowBootstrap is false; "+
+		"nothing was changed on this node; to join an existing cluster, run `kubeadm join` first, or add the member and set --initial-cluster-state=existing; "+
+		"to create a new cluster, run `perch setup --bootstrap-etcd --start`", member))
+}
+
+// FindBootstrappingMember returns the first of the incoming manifests that could bootstrap an etcd cluster on a node
+// with the installed manifests, or nil.
+func FindBootstrappingMember(installed, incoming render.Manifests) *render.Manifest {
+	runsEtcd := slices.ContainsFunc(installed, func(m render.Manifest) bool { return controlplane.HasComponent(m.Pod, controlplane.Etcd) })
+	for i, manifest := range incoming {
+		if !etcd.MayBootstrapCluster(manifest.Pod) {
+			continue
+		}
+		// The kubelet already runs this member, so a change adds no risk. Its data may be hidden from perch, or in an emptyDir.
+		old := installed.Of(manifest.File)
+		if old != nil && etcd.MayBootstrapCluster(old.Pod) {
+			continue
+		}
+		// An additional Pod that runs a script in the etcd image is a client, such as a backup job.
+		member, _ := controlplane.Find(manifest.Pod, controlplane.Etcd)
+		if old == nil && runsEtcd && member.IncompleteReason != "" {
+			continue
+		}
+		return &incoming[i]
+	}
+	return nil
+}
