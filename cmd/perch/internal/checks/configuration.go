@@ -1,0 +1,30 @@
+package checks
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+)
+
+func checkConfiguration(_ context.Context, n *Node) Result {
+	path := n.options.ConfigPath
+	editFix := "correct these settings in " + path + ", or the files that they refer to"
+	switch {
+	case errors.Is(n.ConfigErr, fs.ErrPermission):
+		return failWithError(n.ConfigErr, "run this command as root")
+	case n.ConfigErr != nil && config.CheckSourceSet(path) != nil:
+		return fail("this node is not set up: "+path+" does not specify a repository", "run `perch setup --url URL`")
+	case n.ConfigErr != nil:
+		return failWithError(n.ConfigErr, editFix)
+	}
+	problems := n.describeHostProblems(func(field string) bool {
+		return !strings.HasPrefix(field, kubeletFields) && !strings.HasPrefix(field, secretsFields)
+	})
+	if problems != "" {
+		return fail(problems, editFix)
+	}
+	return pass("%s is valid for node %s", path, n.Config.Node.Name)
+}

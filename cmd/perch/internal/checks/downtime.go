@@ -1,0 +1,39 @@
+package checks
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+)
+
+// checkDowntime suggests the settings that shorten future restarts. It evaluates the repository's manifests if they are
+// available, because that is where a flag is added.
+func checkDowntime(_ context.Context, n *Node) Result {
+	manifests := n.installed
+	if n.revision != nil {
+		manifests = n.revision.Manifests
+	}
+	apiServers := filterByComponent(manifests, controlplane.APIServer)
+	if len(apiServers) == 0 {
+		return skip("this node runs no API server")
+	}
+	var restarts []manifestdir.Change
+	for i, m := range apiServers {
+		restarts = append(restarts, manifestdir.Change{Action: manifestdir.Replace, File: m.File, Old: &apiServers[i], New: &apiServers[i]})
+	}
+	var problems []Result
+	for _, d := range explain.EstimateDowntimes(restarts) {
+		if d.SuggestedFlag != "" {
+			problems = append(problems, warn(fmt.Sprintf("%s takes up to %d s to shut down", d.Server, d.Seconds),
+				fmt.Sprintf("add %s to %s in the repository", d.SuggestedFlag, d.Server)))
+		}
+	}
+	if len(filterByComponent(manifests, controlplane.Etcd)) > 0 && !n.Config.Runtime.InterruptAPIServer {
+		problems = append(problems, warn("when the etcd Pod is replaced, the kubelet first waits for a request to the API server to time out",
+			"set runtime.interruptAPIServer in "+n.options.ConfigPath+" if perch may kill the API server at that point"))
+	}
+	return combine(problems, pass("no setting would shorten restarts"))
+}

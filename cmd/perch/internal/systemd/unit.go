@@ -1,0 +1,119 @@
+// Package systemd inspects and controls perch's systemd unit.
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/internal/sanitize"
+)
+
+const unitName = "perch.service"
+
+// ErrOtherConfig indicates that an agent configuration is not the one that the unit uses.
+var ErrOtherConfig = errors.New(unitName + " does not use this agent configuration")
+
+// Unit is the state of the unit at the time of Find.
+type Unit struct {
+	// IsActive is true if the agent is running, or if systemd keeps trying to start it.
+	IsActive bool
+	// IsEnabled is true if the unit starts at boot.
+	IsEnabled bool
+	// hidesHome is true if the unit cannot access home directories and has its own temporary directories.
+	hidesHome bool
+}
+
+// configFlagPattern matches the --config flag in the ExecStart property.
+var configFlagPattern = regexp.MustCompile(` --config[= ](\S+)`)
+
+// Find returns the unit that runs the agent with the configuration at configPath. It returns ErrOtherConfig for a
+// custom path that the unit does not use, so that an experiment cannot start or stop the node's real agent.
+func Find(ctx context.Context, configPath string) (*Unit, error) {
+	output, err := runSystemctl(ctx, "show", "--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectHome")
+	properties := map[string]string{}
+	for line := range strings.Lines(output) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		properties[name] = value
+	}
+	unitConfig := config.DefaultPath
+	if match := configFlagPattern.FindStringSubmatch(properties["ExecStart"]); match != nil {
+		unitConfig = match[1]
+	}
+	switch {
+	case resolvePath(unitConfig) != resolvePath(configPath):
+		return nil, ErrOtherConfig
+	case err != nil:
+		return nil, err
+	case properties["LoadState"] != "loaded":
+		return nil, fmt.Errorf("%s is not available (%s)", unitName, properties["LoadState"])
+	}
+	return &Unit{
+		IsActive:  slices.Contains([]string{"active", "activating", "reloading"}, properties["ActiveState"]),
+		IsEnabled: properties["UnitFileState"] == "enabled",
+		hidesHome: properties["ProtectHome"] == "yes",
+	}, nil
+}
+
+// resolvePath returns the canonical form of a path, as far as it exists.
+func resolvePath(path string) string {
+	if absolute, err := filepath.Abs(path); err == nil {
+		path = absolute
+	}
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	return path
+}
+
+// CanRead reports whether an absolute path is visible to the service. See ProtectHome= and PrivateTmp= in
+// systemd.exec(5).
+func (u *Unit) CanRead(path string) bool {
+	hiddenDirs := []string{"/root/", "/home/", "/run/user/", "/tmp/", "/var/tmp/"}
+	return !u.hidesHome || !slices.ContainsFunc(hiddenDirs, func(dir string) bool {
+		return strings.HasPrefix(path, dir) || strings.HasPrefix(resolvePath(path), dir)
+	})
+}
+
+// Enable starts the unit, now and at boot. It returns once the agent is ready.
+func (u *Unit) Enable(ctx context.Context) error {
+	_, err := runSystemctl(ctx, "enable", "--now")
+	return err
+}
+
+// Disable keeps the unit from starting at boot. It does not stop it.
+func (u *Unit) Disable(ctx context.Context) error {
+	_, err := runSystemctl(ctx, "disable")
+	return err
+}
+
+// Restart restarts the agent, which restarts no Pod. Unlike a reload, it returns only once the agent uses the current
+// configuration.
+func (u *Unit) Restart(ctx context.Context) error {
+	_, err := runSystemctl(ctx, "restart")
+	return err
+}
+
+// Reload signals the agent to reread its configuration.
+func (u *Unit) Reload(ctx context.Context) error {
+	_, err := runSystemctl(ctx, "reload")
+	return err
+}
+
+func runSystemctl(ctx context.Context, verb string, flags ...string) (string, error) {
+	args := append([]string{verb, unitName}, flags...)
+	output, err := exec.CommandContext(ctx, "systemctl", args...).Output() //nolint:gosec // The arguments are constants.
+	if exitErr, ok := errors.AsType[*exec.ExitError](err); ok && len(exitErr.Stderr) > 0 {
+		err = errors.New(sanitize.OneLine(string(exitErr.Stderr)))
+	}
+	if err != nil {
+		return "", fmt.Errorf("systemctl %s %s: %w", verb, unitName, err)
+	}
+	return string(output), nil
+}
