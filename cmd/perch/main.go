@@ -17,6 +17,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/nodecmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/repocmd"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/setupcmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/render"
 )
@@ -84,8 +85,11 @@ Exit codes:
   3  rolled back
   4  refused, held, or waiting for a maintenance window, a rollout slot or etcd
   5  degraded; the node is unhealthy even on its last good revision
-  6  changes found (plan and diff only)`,
-		Example: `  # Preview the changes that the next sync would make on this node
+  6  changes found (plan, diff and setup only)`,
+		Example: `  # Configure this node and start the agent, without restarting a Pod
+  perch setup --url https://git.example.com/fleet.git
+
+  # Preview the changes that the next sync would make on this node
   perch plan
 
   # Show the current revision, health and suggested next step
@@ -103,6 +107,8 @@ Exit codes:
 	cli.AddLogFormatFlag(o, root)
 
 	addCommandGroup(root, "node", "Node Commands:",
+		setupcmd.NewSetupCommand(o),
+		setupcmd.NewCheckCommand(o),
 		nodecmd.NewRunCommand(o),
 		nodecmd.NewOnceCommand(o),
 		nodecmd.NewSyncCommand(o),

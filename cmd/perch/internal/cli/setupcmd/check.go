@@ -1,0 +1,118 @@
+// Package setupcmd implements perch setup and perch check.
+package setupcmd
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/checks"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+)
+
+// CheckReport is the output of perch check.
+type CheckReport struct {
+	Node string `json:"node,omitempty"`
+	// Passed is true if no check failed.
+	Passed bool           `json:"passed"`
+	Checks checks.Results `json:"checks"`
+}
+
+// NewCheckCommand returns the check command.
+func NewCheckCommand(o *cli.Options) *cobra.Command {
+	return cli.WithOutputFlag(o, &cobra.Command{
+		Use:   "check",
+		Short: "Check that this node is ready for perch, and suggest fixes",
+		Long: `Check everything that perch depends on: the agent configuration, the repository and
+its signature, decryption keys, the kubelet, the container runtime, etcd, rollout
+slots, the agent's credential and the node's certificates. The command also suggests
+settings that shorten downtime. Each warning and failure comes with a fix.
+
+The command changes nothing, and works whether or not the agent is running.
+
+Exit codes:
+  0  no check failed; there may be warnings
+  1  a check failed
+  2  the agent configuration is missing or invalid`,
+		Example: `  perch check
+
+  # List the fixes for the failed checks
+  perch check -o json | jq -r '.checks[] | select(.status == "fail") | .fix'`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := useServiceCredentials(); err != nil {
+				return cli.WrapFailure(err)
+			}
+			meter := newFetchMeter(cmd)
+			node, err := checks.Inspect(cmd.Context(), checks.Options{ConfigPath: o.ConfigPath, Version: cli.Version, OnFetchProgress: meter.Set})
+			meter.Clear()
+			if err != nil {
+				return cli.WrapFailure(err)
+			}
+			results := node.Run(cmd.Context(), checks.Names()...)
+			report := CheckReport{Node: node.Config.Node.Name, Passed: results.Count(checks.Fail) == 0, Checks: results}
+			switch err := o.Print(cmd.OutOrStdout(), report, terminal.WithWidth(report.printText)); {
+			case err != nil || report.Passed:
+				return cli.WrapFailure(err)
+			case node.ConfigErr != nil:
+				return &cli.ExitError{Code: cli.ExitUsage}
+			default:
+				return &cli.ExitError{Code: cli.ExitFailed}
+			}
+		},
+	})
+}
+
+func (r CheckReport) printText(width int, out io.Writer) error {
+	w := &terminal.Writer{Out: out}
+	printResults(w, width, r.Checks)
+	w.Printf("\n%d passed, %d failed, %d skipped, %s.\n", r.Checks.Count(checks.Pass), r.Checks.Count(checks.Fail), r.Checks.Count(checks.Skip),
+		terminal.FormatCount(r.Checks.Count(checks.Warn), "warning"))
+	return w.Err
+}
+
+// printResults prints a checklist in three columns, with each fix below its message.
+func printResults(w *terminal.Writer, width int, results checks.Results) {
+	colors := terminal.NewColorizer(w.Out)
+	colorByStatus := map[checks.Status]terminal.ColorFunc{checks.Pass: colors.Green, checks.Warn: colors.Yellow, checks.Fail: colors.Red, checks.Skip: terminal.NoColor}
+	nameWidth := 0
+	for _, result := range results {
+		nameWidth = max(nameWidth, len(result.Name))
+	}
+	indent := len("PASS  ") + nameWidth + len("  ")
+	for _, result := range results {
+		lines := wrapLines("", result.Message, width-indent)
+		lines = append(lines, wrapLines("Fix: ", result.Fix, width-indent)...)
+		prefix := fmt.Sprintf("%s  %-*s  ", colorByStatus[result.Status](strings.ToUpper(string(result.Status))), nameWidth, result.Name)
+		for _, line := range lines {
+			w.Printf("%s%s\n", prefix, line)
+			prefix = strings.Repeat(" ", indent)
+		}
+	}
+}
+
+// wrapLines adds a prefix to each line of text, and wraps it.
+func wrapLines(prefix, text string, width int) (lines []string) {
+	for line := range strings.Lines(text) {
+		lines = append(lines, terminal.Wrap(prefix+strings.TrimRight(line, "\n"), width)...)
+	}
+	return lines
+}
+
+func newFetchMeter(cmd *cobra.Command) *terminal.Meter {
+	return terminal.NewMeter(cmd.ErrOrStderr(), "fetched %d of %d Git objects", 0)
+}
+
+// useServiceCredentials lets this process read the systemd credentials of the running service, if it has any. See
+// "Credentials" in systemd.exec(5).
+func useServiceCredentials() error {
+	const variable, dir = "CREDENTIALS_DIRECTORY", "/run/credentials/perch.service"
+	if _, err := os.Stat(dir); err == nil && os.Getenv(variable) == "" {
+		return os.Setenv(variable, dir)
+	}
+	return nil
+}
