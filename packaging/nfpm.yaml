@@ -19,7 +19,7 @@ description: |-
   fails its health checks. It does not depend on an API server, so it can start
   and repair the API server itself.
 
-  The agent is inactive until a repository is set in /etc/perch/perch.yaml.
+  The agent is inactive until the node is set up with "perch setup".
 changelog: changelog.yaml
 
 scripts:

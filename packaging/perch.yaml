@@ -1,7 +1,7 @@
 # This is the agent configuration; see perch.yaml(5). The agent is inactive until source.url is set. The commented
-# settings show their default or an example. After setting source.url, run the following.
+# settings show their default or an example. To set up this node and start the agent, run the following as root.
 #
-#   perch config check && perch plan && systemctl enable --now perch
+#   perch setup --url https://git.example.com/fleet.git
 apiVersion: perch/v1alpha1
 kind: AgentConfiguration
 source:

@@ -15,11 +15,11 @@ import (
 func CheckSourceSet(path string) error {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("agent configuration %s does not exist; create it, then run: systemctl enable --now perch", path)
+		return fmt.Errorf("agent configuration %s does not exist; run: perch setup --url URL", path)
 	}
 	var c AgentConfiguration
 	if err != nil || strictyaml.Decode(data, &c) != nil || c.Source.URL != "" {
 		return nil //nolint:nilerr // Loading the configuration reports other errors.
 	}
-	return fmt.Errorf("%s: source.url is not set in the agent configuration; set it, then run: systemctl enable --now perch", path)
+	return fmt.Errorf("%s: source.url is not set in the agent configuration; run: perch setup --url URL", path)
 }
