@@ -13,7 +13,11 @@ const module = "github.com/perch-gitops/perch/"
 
 // floor is how high a package lies. A package may import only packages of lower floors, and those named as helpers.
 var floor = map[string]int{
-	"cmd/perch":                              12,
+	"cmd/perch":                              13,
+	"cmd/perch/internal/cli/setupcmd":        12,
+	"cmd/perch/internal/setup":               11,
+	"cmd/perch/internal/checks":              10,
+	"cmd/perch/internal/systemd":             8,
 	"examples":                               12,
 	"cmd/perch/internal/simulator":           11,
 	"cmd/perch/internal/cli/nodecmd":         11,
@@ -148,6 +152,7 @@ func TestNothingNeedsAnAPIClient(t *testing.T) {
 	const client, gates, speaks = "k8s.io/client-go/", "k8s.io/client-go/features", module + "sync/fleet"
 	within := module + "cmd/perch"
 	shows := []string{within, within + "/internal/daemon/assembly", within + "/internal/cli/nodecmd", within + "/internal/cli/fleetcmd", within + "/internal/dashboard/fleetview"}
+	shows = append(shows, within+"/internal/checks", within+"/internal/setup", within+"/internal/cli/setupcmd")
 	found := false
 	for _, p := range list(t) {
 		for _, imported := range p.Imports {

@@ -30,6 +30,8 @@ type Options struct {
 	Grace time.Duration
 	// Images are imported on each node besides those every node has.
 	Images []node.Image
+	// Kubeadm gives each node its own /etc, with kubeadm's files in /etc/kubernetes.
+	Kubeadm bool
 }
 
 // Cluster is three nodes, wired together. Their manifest folders are empty until Boot, or until an agent fills them.
@@ -127,7 +129,7 @@ func (c *Cluster) address(i int) string { return c.Switch.Address(11 + i) }
 
 func (c *Cluster) join(ctx context.Context, i int, m node.Membership) error {
 	m.IP = c.address(i)
-	n, err := node.New(ctx, node.Options{Name: Names[i], Member: &m, Images: c.options.Images})
+	n, err := node.New(ctx, node.Options{Name: Names[i], Member: &m, Images: c.options.Images, Kubeadm: c.options.Kubeadm})
 	if err != nil {
 		return fmt.Errorf("node %s: %w", Names[i], err)
 	}
