@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +17,6 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/standin"
@@ -30,10 +28,15 @@ type initOptions struct {
 	node nodeselect.Node
 	// agentLabels holds all labels of the node, including those from the agent configuration.
 	agentLabels map[string]string
-	// hasNodeFlag is true if the node name was set with --node.
+	// agentVars holds the variables from the agent configuration.
+	agentVars nodeselect.Vars
+	// hasNodeFlag is true if the nodes were named with --node or --from.
 	hasNodeFlag bool
 
 	manifestDir    string
+	from           []string
+	stdin          io.Reader
+	convert        bool
 	into           bool
 	leaveOut       []string
 	allowedSecrets []string
@@ -48,43 +51,44 @@ func NewInit(o *cli.Options, findPod PodFinder) *cobra.Command {
 	var i initOptions
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "init DIR",
-		Short: "Create a fleet repository from this node's manifests",
-		Long: `Create a fleet repository in DIR from the static Pod manifests of this node. The repository consists of a base with
-everything that nodes share, an overlay with the node-specific values (such as the node's name and address), and the
-fleet file, perch.yaml. The result is rendered and compared with the current manifests, and is written only if the first
-perch run would restart no Pod. The command writes nothing outside DIR and does not run Git.
+		Short: "Create a fleet repository from the manifests of nodes",
+		Long: `Create a fleet repository in DIR from the static Pod manifests of this node or, with --from, from copies of the manifest
+directories of several nodes. The repository consists of a base with one manifest per Pod, and the fleet file, perch.yaml,
+with the variables of each node, such as its address. The result is rendered and compared with the current manifests, and
+is written only if the first perch run would restart no Pod. The command writes nothing outside DIR and does not run Git.
 
-With --into, the node is added to an existing repository without affecting the other nodes. If the repository already
-contains the node, its overlay is updated to match the current manifests; use this to import the manifests written by
-kubeadm upgrade. Your own files, patches, comments and stand-ins are preserved. The command lists the flags and volumes
-that are in the repository but missing on the node.
+With --into, the nodes are added to an existing repository without affecting the others. A node that is already there is
+updated to match its current manifests; use this to import the manifests written by kubeadm upgrade. Your own files,
+patches, comments and stand-ins are preserved. The command lists the flags and volumes that are in the repository but
+missing on the node. A repository from an older perch init keeps its layout until you convert it with --convert.
 
 Secrets must not be committed, so a value that looks like a secret is an error. The command lists the files that Pods
 mount from this node. With --with-files, it copies them into ConfigMaps that no Pod uses yet. Files that may contain
-secrets stay on the node.
+secrets stay on the node. Comments in manifests are not preserved.`,
+		Example: `  # Create a repository for a whole control plane, on any machine that can push it
+  for node in cp-1 cp-2 cp-3; do
+    ssh "$node" sudo tar -C /etc/kubernetes/manifests -cf - . > "$node.tar"
+  done
+  perch init fleet --from cp-1.tar --from cp-2.tar --from cp-3.tar
 
-Comments in manifests are not preserved. Addresses are not replaced with $(HOST_IP) from the downward API, because that
-would restart the Pod. The generated README.md explains how to make that change later.`,
-		Example: `  perch init fleet
+  # Create a repository from the manifests of this node
+  perch init fleet
 
-  # Add a second node to a clone of the repository
+  # Add this node to a clone of the repository, or import its manifests after kubeadm upgrade
   perch init --into fleet
 
-  # Import the manifests of a node after kubeadm upgrade
-  perch init --into fleet
-
-  # Fix a repository from an older perch init, whose replacements also match longer names
-  perch init --repair fleet
+  # Convert a repository from an older perch init to node variables
+  perch init --convert fleet
 
   # Create a stand-in for a Pod that the cluster runs on this node
-  perch init --pod kube-system/node-local-dns-x7k2p --into fleet
-
-  # Create a repository from a copy of a node's manifests
-  perch init fleet --node cp-1 --manifests ./cp-1/manifests`,
+  perch init --pod kube-system/node-local-dns-x7k2p --into fleet`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if i.repair {
 				return runInitRepair(cmd, o, args[0])
+			}
+			if i.convert {
+				return runInitConvert(cmd, o, args[0])
 			}
 			if i.pod != "" {
 				return runInitStandIn(cmd, o, findPod, i.pod, args[0], i.allowedSecrets)
@@ -92,11 +96,16 @@ would restart the Pod. The generated README.md explains how to make that change 
 			if err := errors.Join(i.complete(o.ConfigPath), i.validateTargetDir(args[0])); err != nil {
 				return cli.WithExitCode(cli.ExitUsage, err)
 			}
-			result, err := i.run(cmd.Context(), args[0])
+			i.stdin = cmd.InOrStdin()
+			results, err := i.run(cmd.Context(), args[0])
 			if err != nil {
 				return cli.WrapFailure(err)
 			}
-			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, result.printText))
+			var data any = results[0]
+			if len(i.from) > 0 {
+				data = InitFleetResult{Dir: args[0], Nodes: results}
+			}
+			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), data, initResults(results).printText))
 		},
 	})
 	flags := cmd.Flags()
@@ -104,8 +113,8 @@ would restart the Pod. The generated README.md explains how to make that change 
 	flags.StringToStringVarP(&i.node.Labels, "label", "l", nil, "apply the overlay only if the agent configuration has this `key=value` label; may be repeated")
 	flags.StringVar(&i.manifestDir, "manifests", "/etc/kubernetes/manifests", "manifest `directory` (the kubelet's staticPodPath), or a copy of it")
 	flags.StringVar(&i.staticPodURL, "static-pod-url", "", "also import the Pods that the kubelet fetches from this staticPodURL")
-	flags.BoolVar(&i.into, "into", false, "add this node to the existing repository in DIR, or update its overlay")
-	flags.BoolVar(&i.repair, "repair", false, "update the replacements in DIR/components/node-values to match whole names instead of substrings; change nothing else")
+	flags.BoolVar(&i.into, "into", false, "add the nodes to the existing repository in DIR, or update them")
+	flags.BoolVar(&i.repair, "repair", false, "in the older layout, update the replacements in DIR/components/node-values to match whole names instead of substrings; change nothing else")
 	cmd.MarkFlagsMutuallyExclusive("repair", "into")
 	flags.BoolVar(&i.withFiles, "with-files", false, "create ConfigMaps from the files that Pods mount from this node")
 	// The files are read from this machine and may differ on other nodes.
@@ -118,6 +127,15 @@ would restart the Pod. The generated README.md explains how to make that change 
 	for _, other := range []string{"repair", "with-files", "node", "label", "manifests", "static-pod-url", "leave-out"} {
 		cmd.MarkFlagsMutuallyExclusive("pod", other)
 	}
+	flags.StringArrayVar(&i.from, "from", nil, "import the node whose manifest directory was copied to `[NODE=]PATH`: a directory, a tar archive, "+
+		"or - for an archive on standard input; NODE defaults to the file name; may be repeated")
+	for _, other := range []string{"repair", "with-files", "node", "manifests", "static-pod-url", "pod"} {
+		cmd.MarkFlagsMutuallyExclusive("from", other)
+	}
+	flags.BoolVar(&i.convert, "convert", false, "convert the repository in DIR from the older layout to node variables; no Pod changes")
+	for _, other := range []string{"repair", "into", "from", "with-files", "node", "label", "manifests", "static-pod-url", "leave-out", "allow-secrets", "pod"} {
+		cmd.MarkFlagsMutuallyExclusive("convert", other)
+	}
 	return cmd
 }
 
@@ -125,10 +143,11 @@ would restart the Pod. The generated README.md explains how to make that change 
 // configuration does not have to exist yet.
 func (i *initOptions) complete(configPath string) error {
 	i.agentLabels = map[string]string{}
-	i.hasNodeFlag = i.node.Name != ""
+	i.hasNodeFlag = i.node.Name != "" || len(i.from) > 0
 	if !i.hasNodeFlag {
 		agentConfig, _ := config.Check(configPath, nil) //nolint:errcheck // The valid part of the configuration is enough.
 		maps.Copy(i.agentLabels, agentConfig.Node.Labels)
+		i.agentVars = agentConfig.Node.Vars
 		name, err := config.NodeName()
 		if err != nil {
 			return fmt.Errorf("determine node name: %w; specify it with --node", err)
@@ -136,19 +155,30 @@ func (i *initOptions) complete(configPath string) error {
 		i.node.Name = name
 	}
 	maps.Copy(i.agentLabels, i.node.Labels)
+	if len(i.from) > 0 {
+		return i.validateFrom()
+	}
 	return i.node.Validate()
 }
 
-// validateTargetDir returns an error if dir is inside the manifest directory.
+// validateTargetDir returns an error if dir is inside a manifest directory.
 func (i *initOptions) validateTargetDir(dir string) error {
+	problems := []error{checkOutside(dir, i.manifestDir)}
+	for _, value := range i.from {
+		problems = append(problems, checkOutside(dir, parseFrom(value).path))
+	}
+	return errors.Join(problems...)
+}
+
+func checkOutside(dir, manifestDir string) error {
 	absDir, err := filepath.Abs(dir)
 	if err != nil {
 		return err
 	}
-	manifestDirInfo, _ := os.Stat(i.manifestDir)
+	manifestDirInfo, _ := os.Stat(manifestDir)
 	for path := absDir; ; path = filepath.Dir(path) {
 		if info, err := os.Stat(path); err == nil && os.SameFile(info, manifestDirInfo) {
-			return fmt.Errorf("%s is inside the manifest directory %s; choose another directory", dir, i.manifestDir)
+			return fmt.Errorf("%s is inside the manifest directory %s; choose another directory", dir, manifestDir)
 		}
 		if path == filepath.Dir(path) {
 			return nil
@@ -156,133 +186,74 @@ func (i *initOptions) validateTargetDir(dir string) error {
 	}
 }
 
-func (i *initOptions) run(ctx context.Context, dir string) (_ InitResult, err error) {
-	source := i.manifestDir
-	if i.staticPodURL != "" {
-		mergedDir, err := scaffold.MergeSources(ctx, i.manifestDir, i.staticPodURL)
-		defer os.RemoveAll(mergedDir) //nolint:errcheck // The directory is a temporary copy.
-		if err != nil {
-			return InitResult{}, fmt.Errorf("%w\nnothing was written", err)
-		}
-		i.staticPodURL = scaffold.RedactURL(i.staticPodURL)
-		source = i.manifestDir + " and " + i.staticPodURL
-		i.manifestDir = mergedDir
-		defer func() {
-			// Errors must not refer to the temporary directory, which is removed before they are printed.
-			if err != nil {
-				err = errors.New(strings.ReplaceAll(err.Error(), mergedDir+string(filepath.Separator), "(manifest directory or URL) "))
-			}
-		}()
-	}
-	if _, err := os.Stat(i.manifestDir); errors.Is(err, fs.ErrNotExist) {
-		return InitResult{}, fmt.Errorf("%w; specify the kubelet's manifest directory with --manifests DIRECTORY", err)
-	}
-	scanned, err := scaffold.ScanDir(i.manifestDir, i.node.Name, i.leaveOut)
+// run imports the nodes into the repository in dir, and returns one result per node.
+func (i *initOptions) run(ctx context.Context, dir string) (_ []InitResult, err error) {
+	sources, err := i.openSources(ctx)
+	defer func() { err = closeSources(sources, err) }()
 	if err != nil {
-		return InitResult{}, err
+		return nil, err
 	}
-	if err := scaffold.CheckSecrets(i.manifestDir, scanned.Manifests, i.allowedSecrets); err != nil {
-		return InitResult{}, err
+	if err := i.scanSources(sources); err != nil {
+		return nil, err
 	}
-	if len(scanned.Manifests) == 0 {
-		return InitResult{}, fmt.Errorf("%s contains no static Pods to import%s", i.manifestDir, formatSkippedFiles(scanned.SkippedFiles))
-	}
-	repository, err := i.buildRepository(ctx, dir, scanned)
+	repositories, err := i.buildRepository(ctx, dir, sources)
 	if err != nil {
-		return InitResult{}, fmt.Errorf("%w\nnothing was written", err)
+		return nil, fmt.Errorf("%w\nnothing was written", err)
 	}
 	var mounted []scaffold.MountedFile
-	// With --node the manifests may be a copy from another node, so the local files may not belong to them.
+	// With --node or --from the manifests may be a copy from another node, so the local files may not belong to them.
 	if !i.hasNodeFlag {
-		mounted = scaffold.FindMountedFiles(scanned.Manifests)
+		mounted = scaffold.FindMountedFiles(sources[0].scanned.Manifests)
 	}
 	if i.withFiles {
-		if err := repository.AddFiles(ctx, i.node, mounted); err != nil {
-			return InitResult{}, fmt.Errorf("%w\nnothing was written; run init without --with-files", err)
+		if err := repositories[0].AddFiles(ctx, mounted); err != nil {
+			return nil, fmt.Errorf("%w\nnothing was written; run init without --with-files", err)
 		}
 	}
-	digest, err := i.verify(ctx, repository, scanned.Manifests)
-	if err != nil {
-		return InitResult{}, fmt.Errorf("%w\nnothing was written", err)
+	var results []InitResult
+	for n, source := range sources {
+		digest, err := i.verify(ctx, repositories[n], source)
+		if err != nil {
+			return nil, fmt.Errorf("%w\nnothing was written", err)
+		}
+		results = append(results, i.newResult(dir, digest, repositories[n], source, mounted))
 	}
-	if err := repository.Write(dir); err != nil {
-		return InitResult{}, fmt.Errorf("write repository: %w", err)
+	if err := repositories[0].Write(dir); err != nil {
+		return nil, fmt.Errorf("write repository: %w", err)
 	}
-	result := InitResult{
-		Dir:              dir,
-		Node:             i.node.Name,
-		Overlay:          repository.Overlay,
-		Digest:           digest,
-		Pods:             []string{},
-		Values:           append([]string{}, slices.Sorted(maps.Keys(repository.Values))...),
-		PatchedPods:      append([]string{}, repository.PatchedPods...),
-		OverlayOnlyPods:  append([]string{}, repository.OverlayOnlyPods...),
-		AbsentPods:       append([]string{}, repository.AbsentPods...),
-		PodsToStart:      repository.PodsToStart,
-		PendingPods:      repository.PendingPods,
-		Omissions:        repository.Omissions,
-		OmissionPatches:  repository.OmissionPatches,
-		SkippedFiles:     append([]scaffold.SkippedFile{}, scanned.SkippedFiles...),
-		CommentedFiles:   append([]string{}, scanned.CommentedFiles...),
-		Downtimes:        findReducibleDowntimes(scanned.Manifests),
-		MountedFiles:     mounted,
-		ConflictingFiles: scaffold.FindConflictingFiles(repository.Tree(), mounted),
-
-		isExistingRepository: i.into,
-		isUpdate:             repository.IsUpdate,
-		baseUpgraded:         repository.BaseUpgraded,
-		withFiles:            i.withFiles,
-		source:               source,
-		staticPodURL:         i.staticPodURL,
-		nodeConfig:           i.formatNodeConfig(),
-	}
-	for _, m := range scanned.Manifests {
-		result.Pods = append(result.Pods, m.String())
-	}
-	return result, nil
+	return results, nil
 }
 
 // buildRepository builds the repository in memory.
-func (i *initOptions) buildRepository(ctx context.Context, dir string, scanned scaffold.ScanResult) (scaffold.Repository, error) {
+func (i *initOptions) buildRepository(ctx context.Context, dir string, sources []*nodeSource) ([]scaffold.Repository, error) {
+	var nodes []scaffold.Node
+	for _, source := range sources {
+		nodes = append(nodes, scaffold.Node{Node: source.node, Selector: i.node.Labels, Manifests: source.scanned.Manifests})
+	}
 	if i.into {
 		existing, err := os.OpenRoot(dir) // The root is never closed, because it is read until the command exits.
 		if err != nil {
-			return scaffold.Repository{}, err
+			return nil, err
 		}
-		if err := i.validateLeaveOut(ctx, existing.FS()); err != nil {
-			return scaffold.Repository{}, err
+		for _, source := range sources {
+			if err := source.validateLeaveOut(ctx, existing.FS()); err != nil {
+				return nil, err
+			}
 		}
-		return scaffold.Add(ctx, existing.FS(), i.node, i.agentLabels, scanned.Manifests)
+		return scaffold.Import(ctx, existing.FS(), nodes)
 	}
 	empty, err := scaffold.IsEmptyDir(dir)
 	if err != nil {
-		return scaffold.Repository{}, err
+		return nil, err
 	}
 	if !empty {
 		hint := "choose an empty or nonexistent directory"
 		if scaffold.CheckGenerated(os.DirFS(dir)) == nil {
 			hint = "to add this node to the existing repository, run: perch init --into " + dir
 		}
-		return scaffold.Repository{}, fmt.Errorf("%s is not empty; %s", dir, hint)
+		return nil, fmt.Errorf("%s is not empty; %s", dir, hint)
 	}
-	return scaffold.New(ctx, i.node, scanned.Manifests)
-}
-
-// validateLeaveOut rejects --leave-out for a Pod that the repository already assigns to this node, because the agent would
-// remove a manifest that it no longer renders.
-func (i *initOptions) validateLeaveOut(ctx context.Context, tree fs.FS) error {
-	if len(i.leaveOut) == 0 {
-		return nil
-	}
-	node := nodeselect.Node{Name: i.node.Name, Labels: i.agentLabels}
-	set, _ := agent.RenderManifests(ctx, tree, node) //nolint:errcheck // A new node has no Pods, and Add reports other errors.
-	for _, file := range i.leaveOut {
-		if m := set.Of(file); m != nil {
-			return fmt.Errorf("--leave-out %s: %s defines Pod %s for this node; "+
-				"run init without this flag, or remove the Pod from the repository first", file, m.Overlay, m)
-		}
-	}
-	return nil
+	return scaffold.Import(ctx, nil, nodes)
 }
 
 // isExpectedChange reports whether the agent would make the change regardless of init. Adding a stand-in is expected,
@@ -297,15 +268,15 @@ func isExpectedChange(repository scaffold.Repository, change manifestdir.Change)
 
 // verify renders the repository as the agent would and returns the digest. It returns an error if a Pod on this node
 // would unexpectedly restart, start or stop.
-func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository, scanned render.Manifests) (string, error) {
-	set, err := agent.RenderManifests(ctx, repository.Tree(), nodeselect.Node{Name: i.node.Name, Labels: i.agentLabels})
+func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository, source *nodeSource) (string, error) {
+	set, err := agent.RenderManifests(ctx, repository.Tree(), repository.Node)
 	if i.hasNodeFlag && errors.As(err, new(*nodeselect.NoMatchError)) {
-		return "", fmt.Errorf("%w; when using --node, also pass the node's labels with --label KEY=VALUE", err)
+		return "", fmt.Errorf("%w; when using --node or --from, also pass the node's labels with --label KEY=VALUE", err)
 	}
 	if err != nil {
 		return "", err
 	}
-	scan, err := manifestdir.New(i.manifestDir).Scan()
+	scan, err := manifestdir.New(source.dir).Scan()
 	if err != nil {
 		return "", err
 	}
@@ -315,11 +286,11 @@ func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository
 			continue
 		}
 		e := explain.DescribeChange(change)
-		problems = append(problems, fmt.Errorf("%s: rendered Pod %s differs from the running Pod; %s", filepath.Join(i.manifestDir, e.File), e.Pod, e.Reason))
+		problems = append(problems, fmt.Errorf("%s: rendered Pod %s differs from the running Pod; %s", filepath.Join(source.dir, e.File), e.Pod, e.Reason))
 	}
-	for _, m := range scanned {
+	for _, m := range source.scanned.Manifests {
 		if set.Of(m.File) == nil {
-			problems = append(problems, fmt.Errorf("%s: Pod %s would be missing from the repository", filepath.Join(i.manifestDir, m.File), m))
+			problems = append(problems, fmt.Errorf("%s: Pod %s would be missing from the repository", filepath.Join(source.dir, m.File), m))
 		}
 	}
 	return set.Digest(), errors.Join(problems...)

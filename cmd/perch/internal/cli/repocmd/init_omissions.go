@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // printOmissions lists the items that are in the repository but missing on the node, and explains how to restore them.
@@ -27,9 +28,13 @@ func (r InitResult) printOmissions(w *terminal.Writer) {
 		return
 	}
 	w.Printf("\nWarning: node %s runs without these parts of the repository:\n\n  %s\n\n", r.Node, strings.Join(lines, "\n  "))
+	if len(r.ReplacingVariables) > 0 {
+		w.Printf("To restore the repository's values, set these variables of the node in %s to the values in their comments: %s. This restarts the Pod.\n",
+			nodeselect.File, strings.Join(r.ReplacingVariables, ", "))
+	}
 	for _, file := range r.OmissionPatches {
 		w.Printf("To restore the items that %s removes, delete that file and its entry in the kustomization. This restarts the Pod.\n", file)
 	}
-	w.Printf("Review the patches in %s before you push. kubeadm keeps only the settings in its ClusterConfiguration. To print the fields to add, run:\n\n", r.Overlay)
+	w.Printf("Review the changes before you push. kubeadm keeps only the settings in its ClusterConfiguration. To print the fields to add, run:\n\n")
 	w.Printf("  perch render %s --node %s -o kubeadm\n", r.Dir, r.Node)
 }

@@ -2,6 +2,7 @@ package repocmd
 
 import (
 	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +25,10 @@ func runInitRepair(cmd *cobra.Command, o *cli.Options, dir string) error {
 	r := repairResult{Dir: dir, ChangedPaths: changed}
 	return cli.WrapFailure(o.Print(cmd.OutOrStdout(), r, func(out io.Writer) error {
 		w := &terminal.Writer{Out: out}
+		if !scaffold.IsLegacy(os.DirFS(dir)) {
+			w.Printf("The repository in %s uses node variables, so there is nothing to repair.\n", dir)
+			return w.Err
+		}
 		w.Printf("Updated %s in components/node-values/kustomization.yaml. Next, run perch validate %s, then perch plan on a node.\n",
 			terminal.FormatCount(changed, "field path"), dir)
 		return w.Err

@@ -1,27 +1,25 @@
 package repocmd
 
 import (
-	"encoding/json"
 	"fmt"
-	"io"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
-	"github.com/perch-gitops/perch/render"
 )
 
 // InitResult is the output of perch init.
 type InitResult struct {
-	Dir     string   `json:"folder"`
-	Node    string   `json:"node"`
+	Dir  string `json:"folder"`
+	Node string `json:"node"`
+	// Overlay is the directory that renders the node's Pods: the base or the node's own overlay.
 	Overlay string   `json:"overlay"`
 	Pods    []string `json:"pods"`
 	// Digest is the digest of the node's revision.
 	Digest string `json:"digest"`
-	// Values lists the keys of the node-specific values.
+	// Values lists the keys of the node's variables.
 	Values []string `json:"values"`
 	// PatchedPods lists the Pods that differ from the base in more than the node-specific values.
 	PatchedPods []string `json:"patched"`
@@ -40,6 +38,10 @@ type InitResult struct {
 	scaffold.Omissions
 	// OmissionPatches lists the patch files that remove the omitted items for this node.
 	OmissionPatches []string `json:"omissionPatches,omitempty"`
+	// ReplacingVariables lists the node's variables that replace a value of the repository, which their comments record.
+	ReplacingVariables []string `json:"replacingVariables,omitempty"`
+	// NewVariables lists the variables that the import added to shared manifests.
+	NewVariables []string `json:"newVariables,omitempty"`
 
 	// Downtimes lists the downtimes that a setting could reduce. The settings are not added to the repository, because
 	// that would restart Pods.
@@ -51,12 +53,59 @@ type InitResult struct {
 	ConflictingFiles []scaffold.MountedFile `json:"otherFiles,omitempty"`
 
 	isExistingRepository bool
-	isUpdate             bool   // The repository already contained the node.
-	baseUpgraded         bool   // The base was upgraded to this node's versions.
-	withFiles            bool   // The mounted files were copied into the repository.
-	source               string // source describes where the manifests were read from.
-	staticPodURL         string // staticPodURL is the redacted value of --static-pod-url.
-	nodeConfig           string // nodeConfig is the node section to add to the agent configuration.
+	isUpdate             bool              // The repository already contained the node.
+	baseUpgraded         bool              // The base was upgraded to this node's versions.
+	withFiles            bool              // The mounted files were copied into the repository.
+	source               string            // source describes where the manifests were read from.
+	staticPodURL         string            // staticPodURL is the redacted value of --static-pod-url.
+	isLegacy             bool              // The repository has the layout from before node variables.
+	hasUnlistedNodes     bool              // Nodes without an entry in the fleet file may need the new variables.
+	labels               map[string]string // labels holds the values of --label.
+}
+
+// InitFleetResult is the output of perch init --from.
+type InitFleetResult struct {
+	Dir   string       `json:"folder"`
+	Nodes []InitResult `json:"nodes"`
+}
+
+func (i *initOptions) newResult(dir, digest string, repository scaffold.Repository, source *nodeSource, mounted []scaffold.MountedFile) InitResult {
+	result := InitResult{
+		Dir:                dir,
+		Node:               source.node.Name,
+		Overlay:            repository.Overlay,
+		Digest:             digest,
+		Pods:               []string{},
+		Values:             append([]string{}, slices.Sorted(maps.Keys(repository.Values))...),
+		PatchedPods:        append([]string{}, repository.PatchedPods...),
+		OverlayOnlyPods:    append([]string{}, repository.OverlayOnlyPods...),
+		AbsentPods:         append([]string{}, repository.AbsentPods...),
+		PodsToStart:        repository.PodsToStart,
+		PendingPods:        repository.PendingPods,
+		Omissions:          repository.Omissions,
+		OmissionPatches:    repository.OmissionPatches,
+		ReplacingVariables: repository.ReplacingVariables,
+		NewVariables:       repository.NewVariables,
+		SkippedFiles:       append([]scaffold.SkippedFile{}, source.scanned.SkippedFiles...),
+		CommentedFiles:     append([]string{}, source.scanned.CommentedFiles...),
+		Downtimes:          findReducibleDowntimes(source.scanned.Manifests),
+		MountedFiles:       mounted,
+		ConflictingFiles:   scaffold.FindConflictingFiles(repository.Tree(), mounted),
+
+		isExistingRepository: i.into,
+		isUpdate:             repository.IsUpdate,
+		baseUpgraded:         repository.BaseUpgraded,
+		withFiles:            i.withFiles,
+		source:               source.description,
+		staticPodURL:         source.staticPodURL,
+		isLegacy:             scaffold.IsLegacy(repository.Tree()),
+		hasUnlistedNodes:     repository.HasUnlistedNodes,
+		labels:               i.node.Labels,
+	}
+	for _, m := range source.scanned.Manifests {
+		result.Pods = append(result.Pods, m.String())
+	}
+	return result
 }
 
 func formatSkippedFiles(files []scaffold.SkippedFile) string {
@@ -65,137 +114,4 @@ func formatSkippedFiles(files []scaffold.SkippedFile) string {
 		fmt.Fprintf(&text, "\n  %s: %s", f.File, f.Reason)
 	}
 	return text.String()
-}
-
-func (r InitResult) printText(out io.Writer) error {
-	if r.isUpdate {
-		return r.printUpdate(out)
-	}
-	w := &terminal.Writer{Out: out}
-	if r.isExistingRepository {
-		w.Printf("Added node %s to the repository in %s: created %s and its entry in the fleet file.\n", r.Node, r.Dir, r.Overlay)
-	} else {
-		w.Printf("Created a fleet repository in %s, with node %s in %s.\n", r.Dir, r.Node, r.Overlay)
-	}
-	w.Printf("Pods: %s\n", strings.Join(r.Pods, ", "))
-	for _, section := range []struct {
-		title string
-		items []string
-	}{
-		{"Node-specific values in " + r.Overlay + "/values.yaml", r.Values},
-		{"Pods patched for this node because they differ from the base", r.PatchedPods},
-		{"Pods only in this node's overlay", r.OverlayOnlyPods},
-		{"Pods in the base that this node does not run", r.AbsentPods},
-		{"Pods that other overlays will add to this node", r.PodsToStart},
-		{"Files whose comments were not preserved", r.CommentedFiles},
-	} {
-		if len(section.items) > 0 {
-			w.Printf("%s: %s\n", section.title, strings.Join(section.items, ", "))
-		}
-	}
-	if len(r.SkippedFiles) > 0 {
-		w.Printf("Skipped files, which perch will not manage:%s\n", formatSkippedFiles(r.SkippedFiles))
-	}
-	r.printMountedFiles(w)
-	w.Printf("The rendered manifests match %s, so the first perch run restarts no Pod.\n", r.source)
-	if r.staticPodURL != "" {
-		w.Printf("perch does not manage the Pods from %s until you remove the kubelet's staticPodURL setting.\n", r.staticPodURL)
-	}
-	r.printOmissions(w)
-	w.Printf("\nNext, review and push the repository:\n\n  cd %s\n", r.Dir)
-	if !r.isExistingRepository {
-		w.Printf("  git init -b main                         # skip this in a clone\n")
-	}
-	w.Printf("  git add -A && git commit -m 'Add node %s'\n", r.Node)
-	if !r.isExistingRepository {
-		w.Printf("  git remote add origin URL\n")
-	}
-	w.Printf("  git push origin HEAD:main\n\nWrite the agent configuration, /etc/perch/perch.yaml, on the node:\n\n")
-	w.Printf("  apiVersion: perch/v1alpha1\n  kind: AgentConfiguration\n")
-	w.Printf("  source: {url: \"URL\", ref: main}\n%s\nThen, on the node:\n\n", r.nodeConfig)
-	w.Printf("  perch plan                               # No changes.\n  systemctl enable --now perch\n")
-	if len(r.Downtimes) > 0 && !r.isExistingRepository {
-		w.Printf("\nOnce all nodes run perch, you can reduce the downtime of future restarts in a separate commit, which restarts these Pods:\n\n")
-		for _, d := range r.Downtimes {
-			w.Printf("  %s: %s\n", r.manifestPath(d.Pod), d)
-		}
-	}
-	return w.Err
-}
-
-// printMountedFiles lists the files that Pods mount, because a push cannot change a file that is not in the repository.
-func (r InitResult) printMountedFiles(w *terminal.Writer) {
-	var plain, secret []string
-	for _, f := range r.MountedFiles {
-		if f.SecretReason == "" {
-			plain = append(plain, f.String())
-		} else {
-			secret = append(secret, fmt.Sprintf("%s: %s", f, f.SecretReason))
-		}
-	}
-	switch list := strings.Join(plain, ", "); {
-	case len(plain) == 0:
-	case r.withFiles:
-		w.Printf("Mounted files copied to ConfigMaps (see components/files for how to enable them): %s\n", list)
-	case r.isExistingRepository:
-		w.Printf("Files that Pods mount from this node: %s\n", list)
-	default:
-		w.Printf("Files that Pods mount from this node, which a push does not change: %s; use --with-files to convert them to ConfigMaps\n", list)
-	}
-	if len(secret) > 0 {
-		w.Printf("Files that may contain secrets stay on the node. To manage one with perch, encrypt it with SOPS, "+
-			"or copy it manually if it is not sensitive:\n  %s\n", strings.Join(secret, "\n  "))
-	}
-	for _, f := range r.ConflictingFiles {
-		w.Printf("%s differs from the copy in components/files; give this node its own ConfigMap before you enable that component\n", f)
-	}
-}
-
-// manifestPath returns the path of a Pod's manifest in the repository.
-func (r InitResult) manifestPath(pod string) string {
-	dir := "base"
-	if slices.Contains(r.OverlayOnlyPods, pod) {
-		dir = r.Overlay
-	}
-	namespace, name, _ := strings.Cut(pod, "/")
-	return dir + "/" + render.FileName(namespace, name)
-}
-
-// printUpdate prints the result for a node that was already in the repository.
-func (r InitResult) printUpdate(out io.Writer) error {
-	w := &terminal.Writer{Out: out}
-	w.Printf("Imported the current manifests of node %s into the repository in %s. The import restarts no Pod on any node.\n", r.Node, r.Dir)
-	if r.baseUpgraded {
-		w.Printf("Most nodes now run this version, so the base was upgraded. The remaining nodes are patched in their overlays.\n")
-	} else if len(r.PatchedPods) > 0 {
-		w.Printf("Pods patched in %s because they differ from the base: %s\n", r.Overlay, strings.Join(r.PatchedPods, ", "))
-	}
-	if len(r.AbsentPods) > 0 {
-		w.Printf("Pods removed by a patch in %s because this node does not run them: %s\n", r.Overlay, strings.Join(r.AbsentPods, ", "))
-	}
-	if len(r.PodsToStart) > 0 {
-		w.Printf("The repository keeps these Pods, and perch will start them on this node unless you remove them: %s\n", strings.Join(r.PodsToStart, ", "))
-	}
-	if len(r.PendingPods) > 0 {
-		w.Printf("The node runs these Pods from another commit, so the repository keeps its own version and perch will restart them: %s\n",
-			strings.Join(r.PendingPods, ", "))
-	}
-	r.printOmissions(w)
-	w.Printf("\nNext, review and push the changes:\n\n  cd %s\n  git diff\n", r.Dir)
-	w.Printf("  git add -A && git commit -m 'Import the upgrade of %s'\n  git push origin HEAD:main\n", r.Node)
-	w.Printf("\nThen, if the node is held, release it:\n\n  perch release\n")
-	return w.Err
-}
-
-// formatNodeConfig returns the node section of the agent configuration that corresponds to --node and --label, or "".
-func (i *initOptions) formatNodeConfig() string {
-	node := i.node
-	if !i.hasNodeFlag {
-		node.Name = ""
-	}
-	text, _ := json.Marshal(node) //nolint:errchkjson // Strings always encode, and JSON is valid YAML.
-	if string(text) == "{}" {
-		return ""
-	}
-	return "  node: " + string(text) + "\n"
 }

@@ -33,7 +33,7 @@ func TestInitKnowsTheLabelsOfTheAgent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return made
+		return made[0]
 	}
 	first := initOptions{}
 	first.node.Labels = map[string]string{"role": "control-plane"}
@@ -50,7 +50,7 @@ func TestInitKnowsTheLabelsOfTheAgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	write("fleet/perch.yaml", string(text)+"- path: overlays/all\n  nodeSelector: {matchLabels: {role: control-plane}}\n")
+	write("fleet/perch.yaml", strings.Replace(string(text), "overlays:\n", "overlays:\n- path: overlays/all\n  nodeSelector: {matchLabels: {role: control-plane}}\n", 1))
 	if made := run(initOptions{into: true}); len(made.OverlayOnlyPods) > 0 {
 		t.Errorf("%v is in both overlays", made.OverlayOnlyPods)
 	}

@@ -2,227 +2,69 @@ package scaffold
 
 import (
 	"context"
-	"fmt"
-	"maps"
-	"path"
 	"slices"
 	"strings"
-
-	corev1 "k8s.io/api/core/v1"
-	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
-	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
-// podVersions holds three versions of the Pods of the node that is being updated.
-type podVersions struct {
-	previous  render.Manifests // These are rendered from the repository before the update.
-	unpatched render.Manifests // These are rendered without the generated patches.
-	running   render.Manifests
-}
-
-// tryUpgradeBase returns a copy of the repository with the node's upgrade applied to the base, or nil if the base should
-// stay unchanged. While only a few nodes are upgraded, those nodes have patches. The base is upgraded once patching the
-// remaining nodes takes fewer changes, so no patches are left after the last node's upgrade.
-func (r *Repository) tryUpgradeBase(ctx context.Context, others nodeselect.Fleet, node string, pods podVersions) *Repository {
-	upgraded := r.clone()
-	if !upgraded.upgradeBase(node, pods) {
-		return nil
-	}
-	nodeEntry := nodeselect.Overlay{Path: r.Overlay}
-	nodeEntry.NodeNames = []string{node}
-	growth := 0
-	for _, entry := range append([]nodeselect.Overlay{nodeEntry}, others.Overlays...) {
-		name := path.Base(entry.Path)
-		before, err := render.Overlays(ctx, r.tree, []string{entry.Path}, name)
-		if err != nil {
-			return nil
-		}
-		if entry.Path == path.Join(overlaysDir, name) && slices.Equal(entry.NodeNames, []string{name}) {
-			added, err := r.rebaseOverlay(ctx, &upgraded, name, before)
-			if err != nil {
-				return nil
-			}
-			growth += added
-		}
-		after, err := render.Overlays(ctx, upgraded.tree, []string{entry.Path}, name)
-		if err != nil || after.Digest() != before.Digest() {
-			return nil
-		}
-	}
-	if growth >= 0 {
-		return nil
-	}
-	upgraded.BaseUpgraded = true
-	return &upgraded
-}
-
-// rebaseOverlay patches a node's overlay in upgraded so that it renders the same Pods as in r. It returns the increase in
-// the number of patch changes, which may be negative.
-func (r *Repository) rebaseOverlay(ctx context.Context, upgraded *Repository, node string, pods render.Manifests) (int, error) {
-	o, err := openOverlay(r, node)
+// tryUpgradeBase moves the fields that an upgrade has added or removed from the node's patches to the shared Pods. It does
+// so once patching the remaining nodes takes fewer changes, so no such patch is left after the last node's upgrade.
+func (i *importer) tryUpgradeBase(ctx context.Context, o *overlay, pods podVersions) {
+	fleet, err := readFleet(i.tree)
 	if err != nil {
-		return 0, err
-	}
-	before := o.countChanges()
-	o.pinRequiredPatches(ctx, pods)
-	o.repository = upgraded
-	unpatched, err := o.renderUnpatched(ctx)
-	if err != nil {
-		return 0, err
-	}
-	if err := o.adopt(unpatched, pods); err != nil {
-		return 0, err
-	}
-	if err := o.save(ctx, pods); err != nil {
-		return 0, err
-	}
-	if o, err = openOverlay(upgraded, node); err != nil {
-		return 0, err
-	}
-	return o.countChanges() - before, nil
-}
-
-// upgradeBase edits the Pods of the base in place and reports whether any changed. It skips files that it cannot edit.
-func (r *Repository) upgradeBase(node string, pods podVersions) bool {
-	edited := false
-	identity := newNodeIdentity(node, pods.running)
-	for _, pod := range readBasePods(r.tree) {
-		name := render.FileName(pod.namespace, pod.name)
-		previous := pods.previous.Of(name)
-		unpatched := pods.unpatched.Of(name)
-		running := pods.running.Of(name)
-		isInAllVersions := previous != nil && unpatched != nil && running != nil
-		if !isInAllVersions || unpatched.Digest == running.Digest {
-			continue
-		}
-		file, err := readYAMLFile(r.tree, pod.file)
-		if err != nil {
-			continue
-		}
-		versions, err := newFieldVersions(*previous, *unpatched, *running)
-		if err != nil {
-			continue
-		}
-		upgrader := podUpgrader{pod: unpatched.Pod, identity: identity}
-		upgrader.upgrade(file.root, "", versions)
-		if data, err := file.encode(file.root); err == nil && !slices.Equal(data, file.original) {
-			r.putFile(pod.file, data)
-			edited = true
-		}
-	}
-	return edited
-}
-
-// fieldVersions holds the value of one field in each of the podVersions. A missing field is nil.
-type fieldVersions struct{ previous, unpatched, running any }
-
-func newFieldVersions(previous, unpatched, running render.Manifest) (versions fieldVersions, err error) {
-	if versions.previous, err = sourceDocument(previous); err != nil {
-		return versions, err
-	}
-	if versions.unpatched, err = sourceDocument(unpatched); err != nil {
-		return versions, err
-	}
-	versions.running, err = restoreReferences(unpatched, running)
-	return versions, err
-}
-
-// podUpgrader applies an upgrade to a Pod of the base: it updates image tags, adds new fields and items, and removes
-// kubeadm defaults that the node no longer has. Any other value may have been set by a user, so it is kept and the node's
-// patch records the difference.
-type podUpgrader struct {
-	pod      *corev1.Pod
-	identity nodeIdentity
-}
-
-func (u podUpgrader) upgrade(node *kyaml.Node, field string, v fieldVersions) {
-	switch node.Kind {
-	case kyaml.MappingNode:
-		u.upgradeMapping(node, v)
-	case kyaml.SequenceNode:
-		u.upgradeList(node, field, v)
-	case kyaml.ScalarNode:
-		image, _ := v.running.(string)
-		isDefinedInBase := field == "image" && v.unpatched == node.Value
-		if isDefinedInBase && imageRepository(image) == imageRepository(node.Value) {
-			setString(node, image)
-		}
-	}
-}
-
-// imageRepository returns an image reference without its tag and digest.
-func imageRepository(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	registry, name := path.Split(image)
-	name, _, _ = strings.Cut(name, ":")
-	return registry + name
-}
-
-func (u podUpgrader) upgradeMapping(node *kyaml.Node, v fieldVersions) {
-	for _, key := range slices.Sorted(maps.Keys(asMap(v.running))) {
-		child := fieldVersions{previous: asMap(v.previous)[key], unpatched: asMap(v.unpatched)[key], running: asMap(v.running)[key]}
-		if value := findValue(node, key); value != nil {
-			u.upgrade(value, key, child)
-		} else if added := u.newSharedNode(child); added != nil {
-			node.Content = append(node.Content, newStringNode(key), added)
-		}
-	}
-}
-
-func (u podUpgrader) upgradeList(node *kyaml.Node, field string, v fieldVersions) {
-	var items []any
-	if err := node.Decode(&items); err != nil || len(items) != len(node.Content) {
 		return
 	}
-	lookUp := func(list, item any) any {
-		if at := findItem(field, asList(list), item); at >= 0 {
-			return asList(list)[at]
-		}
-		return nil
+	shared := slices.DeleteFunc(o.readSources().pods, func(pod sourcePod) bool {
+		return strings.HasPrefix(pod.file, o.directory+"/") || hasUnlistedUsers(i.tree, fleet, pod.file)
+	})
+	upgraded := i.clone()
+	if !upgraded.upgradePods(shared, i.node.Name, pods) {
+		return
 	}
-	for i := len(items) - 1; i >= 0; i-- {
-		if lookUp(v.running, items[i]) == nil && isKubeadmDefault(u.pod, field, items[i]) {
-			items = slices.Delete(items, i, i+1)
-			node.Content = slices.Delete(node.Content, i, i+1)
+	before, err := i.renderFleet(ctx)
+	if err != nil {
+		return
+	}
+	for _, node := range fleet.Nodes {
+		set, isRendered := before[node.Name]
+		if !isRendered {
+			return
+		}
+		if node.Name == i.node.Name {
+			node = i.node
+		}
+		if err := i.rebaseNode(ctx, &upgraded, fleet, node, set); err != nil {
+			return
 		}
 	}
-	next := 0
-	for _, item := range asList(v.running) {
-		child := fieldVersions{previous: lookUp(v.previous, item), unpatched: lookUp(v.unpatched, item), running: item}
-		if at := findItem(field, items, item); at >= 0 {
-			u.upgrade(node.Content[at], field, child)
-			next = at + 1
-		} else if added := u.newSharedNode(child); added != nil && !isPositionalArgument(item) {
-			items = slices.Insert(items, next, item)
-			node.Content = slices.Insert(node.Content, next, added)
-			next++
-		}
+	if upgraded.countPatchChanges(fleet) < i.countPatchChanges(fleet) && upgraded.preserves(ctx, before) {
+		i.tree = upgraded.tree
+		i.BaseUpgraded = true
 	}
 }
 
-// isPositionalArgument reports whether an item is an argument that is not of the form --flag=value. Such an argument may
-// replace another one rather than extend the list.
-func isPositionalArgument(item any) bool {
-	word, isWord := item.(string)
-	return isWord && !flagPattern.MatchString(word)
+// rebaseNode patches a node's overlay in upgraded so that it renders pods, as it does in r.
+func (r *Repository) rebaseNode(ctx context.Context, upgraded *Repository, fleet nodeselect.Fleet, node nodeselect.Node, pods render.Manifests) error {
+	i := newImporter(r, Node{Node: node, Manifests: pods})
+	o, err := i.openOwnOverlay(fleet)
+	if err != nil || i.home == "" {
+		return err
+	}
+	o.pinRequiredPatches(ctx, pods)
+	i.Repository = upgraded
+	_, err = i.saveOverlay(ctx, o.in(upgraded), pods, pods)
+	return err
 }
 
-// newSharedNode returns a field as a YAML node if the upgrade added it and it is valid for all nodes, and nil otherwise.
-func (u podUpgrader) newSharedNode(v fieldVersions) *kyaml.Node {
-	isNew := v.previous == nil && v.unpatched == nil
-	if !isNew || hasReference(v.running) || u.identity.isMentionedIn(fmt.Sprint(v.running)) {
-		return nil
+// countPatchChanges returns the size of the generated patches of all nodes.
+func (r *Repository) countPatchChanges(fleet nodeselect.Fleet) int {
+	count := 0
+	for _, node := range fleet.Nodes {
+		if o, err := openOverlay(r, node.Name); err == nil {
+			count += o.countChanges()
+		}
 	}
-	text, err := yaml.Marshal(v.running)
-	if err != nil {
-		return nil
-	}
-	parsed, err := kyaml.Parse(string(text))
-	if err != nil {
-		return nil
-	}
-	return parsed.YNode()
+	return count
 }

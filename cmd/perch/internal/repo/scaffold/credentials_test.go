@@ -63,11 +63,11 @@ func TestMountedFiles_FailsClosed(t *testing.T) {
 				t.Errorf("the reason is %q, want %q", reason, test.want)
 			}
 			node := nodeselect.Node{Name: "cp-1"}
-			r, err := New(t.Context(), node, manifests)
+			r, err := importOne(t.Context(), nil, node.Name, manifests)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := r.AddFiles(t.Context(), node, mounted); err != nil {
+			if err := r.AddFiles(t.Context(), mounted); err != nil {
 				t.Fatal(err)
 			}
 			_, err = fs.Stat(r.Tree(), "components/files/a-c/"+file)

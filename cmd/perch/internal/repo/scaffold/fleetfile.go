@@ -1,70 +1,160 @@
 package scaffold
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"strings"
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-const emptyFleetFile = `# The fleet file assigns overlays to nodes.
+const emptyFleetFile = `# The fleet file assigns overlays to nodes, and defines the variables that manifests use as ${node.KEY}.
 apiVersion: ` + nodeselect.APIVersion + `
 kind: ` + nodeselect.Kind + `
 overlays: []
+nodes: []
 `
 
-// addFleetEntry appends an overlay entry for a node to a valid fleet file. It preserves the rest of the file, including
-// comments.
-func addFleetEntry(data []byte, overlay string, node nodeselect.Node) ([]byte, error) {
-	entry := fmt.Sprintf("path: %s\nnodeNames: [%s]\n", quoteYAML(overlay), quoteYAML(node.Name))
-	if len(node.Labels) > 0 {
-		var labels []string
-		for _, key := range slices.Sorted(maps.Keys(node.Labels)) {
-			labels = append(labels, quoteYAML(key)+": "+quoteYAML(node.Labels[key]))
-		}
-		entry += "nodeSelector: {matchLabels: {" + strings.Join(labels, ", ") + "}}\n"
-	}
-	added, err := kyaml.Parse(entry)
+// fleetEditor edits a valid fleet file. It preserves the rest of the file, including comments.
+type fleetEditor struct{ *yamlFile }
+
+// editFleet applies an edit to the fleet file. It returns an error if the result is invalid.
+func (r *Repository) editFleet(edit func(fleetEditor) error) error {
+	file, err := readYAMLFile(r.tree, nodeselect.File)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	document, err := kyaml.Parse(string(data))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", nodeselect.File, err)
+	if err := edit(fleetEditor{file}); err != nil {
+		return err
 	}
-	list, err := document.Pipe(kyaml.LookupCreate(kyaml.SequenceNode, "overlays"))
-	if err != nil {
-		return nil, fmt.Errorf("%s: overlays: %w", nodeselect.File, err)
+	if err := r.putYAMLFile(file); err != nil {
+		return err
 	}
-	if overlays := list.YNode(); overlays.Kind == kyaml.ScalarNode {
-		// The value is null because the last entry was removed.
-		overlays.Kind = kyaml.SequenceNode
-		overlays.Tag = kyaml.NodeTagSeq
-		overlays.Value = ""
-	}
-	list.YNode().Style = 0
-	if err := list.PipeE(kyaml.Append(added.YNode())); err != nil {
-		return nil, fmt.Errorf("%s: overlays: %w", nodeselect.File, err)
-	}
-	result, err := document.String()
-	return []byte(result), err
+	_, err = readFleet(r.tree)
+	return err
 }
 
-var plainScalarPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9./_-]*$`)
-
-// quoteYAML returns text as a YAML scalar that is also valid in flow style. If quotes are needed, it uses JSON encoding,
-// which is valid YAML.
-func quoteYAML(text string) string {
-	isKeyword := slices.Contains([]string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}, strings.ToLower(text))
-	if plainScalarPattern.MatchString(text) && !isKeyword {
-		return text
+// openCollection returns the list or mapping under a key, and creates it if it is missing or null.
+func (f fleetEditor) openCollection(parent *kyaml.Node, key string, kind kyaml.Kind) (*kyaml.Node, error) {
+	node := findValue(parent, key)
+	if node == nil {
+		node = &kyaml.Node{}
+		parent.Content = append(parent.Content, newStringNode(key), node)
 	}
-	encoded, _ := json.Marshal(text) //nolint:errchkjson // Strings always encode.
-	return string(encoded)
+	if err := f.checkUnshared(key, parent, node); err != nil {
+		return nil, err
+	}
+	if len(node.Content) == 0 {
+		// A comment after "key: []" would follow the last item of a block, so it moves to the key.
+		if keyNode := parent.Content[findKey(parent, key)]; keyNode.LineComment == "" {
+			keyNode.LineComment = node.LineComment
+		}
+		*node = kyaml.Node{Kind: kind, HeadComment: node.HeadComment, FootComment: node.FootComment}
+	}
+	return node, nil
+}
+
+// checkUnshared returns an error if an edit of the YAML nodes could affect other parts of the file.
+func (f fleetEditor) checkUnshared(field string, nodes ...*kyaml.Node) error {
+	for _, node := range nodes {
+		if node.Anchor != "" || node.Kind == kyaml.AliasNode || findKey(node, "<<") >= 0 {
+			return fmt.Errorf("%s line %d: %s: init cannot edit YAML anchors and aliases; write the values out, and run init again", f.name, node.Line, field)
+		}
+	}
+	return nil
+}
+
+// findListItem returns the item of a top-level list whose field has a value, or nil.
+func (f fleetEditor) findListItem(list, field, value string) *kyaml.Node {
+	for _, item := range listItems(f.root, list) {
+		if found := findValue(item, field); found != nil && found.Value == value {
+			return item
+		}
+	}
+	return nil
+}
+
+// addEntry makes an overlay apply to a node. selector is used only if the overlay is not listed yet, and may be nil.
+func (f fleetEditor) addEntry(overlay, node string, selector *kyaml.Node) error {
+	if entry := f.findListItem("overlays", "path", overlay); entry != nil {
+		names, err := f.openCollection(entry, "nodeNames", kyaml.SequenceNode)
+		if err != nil {
+			return err
+		}
+		names.Content = append(names.Content, newStringNode(node))
+		return nil
+	}
+	overlays, err := f.openCollection(f.root, "overlays", kyaml.SequenceNode)
+	if err != nil {
+		return err
+	}
+	names := &kyaml.Node{Kind: kyaml.SequenceNode, Style: kyaml.FlowStyle, Content: []*kyaml.Node{newStringNode(node)}}
+	entry := newMappingNode(newStringNode("path"), newStringNode(overlay), newStringNode("nodeNames"), names)
+	if selector != nil {
+		entry.Content = append(entry.Content, newStringNode("nodeSelector"), selector)
+	}
+	overlays.Content = append(overlays.Content, entry)
+	return nil
+}
+
+// moveEntry moves a node from an overlay that names it to another one.
+func (f fleetEditor) moveEntry(from, to, node string) error {
+	entry := f.findListItem("overlays", "path", from)
+	if entry == nil {
+		return fmt.Errorf("%s: init cannot edit the entry of %s; write its values out, and run init again", f.name, from)
+	}
+	names, err := f.openCollection(entry, "nodeNames", kyaml.SequenceNode)
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(slices.Clone(names.Content), func(name *kyaml.Node) bool { return name.Value == node })
+	switch {
+	case len(others) > 0:
+		names.Content = others
+	case f.findListItem("overlays", "path", to) == nil:
+		setString(findValue(entry, "path"), to)
+		return nil
+	default:
+		overlays := findValue(f.root, "overlays")
+		overlays.Content = slices.DeleteFunc(overlays.Content, func(item *kyaml.Node) bool { return item == entry })
+	}
+	return f.addEntry(to, node, findValue(entry, "nodeSelector"))
+}
+
+// addNode appends an entry to nodes.
+func (f fleetEditor) addNode(name string, labels map[string]string) error {
+	nodes, err := f.openCollection(f.root, "nodes", kyaml.SequenceNode)
+	if err != nil {
+		return err
+	}
+	entry := newMappingNode(newStringNode("name"), newStringNode(name))
+	if len(labels) > 0 {
+		entry.Content = append(entry.Content, newStringNode("labels"), newLabelsNode(labels))
+	}
+	nodes.Content = append(nodes.Content, entry)
+	return nil
+}
+
+// newSelectorNode returns a label selector that requires the labels, or nil if there are none.
+func newSelectorNode(labels map[string]string) *kyaml.Node {
+	if len(labels) == 0 {
+		return nil
+	}
+	selector := newMappingNode(newStringNode("matchLabels"), newLabelsNode(labels))
+	selector.Style = kyaml.FlowStyle
+	return selector
+}
+
+func newLabelsNode(labels map[string]string) *kyaml.Node {
+	node := &kyaml.Node{Kind: kyaml.MappingNode, Style: kyaml.FlowStyle}
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		node.Content = append(node.Content, newStringNode(key), newStringNode(labels[key]))
+	}
+	return node
+}
+
+func newMappingNode(keysAndValues ...*kyaml.Node) *kyaml.Node {
+	return &kyaml.Node{Kind: kyaml.MappingNode, Content: keysAndValues}
 }

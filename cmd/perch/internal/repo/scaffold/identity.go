@@ -76,10 +76,12 @@ func (id *nodeIdentity) addHosts(value string) {
 
 // isNodeSpecific reports whether a value applies only to this node. The field is the last element of the value's path.
 func (id nodeIdentity) isNodeSpecific(m render.Manifest, field, value string) bool {
-	if slices.ContainsFunc(controlplane.Detect(m.Pod), func(c controlplane.Component) bool { return slices.Contains(identityFields[c.Name], field) }) {
-		return true
-	}
-	return id.isMentionedIn(value)
+	return isIdentityField(m, field) || id.isMentionedIn(value)
+}
+
+// isIdentityField reports whether a field of a Pod is one of the identityFields.
+func isIdentityField(m render.Manifest, field string) bool {
+	return slices.ContainsFunc(controlplane.Detect(m.Pod), func(c controlplane.Component) bool { return slices.Contains(identityFields[c.Name], field) })
 }
 
 // isMentionedIn reports whether a value contains the node's name or one of its addresses.
@@ -99,4 +101,16 @@ func (id nodeIdentity) isMentionedIn(value string) bool {
 func containsWord(text, word, wordChars string) bool {
 	edge := "[^0-9A-Za-z" + regexp.QuoteMeta(wordChars) + "]"
 	return word != "" && regexp.MustCompile("(^|"+edge+")"+regexp.QuoteMeta(word)+"($|"+edge+")").MatchString(text)
+}
+
+// FindKubeadmNodeName returns the name of a node's etcd member if kubeadm wrote its manifest, or "". kubeadm names the member
+// after the Node (cmd/kubeadm/app/phases/etcd/local.go, getEtcdCommand).
+func FindKubeadmNodeName(manifests render.Manifests) string {
+	for _, m := range manifests {
+		etcd, found := controlplane.Find(m.Pod, controlplane.Etcd)
+		if found && m.Pod.Annotations["kubeadm.kubernetes.io/etcd.advertise-client-urls"] != "" && controlplane.IsResolved(etcd.Get("name")) {
+			return etcd.Get("name")
+		}
+	}
+	return ""
 }

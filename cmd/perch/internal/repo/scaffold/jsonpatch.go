@@ -23,38 +23,38 @@ type operation struct {
 	Value any    `json:"value,omitempty"`
 }
 
-// generatePatches returns the JSON patches that turn a Pod in the repository into the running Pod: one for the changes,
-// followed by one for the omissions. Empty patches are left out.
-func generatePatches(from, to render.Manifest) ([]patchFile, error) {
-	if from.Digest == to.Digest {
-		return nil, nil
-	}
+// patchStages holds a Pod before, between and after its two generated patches.
+type patchStages struct {
+	source   map[string]any
+	complete map[string]any // complete is the running Pod together with the items that it lacks.
+	running  map[string]any
+}
+
+func newPatchStages(from, to render.Manifest) (patchStages, error) {
 	if isStandIn(from) && !isStandIn(to) {
-		return nil, fmt.Errorf("%s: Pod %s is a stand-in in the repository, but a regular static Pod on this node; "+
+		return patchStages{}, fmt.Errorf("%s: Pod %s is a stand-in in the repository, but a regular static Pod on this node; "+
 			"remove the %s annotation from the repository or the manifest from the node, and run init again", to.File, to, podcheck.StandsInForAnnotation)
 	}
 	source, err := sourceDocument(from)
 	if err != nil {
-		return nil, err
+		return patchStages{}, err
 	}
 	running, err := restoreReferences(from, to)
 	if err != nil {
-		return nil, err
+		return patchStages{}, err
 	}
-	complete := restoreOmissions(from.Pod, source, running)
-	patches := []patchFile{
-		{operations: diffDocuments(source, complete)},
-		{operations: diffDocuments(complete, running), isOmissions: true},
-	}
-	return slices.DeleteFunc(patches, func(p patchFile) bool { return len(p.operations) == 0 }), nil
+	return patchStages{source: source, complete: restoreOmissions(from.Pod, source, running), running: running}, nil
 }
 
-// diffDocuments returns the operations that turn one document into another. A test precedes each change, so that a later
-// edit of the base causes an error instead of being silently overridden for this node.
-func diffDocuments(from, to map[string]any) []operation {
-	var p patchBuilder
-	p.diffValues("", from, to)
-	return p.operations
+// jsonPatches returns the JSON patches between the stages. A test precedes each change, so that a later edit of the base
+// causes an error instead of being silently overridden for this node. isAppended may be nil; see patchBuilder.
+func (s patchStages) jsonPatches(isAppended func(field string, item any) bool) []patchFile {
+	changes := patchBuilder{isAppended: isAppended}
+	changes.diffValues("", s.source, s.complete)
+	omissions := patchBuilder{isAppended: isAppended}
+	omissions.diffValues("", s.complete, s.running)
+	patches := []patchFile{{operations: changes.operations}, {operations: omissions.operations, isOmissions: true}}
+	return slices.DeleteFunc(patches, func(p patchFile) bool { return len(p.operations) == 0 })
 }
 
 // decodePod decodes a Pod and ensures that it has an annotations map. During rendering kustomize records each object's
@@ -76,7 +76,23 @@ func decodeFields(data []byte) (fields map[string]any, err error) {
 }
 
 // patchBuilder accumulates patch operations. Each operation applies to the result of the previous ones.
-type patchBuilder struct{ operations []operation }
+type patchBuilder struct {
+	operations []operation
+	// isAppended reports whether a list item comes from another patch rather than from the Pod's own file. Such items at
+	// the end of a list are addressed from that end, so that the Pod's file can gain and lose items. kustomize accepts
+	// negative indexes (gopkg.in/evanphx/json-patch.v4, SupportNegativeIndices).
+	isAppended func(field string, item any) bool
+}
+
+// findAppended returns the index from which all items of a list are appended ones.
+func (p *patchBuilder) findAppended(path string, list []any) int {
+	field := path[strings.LastIndexByte(path, '/')+1:]
+	start := len(list)
+	for p.isAppended != nil && start > 0 && p.isAppended(field, list[start-1]) {
+		start--
+	}
+	return start
+}
 
 // isLastAdded reports whether the most recent operation added the value at path.
 func (p *patchBuilder) isLastAdded(path string) bool {
@@ -136,9 +152,14 @@ func (p *patchBuilder) diffMaps(path string, a, b map[string]any) {
 // diffLists adds the operations that turn a into b with as few item changes as possible. A test precedes each change.
 func (p *patchBuilder) diffLists(path string, a, b []any) {
 	common := computeLCSLengths(a, b)
+	firstAppended := p.findAppended(path, a)
 	// i indexes a and j indexes b. After the operations so far, the patched list is b[:j] followed by a[i:].
 	for i, j := 0, 0; i < len(a) || j < len(b); {
 		itemPath := fmt.Sprintf("%s/%d", path, j)
+		isFromEnd := i >= firstAppended && firstAppended < len(a)
+		if isFromEnd {
+			itemPath = fmt.Sprintf("%s/%d", path, i-len(a))
+		}
 		hasBoth := i < len(a) && j < len(b)
 		switch {
 		case hasBoth && reflect.DeepEqual(a[i], b[j]):
@@ -157,6 +178,9 @@ func (p *patchBuilder) diffLists(path string, a, b []any) {
 			j++
 		case j < len(b) && (i == len(a) || common[i][j+1] >= common[i+1][j]):
 			switch previousPath := fmt.Sprintf("%s/%d", path, j-1); {
+			case isFromEnd:
+				// The index counts the new item too, so -1 appends it.
+				itemPath = fmt.Sprintf("%s/%d", path, i-len(a)-1)
 			case p.isLastAdded(previousPath):
 			case i < len(a):
 				p.testNeighbor(itemPath, a[i])

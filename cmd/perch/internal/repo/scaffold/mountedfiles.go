@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -123,17 +122,17 @@ const filesDir = "components/files"
 
 // AddFiles adds a component that turns the mounted files into ConfigMaps and patches their Pods to use them. The component
 // is not enabled, because that would restart the Pods. AddFiles returns an error if the component would fail to render.
-func (r *Repository) AddFiles(ctx context.Context, node nodeselect.Node, mounted []MountedFile) error {
+func (r *Repository) AddFiles(ctx context.Context, mounted []MountedFile) error {
 	pods := map[string][]MountedFile{}
 	var generated []any
 	for _, f := range mounted {
-		if f.SecretReason != "" || slices.Contains(r.OverlayOnlyPods, f.Pod) {
+		if f.SecretReason != "" {
 			continue
 		}
 		name := f.configMapName()
 		var sources []string
 		for _, file := range slices.Sorted(maps.Keys(f.files)) {
-			r.files[path.Join(filesDir, name, file)] = f.files[file]
+			r.tree.files[path.Join(filesDir, name, file)] = escapeFile(r.tree, f.files[file])
 			sources = append(sources, path.Join(name, file))
 		}
 		generated = append(generated, map[string]any{"name": name, "namespace": f.manifest.Namespace, "files": sources})
@@ -149,7 +148,7 @@ func (r *Repository) AddFiles(ctx context.Context, node nodeselect.Node, mounted
 		if err != nil {
 			return err
 		}
-		r.files[path.Join(filesDir, file)] = text
+		r.tree.files[path.Join(filesDir, file)] = text
 		target := map[string]any{"kind": "Pod", "namespace": m.Namespace, "name": regexp.QuoteMeta(m.Name)}
 		patches = append(patches, map[string]any{"path": file, "target": target})
 	}
@@ -162,9 +161,9 @@ func (r *Repository) AddFiles(ctx context.Context, node nodeselect.Node, mounted
 	if err != nil {
 		return err
 	}
-	r.files[path.Join(filesDir, kustomizationFile)] = append([]byte(filesHeader), text...)
-	withComponent := layeredFS{r.tree, map[string][]byte{baseFile: append(slices.Clone(r.files[baseFile]), filesComponentEntry+"\n"...)}}
-	if _, err := render.Overlays(ctx, withComponent, []string{r.Overlay}, node.Name); err != nil {
+	r.tree.files[path.Join(filesDir, kustomizationFile)] = append([]byte(filesHeader), text...)
+	withComponent := layeredFS{lower: r.tree, files: map[string][]byte{baseFile: append(slices.Clone(r.tree.files[baseFile]), filesComponentEntry+"\n"...)}}
+	if _, err := renderOverlays(ctx, withComponent, []string{r.Overlay}, r.Node); err != nil {
 		return fmt.Errorf("convert mounted files to ConfigMaps: %w", err)
 	}
 	return nil
@@ -222,7 +221,7 @@ func newSubPathMounts(c corev1.Container, files []MountedFile) (mounts []any) {
 func FindConflictingFiles(tree fs.FS, mounted []MountedFile) (conflicts []MountedFile) {
 	for _, f := range mounted {
 		for name, data := range f.files {
-			if existing, err := fs.ReadFile(tree, path.Join(filesDir, f.configMapName(), name)); err == nil && !bytes.Equal(existing, data) {
+			if existing, err := fs.ReadFile(tree, path.Join(filesDir, f.configMapName(), name)); err == nil && !bytes.Equal(existing, escapeFile(tree, data)) {
 				conflicts = append(conflicts, f)
 				break
 			}

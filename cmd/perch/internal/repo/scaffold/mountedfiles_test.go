@@ -54,9 +54,9 @@ func TestFilesThatPodsMountBecomeConfigMaps(t *testing.T) {
 	if want := []string{"haproxy.cfg ", "errors ", "peers.conf peers.conf: contains a password in a configuration"}; !slices.Equal(names, want) {
 		t.Fatalf("found %q", names)
 	}
-	r, err := New(t.Context(), node, manifests)
+	r, err := importOne(t.Context(), nil, node.Name, manifests)
 	if err == nil {
-		err = r.AddFiles(t.Context(), node, mounted)
+		err = r.AddFiles(t.Context(), mounted)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -5,15 +5,14 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/kustomize/api/konfig"
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -22,7 +21,8 @@ import (
 type overlay struct {
 	repository    *Repository
 	directory     string
-	node          string
+	node          nodeselect.Node
+	siblings      []string // siblings lists other overlays of the node that are rendered together with this one.
 	kustomization *yamlFile
 	resources     []*kyaml.Node
 	patches       []patchEntry
@@ -45,16 +45,9 @@ func (e patchEntry) isUserWritten() bool { return e.pod == "" }
 func (e patchEntry) isGeneratedFile() bool { return e.file != "" }
 
 func openOverlay(r *Repository, node string) (*overlay, error) {
-	o := &overlay{repository: r, directory: path.Join(overlaysDir, node), node: node}
-	name := kustomizationFile
-	for _, candidate := range konfig.RecognizedKustomizationFileNames() {
-		if r.hasFile(path.Join(o.directory, candidate)) {
-			name = candidate
-			break
-		}
-	}
+	o := &overlay{repository: r, directory: ownOverlay(node), node: r.findNode(node)}
 	var err error
-	if o.kustomization, err = readYAMLFile(r.tree, path.Join(o.directory, name)); err != nil {
+	if o.kustomization, err = readYAMLFile(r.tree, findKustomization(r.tree, o.directory)); err != nil {
 		return nil, err
 	}
 	o.resources = listItems(o.kustomization.root, "resources")
@@ -62,6 +55,20 @@ func openOverlay(r *Repository, node string) (*overlay, error) {
 		o.patches = append(o.patches, o.parseEntry(item))
 	}
 	return o, nil
+}
+
+// in returns a copy of the overlay that reads from and writes to another repository.
+func (o *overlay) in(r *Repository) *overlay {
+	moved := *o
+	moved.repository = r
+	moved.resources = slices.Clone(o.resources)
+	moved.patches = slices.Clone(o.patches)
+	return &moved
+}
+
+// userPatches returns the entries other than generated patch files.
+func (o *overlay) userPatches() []patchEntry {
+	return slices.DeleteFunc(slices.Clone(o.patches), patchEntry.isGeneratedFile)
 }
 
 // removalPatchPattern matches the inline patch that init generates to remove a Pod. The first release put the namespace in
@@ -147,7 +154,7 @@ func (o *overlay) splitPatches(m render.Manifest) (generated, others []patchEntr
 // renderUnpatched renders the overlay without its generated patch files. If the Pods are invalid without them, for example
 // because a user patch mounts a volume that one of them adds, the files are treated as user-written from then on.
 func (o *overlay) renderUnpatched(ctx context.Context) (render.Manifests, error) {
-	set, err := o.render(ctx, slices.DeleteFunc(slices.Clone(o.patches), patchEntry.isGeneratedFile))
+	set, err := o.render(ctx, o.userPatches())
 	if err == nil || !slices.ContainsFunc(o.patches, patchEntry.isGeneratedFile) {
 		return set, err
 	}
@@ -164,8 +171,16 @@ func (o *overlay) render(ctx context.Context, patches []patchEntry) (render.Mani
 	if err != nil {
 		return nil, err
 	}
-	tree := layeredFS{o.repository.tree, map[string][]byte{o.kustomization.name: data}}
-	return render.Overlays(ctx, tree, []string{o.directory}, o.node)
+	tree := layeredFS{lower: o.repository.tree, files: map[string][]byte{o.kustomization.name: data}}
+	if o.isEmpty() {
+		return renderOverlays(ctx, tree, o.siblings, o.node)
+	}
+	return renderOverlays(ctx, tree, append([]string{o.directory}, o.siblings...), o.node)
+}
+
+// isEmpty reports whether the overlay has no source of Pods, which is an error when it is rendered.
+func (o *overlay) isEmpty() bool {
+	return len(o.resources) == 0 && findKey(o.kustomization.root, "components") < 0 && findKey(o.kustomization.root, "bases") < 0
 }
 
 func (o *overlay) encode(patches []patchEntry) ([]byte, error) {
@@ -177,38 +192,18 @@ func (o *overlay) encode(patches []patchEntry) ([]byte, error) {
 	return o.kustomization.encode(withListItems(root, "patches", items))
 }
 
-// adopt updates the overlay so that it renders pods. unpatched must be the result of renderUnpatched.
-func (o *overlay) adopt(unpatched, pods render.Manifests) error {
-	for _, m := range pods {
-		var err error
-		if from := unpatched.Of(m.File); from != nil {
-			err = o.patchPod(*from, m)
-		} else {
-			err = o.addPod(m)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (o *overlay) addPod(m render.Manifest) error {
 	if err := checkCopyable(m); err != nil {
 		return err
 	}
 	name := o.chooseFileName(m, ".yaml")
-	o.repository.putFile(path.Join(o.directory, name), m.Content())
+	o.repository.putFile(path.Join(o.directory, name), escapeFile(o.repository.tree, m.Content()))
 	o.resources = append(o.resources, newStringNode(name))
 	return nil
 }
 
-// patchPod regenerates the patches of a Pod so that they transform the manifest from into the manifest to.
-func (o *overlay) patchPod(from, to render.Manifest) error {
-	patches, err := generatePatches(from, to)
-	if err != nil {
-		return err
-	}
+// setPatches replaces the generated patches of a Pod.
+func (o *overlay) setPatches(to render.Manifest, patches []patchFile) error {
 	old, others := o.splitPatches(to)
 	for _, entry := range old {
 		o.repository.removeFile(entry.file)
@@ -263,36 +258,6 @@ func formatTarget(namespace, name string) string {
 	return fmt.Sprintf("{kind: Pod, namespace: %s, name: %s}", quoteYAML(namespace), quoteYAML(regexp.QuoteMeta(name)))
 }
 
-// updateValues writes the values that differ between previous and current to the values file, and reports whether the file
-// changed.
-func (o *overlay) updateValues(previous, current map[string]string) (bool, error) {
-	name := path.Join(o.directory, valuesFile)
-	if maps.Equal(previous, current) || !o.repository.hasFile(name) {
-		return false, nil
-	}
-	file, err := readYAMLFile(o.repository.tree, name)
-	if err != nil {
-		return false, err
-	}
-	if name := findValue(findValue(file.root, "metadata"), "name"); name == nil || name.Value != valuesName {
-		return false, nil
-	}
-	changed := false
-	for key, value := range current {
-		node := findValue(findValue(file.root, "data"), key)
-		if node != nil && value != placeholder && value != previous[key] {
-			setString(node, value)
-			changed = true
-		}
-	}
-	data, err := file.encode(file.root)
-	if err != nil {
-		return false, err
-	}
-	o.repository.putFile(name, data)
-	return changed, nil
-}
-
 // postPatchFields are the kustomization fields that kustomize applies after patches (api/internal/target,
 // configureBuiltinTransformers).
 var postPatchFields = []string{
@@ -307,7 +272,7 @@ func (o *overlay) save(ctx context.Context, pods render.Manifests) error {
 		return err
 	}
 	o.repository.putFile(o.kustomization.name, data)
-	set, err := render.Overlays(ctx, o.repository.tree, []string{o.directory}, o.node)
+	set, err := o.render(ctx, o.patches)
 	for _, m := range pods {
 		got := set.Of(m.File)
 		isReproduced := got != nil && got.Digest == m.Digest
@@ -327,11 +292,19 @@ func (o *overlay) save(ctx context.Context, pods render.Manifests) error {
 	return err
 }
 
-// countChanges returns the number of operations in the generated patches, excluding tests.
+// countChanges returns the number of changes in the generated patches.
 func (o *overlay) countChanges() int {
 	count := 0
 	for _, entry := range o.patches {
-		count += len(entry.patch.changes())
+		count += entry.patch.countChanges()
 	}
 	return count
+}
+
+// formatList formats a list field of a kustomization as YAML.
+func formatList(field string, items []string) string {
+	if len(items) == 0 {
+		return field + ": []\n"
+	}
+	return field + ":\n- " + strings.Join(items, "\n- ") + "\n"
 }

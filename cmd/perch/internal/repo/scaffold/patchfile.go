@@ -22,6 +22,9 @@ const (
 	omissionsHeader = `# This patch removes the items that were missing on this node when perch init --into read its manifests.
 # To restore them, delete this file and its entry in the kustomization. This restarts the Pod.
 `
+	mergePatchHeader = `# This patch holds the node's differences from the base. List items that have only a name or path keep the node's order.
+# perch init --into regenerates this file unless you edit it.
+`
 	checksumPrefix = "# checksum: "
 )
 
@@ -44,18 +47,24 @@ const (
 `
 )
 
-// patchFile is a JSON patch that init generates.
+// patchFile is a patch that init generates: a strategic merge patch if merge is set, and otherwise a JSON patch.
 type patchFile struct {
 	isOmissions bool // The patch only removes items that are in the repository but missing on the node.
 	operations  []operation
+	merge       map[string]any
 }
 
 func (p patchFile) encode() ([]byte, error) {
-	body, err := yaml.Marshal(p.operations)
+	header := patchHeader
+	var content any = p.operations
+	if p.merge != nil {
+		header = mergePatchHeader
+		content = p.merge
+	}
+	body, err := yaml.Marshal(content)
 	if err != nil {
 		return nil, err
 	}
-	header := patchHeader
 	if p.isOmissions {
 		header = omissionsHeader
 	}
@@ -67,10 +76,17 @@ func (p patchFile) changes() []operation {
 	return slices.DeleteFunc(slices.Clone(p.operations), func(o operation) bool { return o.Op == "test" })
 }
 
+// countChanges returns the size of the patch: the number of its changes, or of its values for a strategic merge patch.
+func (p patchFile) countChanges() int { return len(p.changes()) + countValues(p.merge) }
+
 // checksum returns a short hash of the changes. It excludes tests and paths, because users must update those after editing
 // the base.
 func (p patchFile) checksum() string {
 	hash := sha256.New()
+	if p.merge != nil {
+		value, _ := json.Marshal(p.merge) //nolint:errchkjson // The patch was decoded from JSON.
+		hash.Write(value)
+	}
 	for _, change := range p.changes() {
 		value, _ := json.Marshal(change.Value) //nolint:errchkjson // The value was decoded from JSON.
 		fmt.Fprintf(hash, "%s %s\n", change.Op, value)
@@ -83,7 +99,9 @@ func parseGeneratedPatch(data []byte) (patchFile, bool) {
 	text := upgradeHeader(normalizeText(data))
 	var p patchFile
 	if err := yaml.UnmarshalStrict([]byte(text), &p.operations); err != nil {
-		return p, false
+		if p.merge, err = decodeFields([]byte(text)); err != nil {
+			return p, false
+		}
 	}
 	p.isOmissions = strings.HasPrefix(text, omissionsHeader)
 	if encoded, err := p.encode(); err == nil && text == string(encoded) {

@@ -8,10 +8,17 @@ import (
 	"testing"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/render"
 )
 
 // Whatever the Pods of a further node are, its overlay renders exactly those.
 func TestAnyOtherNodeCanBeAdded(t *testing.T) {
+	t.Run("with node variables", func(t *testing.T) { testAddingRandomNodes(t, grow) })
+	t.Run("in the legacy layout", func(t *testing.T) { testAddingRandomNodes(t, growLegacy) })
+}
+
+func testAddingRandomNodes(t *testing.T, grow func(*testing.T, string, string, render.Manifests) Repository) {
 	random := rand.New(rand.NewPCG(1, 2))
 	folder := filepath.Join(t.TempDir(), "fleet")
 	grow(t, folder, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37-ipv6/cp-1", "cp-1"))

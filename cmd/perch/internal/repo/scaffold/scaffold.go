@@ -1,12 +1,13 @@
-// Package scaffold generates a fleet repository from a node's manifests, such that adopting them restarts no Pod.
+// Package scaffold generates a fleet repository from the manifests of nodes, such that adopting them restarts no Pod.
 //
-// Everything that nodes share goes into the base, with the placeholder PER-NODE for node-specific values: the node's name,
-// its address, and values that contain either. Each node has an overlay with its values (values.yaml), which
-// components/node-values substitutes into the Pods of the base. Any other difference from the base becomes a patch in the
-// overlay. A Pod that cannot be split this way is copied into the overlay whole.
+// The base holds one manifest per Pod, with references to node variables in place of the node's name and addresses. Each
+// node has an entry in the fleet file. A string or flag that differs between nodes becomes a variable too, so that any
+// later edit of the base reaches every node. A node gets an overlay only for differences that no variable can express,
+// such as a volume or a whole Pod.
 //
-// Values are not replaced with $(HOST_IP) from the downward API. That would let all nodes share one file, but it changes
-// the Pod, so the kubelet would restart it. The generated README explains how to make that change later.
+// Values are not replaced with $(HOST_IP) from the downward API, because that changes the Pod and restarts it.
+//
+// The files named legacy_*.go maintain the layout that perch init generated before node variables, and convert it.
 //
 // Nothing is written until the result has been rendered and compared; see Repository.Write.
 package scaffold
@@ -14,14 +15,9 @@ package scaffold
 import (
 	"context"
 	_ "embed"
-	"errors"
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
-	"strings"
-
-	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -30,11 +26,9 @@ import (
 // These constants define the layout of a generated repository.
 const (
 	baseDir           = "base"
-	componentFile     = "components/node-values/kustomization.yaml"
 	overlaysDir       = "overlays"
 	readmeFile        = "README.md"
 	kustomizationFile = "kustomization.yaml"
-	valuesFile        = "values.yaml"
 	baseFile          = baseDir + "/" + kustomizationFile
 	kustomizeHeader   = "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\n"
 )
@@ -42,15 +36,27 @@ const (
 //go:embed readme.md
 var readme string
 
-// Repository is an in-memory fleet repository, or a set of pending changes to an existing one.
+// Node is a node to import. The embedded node has the labels and variables of its agent configuration.
+type Node struct {
+	nodeselect.Node
+	// Selector holds the labels that a new entry in the fleet file's overlays requires.
+	Selector map[string]string
+	// Manifests holds the Pods that the node runs.
+	Manifests render.Manifests
+}
+
+// Repository is an in-memory fleet repository, or a set of pending changes to an existing one. Its exported fields
+// describe one imported node.
 type Repository struct {
-	// Overlay is the path of the node's overlay directory.
+	// Node is the node, with the labels that the fleet file has for it.
+	Node nodeselect.Node
+	// Overlay is the directory that renders the node's Pods: the base or the node's own overlay.
 	Overlay string
-	// Values holds the node-specific values.
+	// Values holds the node's variables, or its values in the legacy layout.
 	Values map[string]string
-	// PatchedPods lists the Pods that differ from the base in more than the node-specific values.
+	// PatchedPods lists the Pods that differ from the base in more than the node's variables.
 	PatchedPods []string
-	// OverlayOnlyPods lists the Pods that are defined only in the overlay.
+	// OverlayOnlyPods lists the Pods that are defined only in the node's own overlay.
 	OverlayOnlyPods []string
 	// AbsentPods lists the Pods of the base that the node does not run.
 	AbsentPods []string
@@ -60,183 +66,93 @@ type Repository struct {
 	PendingPods []string
 	// IsUpdate is true if the repository already contained the node.
 	IsUpdate bool
-	// BaseUpgraded is true if the node's upgrade was applied to the base. Nodes that are not upgraded yet have patches.
+	// BaseUpgraded is true if the node's upgrade was applied to the base.
 	BaseUpgraded bool
+	// NewVariables lists the variables that the import added to shared manifests.
+	NewVariables []string
+	// HasUnlistedNodes is true if nodes without an entry in the fleet file may need the new variables.
+	HasUnlistedNodes bool
 
 	Omissions
 	// OmissionPatches lists the patch files that remove the omitted items for this node.
 	OmissionPatches []string
+	// ReplacingVariables lists the node's variables that replace a value of the repository, which their comments record.
+	ReplacingVariables []string
 
-	files        map[string][]byte // files holds the contents to write, by path.
-	removedFiles []string
-	tree         layeredFS // tree is the existing repository with files layered on top.
+	tree     layeredFS // tree is the existing repository with the pending changes layered on top.
+	newPaths []string  // newPaths lists the files and directories that must not exist before Write.
+}
+
+// Import adds nodes to the repository in existing, or updates those that are already there. If existing is nil, it
+// generates a new repository. The Pods of other nodes do not change. Import returns one result per node; each has the
+// changes for all nodes, so only one of them must be written.
+func Import(ctx context.Context, existing fs.FS, nodes []Node) ([]Repository, error) {
+	var results []Repository
+	for _, node := range nodes {
+		r, err := importNode(ctx, existing, node)
+		if err != nil && len(nodes) > 1 {
+			err = fmt.Errorf("node %s: %w", node.Name, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(results) > 0 {
+			r.stackOn(results[len(results)-1])
+		}
+		results = append(results, r)
+		existing = r.tree
+	}
+	for i := range results {
+		last := results[len(results)-1]
+		results[i].tree = last.tree
+		results[i].newPaths = last.newPaths
+		if err := results[i].describe(nodes[i].Manifests); err != nil {
+			return nil, err
+		}
+	}
+	return results, nil
+}
+
+func importNode(ctx context.Context, existing fs.FS, node Node) (Repository, error) {
+	r := newRepository(existing, node.Node)
+	if existing == nil {
+		if err := r.generate(node); err != nil {
+			return r, err
+		}
+	} else if err := CheckGenerated(existing); err != nil {
+		return r, err
+	}
+	if IsLegacy(r.tree) {
+		return addToLegacy(ctx, existing, node)
+	}
+	err := newImporter(&r, node).run(ctx)
+	return r, err
+}
+
+// CheckGenerated returns an error unless nodes can be imported into tree. It must have a layout that perch init
+// generates, or at least use node variables.
+func CheckGenerated(tree fs.FS) error {
+	if _, err := fs.Stat(tree, nodeselect.File); err != nil {
+		return fmt.Errorf("not a repository created by perch init: %w", err)
+	}
+	if IsLegacy(tree) {
+		if _, err := fs.Stat(tree, baseFile); err != nil {
+			return fmt.Errorf("not a repository created by perch init: %w", err)
+		}
+		return nil
+	}
+	fleet, err := readFleet(tree)
+	if err != nil {
+		return fmt.Errorf("not a repository created by perch init, or its fleet file is invalid: %w", err)
+	}
+	if fleet.Nodes == nil {
+		return fmt.Errorf("not a repository created by perch init: the fleet file (%s) has no nodes field", nodeselect.File)
+	}
+	return nil
 }
 
 // Tree returns the repository's files, including the pending ones.
 func (r Repository) Tree() fs.FS { return r.tree }
 
-// New generates a repository from the manifests of one node.
-func New(ctx context.Context, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
-	files, all, err := newBase(node, manifests)
-	if err != nil {
-		return Repository{}, err
-	}
-	files[readmeFile] = []byte(readme)
-	if files[nodeselect.File], err = addFleetEntry([]byte(emptyFleetFile), path.Join(overlaysDir, node.Name), node); err != nil {
-		return Repository{}, err
-	}
-	return buildRepository(ctx, nil, files, node, all)
-}
-
-// newBase generates the base and the node-values component from a node's Pods. It returns the files and all Pods, with the
-// Pods that cannot be in the base last.
-func newBase(node nodeselect.Node, manifests render.Manifests) (files map[string][]byte, all render.Manifests, err error) {
-	for _, m := range manifests {
-		if err := checkCopyable(m); err != nil {
-			return nil, nil, err
-		}
-	}
-	shared, overlayOnly, slots, err := partitionPods(node, manifests)
-	if err != nil {
-		return nil, nil, err
-	}
-	files = map[string][]byte{}
-	var names []string
-	for _, m := range shared {
-		names = append(names, m.File)
-		if files[path.Join(baseDir, m.File)], err = insertPlaceholders(m, slots); err != nil {
-			return nil, nil, err
-		}
-	}
-	files[baseFile] = []byte(kustomizeHeader + formatList("resources", names))
-	files[componentFile] = generateComponent(slots)
-	return files, append(shared, overlayOnly...), nil
-}
-
-// Add adds a node's overlay and fleet file entry to a repository generated by New, or updates the overlay if the node is
-// already there. The manifests of other nodes do not change. The new entry selects node.Labels. agentLabels holds all of
-// the node's labels, which determine the other overlays that apply to it.
-func Add(ctx context.Context, existing fs.FS, node nodeselect.Node, agentLabels map[string]string, manifests render.Manifests) (Repository, error) {
-	if err := CheckGenerated(existing); err != nil {
-		return Repository{}, err
-	}
-	overlay := path.Join(overlaysDir, node.Name)
-	data, err := fs.ReadFile(existing, nodeselect.File)
-	if err != nil {
-		return Repository{}, err
-	}
-	fleet, err := nodeselect.Parse(data)
-	if err != nil {
-		return Repository{}, err
-	}
-	agentNode := nodeselect.Node{Name: node.Name, Labels: agentLabels}
-	isListed := slices.ContainsFunc(fleet.Overlays, func(o nodeselect.Overlay) bool { return o.Path == overlay })
-	switch _, err := fs.Stat(existing, overlay); {
-	case err == nil && isListed:
-		return updateNode(ctx, existing, fleet, agentNode, manifests)
-	case err == nil:
-		return Repository{}, fmt.Errorf("%s already exists but is not listed in the fleet file (%s); "+
-			"add an entry to keep it, or move it elsewhere", overlay, nodeselect.File)
-	case isListed:
-		return Repository{}, fmt.Errorf("the fleet file (%s) already lists %s; remove that entry to add the node again", nodeselect.File, overlay)
-	}
-	fleetFile, err := addFleetEntry(data, overlay, node)
-	if err != nil {
-		return Repository{}, err
-	}
-	remaining, podsToStart, err := subtractOtherOverlays(ctx, existing, fleet, agentNode, manifests)
-	if err != nil {
-		return Repository{}, err
-	}
-	r, err := buildRepository(ctx, existing, map[string][]byte{nodeselect.File: fleetFile}, node, remaining)
-	r.PodsToStart = podsToStart
-	return r, err
-}
-
-// subtractOtherOverlays renders the overlays that already apply to the node, such as one for all nodes. It returns the
-// manifests that those overlays do not provide, and the names of their Pods that the node does not run yet.
-func subtractOtherOverlays(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nodeselect.Node, manifests render.Manifests) (remaining render.Manifests, podsToStart []string, err error) {
-	overlays, err := fleet.Select(node)
-	_, isNoMatch := errors.AsType[*nodeselect.NoMatchError](err)
-	if isNoMatch || (err == nil && len(overlays) == 0) {
-		return manifests, nil, nil
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	provided, err := render.Overlays(ctx, existing, overlays, node.Name)
-	if err != nil {
-		return nil, nil, fmt.Errorf("render the overlays that the fleet file (%s) already assigns to this node: %w", nodeselect.File, err)
-	}
-	for _, m := range manifests {
-		switch other := provided.Of(m.File); {
-		case other == nil:
-			remaining = append(remaining, m)
-		case other.Digest != m.Digest:
-			return nil, nil, fmt.Errorf("%s already defines Pod %s for this node, but it differs from the running Pod; "+
-				"make them identical, or restrict the overlay to other nodes in the fleet file (%s)", other.Overlay, m, nodeselect.File)
-		}
-	}
-	if len(remaining) == 0 {
-		return nil, nil, fmt.Errorf("nothing to add: the fleet file (%s) already assigns all of this node's Pods through %s",
-			nodeselect.File, strings.Join(overlays, ", "))
-	}
-	for _, m := range provided {
-		if manifests.Of(m.File) == nil && !isStandIn(m) {
-			podsToStart = append(podsToStart, m.String())
-		}
-	}
-	return remaining, podsToStart, nil
-}
-
-// CheckGenerated returns an error unless tree has the layout of a repository generated by New.
-func CheckGenerated(tree fs.FS) error {
-	for _, file := range []string{nodeselect.File, baseFile, componentFile} {
-		if _, err := fs.Stat(tree, file); err != nil {
-			return fmt.Errorf("not a repository created by perch init: %w", err)
-		}
-	}
-	return nil
-}
-
-// buildRepository layers files over the existing tree and adds the node's overlay.
-func buildRepository(ctx context.Context, existing fs.FS, files map[string][]byte, node nodeselect.Node, manifests render.Manifests) (Repository, error) {
-	r := newRepository(existing, files, node.Name)
-	if err := r.createOverlay(ctx, node.Name, manifests); err != nil {
-		return r, err
-	}
-	err := r.describeOverlay(node.Name, manifests)
-	return r, err
-}
-
-// describeOverlay records in r how the node's completed overlay differs from the base.
-func (r *Repository) describeOverlay(node string, running render.Manifests) error {
-	o, err := openOverlay(r, node)
-	if err != nil {
-		return err
-	}
-	for _, entry := range o.patches {
-		switch {
-		case entry.isRemoval:
-			addOnce(&r.AbsentPods, entry.pod)
-		case entry.isGeneratedFile():
-			addOnce(&r.PatchedPods, entry.pod)
-		}
-		if entry.patch.isOmissions {
-			r.OmissionPatches = append(r.OmissionPatches, entry.file)
-		}
-	}
-	for _, m := range running {
-		for _, resource := range o.resources {
-			document, err := readYAMLFile(r.tree, path.Join(r.Overlay, resource.Value))
-			if err != nil {
-				continue // The resource is a directory, such as the base.
-			}
-			pod := kyaml.NewRNode(document.root)
-			if isPod(pod) && pod.GetName() == m.Name && pod.GetNamespace() == m.Namespace {
-				addOnce(&r.OverlayOnlyPods, m.String())
-			}
-		}
-	}
-	return nil
-}
+// ownOverlay returns the path of the overlay that init maintains for a node.
+func ownOverlay(node string) string { return path.Join(overlaysDir, node) }

@@ -82,6 +82,8 @@ func (r *ScanResult) skip(file, reason string) {
 	r.SkippedFiles = append(r.SkippedFiles, SkippedFile{File: file, Reason: reason})
 }
 
+const notRegularReason = "not a regular file, so perch cannot manage it; replace it with a regular file, and run init again"
+
 // explainUnadoptable returns the reason why perch cannot adopt the manifest of a running Pod, or "" if it can.
 func explainUnadoptable(dir string, m render.Manifest) string {
 	if name := render.FileName(m.Namespace, m.Name); name != m.File {
@@ -94,7 +96,7 @@ func explainUnadoptable(dir string, m render.Manifest) string {
 			"to import it, %srename the file (which restarts the Pod), then run init again", m, name, namespaceHint)
 	}
 	if info, err := os.Lstat(filepath.Join(dir, m.File)); err != nil || !info.Mode().IsRegular() {
-		return "not a regular file, so perch cannot manage it; replace it with a regular file, and run init again"
+		return notRegularReason
 	}
 	return ""
 }

@@ -21,17 +21,10 @@ import (
 // repository has many readers and its history is permanent. The error never includes the values.
 func CheckSecrets(dir string, manifests render.Manifests, allowed []string) error {
 	var problems []error
-	unused := slices.Clone(allowed)
 	for _, m := range manifests {
 		var doc any
 		if err := yaml.Unmarshal(m.Content(), &doc); err != nil {
 			return err
-		}
-		// Earlier releases also rejected secret metadata, so --allow-secrets must still accept those fields.
-		legacy := secretScanner{includesMetadata: true}
-		legacy.scanValue("", "", doc)
-		for _, p := range legacy.problems {
-			unused = slices.DeleteFunc(unused, func(field string) bool { return field == m.File+":"+p.Field })
 		}
 		s := secretScanner{}
 		s.scanValue("", "", doc)
@@ -45,13 +38,34 @@ func CheckSecrets(dir string, manifests render.Manifests, allowed []string) erro
 				p.StringWithFile(filepath.Join(dir, m.File)), location))
 		}
 	}
-	for _, location := range unused {
-		problems = append(problems, fmt.Errorf("--allow-secrets=%s: no suspected secret at this location", location))
+	suspected := FindSecretLocations(manifests)
+	for _, location := range allowed {
+		if !slices.Contains(suspected, location) {
+			problems = append(problems, fmt.Errorf("--allow-secrets=%s: no suspected secret at this location", location))
+		}
 	}
 	if err := errors.Join(problems...); err != nil {
 		return fmt.Errorf("%w\nnothing was written; move the secrets to files on the node, mount them with hostPath (which restarts the Pod), and run init again", err)
 	}
 	return nil
+}
+
+// FindSecretLocations returns each FILE:FIELD that CheckSecrets accepts as allowed. This includes secret metadata, which
+// earlier releases also rejected.
+func FindSecretLocations(manifests render.Manifests) []string {
+	var locations []string
+	for _, m := range manifests {
+		var doc any
+		if err := yaml.Unmarshal(m.Content(), &doc); err != nil {
+			continue // CheckSecrets reports the error.
+		}
+		s := secretScanner{includesMetadata: true}
+		s.scanValue("", "", doc)
+		for _, p := range s.problems {
+			locations = append(locations, m.File+":"+p.Field)
+		}
+	}
+	return locations
 }
 
 // secretScanner finds suspected secrets in a decoded document.

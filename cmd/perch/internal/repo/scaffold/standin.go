@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
 )
@@ -63,8 +64,9 @@ func NewStandIn(ctx context.Context, tree fs.FS, pod *corev1.Pod, volumesDir str
 		Selector:   selector.String(),
 		ConfigMaps: []string{},
 		Missing:    []string{},
-		repository: Repository{Overlay: overlay, files: map[string][]byte{}},
+		repository: newRepository(tree, nodeselect.Node{}),
 	}
+	s.repository.newPaths = []string{overlay}
 	if _, err := fs.Stat(tree, s.Overlay); err == nil {
 		return StandIn{}, fmt.Errorf("%s already exists in the repository; remove it to regenerate the stand-in", s.Overlay)
 	}
@@ -102,18 +104,18 @@ func NewStandIn(ctx context.Context, tree fs.FS, pod *corev1.Pod, volumesDir str
 	}
 	s.addFile(kustomizationFile, append([]byte(kustomizeHeader), text...))
 	if len(s.Missing) == 0 {
-		_, err = render.Overlays(ctx, layeredFS{tree, s.repository.files}, []string{s.Overlay}, "node")
+		_, err = render.Overlays(ctx, s.repository.tree, []string{s.Overlay}, placeholderNodeName)
 	}
 	return s, err
 }
 
 func (s StandIn) addFile(file string, data []byte) {
-	s.repository.files[path.Join(s.Overlay, file)] = data
+	s.repository.putFile(path.Join(s.Overlay, file), escapeFile(s.repository.tree, data))
 }
 
 // CheckSecrets runs the package-level CheckSecrets on the stand-in's Pod.
 func (s StandIn) CheckSecrets(allowed []string) error {
-	manifest, err := render.Parse(podFile, s.repository.files[path.Join(s.Overlay, podFile)])
+	manifest, err := render.Parse(podFile, s.repository.tree.files[path.Join(s.Overlay, podFile)])
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 
@@ -26,12 +27,13 @@ func (r Repository) Write(dir string) (err error) {
 			err = errors.Join(err, undoStep())
 		}
 	}()
-	for _, path := range r.newPaths() {
-		if _, err := os.Lstat(filepath.Join(dir, path)); err == nil {
-			return fmt.Errorf("%s was created by another process", filepath.Join(dir, path))
+	for _, name := range r.newPaths {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			return fmt.Errorf("%s was created by another process", filepath.Join(dir, name))
 		}
 	}
-	for _, name := range append(slices.Sorted(maps.Keys(r.files)), r.removedFiles...) {
+	removed := slices.Sorted(maps.Keys(r.tree.removed))
+	for _, name := range append(slices.Sorted(maps.Keys(r.tree.files)), removed...) {
 		file := filepath.Join(dir, filepath.FromSlash(name))
 		created, err := createDirs(filepath.Dir(file))
 		undo = append(undo, func() error { return os.RemoveAll(created) })
@@ -49,28 +51,32 @@ func (r Repository) Write(dir string) (err error) {
 			}
 			return os.WriteFile(file, old, 0o644) //nolint:gosec // Repository files contain no secrets.
 		})
-		if slices.Contains(r.removedFiles, name) {
+		if r.tree.removed[name] {
 			err = durable.Remove(file)
-		} else if isNew || !bytes.Equal(old, r.files[name]) {
-			err = os.WriteFile(file, r.files[name], 0o644) //nolint:gosec // Repository files contain no secrets.
+		} else if isNew || !bytes.Equal(old, r.tree.files[name]) {
+			err = os.WriteFile(file, r.tree.files[name], 0o644) //nolint:gosec // Repository files contain no secrets.
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return durable.SyncDir(dir)
+	if err := durable.SyncDir(dir); err != nil {
+		return err
+	}
+	for _, name := range removed {
+		removeEmptyDirs(dir, path.Dir(name))
+	}
+	return nil
 }
 
-// newPaths returns the files and directories that must not exist before Write.
-func (r Repository) newPaths() []string {
-	_, isNew := r.files[baseFile]
-	switch {
-	case r.IsUpdate:
-		return nil
-	case isNew:
-		return []string{readmeFile, baseDir, "components", overlaysDir}
+// removeEmptyDirs removes a directory of the repository in root, and its parents, as far as they are empty.
+func removeEmptyDirs(root, dir string) {
+	for ; dir != "."; dir = path.Dir(dir) {
+		name := filepath.Join(root, filepath.FromSlash(dir))
+		if info, err := os.Lstat(name); err != nil || !info.IsDir() || os.Remove(name) != nil {
+			return
+		}
 	}
-	return []string{filepath.FromSlash(r.Overlay)}
 }
 
 // createDirs creates dir and any missing parents. It returns the topmost directory that it created, or "" if dir existed.

@@ -15,7 +15,7 @@ import (
 // repository is one that has not been written.
 func repository(t *testing.T) Repository {
 	t.Helper()
-	r, err := New(t.Context(), nodeselect.Node{Name: "cp-1"}, manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1"))
+	r, err := importOne(t.Context(), nil, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestARepositoryIsWrittenWholeOrNotAtAll(t *testing.T) {
 		}
 	})
 	// An existing file or folder makes the step fail that would write it.
-	for _, part := range []string{"README.md", "base", "components", "overlays", "perch.yaml"} {
+	for _, part := range []string{"README.md", "base", "perch.yaml"} {
 		t.Run("not over "+part, func(t *testing.T) {
 			folder := t.TempDir()
 			if err := os.MkdirAll(filepath.Join(folder, part, "inside"), 0o755); err != nil {
@@ -69,8 +69,8 @@ func TestARepositoryIsWrittenWholeOrNotAtAll(t *testing.T) {
 	t.Run("not where a file cannot be made", func(t *testing.T) {
 		above := t.TempDir()
 		broken := r
-		broken.files = maps.Clone(r.files)
-		broken.files["base/\x00"] = nil
+		broken.tree.files = maps.Clone(r.tree.files)
+		broken.tree.files["base/\x00"] = nil
 		if err := broken.Write(filepath.Join(above, "a", "fleet")); err == nil {
 			t.Error("no error")
 		}
@@ -96,7 +96,7 @@ func TestANodeIsAddedWholeOrNotAtAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := filesOf(t, folder)
-	second, err := Add(t.Context(), os.DirFS(folder), nodeselect.Node{Name: "cp-2"}, nil, manifestsIn(t, "testdata/kubeadm/1.37/cp-2", "cp-2"))
+	second, err := importOne(t.Context(), os.DirFS(folder), "cp-2", manifestsIn(t, "testdata/kubeadm/1.37/cp-2", "cp-2"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,17 +123,15 @@ func TestWhatCannotBeAdded(t *testing.T) {
 	folder := t.TempDir()
 	manifests := manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1")
 	add := func(node string) error {
-		_, err := Add(context.Background(), os.DirFS(folder), nodeselect.Node{Name: node}, nil, manifests)
+		_, err := importOne(context.Background(), os.DirFS(folder), node, manifests)
 		return err
 	}
 	if err := add("cp-1"); err == nil || !strings.Contains(err.Error(), "not a repository created by perch init") {
 		t.Errorf("error %v, want that of a folder of something else", err)
 	}
-	if err := repository(t).Write(folder); err != nil {
-		t.Fatal(err)
-	}
+	folder = newLegacyFleet(t, "1.37", "cp-1").directory
 	fleet := filesOf(t, folder)[nodeselect.File]
-	put(t, folder, nodeselect.File, emptyFleetFile)
+	put(t, folder, nodeselect.File, legacyFleetFile)
 	if err := add("cp-1"); err == nil || !strings.Contains(err.Error(), "overlays/cp-1 already exists but is not listed in the fleet file") {
 		t.Errorf("error %v, want that of a folder that is there", err)
 	}
@@ -148,10 +146,13 @@ func TestWhatCannotBeAdded(t *testing.T) {
 
 func TestTheFleetFileKeepsWhatPeopleWroteIntoIt(t *testing.T) {
 	text := "# ours\napiVersion: perch/v1alpha1\nkind: Fleet\noverlays: # by rack\n- path: overlays/cp-1 # the first\n  nodeNames: [cp-1]\noverrides:\n- guard: EtcdVersion\n  of: kube-system/etcd 3.7.3 -> 3.6.16\n"
-	got, err := addFleetEntry([]byte(text), "overlays/on", nodeselect.Node{Name: "on", Labels: map[string]string{"a.b/c": "", "tier": "yes"}})
-	if err != nil {
+	r := newRepository(nil, nodeselect.Node{})
+	r.putFile(nodeselect.File, []byte(text))
+	selector := newSelectorNode(map[string]string{"a.b/c": "", "tier": "yes"})
+	if err := r.editFleet(func(f fleetEditor) error { return f.addEntry("overlays/on", "on", selector) }); err != nil {
 		t.Fatal(err)
 	}
+	got := r.tree.files[nodeselect.File]
 	want := strings.Replace(text, "overrides:", "- path: overlays/on\n  nodeNames: [\"on\"]\n  nodeSelector: {matchLabels: {a.b/c: \"\", tier: \"yes\"}}\noverrides:", 1)
 	if string(got) != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

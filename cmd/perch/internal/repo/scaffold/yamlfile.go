@@ -2,11 +2,13 @@ package scaffold
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -83,6 +85,11 @@ func (f *yamlFile) encode(root *kyaml.Node) ([]byte, error) {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}
 	return []byte(text), nil
+}
+
+// forgetComment allows a comment to be removed. encode restores any other comment that has lost its node.
+func (f *yamlFile) forgetComment(comment string) {
+	f.comments = slices.DeleteFunc(f.comments, func(other string) bool { return other == comment })
 }
 
 func collectComments(node *kyaml.Node) []string {
@@ -226,4 +233,17 @@ func setString(node *kyaml.Node, value string) {
 	if kyaml.IsValueNonString(value) {
 		node.Style = kyaml.DoubleQuotedStyle
 	}
+}
+
+var plainScalarPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9./_-]*$`)
+
+// quoteYAML returns text as a YAML scalar that is also valid in flow style. If quotes are needed, it uses JSON encoding,
+// which is valid YAML.
+func quoteYAML(text string) string {
+	isKeyword := slices.Contains([]string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}, strings.ToLower(text))
+	if plainScalarPattern.MatchString(text) && !isKeyword {
+		return text
+	}
+	encoded, _ := json.Marshal(text) //nolint:errchkjson // Strings always encode.
+	return string(encoded)
 }

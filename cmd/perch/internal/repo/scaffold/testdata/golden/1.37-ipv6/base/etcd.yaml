@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    kubeadm.kubernetes.io/etcd.advertise-client-urls: PER-NODE
+    kubeadm.kubernetes.io/etcd.advertise-client-urls: https://[${node.ip}]:2379
   labels:
     component: etcd
     tier: control-plane
@@ -12,18 +12,19 @@ spec:
   containers:
   - command:
     - etcd
-    - --advertise-client-urls=PER-NODE
+    - --advertise-client-urls=https://[${node.ip}]:2379
     - --cert-file=/etc/kubernetes/pki/etcd/server.crt
     - --client-cert-auth=true
     - --data-dir=/var/lib/etcd
     - --feature-gates=InitialCorruptCheck=true
-    - --initial-advertise-peer-urls=PER-NODE
-    - --initial-cluster=PER-NODE
+    - --initial-advertise-peer-urls=https://[${node.ip}]:2380
+    - --initial-cluster=${node.etcdInitialCluster}
+    - ${node.etcdInitialClusterState}
     - --key-file=/etc/kubernetes/pki/etcd/server.key
-    - --listen-client-urls=PER-NODE
+    - --listen-client-urls=https://[::1]:2379,https://[${node.ip}]:2379
     - --listen-metrics-urls=http://[::1]:2381
-    - --listen-peer-urls=PER-NODE
-    - --name=PER-NODE
+    - --listen-peer-urls=https://[${node.ip}]:2380
+    - --name=${node.name}
     - --peer-cert-file=/etc/kubernetes/pki/etcd/peer.crt
     - --peer-client-cert-auth=true
     - --peer-key-file=/etc/kubernetes/pki/etcd/peer.key

@@ -14,13 +14,13 @@ spec:
     - --authorization-kubeconfig=/etc/kubernetes/scheduler.conf
     - --kubeconfig=/etc/kubernetes/scheduler.conf
     - --leader-elect=true
-    - --bind-address=PER-NODE
+    - --bind-address=${node.ip}
     image: registry.example.com/k8s/kube-scheduler:v1.37.2
     imagePullPolicy: IfNotPresent
     livenessProbe:
       failureThreshold: 8
       httpGet:
-        host: PER-NODE
+        host: ${node.ip}
         path: /livez
         port: probe-port
         scheme: HTTPS
@@ -35,7 +35,7 @@ spec:
     readinessProbe:
       failureThreshold: 3
       httpGet:
-        host: PER-NODE
+        host: ${node.ip}
         path: /readyz
         port: probe-port
         scheme: HTTPS
@@ -47,7 +47,7 @@ spec:
     startupProbe:
       failureThreshold: 24
       httpGet:
-        host: PER-NODE
+        host: ${node.ip}
         path: /livez
         port: probe-port
         scheme: HTTPS

@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
-    kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint: PER-NODE
+    kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint: ${node.ip}:6443
   labels:
     component: kube-apiserver
     tier: control-plane
@@ -12,7 +12,7 @@ spec:
   containers:
   - command:
     - kube-apiserver
-    - --advertise-address=PER-NODE
+    - --advertise-address=${node.ip}
     - --allow-privileged=true
     - --authorization-mode=Node,RBAC
     - --client-ca-file=/etc/kubernetes/pki/ca.crt
@@ -44,7 +44,7 @@ spec:
     livenessProbe:
       failureThreshold: 8
       httpGet:
-        host: PER-NODE
+        host: ${node.ip}
         path: /livez
         port: probe-port
         scheme: HTTPS
@@ -59,7 +59,7 @@ spec:
     readinessProbe:
       failureThreshold: 3
       httpGet:
-        host: PER-NODE
+        host: ${node.ip}
         path: /readyz
         port: probe-port
         scheme: HTTPS
@@ -71,7 +71,7 @@ spec:
     startupProbe:
       failureThreshold: 24
       httpGet:
-        host: PER-NODE
+        host: ${node.ip}
         path: /livez
         port: probe-port
         scheme: HTTPS

@@ -1,0 +1,116 @@
+package scaffold
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
+
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+)
+
+// inlineVariables replaces generated variables with their values if the import has made all nodes agree on them. After the
+// last node's upgrade, the base therefore has plain image tags again.
+func (i *importer) inlineVariables(ctx context.Context, sources sources) error {
+	if len(i.changedVariables) == 0 {
+		return nil
+	}
+	fleet, err := readFleet(i.tree)
+	if err != nil {
+		return err
+	}
+	var before renderedFleet
+	references := countReferences(i.tree)
+	for _, source := range sources.pods {
+		m := source.findIn(i.running)
+		// Nodes without an entry have their own values in their agent configuration.
+		if m == nil || hasUnlistedUsers(i.tree, fleet, source.file) {
+			continue
+		}
+		attempt := i.clone()
+		in := inliner{fleet: fleet, references: references, changed: i.changedVariables}
+		if err := in.inline(&attempt, source.file, *m); err != nil || !in.hasEdited {
+			continue
+		}
+		if before == nil {
+			if before, err = i.renderFleet(ctx); err != nil {
+				return err
+			}
+		}
+		if attempt.preserves(ctx, before) {
+			i.tree = attempt.tree
+			i.BaseUpgraded = i.BaseUpgraded || (in.hasEditedImage && i.IsUpdate)
+		}
+	}
+	return nil
+}
+
+// inliner replaces the variables in the source of one Pod.
+type inliner struct {
+	fleet      nodeselect.Fleet
+	references map[string]int
+	changed    map[string]string
+
+	hasEdited      bool
+	hasEditedImage bool
+}
+
+func (in *inliner) inline(r *Repository, source string, pod render.Manifest) error {
+	file, err := readYAMLFile(r.tree, source)
+	if err != nil {
+		return err
+	}
+	err = r.editFleet(func(f fleetEditor) error {
+		walkStrings(file.root, site{pod: pod}, nil, func(node *kyaml.Node, at site, _ []any) {
+			for _, item := range slices.Clone(stringNodes(node)) {
+				t := parseTemplate(item.Value)
+				text, ok := in.findSharedText(t, at)
+				if !ok || f.hasComment(t.trailingKey()) {
+					continue
+				}
+				f.removeVariable(t.trailingKey())
+				setString(item, text)
+				if text == "" {
+					node.Content = slices.DeleteFunc(node.Content, func(other *kyaml.Node) bool { return other == item })
+				}
+				in.hasEdited = true
+				in.hasEditedImage = in.hasEditedImage || at.field() == "image"
+			}
+		})
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.putYAMLFile(file)
+}
+
+// findSharedText returns the text that can replace a template for all nodes. It may refer to their names and addresses.
+func (in *inliner) findSharedText(t template, at site) (string, bool) {
+	key := t.trailingKey()
+	previous, isChanged := in.changed[key]
+	if !isChanged || in.references[key] != 1 {
+		return "", false
+	}
+	var literals, templates []string
+	sample := t.literals[0] + previous
+	for _, node := range in.fleet.Nodes {
+		vars := in.fleet.Variables(node)
+		if text, isDefined := t.expand(vars); isDefined {
+			addOnce(&literals, render.Escape(text))
+			addOnce(&templates, insertReferences(text, vars))
+			sample = cmp.Or(text, sample)
+		}
+	}
+	switch {
+	case !at.isGeneratedName(key, sample), at.isMembershipFlag(sample):
+		return "", false
+	case len(templates) == 1 && !at.isNameLike():
+		return templates[0], true
+	case len(literals) == 1:
+		return literals[0], true
+	}
+	return "", false
+}

@@ -1,0 +1,53 @@
+package scaffold
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
+
+	"github.com/perch-gitops/perch/internal/durable"
+)
+
+// Repair rewrites the field paths that the first release generated in the component, so that they match whole names only.
+// It returns the number of paths changed. Comments and user-written paths in other forms are preserved. A repository
+// with node variables has no such paths.
+func Repair(dir string) (int, error) {
+	tree := os.DirFS(dir)
+	if err := CheckGenerated(tree); err != nil {
+		return 0, err
+	}
+	if !IsLegacy(tree) {
+		return 0, nil
+	}
+	data, err := fs.ReadFile(tree, componentFile)
+	if err != nil {
+		return 0, err
+	}
+	document, err := kyaml.Parse(string(data))
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", componentFile, err)
+	}
+	paths, err := document.Pipe(&kyaml.PathMatcher{Path: []string{"replacements", "*", "targets", "*", "fieldPaths", "*"}})
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", componentFile, err)
+	}
+	changed := 0
+	for _, node := range paths.Content() {
+		if exact := anchorFieldPath(node.Value); exact != node.Value {
+			node.Value = exact
+			node.Style = 0
+			changed++
+		}
+	}
+	if changed == 0 {
+		return 0, nil
+	}
+	text, err := document.String()
+	if err != nil {
+		return 0, err
+	}
+	return changed, durable.WriteFile(filepath.Join(dir, filepath.FromSlash(componentFile)), []byte(text))
+}

@@ -1,0 +1,10 @@
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+- ../../base
+- values.yaml
+components:
+- ../../components/node-values
+patches:
+- path: etcd-patch.yaml
+  target: {kind: Pod, namespace: kube-system, name: etcd}
