@@ -36,6 +36,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("EXAMPLES", examples)
 			env.Setenv("KUBEADM", kubeadm)
+			env.Setenv("LEGACY", filepath.Join(kubeadm, "../legacy"))
 			env.Setenv("SUDO_USER", "ada") // whoever runs the tests
 			for _, who := range []string{"AUTHOR", "COMMITTER"} {
 				env.Setenv("GIT_"+who+"_NAME", "tester")
