@@ -129,7 +129,7 @@ func serverShards() []Shard {
 		},
 		Shard{
 			Name: "package-install", tag: "package", packages: []string{"framework/node", "e2e/packages"},
-			tests: []string{"TestAGuestLeavesNoTrace", "TestADebianPackage", "TestAnRPM"},
+			tests: []string{"TestAGuestLeavesNoTrace", "TestADebianPackage", "TestAnRPM", "TestUnit_FollowsKubeletCertificateRotation"},
 			full:  variant{nodes: 3},
 			smoke: variant{nodes: 2, tests: subtests("TestADebianPackage", "it_is_installed,_and_does_nothing_until_there_is_something_to_follow")},
 			quick: &variant{nodes: 3},
@@ -142,6 +142,7 @@ func fleetShards() []Shard {
 	const (
 		holder   = "TestAFleet/the_holder_of_the_slot_fails"
 		disaster = "TestDisasterRecoveryAsItIsWritten"
+		identity = "TestKubeletIdentity_WorksWithoutTheLocalAPIServer"
 	)
 	shard := func(name, smoke string, tests ...string) Shard {
 		return Shard{Name: name, tests: tests, full: variant{nodes: maxNodes}, smoke: variant{nodes: maxNodes, tests: []string{smoke}}}
@@ -156,6 +157,7 @@ func fleetShards() []Shard {
 		shard("fleet-quorum", disaster+"/a_node_is_removed_for_good", disaster+"/quorum_is_lost", disaster+"/a_node_is_removed_for_good"),
 		shard("fleet-bootstrap", "TestACrashLeavesNothing",
 			"TestAgentsBringTheNodesUp", "TestByHand", "TestACrashLeavesNothing", "TestADoomedCluster"),
+		shard("fleet-identity", identity+"/the_kubelet_rotates_its_certificate_under_the_running_agent", identity),
 	)
 }
 
