@@ -59,11 +59,11 @@ func TestFilesOnTheDiskAreJudgedAsNodesGetThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		disk := newCheckout(root)
-		onDisk, err := validateTree(t.Context(), disk, revisionTree{}, placeholderNodeName, "")
+		onDisk, err := validateTree(t.Context(), disk, revisionTree{}, placeholderNodeName, nil, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		inGit, err := validateTree(t.Context(), commit.FS(), revisionTree{}, placeholderNodeName, "")
+		inGit, err := validateTree(t.Context(), commit.FS(), revisionTree{}, placeholderNodeName, nil, "")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,6 +34,8 @@ type Comparison struct {
 	Warnings []finding `json:"warnings"`
 
 	Downtimes []sharedDowntime `json:"downtimes,omitempty"`
+	// Skipped has the same meaning as in FleetValidation.
+	Skipped []string `json:"skipped,omitempty"`
 }
 
 type comparedRevision struct {
@@ -112,7 +114,7 @@ func (c Comparison) printText(out io.Writer) error {
 	printFindings(w, "", c.Errors, c.Nodes)
 	printFindings(w, "warning: ", c.Warnings, c.Nodes)
 	printFindings(w, "", downtimeFindings(c.Downtimes), c.Nodes)
-	w.Printf("%s\n", c.summary())
+	w.Printf("%s%s\n", describeSkippedNodes(c.Skipped), c.summary())
 	return w.Err
 }
 

@@ -13,15 +13,14 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/inventory"
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
 type diffFlags struct {
-	inventoryPath string
-	mergeBase     bool
+	inventory inventoryFlags
+	mergeBase bool
 }
 
 // NewDiff returns the diff command.
@@ -36,23 +35,26 @@ modify the working tree.
 
 A revision is a branch, tag, remote branch, HEAD or commit hash, optionally followed by ~N or ^N. Use "." or WORKTREE
 for the working tree. REV1..REV2 and REV1...REV2 have the same meaning as in git diff. DIR defaults to the current
-directory. See perch validate for the inventory format.
+directory. The inventory defaults to the nodes in the fleet file of REV2; see perch validate for --nodes and --var.
 
 The output also lists the changes that nodes would refuse, such as an etcd downgrade, with the overrides that force
 them, and the expected downtime of API servers and etcd.
 
 The command exits with code 0 if no Pod changes, and with code 6 if a Pod changes or if a node cannot be compared because REV1 is
 invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1.`,
-		Example: `  perch diff main..HEAD --nodes nodes.yaml
+		Example: `  perch diff main..HEAD
 
   # Show only the changes of this branch, ignoring later commits on main
-  perch diff origin/main HEAD . --nodes nodes.yaml --merge-base
+  perch diff origin/main HEAD . --merge-base
 
   # Print a table for a pull request comment
-  perch diff origin/main HEAD . --nodes nodes.yaml -o markdown
+  perch diff origin/main HEAD . -o markdown
 
   # Show uncommitted changes
-  perch diff HEAD . . --nodes nodes.yaml`,
+  perch diff HEAD . .
+
+  # Use an inventory file instead of the nodes in the fleet file
+  perch diff main..HEAD --nodes nodes.yaml`,
 		Args: cobra.RangeArgs(1, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rev1, rev2, dir, err := parseRevisionArgs(args, &flags.mergeBase)
@@ -60,6 +62,9 @@ invalid for it. If REV2 is invalid, it reports the errors as perch validate does
 				return err
 			}
 			c, err := runDiff(cmd, rev1, rev2, dir, flags)
+			if errors.Is(err, errNoInventory) {
+				return err // An error without an exit code is a usage error.
+			}
 			if err != nil {
 				return cli.WrapFailure(err)
 			}
@@ -70,9 +75,9 @@ invalid for it. If REV2 is invalid, it reports the errors as perch validate does
 			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), c, show)), c.exitError())
 		},
 	}, "markdown")
-	cmd.Flags().StringVar(&flags.inventoryPath, "nodes", "", "inventory `file` that lists the nodes (required)")
+	cmd.Flags().StringVar(&flags.inventory.path, "nodes", "", "inventory `file` that lists the nodes (default: the nodes in the fleet file)")
+	flags.inventory.samples.addFlag(cmd)
 	cmd.Flags().BoolVar(&flags.mergeBase, "merge-base", false, "compare REV2 with the merge base of REV1 and REV2 instead of with REV1")
-	cmd.MarkFlagRequired("nodes") //nolint:errcheck // The flag is defined above.
 	return cmd
 }
 
@@ -106,23 +111,33 @@ func (c Comparison) exitError() error {
 }
 
 func runDiff(cmd *cobra.Command, rev1, rev2, dir string, flags diffFlags) (c Comparison, err error) {
-	nodes, err := inventory.Load(flags.inventoryPath)
-	if err != nil {
-		return c, err
-	}
 	before, after, err := openRevisions(rev1, rev2, dir, flags.mergeBase)
 	if err != nil {
 		return c, err
 	}
-	meter := terminal.NewMeter(cmd.ErrOrStderr(), "compared %d of %d nodes", 2*len(nodes))
-	defer meter.Clear()
-	batch := render.NewBatch(before.tree)
-	old, err := renderFleet(cmd.Context(), before.tree, batch, nodes, meter.Step)
+	old, err := openFleet(before.tree, render.NewBatch(before.tree))
 	if err != nil {
 		return c, fmt.Errorf("at %s: %w", before.Revision, err)
 	}
-	next, err := renderFleet(cmd.Context(), after.tree, batch.Beside(after.tree), nodes, meter.Step)
+	next, err := openFleet(after.tree, old.batch.Beside(after.tree))
 	if err != nil {
+		return c, fmt.Errorf("at %s: %w", after.Revision, err)
+	}
+	selected, err := flags.inventory.selectNodes(cmd.Context(), old, next)
+	// Without a valid fleet file, the errors in that file are more useful than a request for an inventory.
+	if errors.Is(err, errNoInventory) && !next.hasFleetFile && !next.isFleetFileMissing {
+		err = nil
+	}
+	if err != nil {
+		return c, err
+	}
+	nodes := selected.nodes
+	meter := terminal.NewMeter(cmd.ErrOrStderr(), "compared %d of %d nodes", 2*len(nodes))
+	defer meter.Clear()
+	if err := old.renderNodes(cmd.Context(), nodes, findAddedNodes(old, next), flags.inventory.samples, meter.Step); err != nil {
+		return c, fmt.Errorf("at %s: %w", before.Revision, err)
+	}
+	if err := next.renderNodes(cmd.Context(), nodes, nil, flags.inventory.samples, meter.Step); err != nil {
 		return c, fmt.Errorf("at %s: %w", after.Revision, err)
 	}
 	c = compareFleets(nodes, old, next)
@@ -132,6 +147,8 @@ func runDiff(cmd *cobra.Command, rev1, rev2, dir string, flags diffFlags) (c Com
 	c.Errors = setRevision(after.Revision, next.errors.list())
 	c.Warnings = setRevision(before.Revision, old.errors.list())
 	c.Warnings = append(c.Warnings, setRevision(after.Revision, collectGuardWarningsByNode(nodes, next))...)
+	c.Warnings = append(c.Warnings, setRevision(after.Revision, selected.warnings)...)
+	c.Skipped = selected.skipped
 	return c, nil
 }
 

@@ -21,6 +21,9 @@ func (c Comparison) printMarkdown(out io.Writer) error {
 	var text strings.Builder
 	w := &terminal.Writer{Out: &text}
 	w.Printf("### perch: %s\n\n%s → %s\n", escapeMarkdown(c.summary()), escapeMarkdown(c.From.String()), escapeMarkdown(c.To.String()))
+	if len(c.Skipped) > 0 {
+		w.Printf("\n%s\n", escapeMarkdown(strings.TrimSpace(describeSkippedNodes(c.Skipped))))
+	}
 	c.printMarkdownFindings(&text, "Refused by the nodes", c.Refusals)
 	c.printMarkdownFindings(&text, "Errors", c.Errors)
 	c.printMarkdownFindings(&text, "Warnings", c.Warnings)

@@ -70,13 +70,15 @@ func findRefusalsByOverlay(old, next map[string]render.Manifests, fleet nodesele
 
 // renderByOverlay renders each overlay separately at an earlier revision. It skips overlays that did not exist, and skips
 // invalid overlays with a warning.
-func renderByOverlay(ctx context.Context, before revisionTree, fleet nodeselect.Fleet) (sets map[string]render.Manifests, warnings []finding, err error) {
+func renderByOverlay(ctx context.Context, before revisionTree, fleet nodeselect.Fleet, node string, samples sampleVars) (sets map[string]render.Manifests, warnings []finding, err error) {
+	oldFleet := readFleetFile(before.tree)
 	sets = map[string]render.Manifests{}
 	for _, overlay := range fleet.Overlays {
 		if _, err := fs.Stat(before.tree, overlay.Path); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		set, err := render.Overlays(ctx, before.tree, []string{overlay.Path}, defaultNodeName(overlay))
+		name := chooseNodeName(node, overlay)
+		set, err := render.OverlaysWithVariables(ctx, before.tree, []string{overlay.Path}, name, samples.variablesFor(oldFleet, name))
 		if errors.Is(err, gitsrc.ErrDamagedCache) {
 			return nil, nil, fmt.Errorf("--since: %w", err)
 		}

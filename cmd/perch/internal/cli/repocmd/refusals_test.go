@@ -45,11 +45,11 @@ func TestValidateSaysWhatItCannotCompare(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		byOverlay, err := validateTree(t.Context(), os.DirFS(c.dir), before, placeholderNodeName, "")
+		byOverlay, err := validateTree(t.Context(), os.DirFS(c.dir), before, placeholderNodeName, nil, "")
 		said(t, byOverlay.Refusals, c.refuses)
 		said(t, byOverlay.Warnings, c.warns)
 		failed(t, err, c.fails)
-		byNode, err := validateFleet(t.Context(), os.DirFS(c.dir), before, nodes, "", io.Discard)
+		byNode, err := validateFleet(t.Context(), os.DirFS(c.dir), before, inventoryFlags{path: nodes}, "", io.Discard)
 		said(t, byNode.Refusals, c.refuses)
 		said(t, byNode.Warnings, c.warns)
 		failed(t, err, c.fails)

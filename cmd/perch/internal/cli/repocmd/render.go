@@ -35,11 +35,13 @@ type renderedManifest struct {
 // NewRender returns the render command.
 func NewRender(o *cli.Options) *cobra.Command {
 	var node nodeselect.Node
+	var samples sampleVars
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "render DIR",
 		Short: "Print a node's manifests from a fleet repository",
 		Long: `Select a node's overlays from the fleet repository in DIR, then render, validate and print them. The command needs no
-agent configuration or node, so you can run it before you push.
+agent configuration or node, so you can run it before you push. If the fleet file lists the node, its labels are
+the default for --label, and its variables take precedence over --var.
 
 With -o kubeadm, the command prints the control-plane settings that differ from kubeadm's defaults, as fields of a
 ClusterConfiguration. kubeadm upgrade and kubeadm join generate manifests from the ClusterConfiguration, not from the
@@ -63,7 +65,11 @@ a ClusterConfiguration cannot express, such as those that use ConfigMaps or Secr
 				return cli.WrapFailure(err)
 			}
 			defer tree.Close() //nolint:errcheck // The root is only read.
-			manifests, err := agent.RenderManifests(cmd.Context(), newCheckout(tree), node)
+			files := newCheckout(tree)
+			if entry, isListed := readFleetFile(files).FindNode(node.Name); isListed && !cmd.Flags().Changed("label") {
+				node.Labels = entry.Labels
+			}
+			manifests, err := agent.RenderManifests(cmd.Context(), files, samples.applyTo(node))
 			if err != nil {
 				return cli.WrapFailure(err)
 			}
@@ -79,6 +85,7 @@ a ClusterConfiguration cannot express, such as those that use ConfigMaps or Secr
 	}, "kubeadm")
 	cmd.Flags().StringVar(&node.Name, "node", "", "node `name` (required)")
 	cmd.Flags().StringToStringVarP(&node.Labels, "label", "l", nil, "node label as `key=value`; may be repeated")
+	samples.addFlag(cmd)
 	cmd.MarkFlagRequired("node") //nolint:errcheck // The flag is defined above.
 	return cmd
 }

@@ -14,22 +14,26 @@ import (
 
 // renderedFleet holds the result of rendering one revision for every node of an inventory.
 type renderedFleet struct {
+	batch *render.Batch
 	// sets holds the manifests by node name. A node that is missing here is covered by errors.
 	sets map[string]render.Manifests
-	// unmatchedNodes holds the nodes that no overlay selects.
+	// unmatchedNodes holds the nodes that no overlay selects, or that a later revision adds.
 	unmatchedNodes map[string]bool
 	errors         findingSet
 	// warnings holds the unused overlays and the kustomization entries that have no effect.
 	warnings findingSet
-	fleet    nodeselect.Fleet
 
+	fleet     nodeselect.Fleet
+	fleetFile []byte
+	// hasFleetFile is true if the revision has a valid fleet file.
+	hasFleetFile       bool
 	isFleetFileMissing bool
 }
 
-// renderFleet renders the manifests of every node and calls onNodeDone after each. Problems in the repository are recorded
-// in the result; an error is returned only for other failures.
-func renderFleet(ctx context.Context, tree fs.FS, batch *render.Batch, nodes []nodeselect.Node, onNodeDone func()) (*renderedFleet, error) {
-	s := &renderedFleet{sets: map[string]render.Manifests{}, unmatchedNodes: map[string]bool{}}
+// openFleet reads the fleet file of a revision, whose overlays batch renders. Problems in the repository are recorded in the
+// result; an error is returned only for other failures.
+func openFleet(tree fs.FS, batch *render.Batch) (*renderedFleet, error) {
+	s := &renderedFleet{batch: batch, sets: map[string]render.Manifests{}, unmatchedNodes: map[string]bool{}}
 	data, err := fs.ReadFile(tree, nodeselect.File)
 	if errors.Is(err, gitsrc.ErrDamagedCache) {
 		return s, err
@@ -48,19 +52,39 @@ func renderFleet(ctx context.Context, tree fs.FS, batch *render.Batch, nodes []n
 		return s, nil
 	}
 	s.fleet = fleet
+	s.fleetFile = data
+	s.hasFleetFile = true
+	return s, nil
+}
+
+// readFleetFile returns the fleet file of a tree, or the zero value if it is missing or invalid. Rendering reports the reason.
+func readFleetFile(tree fs.FS) nodeselect.Fleet {
+	data, err := fs.ReadFile(tree, nodeselect.File)
+	if err != nil {
+		return nodeselect.Fleet{}
+	}
+	fleet, _ := nodeselect.Parse(data) //nolint:errcheck // An invalid fleet file yields the zero value.
+	return fleet
+}
+
+// renderNodes renders the manifests of every node and calls onNodeDone after each. addedNodes holds the nodes that only a
+// later revision lists; it is not an error if this revision does not provide for them. Problems in the repository are
+// recorded in s; an error is returned only for other failures.
+func (s *renderedFleet) renderNodes(ctx context.Context, nodes []nodeselect.Node, addedNodes map[string]bool, samples sampleVars, onNodeDone func()) error {
+	if !s.hasFleetFile {
+		return nil
+	}
 	used := map[string]bool{}
-	overlaysLine := strictyaml.FindLine(data, "overlays")
+	overlaysLine := strictyaml.FindLine(s.fleetFile, "overlays")
 	for _, node := range nodes {
-		var set render.Manifests
-		overlays, err := fleet.Select(node)
-		if err == nil {
-			set, err = batch.Overlays(ctx, overlays, node.Name)
-		}
+		set, overlays, err := s.renderNode(ctx, node)
 		switch noMatch, isNoMatch := errors.AsType[*nodeselect.NoMatchError](err); {
 		case ctx.Err() != nil:
-			return s, context.Cause(ctx)
+			return context.Cause(ctx)
 		case errors.Is(err, gitsrc.ErrDamagedCache):
-			return s, err
+			return err
+		case addedNodes[node.Name] && isUnconfiguredNodeError(err):
+			s.unmatchedNodes[node.Name] = true
 		case isNoMatch:
 			s.unmatchedNodes[node.Name] = true
 			s.errors.addNoMatch(noMatch, overlaysLine)
@@ -74,12 +98,21 @@ func renderFleet(ctx context.Context, tree fs.FS, batch *render.Batch, nodes []n
 		}
 		onNodeDone()
 	}
-	for i, overlay := range fleet.Overlays {
+	for i, overlay := range s.fleet.Overlays {
 		if !used[overlay.Path] {
-			s.checkUnusedOverlay(ctx, batch, overlay, fmt.Sprintf("overlays[%d]", i), data)
+			s.checkUnusedOverlay(ctx, overlay, fmt.Sprintf("overlays[%d]", i), samples)
 		}
 	}
-	return s, nil
+	return nil
+}
+
+// renderNode returns a node's manifests and the overlays that it selects.
+func (s *renderedFleet) renderNode(ctx context.Context, node nodeselect.Node) (set render.Manifests, overlays []string, err error) {
+	if overlays, err = s.fleet.Select(node); err != nil {
+		return nil, nil, err
+	}
+	set, err = s.batch.OverlaysWithVariables(ctx, overlays, node.Name, s.fleet.Variables(node))
+	return set, overlays, err
 }
 
 // isInvalidFor reports whether errors in the revision make it impossible to determine the node's manifests.
@@ -90,11 +123,12 @@ func (s *renderedFleet) isInvalidFor(node string) bool {
 }
 
 // checkUnusedOverlay warns about an overlay that no node uses, and checks it as validate does without an inventory.
-func (s *renderedFleet) checkUnusedOverlay(ctx context.Context, batch *render.Batch, overlay nodeselect.Overlay, field string, fleetFile []byte) {
-	s.warnings.add("", "", finding{File: nodeselect.File, Line: strictyaml.FindLine(fleetFile, field), Field: field,
+func (s *renderedFleet) checkUnusedOverlay(ctx context.Context, overlay nodeselect.Overlay, field string, samples sampleVars) {
+	s.warnings.add("", "", finding{File: nodeselect.File, Line: strictyaml.FindLine(s.fleetFile, field), Field: field,
 		Message: fmt.Sprintf("overlay %s matches no node in the inventory", overlay.Path)})
-	if _, err := batch.Overlays(ctx, []string{overlay.Path}, defaultNodeName(overlay)); err != nil {
-		s.errors.addError("", err)
+	name := defaultNodeName(overlay)
+	if _, err := s.batch.OverlaysWithVariables(ctx, []string{overlay.Path}, name, samples.variablesFor(s.fleet, name)); err != nil {
+		s.errors.addError("", suggestSampleVars(err))
 	}
 }
 

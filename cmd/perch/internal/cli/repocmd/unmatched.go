@@ -57,7 +57,8 @@ func (u *unmatchedChecker) checkKustomization(dir string, set render.Manifests, 
 	for i, image := range k.Images {
 		newName := cmp.Or(image.NewName, image.Name)
 		isOverridden := slices.ContainsFunc(parentImages, func(parent types.Image) bool { return parent.Name == newName })
-		u.recordEntry(file, doc, fmt.Sprintf("images[%d]", i), isOverridden || hasImage(set, newName),
+		hasVariable := strings.Contains(newName, "${") // The rendered name differs between nodes.
+		u.recordEntry(file, doc, fmt.Sprintf("images[%d]", i), isOverridden || hasVariable || hasImage(set, newName),
 			"no container uses image %q, so this entry has no effect; the name must include the registry, but no tag or digest", image.Name)
 	}
 	for i, patch := range k.Patches {

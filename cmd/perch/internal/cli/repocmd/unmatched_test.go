@@ -27,7 +27,7 @@ func TestOnlyPatchesWithoutEffectAreWarnedOf(t *testing.T) {
 		} {
 			tree[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		v, err := validateTree(t.Context(), tree, revisionTree{}, placeholderNodeName, "")
+		v, err := validateTree(t.Context(), tree, revisionTree{}, placeholderNodeName, nil, "")
 		if err != nil || !v.Valid || len(v.Warnings) > 0 != warns {
 			t.Errorf("%s: %v, %+v", patch, err, v)
 		}

@@ -41,7 +41,8 @@ type overlayResult struct {
 
 // NewValidate returns the validate command.
 func NewValidate(o *cli.Options) *cobra.Command {
-	var node, inventoryPath, sinceRevision string
+	var node, sinceRevision string
+	var inventory inventoryFlags
 	var kubelet kubeletVersion
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "validate DIR",
@@ -50,9 +51,9 @@ func NewValidate(o *cli.Options) *cobra.Command {
 selects. The command needs no agent configuration or node, so it can run before a merge. It exits with code 1 if it finds
 errors.
 
-Whether overlays conflict depends on which of them a node combines. With --nodes, the complete set of manifests is
-rendered and validated for every node in an inventory, and an error that affects many nodes is reported once. The
-inventory is a file such as this:
+Whether overlays conflict depends on which of them a node combines. If there is an inventory, the complete set of
+manifests is rendered and validated for each of its nodes, and an error that affects many nodes is reported once. The
+inventory is the nodes field of the fleet file or, with --nodes, a file such as this:
 
   apiVersion: perch/v1alpha1
   kind: Inventory
@@ -60,8 +61,10 @@ inventory is a file such as this:
   - name: cp-1
     labels: {node-role.kubernetes.io/control-plane: ""}
 
-The output of kubectl get nodes -o yaml is also accepted. The labels must match node.labels in each agent configuration,
-because the agent does not use the labels of its Node object.
+The output of kubectl get nodes -o yaml is also accepted; workers that the repository does not provide for are skipped.
+The labels must match node.labels in each agent configuration, because the agent does not use the labels of its Node
+object. For variables that nodes set in their agent configuration, pass sample values with --var, or as vars in the
+inventory.
 
 An older kubelet rejects some Pod fields that a newer one accepts, and terminates a Pod whose manifest it rejects. Each
 agent validates against the version of its own kubelet. Set --kubelet to the oldest version in the fleet to catch such
@@ -72,14 +75,17 @@ downgrade; two revisions can each be valid while the change between them is not.
 etcd downtime that the changes cause. Without --since, it lists the settings that would reduce such downtime.`,
 		Example: `  perch validate examples/fleet
 
-  # Validate the manifests of every node before a merge
+  # Validate the nodes of an inventory file instead of those in the fleet file
   perch validate . --nodes nodes.yaml
 
+  # Validate nodes with generated names, which set node.vars themselves
+  perch validate . --var ip=192.0.2.1
+
   # Check whether any node would refuse the changes on this branch
-  perch validate . --nodes nodes.yaml --since origin/main
+  perch validate . --since origin/main
 
   # Validate for a fleet whose oldest kubelet is 1.34
-  perch validate . --nodes nodes.yaml --kubelet v1.34
+  perch validate . --kubelet v1.34
 
   # List the nodes affected by each error
   perch validate . --nodes nodes.yaml -o json | jq -r '.errors[] | .message, .nodes[]'`,
@@ -95,15 +101,16 @@ etcd downtime that the changes cause. Without --since, it lists the settings tha
 				return cli.WrapFailure(err)
 			}
 			files := newCheckout(tree)
-			if inventoryPath != "" {
-				v, err := validateFleet(cmd.Context(), files, before, inventoryPath, kubelet, cmd.ErrOrStderr())
+			usesListedNodes := !cmd.Flags().Changed("node") && len(readFleetFile(files).Nodes) > 0
+			if inventory.path != "" || usesListedNodes {
+				v, err := validateFleet(cmd.Context(), files, before, inventory, kubelet, cmd.ErrOrStderr())
 				if err != nil {
 					return cli.WrapFailure(err)
 				}
 				v.Warnings = append(v.Warnings, files.largeFileWarnings()...)
 				return printValidation(o, cmd, v, v.printText, v.Valid)
 			}
-			v, err := validateTree(cmd.Context(), files, before, node, kubelet)
+			v, err := validateTree(cmd.Context(), files, before, node, inventory.samples, kubelet)
 			if err != nil {
 				return cli.WrapFailure(err)
 			}
@@ -111,8 +118,9 @@ etcd downtime that the changes cause. Without --since, it lists the settings tha
 			return printValidation(o, cmd, v, v.printText, v.Valid)
 		},
 	})
-	cmd.Flags().StringVar(&node, "node", placeholderNodeName, "node `name` to render the overlays with")
-	cmd.Flags().StringVar(&inventoryPath, "nodes", "", "validate the complete manifests of every node in this inventory `file`")
+	cmd.Flags().StringVar(&node, "node", placeholderNodeName, "node `name` to render each overlay with, instead of using an inventory")
+	cmd.Flags().StringVar(&inventory.path, "nodes", "", "inventory `file` that lists the nodes (default: the nodes in the fleet file)")
+	inventory.samples.addFlag(cmd)
 	cmd.Flags().StringVar(&sinceRevision, "since", "", "also report the changes since this `revision` that nodes would refuse")
 	cmd.Flags().Var(&kubelet, "kubelet", "kubelet `version` to validate against (default: the newest supported version)")
 	cmd.MarkFlagsMutuallyExclusive("node", "nodes")
@@ -128,7 +136,7 @@ func printValidation(o *cli.Options, cmd *cobra.Command, data any, printText fun
 	return cli.WrapFailure(err)
 }
 
-func validateTree(ctx context.Context, tree fs.FS, before revisionTree, node string, kubelet kubeletVersion) (v Validation, err error) {
+func validateTree(ctx context.Context, tree fs.FS, before revisionTree, node string, samples sampleVars, kubelet kubeletVersion) (v Validation, err error) {
 	v = Validation{Valid: true, Overlays: []overlayResult{}, Refusals: []finding{}, Warnings: []finding{}}
 	data, err := fs.ReadFile(tree, nodeselect.File)
 	if err != nil {
@@ -149,16 +157,13 @@ func validateTree(ctx context.Context, tree fs.FS, before revisionTree, node str
 	sets := map[string]render.Manifests{}
 	for _, overlay := range fleet.Overlays {
 		result := overlayResult{Path: overlay.Path, Pods: []string{}}
-		name := node
-		if name == placeholderNodeName {
-			name = defaultNodeName(overlay)
-		}
-		manifests, err := render.Overlays(ctx, tree, []string{overlay.Path}, name)
+		name := chooseNodeName(node, overlay)
+		manifests, err := render.OverlaysWithVariables(ctx, tree, []string{overlay.Path}, name, samples.variablesFor(fleet, name))
 		if err == nil {
 			err = cmp.Or(kubelet.checkPods(manifests), scaffold.CheckPods(tree, manifests))
 		}
 		if err != nil {
-			result.Error = err.Error()
+			result.Error = suggestSampleVars(err).Error()
 			v.Valid = false
 		} else {
 			sets[overlay.Path] = manifests
@@ -174,7 +179,7 @@ func validateTree(ctx context.Context, tree fs.FS, before revisionTree, node str
 	var old map[string]render.Manifests
 	if before.tree != nil {
 		var uncheckedOverlays []finding
-		if old, uncheckedOverlays, err = renderByOverlay(ctx, before, fleet); err != nil {
+		if old, uncheckedOverlays, err = renderByOverlay(ctx, before, fleet, node, samples); err != nil {
 			return v, err
 		}
 		v.Warnings = append(v.Warnings, uncheckedOverlays...)

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/inventory"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/render"
 )
@@ -26,6 +25,8 @@ type FleetValidation struct {
 	Refusals []finding `json:"refusals"`
 	Warnings []finding `json:"warnings"`
 
+	// Skipped lists the workers in kubectl output that do not appear to run perch. They are not counted in Nodes.
+	Skipped []string `json:"skipped,omitempty"`
 	// Groups lists the rollout groups in order. It is empty if the fleet file defines no rollout.
 	Groups []fleetGroup `json:"groups,omitempty"`
 	// Downtimes has the same meaning as in Validation.
@@ -34,15 +35,25 @@ type FleetValidation struct {
 
 // validateFleet validates tree for every node of an inventory. If before is set, it also checks the changes since that
 // revision.
-func validateFleet(ctx context.Context, tree fs.FS, before revisionTree, inventoryPath string, kubelet kubeletVersion, progress io.Writer) (v FleetValidation, err error) {
-	nodes, err := inventory.Load(inventoryPath)
+func validateFleet(ctx context.Context, tree fs.FS, before revisionTree, flags inventoryFlags, kubelet kubeletVersion, progress io.Writer) (v FleetValidation, err error) {
+	s, err := openFleet(tree, render.NewBatch(tree))
 	if err != nil {
 		return v, err
 	}
+	old := &renderedFleet{}
+	if before.tree != nil {
+		if old, err = openFleet(before.tree, s.batch.Beside(before.tree)); err != nil {
+			return v, fmt.Errorf("--since: %w", err)
+		}
+	}
+	selected, err := flags.selectNodes(ctx, old, s)
+	if err != nil {
+		return v, err
+	}
+	nodes := selected.nodes
 	meter := terminal.NewMeter(progress, "checked %d of %d nodes", len(nodes))
 	defer meter.Clear()
-	s, err := renderFleet(ctx, tree, render.NewBatch(tree), nodes, meter.Step)
-	if err != nil {
+	if err := s.renderNodes(ctx, nodes, nil, flags.samples, meter.Step); err != nil {
 		return v, err
 	}
 	if err := scaffold.CheckBase(tree); err != nil {
@@ -69,11 +80,11 @@ func validateFleet(ctx context.Context, tree fs.FS, before revisionTree, invento
 	if v.Groups, err = assignGroups(s.fleet, nodes); err != nil {
 		return v, err
 	}
-	old := &renderedFleet{}
+	v.Skipped = selected.skipped
+	v.Warnings = append(v.Warnings, selected.warnings...)
 	v.Refusals = []finding{}
 	if before.tree != nil {
-		old, err = renderFleet(ctx, before.tree, render.NewBatch(before.tree), nodes, func() {})
-		if err != nil {
+		if err := old.renderNodes(ctx, nodes, findAddedNodes(old, s), flags.samples, func() {}); err != nil {
 			return v, fmt.Errorf("--since: %w", err)
 		}
 		v.Warnings = append(v.Warnings, warnUncheckedNodes(before.Revision, nodes, old, s)...)
@@ -100,6 +111,7 @@ func (v FleetValidation) printText(out io.Writer) error {
 		}
 		w.Printf("group %s: %s, %d at once%s\n", g.Name, terminal.FormatCount(len(g.Nodes), "node"), g.MaxConcurrent, names)
 	}
+	w.Printf("%s", describeSkippedNodes(v.Skipped))
 	result := "valid"
 	if !v.Valid {
 		result = "invalid, " + terminal.FormatCount(len(v.Errors)+len(v.Refusals), "error")

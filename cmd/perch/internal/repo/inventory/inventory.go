@@ -5,6 +5,7 @@
 //	nodes:
 //	- name: cp-1
 //	  labels: {node-role.kubernetes.io/control-plane: ""}
+//	  vars: {ip: 10.0.0.11}
 //
 // The output of "kubectl get nodes" with -o yaml or -o json is also a valid inventory.
 package inventory
@@ -32,12 +33,21 @@ type File struct {
 	Nodes      []nodeselect.Node `json:"nodes"`
 }
 
+// Inventory is the list of nodes in a file.
+type Inventory struct {
+	// Nodes is in file order.
+	Nodes []nodeselect.Node
+	// Workers holds the names of the nodes in kubectl output that may not run perch: they do not have the control-plane
+	// role, and no agent has published its state on them.
+	Workers map[string]bool
+}
+
 // maxFileBytes limits the size of an inventory. Each node takes 10 to 40 KB in kubectl output.
 const maxFileBytes = 256 << 20
 
 // Load reads an inventory. The error lists every problem with its file, line and field. Line numbers are omitted for
 // large kubectl output, because computing them takes too long.
-func Load(path string) ([]nodeselect.Node, error) {
+func Load(path string) (Inventory, error) {
 	info, err := os.Stat(path)
 	if err == nil && info.Size() > maxFileBytes {
 		err = fmt.Errorf("%s: size of %d bytes exceeds the limit of %d", path, info.Size(), maxFileBytes)
@@ -47,20 +57,20 @@ func Load(path string) ([]nodeselect.Node, error) {
 		data, err = os.ReadFile(path)
 	}
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("read inventory: %w; create the file, for example with: kubectl get nodes -o yaml > %s", err, path)
+		return Inventory{}, fmt.Errorf("read inventory: %w; create the file, for example with: kubectl get nodes -o yaml > %s", err, path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read inventory: %w", err)
+		return Inventory{}, fmt.Errorf("read inventory: %w", err)
 	}
-	nodes, err := Parse(data)
+	parsed, err := Parse(data)
 	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
-		return nil, strictyaml.FileError{File: path, Problems: problems}
+		return Inventory{}, strictyaml.FileError{File: path, Problems: problems}
 	}
-	return nodes, err
+	return parsed, err
 }
 
-// Parse parses an inventory and returns its nodes in file order. Any error is of type strictyaml.Problems.
-func Parse(data []byte) ([]nodeselect.Node, error) {
+// Parse parses an inventory. Any error is of type strictyaml.Problems.
+func Parse(data []byte) (Inventory, error) {
 	if isKubectlOutput(data) {
 		return parseNodeList(data)
 	}
@@ -68,7 +78,7 @@ func Parse(data []byte) ([]nodeselect.Node, error) {
 	// Validation continues after decoding errors, so that all problems are reported at once.
 	problems := strictyaml.DecodePartialWithText(data, &f, "nodes.vars")
 	if slices.ContainsFunc(problems, func(p strictyaml.Problem) bool { return p.Field == "" }) {
-		return nil, problems // The document as a whole could not be decoded.
+		return Inventory{}, problems // The document as a whole could not be decoded.
 	}
 	v := validator{listField: "nodes", nameField: "name", labelsField: "labels", decodeProblems: problems}
 	v.requireValue("apiVersion", f.APIVersion, APIVersion)

@@ -42,7 +42,7 @@ metadata: {resourceVersion: ""}
 		"what the API server says": `{"kind": "NodeList", "apiVersion": "v1", "metadata": {}, "items": [
   {"metadata": {"name": "cp-1", "labels": {"role": "control-plane", "zone": ""}}}, {"metadata": {"name": "edge-7"}}]}`,
 	} {
-		if nodes, err := Parse([]byte(text)); err != nil || !reflect.DeepEqual(nodes, two) {
+		if nodes, err := Parse([]byte(text)); err != nil || !reflect.DeepEqual(nodes.Nodes, two) {
 			t.Errorf("%s: %v, %v", name, nodes, err)
 		}
 	}
@@ -105,7 +105,7 @@ line 8: nodes[4].name: must be a string, got a number`},
 		"a list as nodes": {"apiVersion: perch/v1alpha1\nkind: Inventory\nnodes: {cp-1: {}}\n", "line 3: nodes: must be a list"},
 	} {
 		nodes, err := Parse([]byte(tt.text))
-		if err == nil || nodes != nil {
+		if err == nil || nodes.Nodes != nil {
 			t.Errorf("%s: %v, %v", name, nodes, err)
 			continue
 		}
@@ -134,7 +134,8 @@ func TestALargeListOfKubectlIsRead(t *testing.T) {
 	if err := os.WriteFile(path, []byte(b.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	nodes, err := Load(path)
+	loaded, err := Load(path)
+	nodes := loaded.Nodes
 	if err != nil || len(nodes) < 200 || nodes[200].Name != "cp-200" || nodes[200].Labels["zone"] != "a" {
 		t.Errorf("%d nodes, %v", len(nodes), err)
 	}

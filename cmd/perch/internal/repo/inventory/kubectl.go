@@ -26,17 +26,17 @@ func isKubectlOutput(data []byte) bool {
 }
 
 // parseNodeList parses the output of "kubectl get nodes", which is a List or a NodeList.
-func parseNodeList(data []byte) ([]nodeselect.Node, error) {
+func parseNodeList(data []byte) (Inventory, error) {
 	if len(data) < strictyaml.MaxBytes {
 		if _, err := strictyaml.ParseSingle(data); err != nil {
-			return nil, err
+			return Inventory{}, err
 		}
 	}
 	var list metav1.PartialObjectMetadataList
 	if err := yaml.Unmarshal(data, &list); err != nil {
-		return nil, strictyaml.Problems{{Message: "invalid node list: " + strings.ReplaceAll(err.Error(), "\n", " ")}}
+		return Inventory{}, strictyaml.Problems{{Message: "invalid node list: " + strings.ReplaceAll(err.Error(), "\n", " ")}}
 	}
-	v := validator{listField: "items", nameField: "metadata.name", labelsField: "metadata.labels"}
+	v := validator{listField: "items", nameField: "metadata.name", labelsField: "metadata.labels", workers: map[string]bool{}}
 	v.requireValue("apiVersion", list.APIVersion, "v1")
 	switch list.Kind {
 	case "List", "NodeList":
@@ -55,7 +55,19 @@ func parseNodeList(data []byte) ([]nodeselect.Node, error) {
 		}
 		if n.Kind == "Node" || n.Kind == "" {
 			v.addNode(i, nodeselect.Node{Name: n.Name, Labels: n.Labels})
+			v.workers[n.Name] = isWorker(n.ObjectMeta)
 		}
 	}
 	return v.finish(data)
+}
+
+// isWorker reports whether a Node has neither the control-plane role nor an annotation that an agent has published.
+func isWorker(node metav1.ObjectMeta) bool {
+	for key := range node.Annotations {
+		if strings.HasPrefix(key, "perch/") {
+			return false
+		}
+	}
+	_, isControlPlane := node.Labels["node-role.kubernetes.io/control-plane"]
+	return !isControlPlane
 }

@@ -16,6 +16,7 @@ type validator struct {
 	listField, nameField, labelsField string
 
 	nodes       []nodeselect.Node
+	workers     map[string]bool
 	indexByName map[string]int
 	// decodeProblems were found while decoding. No further problems are reported for their fields.
 	decodeProblems strictyaml.Problems
@@ -57,7 +58,7 @@ func (v *validator) addNode(i int, n nodeselect.Node) {
 	v.nodes = append(v.nodes, n)
 }
 
-func (v *validator) finish(data []byte) ([]nodeselect.Node, error) {
+func (v *validator) finish(data []byte) (Inventory, error) {
 	if len(v.nodes) == 0 {
 		v.addProblem(v.listField, "must contain at least one node")
 	}
@@ -70,7 +71,7 @@ func (v *validator) finish(data []byte) ([]nodeselect.Node, error) {
 	problems := slices.Concat(v.decodeProblems, v.problems)
 	problems.Sort()
 	if len(problems) > 0 {
-		return nil, problems
+		return Inventory{}, problems
 	}
-	return v.nodes, nil
+	return Inventory{Nodes: v.nodes, Workers: v.workers}, nil
 }
