@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -203,7 +204,10 @@ func (c *configObjects) buildManifest(doc map[string]any, nodeName string) (m Ma
 		return m, text, err
 	}
 	m.File = FileName(m.Namespace, m.Name)
-	m.Data = marshal(m.doc)
+	// Encoding is the most expensive step when many nodes are rendered, so it is repeated only if necessary.
+	if m.Data = text; !reflect.DeepEqual(m.doc, doc) {
+		m.Data = marshal(m.doc)
+	}
 	m.Volumes = volumes
 	m.Source = source
 	return m, text, checkManifestLimits(m).Err()
@@ -214,8 +218,11 @@ func checkManifestLimits(m Manifest) (problems strictyaml.Problems) {
 	if len(m.File) > maxFileNameBytes {
 		problems.Add("metadata.name", "file name %s exceeds %d bytes", m.File, maxFileNameBytes)
 	}
-	if n := len(m.Bytes(math.MaxInt32)); n >= maxManifestBytes {
-		problems.Add("", "size is %d bytes, but the kubelet requires less than %d", n, maxManifestBytes)
+	// The stamp adds only two annotations, so a manifest that is far below the limit need not be encoded again.
+	if len(m.Data) > maxManifestBytes/2 {
+		if n := len(m.Bytes(math.MaxInt32)); n >= maxManifestBytes {
+			problems.Add("", "size is %d bytes, but the kubelet requires less than %d", n, maxManifestBytes)
+		}
 	}
 	if wave, ok := m.Pod.Annotations[WaveAnnotation]; ok {
 		if _, err := parseWave(wave); err != nil {

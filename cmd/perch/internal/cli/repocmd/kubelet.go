@@ -26,9 +26,12 @@ func (v *kubeletVersion) Set(text string) error {
 // checkPods returns render.Problems for the fields that a kubelet of this version would reject or ignore. An empty version
 // means the newest kubelet, whose rules were already checked during rendering.
 func (v kubeletVersion) checkPods(set render.Manifests) error {
+	if v == "" {
+		return nil
+	}
 	var problems render.Problems
 	for _, m := range set {
-		for _, p := range (podcheck.Kubelet{Version: string(v)}).Validate(m.Content()) {
+		for _, p := range (podcheck.Kubelet{Version: string(v)}).Validate(m.Data) {
 			problems = append(problems, render.Problem{Overlay: m.Overlay, Pod: m.String(), Field: p.Field, Message: fmt.Sprintf("%s (kubelet %s)", p.Message, v)})
 		}
 	}
