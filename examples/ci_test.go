@@ -89,6 +89,13 @@ func clone(t *testing.T) *gittest.Repo {
 	if err := os.CopyFS(origin.Dir, os.DirFS("fleet")); err != nil {
 		t.Fatal(err)
 	}
+	// The pipelines take the inventory from the fleet file.
+	inventory, err := os.ReadFile("fleet/nodes.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, nodes, _ := strings.Cut(string(inventory), "kind: Inventory\n")
+	origin.Edit("perch.yaml", "kind: Fleet\n", "kind: Fleet\n"+nodes)
 	origin.CommitAll("The fleet")
 	work := &gittest.Repo{T: t, Dir: filepath.Join(t.TempDir(), "work")}
 	origin.Git("clone", "-q", ".", work.Dir)

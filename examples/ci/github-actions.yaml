@@ -1,5 +1,5 @@
 # This workflow validates each pull request to a fleet repository and reports which Pods would restart on which nodes.
-# Copy it to .github/workflows/perch.yaml, and keep nodes.yaml next to the fleet file.
+# Copy it to .github/workflows/perch.yaml. If the fleet file lists no nodes, add --nodes FILE to both commands.
 name: perch
 on: pull_request
 permissions: {contents: read}
@@ -21,11 +21,11 @@ jobs:
     - name: Validate the change for every node
       env:
         BASE: origin/${{ github.base_ref }}
-      run: perch validate . --nodes nodes.yaml --since "$BASE"
+      run: perch validate . --since "$BASE"
     - name: Report Pod restarts
       env:
         BASE: origin/${{ github.base_ref }}
       # HEAD is the pull request merged into its base. The table appears in the run summary. Exit code 6 means that
       # there are changes.
       run: |
-        perch diff "$BASE" HEAD . --nodes nodes.yaml -o markdown >> "$GITHUB_STEP_SUMMARY" || [ $? -eq 6 ]
+        perch diff "$BASE" HEAD . -o markdown >> "$GITHUB_STEP_SUMMARY" || [ $? -eq 6 ]

@@ -1,5 +1,5 @@
 # This pipeline validates each merge request to a fleet repository and reports which Pods would restart on which nodes.
-# Copy it to .gitlab-ci.yml, and keep nodes.yaml next to the fleet file.
+# Copy it to .gitlab-ci.yml. If the fleet file lists no nodes, add --nodes FILE to both commands.
 variables:
   # Pin the version or commit that your nodes run, so that CI applies the same checks as they do.
   PERCH_VERSION: latest
@@ -16,9 +16,9 @@ fleet:
   - git fetch -q origin "+refs/heads/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME:refs/remotes/origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME"
   # HEAD is the unmerged source branch, so both commands compare it with the merge base.
   - base=$(git merge-base "origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME" HEAD)
-  - perch validate . --nodes nodes.yaml --since "$base"
+  - perch validate . --since "$base"
   # Exit code 6 means that there are changes.
-  - perch diff "origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME" HEAD . --nodes nodes.yaml --merge-base -o markdown > perch.md || [ $? -eq 6 ]
+  - perch diff "origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME" HEAD . --merge-base -o markdown > perch.md || [ $? -eq 6 ]
   - cat perch.md
   artifacts:
     paths: [perch.md]

@@ -6,7 +6,7 @@ overlays:
   nodeSelector:
     matchLabels:
       node-role.kubernetes.io/control-plane: ""
-# Groups roll out in order, with up to maxUnavailable nodes at a time. This requires kubernetes.kubeconfig on each agent.
+# Groups roll out in order, with up to maxUnavailable nodes at a time. This requires kubernetes.identity on each agent.
 # Nodes that match no group (all nodes, if there are no groups) roll out last, one at a time, in the group "default".
 rollout:
   groups:
