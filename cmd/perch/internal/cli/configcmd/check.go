@@ -21,12 +21,12 @@ import (
 func NewConfig(o *cli.Options) *cobra.Command {
 	cmd := cli.NewCommandGroup(&cobra.Command{
 		Use:   "config",
-		Short: "Check the agent configuration or print its defaults",
+		Short: "Check the agent configuration or print its defaults and schema",
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		Example: `  perch config check
   perch config defaults`,
 	})
-	cmd.AddCommand(newConfigCheck(o), newConfigDefaults())
+	cmd.AddCommand(newConfigCheck(o), newConfigDefaults(), newConfigSchema())
 	return cmd
 }
 

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/gitsrc/signature"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/packaging"
@@ -168,6 +169,9 @@ func hasValueProblem(t *testing.T, schema, path, value string) bool {
 		}
 		// These fields make the value take effect.
 		context := map[string]string{"provider": `, listen: ":9000"`, "coordination": ", kubeconfig: /a"}
+		if value == signature.ModeRequired {
+			context["mode"] = ", allowedSigners: /a"
+		}
 		document = "{" + key + ": " + document + context[key] + "}"
 	}
 	_, err := nodeselect.Parse([]byte(document))
