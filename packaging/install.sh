@@ -14,6 +14,7 @@ install -D -m 0644 packaging/perch.service "$dest/usr/lib/systemd/system/perch.s
 install -D -m 0644 packaging/perch.yaml "$share/doc/perch/perch.yaml"
 [ -e "$dest/etc/perch/perch.yaml" ] || install -D -m 0644 packaging/perch.yaml "$dest/etc/perch/perch.yaml"
 find README.md SECURITY.md docs examples -type f -not -path 'examples/testdata/*' -not -name '*.go' -exec install -D -m 0644 {} "$share/doc/perch/{}" \;
+install -D -m 0644 -t "$share/perch/schemas" packaging/schemas/*.json
 install -d "$share/man/man1" "$share/man/man5"
 install -m 0644 "$pages"/*.1 "$share/man/man1"
 install -m 0644 "$pages"/*.5 "$share/man/man5"

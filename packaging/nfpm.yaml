@@ -42,6 +42,9 @@ contents:
 - {dst: /etc/perch, type: dir, file_info: {mode: 0755}}
 - {src: perch.yaml, dst: /etc/perch/perch.yaml, type: config|noreplace, file_info: {mode: 0644}}
 
+- {dst: /usr/share/perch, type: dir, file_info: {mode: 0755}}
+- {dst: /usr/share/perch/schemas, type: dir, file_info: {mode: 0755}}
+- {src: schemas/*, dst: /usr/share/perch/schemas/, file_info: {mode: 0644}}
 - {src: man1/*, dst: /usr/share/man/man1/, file_info: {mode: 0644}}
 - {src: man5/*, dst: /usr/share/man/man5/, file_info: {mode: 0644}}
 - {src: perch.bash, dst: /usr/share/bash-completion/completions/perch, file_info: {mode: 0644}}

@@ -51,6 +51,7 @@ source:
 # node:
 #   name: ""                               # Defaults to the node name that the kubelet uses.
 #   labels: {node-role.kubernetes.io/control-plane: ""}   # Matched by the node selectors in the fleet file. Empty by default.
+#   vars: {ip: 192.0.2.11}                 # The values of ${node.KEY} in manifests. Values in the fleet file take precedence. Empty by default.
 # kubelet:
 #   config: /var/lib/kubelet/config.yaml   # Defaults to the running kubelet's file. It and its drop-ins provide staticPodPath and healthz unless they are set here.
 #   flags: [/var/lib/kubelet/kubeadm-flags.env, /etc/default/kubelet, /etc/sysconfig/kubelet, /etc/kubernetes/kubelet.env]   # Read when the kubelet is not running.

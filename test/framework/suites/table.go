@@ -285,7 +285,7 @@ func fuzzShards() []Shard {
 	return []Shard{
 		shard("fuzz-git", "FuzzDelta", "FuzzReceive", "FuzzTree", "FuzzAdvertisement", "FuzzRefs", "FuzzPack", "FuzzParse"),
 		shard("fuzz-files", "FuzzDecode", "FuzzDocuments", "FuzzLoad", "FuzzRead", "FuzzState", "FuzzCommitAndTag", "FuzzTrustFiles", "FuzzOf"),
-		shard("fuzz-fleet", "FuzzWindow", "FuzzFleet", "FuzzOverlays", "FuzzDigest", "FuzzCheck", "FuzzDecide", "FuzzByName"),
+		shard("fuzz-fleet", "FuzzWindow", "FuzzFleet", "FuzzOverlays", "FuzzSubstitution", "FuzzDigest", "FuzzCheck", "FuzzDecide", "FuzzByName"),
 	}
 }
 
