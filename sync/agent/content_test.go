@@ -62,4 +62,19 @@ func TestAgent_ContentID(t *testing.T) {
 	if prepare() == want {
 		t.Error("the ID does not cover which nodes run an overlay")
 	}
+	withNodes := func(nodes string) string {
+		t.Helper()
+		s.put("perch.yaml", contentFleet+"nodes: "+nodes+"\n")
+		return prepare()
+	}
+	if withNodes("[]") == want {
+		t.Error("the ID does not cover whether variables are enabled")
+	}
+	first := withNodes("[{name: other, vars: {a: 1}}]")
+	if withNodes("[{name: other, vars: {a: 2}}]") == first {
+		t.Error("the ID does not cover the variables of every node")
+	}
+	if withNodes("[{name: other, vars: {a: 1}, labels: {b: c}}]") != first {
+		t.Error("the ID covers labels, which no agent uses")
+	}
 }
