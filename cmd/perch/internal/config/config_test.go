@@ -180,6 +180,7 @@ func TestTheSampleIsTrue(t *testing.T) {
 	}
 	named := long
 	named.Source.URL, named.Node.Labels = "", nil
+	named.Node.Vars = nil
 	named.Kubelet.StaticPodPath, named.Kubelet.Healthz, named.Kubelet.RootDir, named.Runtime.Endpoint, named.Health.APIServer = "", "", "", "", ""
 	named.Kubelet.NodeIP, named.Kubelet.API = "", kubelet.APIConfig{}
 	named.Source.Semver, named.Source.Auth, named.Source.Mirrors, named.Webhook, named.Metrics = "", access.Config{}, nil, webhook.Config{}, monitor.Config{}
