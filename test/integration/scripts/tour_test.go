@@ -40,7 +40,7 @@ var toured = map[string]map[string]string{
 		"Upgrade Kubernetes by a minor version": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
 		"Join a control-plane node":             "TestAnUpgradeAndAJoinAsTheyAreWritten",
 	},
-	"docs/rollouts.md": {"Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
+	"docs/rollouts.md": {"Set up": "TestEnroll_RunsAsDocumented", "Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
 	"docs/disaster.md": { // which needs three nodes, and so is in test/e2e/multinode
 		"Quorum is lost":     "TestDisasterRecoveryAsItIsWritten",
 		"Restore a snapshot": "TestDisasterRecoveryAsItIsWritten",
