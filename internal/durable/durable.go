@@ -118,6 +118,17 @@ func Remove(path string) error {
 	return SyncDir(filepath.Dir(path))
 }
 
+// RemoveAll is like Remove, but also deletes a directory with its content. It is not atomic.
+func RemoveAll(path string) error {
+	if err := injectFault(path); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(path); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(path))
+}
+
 // SyncDir flushes the entries of a directory to disk. Without it, rename(2) and unlink(2) survive a process crash but
 // not a machine crash. renameio leaves this step to its caller.
 func SyncDir(dir string) error {

@@ -58,6 +58,7 @@ func check(data []byte, nodeName string, withConfigMaps bool) (*corev1.Pod, erro
 		problems = append(problems, checkNullMapValues(text)...)
 		problems = append(problems, validateStrictRules(internal, doc, nodeName)...)
 		problems = append(problems, validateStandIn(internal, pod)...)
+		problems = append(problems, validateCheckCommand(internal.Annotations)...)
 		problems = append(problems, validateAsKubelet(internal, nodeName, withConfigMaps, nil)...)
 	} else if len(problems) == 0 {
 		problems = strictyaml.Problems{{Message: err.Error()}}

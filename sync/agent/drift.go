@@ -41,6 +41,7 @@ func (d *driftState) isRepairDue() bool { return len(d.all()) > 0 && time.Now().
 func (a *Agent) reconcileDrift(ctx context.Context) Result {
 	repairCtx, supersede := a.Requests.withCancel(ctx)
 	defer supersede(nil)
+	a.Rollout.RemoveRehearsalLeftovers()
 	a.restoreVolumes(repairCtx)
 	a.repairVolumes(false) //nolint:errcheck // Only a forced repair can fail.
 	result := a.repairManifests(repairCtx, &request{trigger: TriggerDrift, supersede: supersede})

@@ -45,6 +45,7 @@ func (a *Agent) Reconcile(ctx context.Context, trigger Trigger) Result {
 // It fails with errSuperseded if the target becomes outdated meanwhile.
 func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result) {
 	a.startAttempt(req)
+	a.Rollout.RemoveRehearsalLeftovers()
 	a.restoreVolumes(ctx)
 	ctx, req.supersede = a.Requests.withCancel(ctx)
 	defer func() { result = a.finishAttempt(ctx, req, result) }()

@@ -89,6 +89,8 @@ func refusalOfError(err error) *state.Refusal {
 		return nil
 	case preflight.Check == rollout.CheckImages:
 		reason = state.ReasonImage
+	case preflight.Check == rollout.CheckRehearsal:
+		reason = state.ReasonRehearsal
 	case preflight.Check == rollout.CheckSecrets:
 		reason = state.ReasonSecret
 	case preflight.Check == rollout.CheckStandIn && preflight.Refusal != nil:

@@ -72,5 +72,5 @@ func blockForTransaction(change state.Transaction) *rule.Block {
 }
 
 func blockForRejection(commit string, r status.Rejection) *rule.Block {
-	return &rule.Block{Commit: commit, Digest: r.Digest, Reason: r.Reason, Time: r.Time, Until: r.Until}
+	return &rule.Block{Commit: commit, Digest: r.Digest, Reason: r.Reason, Time: r.Time, Until: r.Until, Rehearsed: r.Rehearsed}
 }

@@ -111,7 +111,7 @@ func (e *evaluator) evaluateUnhealthy(problem error) (done bool, result error) {
 	}
 	switch {
 	case errors.As(problem, new(*permanentError)):
-		return true, &UnhealthyError{Reason: problem.Error()}
+		return true, &UnhealthyError{Reason: problem.Error(), Output: privateOutput(problem)}
 	case e.missingSince >= 0 && e.observedFor-e.missingSince >= e.relistTimeout:
 		return true, &UnhealthyError{
 			Reason: fmt.Sprintf("%v after two relist periods (%s): the kubelet did not accept the manifest; see the kubelet log", problem, e.relistTimeout),
@@ -120,6 +120,7 @@ func (e *evaluator) evaluateUnhealthy(problem error) (done bool, result error) {
 		var waiting *waitingError
 		return true, &UnhealthyError{
 			Reason:     fmt.Sprintf("not healthy after %s: %v", e.unhealthyTimeout, problem),
+			Output:     privateOutput(problem),
 			IsExternal: errors.As(problem, &waiting) && waiting.isExternal,
 		}
 	default:
@@ -129,6 +130,8 @@ func (e *evaluator) evaluateUnhealthy(problem error) (done bool, result error) {
 
 // permanentError is a problem that waiting cannot resolve.
 type permanentError struct{ error }
+
+func (e *permanentError) Unwrap() error { return e.error }
 
 // podMissingError indicates that the kubelet does not list a desired Pod.
 type podMissingError struct{ error }

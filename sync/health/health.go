@@ -40,6 +40,8 @@ type DesiredState struct {
 // Wait imply nothing about the Pods.
 type UnhealthyError struct {
 	Reason string
+	// Output is the failing program's own output if it may contain secrets, in which case Reason omits it.
+	Output string
 	// IsExternal is true if the cause is unrelated to the revision, such as a registry outage or a full disk.
 	IsExternal bool
 }

@@ -134,7 +134,7 @@ func (n *Node) checkPodStatus(pod *corev1.Pod, tracker *restartTracker) error {
 	var waitingErr error
 	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		restarts := tracker.countRestarts(pod.UID, container.Name, container.RestartCount)
-		err := n.checkContainerStatus(name, container, restarts)
+		err := n.checkContainerStatus(pod, container, restarts)
 		if errors.As(err, new(*permanentError)) {
 			return err
 		}
@@ -149,7 +149,13 @@ func (n *Node) checkPodStatus(pod *corev1.Pod, tracker *restartTracker) error {
 	if isReady(pod) {
 		return nil
 	}
-	return fmt.Errorf("pod %s is running but not Ready%s", name, describeUnreadyContainer(pod))
+	for _, container := range pod.Status.ContainerStatuses {
+		if !container.Ready {
+			err := fmt.Errorf("pod %s is running but not Ready: container %s has restarted %d times", name, container.Name, container.RestartCount)
+			return withTermination(err, pod, container)
+		}
+	}
+	return fmt.Errorf("pod %s is running but not Ready", name)
 }
 
 func isReady(pod *corev1.Pod) bool {
@@ -158,9 +164,11 @@ func isReady(pod *corev1.Pod) bool {
 
 // checkContainerStatus returns an error if a container is crash-looping or cannot start. The error is a permanentError
 // if waiting cannot help.
-func (n *Node) checkContainerStatus(podName string, container corev1.ContainerStatus, restarts int) error {
+func (n *Node) checkContainerStatus(pod *corev1.Pod, container corev1.ContainerStatus, restarts int) error {
+	podName := pod.Namespace + "/" + pod.Name
 	if crashes := restarts + 1; hasCrashed(container) && crashes >= n.limits.maxCrashes {
-		return &permanentError{fmt.Errorf("pod %s, container %s is crash-looping (crashed %d times)%s", podName, container.Name, crashes, terminationMessage(container))}
+		err := fmt.Errorf("pod %s, container %s is crash-looping (crashed %d times)", podName, container.Name, crashes)
+		return &permanentError{withTermination(err, pod, container)}
 	}
 	return checkWaitingState(podName, container)
 }
@@ -174,27 +182,17 @@ func hasCrashed(container corev1.ContainerStatus) bool {
 	return isBackingOff || hasFailed
 }
 
-// terminationMessage describes a container's last termination as a suffix for an error message. It returns an empty
-// string if the container has never terminated.
-func terminationMessage(container corev1.ContainerStatus) string {
+// withTermination adds a container's last termination, if there was one, to an error.
+func withTermination(err error, pod *corev1.Pod, container corev1.ContainerStatus) error {
 	terminated := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
 	if terminated == nil {
-		return ""
+		return err
 	}
-	message := fmt.Sprintf(": %s, exit code %d", terminated.Reason, terminated.ExitCode)
-	if terminated.Message != "" {
-		message += ": " + terminated.Message
+	err = fmt.Errorf("%w: %s, exit code %d", err, terminated.Reason, terminated.ExitCode)
+	if terminated.Reason == "StartError" && terminated.Message != "" { // The message is from the runtime, as nothing has run.
+		return fmt.Errorf("%w: %s", err, terminated.Message)
 	}
-	return message
-}
-
-func describeUnreadyContainer(pod *corev1.Pod) string {
-	for _, container := range pod.Status.ContainerStatuses {
-		if !container.Ready {
-			return fmt.Sprintf(": container %s has restarted %d times%s", container.Name, container.RestartCount, terminationMessage(container))
-		}
-	}
-	return ""
+	return withOutput(err, pod, terminated.Message)
 }
 
 func totalRestarts(pod *corev1.Pod) int32 {

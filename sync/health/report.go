@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -222,10 +223,14 @@ func newEndpointStatus(address string, err error) EndpointStatus {
 	return EndpointStatus{Address: address, Healthy: err == nil, Reason: summarizeError(err)}
 }
 
-// summarizeError formats an error for a table cell. Messages from Pods and servers are untrusted and may be long.
+// summarizeError formats an error for a table cell. Messages from Pods and servers are untrusted and may be long. Only
+// root can read a report, so it includes private output.
 func summarizeError(err error) string {
 	if err == nil {
 		return ""
+	}
+	if output := privateOutput(err); output != "" {
+		err = fmt.Errorf("%w: %s", err, output)
 	}
 	return sanitize.Message(err.Error(), 500)
 }

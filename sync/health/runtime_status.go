@@ -66,7 +66,7 @@ func (n *Node) checkSandbox(ctx context.Context, o *observer, manifest render.Ma
 		if err == nil {
 			err = o.prober.CheckReady(n.newProbeTarget(manifest, sandbox.Id, container, &spec))
 			if err != nil {
-				err = fmt.Errorf("pod %s, container %s is not ready: %w", manifest, spec.Name, err)
+				err = withProbeOutput(fmt.Errorf("pod %s, container %s is not ready: %w", manifest, spec.Name, err), manifest.Pod)
 			}
 		}
 		firstErr = cmp.Or(firstErr, err)

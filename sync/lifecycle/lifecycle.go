@@ -26,7 +26,7 @@ const (
 	Interrupted Outcome = "Interrupted"
 )
 
-// These outcomes appear only in the history of changes, in addition to Confirmed and RolledBack.
+// These outcomes appear only in the history of changes, in addition to Confirmed, RolledBack and Refused.
 const (
 	// Replaced means that another change superseded this one before it finished, or that a drift repair was abandoned.
 	Replaced Outcome = "Replaced"

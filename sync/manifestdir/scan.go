@@ -22,10 +22,12 @@ type Scan struct {
 	manifests map[string]render.Manifest
 	// invalid holds the error for each file that does not define a Pod, keyed by file name.
 	invalid map[string]error
+	// hasRehearsal is true if the directory contains the manifest of a temporary Pod.
+	hasRehearsal bool
 }
 
 // Scan reads the same files as the kubelet: all entries whose names do not start with a dot, following symbolic links.
-// It does not open FIFOs, which would block.
+// It does not open FIFOs, which would block, and it omits the temporary Pods of a rehearsal.
 func (d *Dir) Scan() (Scan, error) {
 	if d.ChangeCount == nil {
 		return d.scan()
@@ -56,6 +58,10 @@ func (d *Dir) scan() (Scan, error) {
 		d.cacheResetAt = time.Now()
 	}
 	for _, entry := range entries {
+		if isRehearsalFile(entry.Name()) {
+			scan.hasRehearsal = true
+			continue
+		}
 		if strings.HasPrefix(entry.Name(), ".") {
 			continue
 		}

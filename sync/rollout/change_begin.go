@@ -68,7 +68,7 @@ func (r *Rollout) findTrigger(p *plan) state.Trigger {
 	if hold := r.Store.Holds().Node; hold != nil && hold.Revision == p.next.Digest {
 		return state.Trigger{Kind: state.TriggerRollback, Operator: hold.Operator, OperatorReason: hold.Reason}
 	}
-	if r.Store.State().Facts.Revision(p.next.Digest).LastChange.Outcome == lifecycle.RolledBack {
+	if last := r.Store.State().Facts.Revision(p.next.Digest).LastChange.Outcome; last == lifecycle.RolledBack || last == lifecycle.Refused {
 		return state.Trigger{Kind: state.TriggerRetry}
 	}
 	return state.Trigger{}
@@ -92,7 +92,7 @@ func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction,
 	hasFailed := replaced.IsRollingBack() && !replaced.Rollback.Blameless
 	isRetry := replaced.To.Digest == t.To.Digest
 	if hasFailed && !isRetry && !stored.Deferred.Has(replaced.To.Digest) {
-		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Rollback.Reason, RejectedAt: now()})
+		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Rollback.Reason, Output: replaced.Rollback.Output, RejectedAt: now()})
 	}
 	t.ReplacedDigests = r.filterLoadable(append(replaced.ReplacedDigests, replaced.To.Digest))
 	t.PendingBlocks = replaced.PendingBlocks

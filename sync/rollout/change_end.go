@@ -53,7 +53,7 @@ func (r *Rollout) confirmRollback(t *transaction) (lifecycle.Outcome, error) {
 	case t.PinnedRevision != nil:
 		stored.Confirmed = t.PinnedRevision
 	}
-	rejection := state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, RejectedAt: now(), Unhealthy: t.Rollback.Blamed}
+	rejection := state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, RejectedAt: now(), Unhealthy: t.Rollback.Blamed}
 	switch {
 	case isBlocked:
 		stored.Reject(rejection)
@@ -122,7 +122,7 @@ func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outco
 	stored := r.Store.State()
 	stored.InProgress = new(t.Clone())
 	if isFirstFailure || !stored.Deferred.Has(t.To.Digest) {
-		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, RejectedAt: now(), Unhealthy: t.Rollback.Blamed})
+		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, RejectedAt: now(), Unhealthy: t.Rollback.Blamed})
 	}
 	saveErr := r.Store.Save(stored)
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+

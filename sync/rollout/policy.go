@@ -8,6 +8,8 @@ type policy struct {
 	needsSlot bool
 	// needsWindow makes the change wait for a maintenance window.
 	needsWindow bool
+	// needsRehearsal makes the change test its new Pods beside the old ones first.
+	needsRehearsal bool
 	// snapshot determines whether etcd's data is saved before the change stops a member.
 	snapshot snapshotPolicy
 	// needsBaseline makes the change record which Pods were unhealthy before it began.
@@ -29,11 +31,13 @@ const (
 	snapshotRequired                         // The change waits until the snapshot succeeds.
 )
 
-// policies holds the policy of each kind of change. Only an update waits for a rollout slot or a maintenance window.
+// policies holds the policy of each kind of change. Only an update waits for a rollout slot or a maintenance window, and
+// only an update is rehearsed.
 var policies = map[state.ChangeKind]policy{
 	state.KindUpdate: {
 		needsSlot:        true,
 		needsWindow:      true,
+		needsRehearsal:   true,
 		snapshot:         snapshotRequired,
 		needsBaseline:    true,
 		waitsBeforeWrite: true,

@@ -28,7 +28,7 @@ func (e *PreflightError) outcome() lifecycle.Outcome {
 	return lifecycle.Held
 }
 
-// These are the names of the preflight checks. The last four can only refuse a revision, and never delay it.
+// These are the names of the preflight checks. The last five can only refuse a revision, and never delay it.
 const (
 	CheckHold    = "hold"
 	CheckPodHold = "podHold"
@@ -41,6 +41,8 @@ const (
 	CheckGuard   = "guard"
 	CheckSecrets = "secrets"
 	CheckImages  = "images"
+
+	CheckRehearsal = "rehearsal"
 )
 
 // timeFormat is the format of timestamps in messages.
@@ -91,6 +93,8 @@ func (r *Rollout) preflightChecks() []preflightCheck {
 			{run: r.checkQuorum, hasSideEffects: true},
 			{run: r.checkPeers, hasSideEffects: true},
 			{run: r.acquireSlot, hasSideEffects: true},
+			{run: r.rehearse, hasSideEffects: true},
+			{run: r.awaitTimeSliceWithoutSlot, hasSideEffects: true},
 			{run: r.takeSnapshots, hasSideEffects: true},
 			{run: r.recheckQuorum, hasSideEffects: true},
 			{run: r.checkStandIns, hasSideEffects: true},
@@ -119,8 +123,14 @@ func runChecks(ctx context.Context, p *plan, checks []preflightCheck) error {
 	return nil
 }
 
-// checkNotBlocked refuses a revision that was rolled back on this node.
+// checkNotBlocked refuses a revision that was rolled back on this node, or that failed its rehearsal.
 func (r *Rollout) checkNotBlocked(_ context.Context, p *plan) error {
+	if r.isRehearsalBlockLifted(p.next) { // Only a preview gets here, because Apply has unblocked the revision.
+		return nil
+	}
+	if rejection := r.Store.State().Rejection(p.next.Digest); rejection != nil && rejection.Rehearsed {
+		return newRehearsalError(p.next, *rejection)
+	}
 	return r.checkDigestNotBlocked(p.next.Digest)
 }
 
@@ -151,6 +161,7 @@ func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	if len(unblocked) == 0 {
 		return nil, nil
 	}
+	stored.Rehearsal = nil // The node's files may have changed since.
 	return unblocked, r.Store.Save(stored)
 }
 

@@ -49,6 +49,9 @@ func (r *Rollout) startRollback(t *transaction, cause error) {
 		Attempt:   r.Store.State().Attempt,
 		Time:      now(),
 	}
+	if unhealthyErr != nil {
+		t.Rollback.Output = unhealthyErr.Output
+	}
 	r.logFor(t.To).WithError(cause).Warn("rolling back: the node did not become healthy with this revision")
 	if err := r.saveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.
 		r.Log.WithError(err).Error("failed to record the rollback; continuing")

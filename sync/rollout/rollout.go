@@ -1,7 +1,8 @@
 // Package rollout applies a revision to one node, and rolls back to the confirmed revision if the node does not become
 // healthy.
 //
-// A change is planned, passes the preflight checks, and is recorded. Its manifests are then written wave by wave, with a
+// A change is planned, passes the preflight checks, which include a rehearsal of its new Pods, and is recorded.
+// Its manifests are then written wave by wave, with a
 // health check after each write, and finally the revision is confirmed. If a health check fails, the old manifests are
 // restored, and if that makes the node healthy again, the revision is blocked. Every step is recorded before it is taken
 // and writes are idempotent, so the same code finishes a change that a crash has interrupted.
@@ -21,6 +22,7 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/peers"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -51,7 +53,11 @@ type Rollout struct {
 	Mirrors Mirrors
 	// Volumes configures the directories that Pods mount in place of ConfigMaps and Secrets.
 	Volumes Volumes
+	// Rehearser tests new Pods before a change. If it is nil, no change is rehearsed.
+	Rehearser *rehearsal.Rehearser
 
+	// SkipRehearsals is true if health.rehearse is false. Rehearse still works.
+	SkipRehearsals bool
 	// KubeletPullsImages is true if runtime.pullImages is false. Node.Pull then only checks the images.
 	KubeletPullsImages bool
 	// ForbidEtcdBootstrap refuses every change that could create an etcd cluster; see checkEtcdBootstrapAllowed.
@@ -116,7 +122,7 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (li
 		return lifecycle.Failed, fmt.Errorf("apply revision %s: invalid source %q", next.Short(), next.Source)
 	}
 	defer r.useStandInCheck(o)()
-	if err := r.restageRevision(next); err != nil {
+	if err := errors.Join(r.restageRevision(next), r.liftRehearsalBlock(next)); err != nil {
 		return lifecycle.Failed, err
 	}
 	if outcome, err := r.checkReplaceable(next); err != nil {

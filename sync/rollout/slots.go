@@ -20,17 +20,21 @@ type fleetRefusal struct {
 	retryAt time.Time
 }
 
-// acquireSlot delays a change until the node holds a rollout slot. A change to etcd that needs no slot waits for the
-// member's time slice instead.
+// acquireSlot delays a change until the node holds a rollout slot.
 func (r *Rollout) acquireSlot(ctx context.Context, p *plan) error {
 	if !r.needsSlot(p) {
-		// If another member went first, its restart is visible after the wait, which avoids a needless snapshot.
-		if r.waitForFirstTimeSlice(ctx, p) {
-			return r.checkQuorum(ctx, p)
-		}
 		return nil
 	}
 	return r.queryFleet(ctx, p, func() error { return p.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange)) })
+}
+
+// awaitTimeSliceWithoutSlot makes a change to etcd that needs no slot wait for the member's time slice instead. If another
+// member went first, its restart is visible after the wait, which avoids a needless snapshot.
+func (r *Rollout) awaitTimeSliceWithoutSlot(ctx context.Context, p *plan) error {
+	if !r.needsSlot(p) && r.waitForFirstTimeSlice(ctx, p) {
+		return r.checkQuorum(ctx, p)
+	}
+	return nil
 }
 
 // checkNotBlockedByFleet refuses a fix that another node has blocked. For an update, acquireSlot makes that check.

@@ -15,5 +15,6 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, r.volumes().secretWarnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
 	warnings = append(warnings, r.ImageWarnings()...)
+	warnings = append(warnings, r.rehearsalWarnings()...)
 	return warnings
 }

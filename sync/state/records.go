@@ -18,11 +18,11 @@ type Record struct {
 	From    string    `json:"from,omitempty"`
 	Started time.Time `json:"started"`
 	Ended   time.Time `json:"ended"`
-	// Outcome is Confirmed, RolledBack, Replaced, Healed or Adopted.
+	// Outcome is Confirmed, RolledBack, Replaced, Healed or Adopted, or Refused after a failed rehearsal.
 	Outcome lifecycle.Outcome `json:"outcome"`
-	// Reason explains why the change was rolled back.
+	// Reason explains why the change was rolled back or refused.
 	Reason string `json:"reason,omitempty"`
-	// Blamed is true if the rollback blocked the revision.
+	// Blamed is true if the revision was blocked.
 	Blamed bool `json:"blamed,omitempty"`
 	// Downtime is the downtime of the API server, or nil if it is unknown.
 	Downtime *Downtime `json:"away,omitempty"`

@@ -21,6 +21,7 @@ const (
 
 	ReasonImage      = "image"      // An image cannot be pulled.
 	ReasonSecret     = "secret"     // An encrypted file cannot be decrypted.
+	ReasonRehearsal  = "rehearsal"  // A Pod of the revision failed its rehearsal on this node.
 	ReasonRolledBack = "taken-back" // The revision was rolled back on this node.
 	ReasonGuard      = "guard:"     // This prefix is followed by the name of the guard that objects.
 )
@@ -28,7 +29,7 @@ const (
 // IsNodeSpecific reports whether the refusal is caused by the current state of the node rather than by the commit itself.
 func (r Refusal) IsNodeSpecific() bool {
 	switch r.Reason {
-	case ReasonImage, ReasonSecret, ReasonRolledBack:
+	case ReasonImage, ReasonSecret, ReasonRehearsal, ReasonRolledBack:
 		return true
 	default:
 		return strings.HasPrefix(r.Reason, ReasonGuard)

@@ -77,17 +77,24 @@ type State struct {
 	Evidence string `json:"evidence,omitempty"`
 	// Attempt is the highest perch/attempt that has been issued. Every write of a manifest gets a new one.
 	Attempt int `json:"attempt"`
+	// Rehearsal is the last rehearsal that did not fail. It is replaced and never modified.
+	Rehearsal *Rehearsal `json:"rehearsal,omitempty"`
 	// Records is the history, oldest first. It is only used for display.
 	Records []Record `json:"records,omitempty"`
 	// Facts holds the information about past changes that decisions depend on.
 	Facts Facts `json:"facts,omitzero"`
 }
 
-// Rejection describes a revision that was rolled back on this node.
+// Rejection describes a revision that was rolled back on this node, or that failed its rehearsal.
 type Rejection struct {
 	Origin
 	Reason     string    `json:"reason"`
 	RejectedAt time.Time `json:"rejectedAt"`
+	// Output is the failing program's own output if it may contain secrets. Unlike Reason, it never leaves the node and is
+	// not logged.
+	Output string `json:"output,omitempty"`
+	// Rehearsed is true if the revision failed its rehearsal, and was never applied.
+	Rehearsed bool `json:"rehearsed,omitempty"`
 	// Unhealthy is true if a health check failed, and false for other causes such as a full disk.
 	Unhealthy bool `json:"ill,omitempty"`
 	// Failures counts how often the revision was rolled back without being blocked.
@@ -143,6 +150,8 @@ type UnhealthyPods map[string]string
 // Rollback holds the cause and the progress of a rollback.
 type Rollback struct {
 	Reason string `json:"reason"`
+	// Output is the failing program's own output; see Rejection.Output.
+	Output string `json:"output,omitempty"`
 	// Blamed is false if something other than the revision caused the failure, such as a full disk.
 	Blamed bool `json:"blame"`
 	// Attempt is the highest perch/attempt from before the rollback.

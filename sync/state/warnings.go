@@ -21,7 +21,8 @@ const (
 	WarningSecrets      WarningKind = "secrets"      // This node cannot decrypt a file.
 	WarningVolumes      WarningKind = "volumes"      // Files that a Pod mounts cannot be restored.
 	WarningImages       WarningKind = "images"       // A stand-in or a rollback depends on a registry.
+	WarningRehearsal    WarningKind = "rehearsal"    // A recent rehearsal was inconclusive.
 )
 
 // WarningKinds lists all kinds of warnings.
-var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages}
+var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages, WarningRehearsal}

@@ -38,6 +38,8 @@ type Node struct {
 	// Deferred lists the rolled-back revisions that are not known to be the cause and will be retried.
 	Deferred []Rejection     `json:"deferred"`
 	LastSync *state.LastSync `json:"lastSync"`
+	// Rehearsal is the last rehearsal that did not fail.
+	Rehearsal *state.Rehearsal `json:"rehearsal,omitempty"`
 	// Health is the health of the node's Pods. It is empty if the node runs no revision.
 	Health Health `json:"health,omitempty"`
 	// Evidence describes the basis of the last successful health check.
@@ -75,7 +77,7 @@ type Summary struct {
 	Confirmed state.Origin `json:"confirmed"`
 }
 
-// Rejection is a revision that was rolled back on this node.
+// Rejection is a revision that was rolled back on this node, or that failed its rehearsal.
 type Rejection struct {
 	Digest  string    `json:"digest"`
 	Commit  string    `json:"commit"`
@@ -86,6 +88,10 @@ type Rejection struct {
 	// Until is the time after which the revision may be retried. If it is zero, the revision is blocked until its
 	// content changes.
 	Until time.Time `json:"until,omitzero"`
+	// Rehearsed is true if the revision failed its rehearsal, and was never applied.
+	Rehearsed bool `json:"rehearsed,omitempty"`
+	// Output is the failing program's own output. It may contain secrets, so it must not be published or logged.
+	Output string `json:"output,omitempty"`
 }
 
 // New builds the status from a node's stored state. last is nil before the first sync.
@@ -93,6 +99,7 @@ func New(stored state.State, holds state.Holds, last *state.LastSync) Node {
 	n := Node{State: stored.Phase(), Confirmed: stored.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: stored.InProgress,
 		Rejected: convertRejections(stored.Rejected), Deferred: convertRejections(stored.Deferred), LastSync: last, Evidence: stored.Evidence, Records: stored.Records}
 	n.Facts = stored.Facts
+	n.Rehearsal = stored.Rehearsal
 	if last != nil {
 		n.Newest = last.Newest
 		n.Desired = last.Desired
@@ -123,7 +130,7 @@ func Read(dir, holdFile string) (Node, error) {
 func convertRejections(stored []state.Rejection) []Rejection {
 	list := []Rejection{}
 	for _, r := range stored {
-		list = append(list, Rejection{r.Digest, r.Commit, r.Subject, r.Author, r.Reason, r.RejectedAt, r.Until})
+		list = append(list, Rejection{r.Digest, r.Commit, r.Subject, r.Author, r.Reason, r.RejectedAt, r.Until, r.Rehearsed, r.Output})
 	}
 	return list
 }

@@ -119,7 +119,7 @@ func TestACommitOfWhichANodeHasBlockedWhatItMakesOfIt(t *testing.T) {
 		words      []string
 	}{
 		"is not there": {nil, Control{}, "go", nil},
-		"is refused":   {[]Node{on("b", wanted, wanted, true)}, Control{}, "refuse", []string{"commit cccccccccccc was rolled back on node b at 2026-03-01T12:00:00Z and will not be rolled out further: push a fix", "Rollback reason: etcd does not start", "`perch retry --fleet --commit cccccccccccc --reason …`"}},
+		"is refused":   {[]Node{on("b", wanted, wanted, true)}, Control{}, "refuse", []string{"commit cccccccccccc was rolled back on node b at 2026-03-01T12:00:00Z and will not be rolled out further: push a fix", "Reason: etcd does not start", "`perch retry --fleet --commit cccccccccccc --reason …`"}},
 		"is refused though that node is not ready":                                                 {[]Node{on("b", wanted, wanted, false)}, Control{}, "refuse", nil},
 		"is this node's own affair":                                                                {[]Node{on("a", wanted, wanted, true)}, Control{}, "go", nil},
 		"is tried again if an operator says so later":                                              {[]Node{on("b", wanted, wanted, true)}, retry(wanted, noon.Add(time.Second)), "go", nil},

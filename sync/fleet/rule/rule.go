@@ -78,6 +78,16 @@ type Block struct {
 	Since time.Time `json:"since,omitzero"`
 	// Replaced is true if the node has since moved to another commit.
 	Replaced bool `json:"replaced,omitempty"`
+	// Rehearsed is true if the commit failed its rehearsal, and was never applied.
+	Rehearsed bool `json:"rehearsed,omitempty"`
+}
+
+// Verb returns what happened to the commit, for use in a sentence.
+func (b Block) Verb() string {
+	if b.Rehearsed {
+		return "was refused"
+	}
+	return "was rolled back"
 }
 
 // Rollback is an earlier rollback on a node that has since moved to another commit.

@@ -30,7 +30,7 @@ func runExec(ctx context.Context, target Target, spec *corev1.ExecAction, timeou
 		return &notRunError{err}
 	case exitCode != 0:
 		output = strings.TrimSpace(output[:min(len(output), maxQuotedBytes)])
-		return fmt.Errorf("command %q exited with code %d: %s", strings.Join(command, " "), exitCode, output)
+		return &FailureError{Reason: fmt.Sprintf("command %q exited with code %d", strings.Join(command, " "), exitCode), Output: output}
 	default:
 		return nil
 	}

@@ -39,7 +39,7 @@ func newTransport(protocol *corev1.HTTPProtocol) *http.Transport {
 const (
 	// maxBodyBytes limits how much of a response is read.
 	maxBodyBytes = 10 << 10
-	// maxQuotedBytes limits how much of a response or command output is included in an error.
+	// maxQuotedBytes limits how much of a response or command output is kept in a FailureError.
 	maxQuotedBytes = 256
 )
 
@@ -60,7 +60,7 @@ func runHTTP(ctx context.Context, spec *corev1.HTTPGetAction, address string, ti
 	}
 	if response.StatusCode < http.StatusOK || response.StatusCode >= http.StatusBadRequest {
 		excerpt := strings.TrimSpace(string(body[:min(len(body), maxQuotedBytes)]))
-		return fmt.Errorf("%s returned %d %s", request.URL, response.StatusCode, excerpt)
+		return &FailureError{Reason: fmt.Sprintf("%s returned %d", request.URL, response.StatusCode), Output: excerpt}
 	}
 	return nil
 }

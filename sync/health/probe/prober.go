@@ -51,6 +51,15 @@ func New(ctx context.Context) *Prober {
 // ErrNoResult is wrapped by the error from CheckReady until the container has been probed once.
 var ErrNoResult = errors.New("no result yet")
 
+// FailureError reports a failed HTTP or exec probe.
+type FailureError struct {
+	Reason string
+	// Output is the beginning of the response or of the command's output. It may contain secrets, so the message omits it.
+	Output string
+}
+
+func (e *FailureError) Error() string { return e.Reason }
+
 // CheckReady returns an error unless the kubelet would consider the running container ready. It does not block: the
 // first call for a container starts probing it in the background.
 func (p *Prober) CheckReady(target Target) error {

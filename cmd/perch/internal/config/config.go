@@ -132,6 +132,8 @@ type Health struct {
 	Soak metav1.Duration `json:"soak,omitempty"`
 	// APIServer is the URL of the API server. It defaults to the API server among this node's Pods.
 	APIServer string `json:"apiServer,omitempty"`
+	// Rehearse enables testing new Pods in temporary ones before a change. It defaults to true.
+	Rehearse *bool `json:"rehearse,omitempty"`
 }
 
 // Kubernetes configures access to the cluster that this node belongs to.
@@ -307,6 +309,7 @@ func (c *AgentConfiguration) setDefaults() {
 	setDefault(&c.Runtime.PullImages, new(true))
 	setDefault(&c.Health.Deadline.Duration, 5*time.Minute)
 	setDefault(&c.Health.Soak.Duration, 30*time.Second)
+	setDefault(&c.Health.Rehearse, new(true))
 	setDefault(&c.State.Dir, defaultStateDir)
 	setDefault(&c.State.Volumes, configmap.Root)
 	setDefault(&c.Etcd.Mode, HealthFull)

@@ -3,6 +3,8 @@ package config
 import (
 	"cmp"
 	"maps"
+	"runtime"
+	"strconv"
 	"strings"
 
 	kubeletv1beta1 "k8s.io/kubelet/config/v1beta1"
@@ -20,6 +22,20 @@ type PodRules struct {
 	// StaticPodURL is the kubelet's staticPodURL, if it has one.
 	StaticPodURL string
 	Verification images.VerificationConfig
+	// maxPods and podsPerCore are the kubelet's limits on the number of Pods, or 0 if they are not set.
+	maxPods, podsPerCore int
+}
+
+// defaultMaxPods is the kubelet's default (pkg/kubelet/apis/config/v1beta1/defaults.go).
+const defaultMaxPods = 110
+
+// MaxPods returns the number of Pods that the kubelet admits (pkg/kubelet/nodestatus/setters.go, MachineInfo).
+func (r PodRules) MaxPods() int {
+	limit := cmp.Or(r.maxPods, defaultMaxPods)
+	if r.podsPerCore > 0 {
+		return min(limit, r.podsPerCore*runtime.NumCPU())
+	}
+	return limit
 }
 
 func newPodRules(file kubeletv1beta1.KubeletConfiguration, flags map[string]string) PodRules {
@@ -32,6 +48,8 @@ func newPodRules(file kubeletv1beta1.KubeletConfiguration, flags map[string]stri
 			Allowlist: file.PreloadedImagesVerificationAllowlist,
 		},
 	}
+	rules.maxPods = intSetting(flags["max-pods"], file.MaxPods)
+	rules.podsPerCore = intSetting(flags["pods-per-core"], file.PodsPerCore)
 	maps.Copy(rules.Features, file.FeatureGates)
 	// Each gate in the flag overrides the same gate in the file (cmd/kubelet/app/server.go, kubeletConfigFlagPrecedence).
 	for name, value := range parseKeyValuePairs(flags["feature-gates"]) {
@@ -41,6 +59,14 @@ func newPodRules(file kubeletv1beta1.KubeletConfiguration, flags map[string]stri
 		rules.Verification.Policy = string(kubeletv1beta1.NeverVerify)
 	}
 	return rules
+}
+
+// intSetting returns the value of a flag, or the value from the configuration file if the flag is not set.
+func intSetting(flag string, fileValue int32) int {
+	if value, err := strconv.Atoi(flag); err == nil {
+		return value
+	}
+	return int(fileValue)
 }
 
 // parseKeyValuePairs parses a flag value such as "a=b,c=d". A key without "=" has an empty value.

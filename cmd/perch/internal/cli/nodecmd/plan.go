@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -24,7 +26,8 @@ import (
 
 // NewPlanCommand returns the plan command.
 func NewPlanCommand(o *cli.Options) *cobra.Command {
-	return cli.WithOutputFlag(o, &cobra.Command{
+	var rehearse bool
+	command := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "plan",
 		Short: "Preview the changes that the next sync would make",
 		Long: `Fetch, render and validate the latest commit, and compare it with the manifests on
@@ -35,12 +38,19 @@ It also reports anything that would prevent the change from starting, such as a
 hold, a maintenance window or a guard. Blockers that depend on other nodes or on
 etcd are reported only if an agent is running.
 
+With --rehearse, the command also pulls the new images and tests the new Pods in
+temporary ones, as the agent does before a change. It does so even if the node is
+held. The running Pods are not affected, and no result is recorded.
+
 Exit codes:
   0  no changes
   4  the change would be refused or would have to wait
   5  the node is degraded
   6  changes found`,
 		Example: `  perch plan
+
+  # Test the new flags and files with the new programs
+  perch plan --rehearse
 
   # List only the Pods that would restart
   perch plan -o json | jq -r '.changes[] | select(.restarts) | .pod'`,
@@ -50,17 +60,22 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			p, err := makePreview(cmd.Context(), c, o, cmd.ErrOrStderr())
+			if rehearse && c.Health.Mode == config.HealthNone {
+				return cli.WithExitCode(cli.ExitUsage, errors.New("--rehearse needs the kubelet and the container runtime, but health.mode is none"))
+			}
+			p, err := makePreview(cmd.Context(), c, o, cmd.ErrOrStderr(), rehearse)
 			if err != nil {
 				return cli.WithExitCode(cli.ExitCode(agent.OutcomeOf(err)), err)
 			}
 			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), p, terminal.WithWidth(p.printText))), p.toExitError())
 		},
 	})
+	command.Flags().BoolVar(&rehearse, "rehearse", false, "test the new Pods in temporary Pods beside the running ones")
+	return command
 }
 
 // makePreview compares the newest commit with the node, using a read-only agent.
-func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Options, progressOut io.Writer) (p Preview, err error) {
+func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Options, progressOut io.Writer, rehearse bool) (p Preview, err error) {
 	meter := terminal.NewMeter(progressOut, "fetched %d of %d Git objects", 0)
 	defer meter.Clear()
 	n, err := assembly.Assemble(c, assembly.Options{Version: cli.Version, Log: o.NewLogger(io.Discard), ReadOnly: true, OnFetchProgress: meter.Set})
@@ -80,6 +95,14 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 	var agentStatus status.Node
 	if err := api.NewClient(c.Socket).Get(ctx, "status", &agentStatus); err == nil {
 		p.addAgentState(agentStatus)
+	}
+	if rehearse && len(planned.Changes) > 0 {
+		meter.Clear()
+		results, err := n.Agent.Rollout.Rehearse(ctx, polled.Revision)
+		if err != nil {
+			return p, fmt.Errorf("rehearse revision %s: %w", polled.Revision.Short(), err)
+		}
+		p.addRehearsal(results)
 	}
 	return p, nil
 }
@@ -125,6 +148,21 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 	}
 	p.Downtimes = explain.EstimateNodeDowntimes(planned.Changes, planned.InPlaceBlockers)
 	return p
+}
+
+// addRehearsal adds the results of a rehearsal. A failure refuses the revision, even if the agent would wait first.
+func (p *Preview) addRehearsal(results rehearsal.Results) {
+	p.Rehearsal = results
+	failure := results.Failure()
+	if failure == nil {
+		return
+	}
+	reason := rollout.DescribeFailedRehearsal(*failure)
+	p.RefusalReason = cmp.Or(p.RefusalReason, reason)
+	if p.Outcome == "" {
+		p.Outcome = lifecycle.Refused
+		p.Error = reason
+	}
 }
 
 // addAgentState adds the blockers that a running agent has found for this revision in the fleet, in etcd or in an image

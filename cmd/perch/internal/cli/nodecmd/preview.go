@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -36,6 +37,9 @@ type Preview struct {
 	UpgradeAdvice string `json:"beforeUpgrade,omitempty"`
 
 	VolumeDrift []VolumeDrift `json:"volumeDrift,omitempty"`
+
+	// Rehearsal holds the results of --rehearse.
+	Rehearsal rehearsal.Results `json:"rehearsal,omitempty"`
 
 	Downtimes []explain.Downtime `json:"downtimes,omitempty"`
 	Warnings  []state.Warning    `json:"warnings,omitempty"`
@@ -111,6 +115,12 @@ func (p Preview) printText(width int, out io.Writer) error {
 	}
 	for _, downtime := range p.Downtimes {
 		printWrapped("Downtime: %s.", downtime)
+	}
+	for _, result := range p.Rehearsal {
+		printWrapped("Rehearsal of Pod %s: %s: %s", result.Pod, strings.ToLower(string(result.Verdict)), result.Message)
+		for line := range strings.Lines(result.Output) {
+			printWrapped("  %s", line)
+		}
 	}
 	prefix := "The agent would not apply this revision"
 	for _, reason := range p.listBlockers() {

@@ -190,6 +190,7 @@ func (v statusView) printChange() {
 	}
 	if change.Rollback != nil {
 		v.PrintField("Rolled back", v.formatTime(change.Rollback.Time)+": "+change.Rollback.Reason)
+		v.PrintField("Output", change.Rollback.Output)
 	}
 	for _, file := range slices.Sorted(maps.Keys(change.Baseline)) {
 		v.PrintField("Baseline", file+" was already unhealthy: "+change.Baseline[file])
@@ -212,12 +213,13 @@ func (v statusView) printRejections() {
 				}
 			}
 			v.PrintField(label, sanitize.ShortHash(r.Digest)+"  commit "+sanitize.ShortHash(r.Commit)+"  "+r.Subject+"  "+formatTime(r)+": "+r.Reason)
+			v.PrintField("Output", r.Output)
 		}
 	}
 	printList(v.Rejected, "Blocked", func(r status.Rejection) string { return v.formatTime(r.Time) })
 	printList(v.Deferred, "Backing off", func(r status.Rejection) string { return "until " + v.formatTime(r.Until) })
 	if omitted := others - maxOtherRejections; omitted > 0 {
-		v.PrintField("", fmt.Sprintf("and %d more rolled back; see perch status -o json", omitted))
+		v.PrintField("", fmt.Sprintf("and %d more; see perch status -o json", omitted))
 	}
 }
 

@@ -44,8 +44,8 @@ type Options struct {
 	// IsTerminal is true if the log goes to a terminal. The progress of fetches and image pulls is then logged, too.
 	IsTerminal bool
 
-	// ReadOnly builds an agent that can only prepare and preview a revision. It takes no lock and fetches into a
-	// temporary directory, so it is safe beside a running agent.
+	// ReadOnly builds an agent that can only prepare, preview and rehearse a revision. It takes no lock and fetches
+	// into a temporary directory, so it is safe beside a running agent.
 	ReadOnly bool
 
 	// OnFetchProgress receives the progress of a fetch, instead of the node's status and the log.

@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -23,6 +24,8 @@ type Dependencies struct {
 	Source agent.Source
 	// Kubelet replaces the kubelet and the container runtime.
 	Kubelet Kubelet
+	// Host replaces the memory, ports and files of the machine during a rehearsal.
+	Host rehearsal.Host
 	// Mirrors replaces the mirror Pods in the API server.
 	Mirrors rollout.Mirrors
 

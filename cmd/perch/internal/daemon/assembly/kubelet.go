@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
 )
@@ -16,6 +18,7 @@ import (
 // Kubelet is the agent's interface to the kubelet and the container runtime.
 type Kubelet interface {
 	rollout.Node
+	rehearsal.Node
 	// InspectNormalPods returns the state of the Pods that a stand-in replaces.
 	InspectNormalPods(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
 	// VolumesInUse returns the digests of the volumes that containers may still mount.
@@ -53,6 +56,8 @@ func (n *Node) wireKubelet(r *rollout.Rollout) error {
 	r.Node = kubelet
 	r.NormalPods = kubelet.InspectNormalPods
 	r.Mirrors = n.newMirrors() // A preview needs them to determine whether a Pod can be updated in place.
+	r.Rehearser = n.newRehearser(r, kubelet)
+	r.SkipRehearsals = !*c.Health.Rehearse
 	if n.options.ReadOnly {
 		return nil
 	}
@@ -81,6 +86,21 @@ func (n *Node) openKubelet(r *rollout.Rollout) (Kubelet, error) {
 	return localKubelet{Node: node, puller: puller, pullImages: n.newImagePuller(r, puller)}, nil
 }
 
+func (n *Node) newRehearser(r *rollout.Rollout, kubelet Kubelet) *rehearsal.Rehearser {
+	c := n.config
+	return &rehearsal.Rehearser{
+		Dir:     r.Dir,
+		Node:    kubelet,
+		Host:    cmp.Or[rehearsal.Host](n.options.Dependencies.Host, rehearsal.LocalHost{}),
+		Log:     n.options.Log,
+		MaxPods: c.Kubelet.Rules.MaxPods(),
+		// This directory gets the same SELinux label as the real volumes.
+		VolumesDir: filepath.Clean(c.State.Volumes) + "-rehearsal",
+		Identities: c.Secrets.Identities,
+		Heartbeat:  n.heartbeat,
+	}
+}
+
 // newMirrors returns the client for this node's mirror Pods, or nil if the kubelet's kubeconfig is unknown.
 func (n *Node) newMirrors() rollout.Mirrors {
 	if mirrors := n.options.Dependencies.Mirrors; mirrors != nil {
@@ -99,11 +119,13 @@ func (n *Node) newMirrors() rollout.Mirrors {
 // newImagePuller returns the function that pulls images before a change. If pulling is left to the kubelet, the function
 // only checks the images that the kubelet must not pull.
 func (n *Node) newImagePuller(r *rollout.Rollout, puller *images.Puller) func(context.Context, render.Manifests) error {
-	if n.options.ReadOnly {
-		return rollout.UncheckedNode{}.Pull
-	}
 	if !*n.config.Runtime.PullImages {
 		return puller.CheckPreloaded
+	}
+	if n.options.ReadOnly { // Only a rehearsal pulls, and it must not record any progress.
+		return func(ctx context.Context, manifests render.Manifests) error {
+			return puller.EnsureImages(ctx, manifests, func(images.Progress) {})
+		}
 	}
 	return func(ctx context.Context, manifests render.Manifests) error {
 		return puller.EnsureImages(ctx, manifests, func(pull images.Progress) {

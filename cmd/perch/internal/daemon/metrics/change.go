@@ -39,14 +39,18 @@ func (c *changeTracker) collectCompleted(node status.Node, now time.Time) []comp
 		if !c.initialized || isSameRecord(r, c.lastRecord) {
 			break
 		}
-		if r.Outcome != lifecycle.Adopted && !c.isCounted(r.Digest, r.Started) {
+		if hasChangedNode := r.Outcome != lifecycle.Adopted && r.Outcome != lifecycle.Refused; hasChangedNode && !c.isCounted(r.Digest, r.Started) {
 			completed = append(completed, completedChange{changeOutcome(r), r.Ended.Sub(r.Started), r.Downtime})
 		}
 	}
 	slices.Reverse(completed)
 	if n := len(node.Records); n > 0 && !isSameRecord(node.Records[n-1], c.lastRecord) {
 		c.lastRecord = node.Records[n-1]
-		c.lastCompletedAt = node.Records[n-1].Ended
+		for _, r := range node.Records {
+			if r.Outcome != lifecycle.Refused {
+				c.lastCompletedAt = r.Ended
+			}
+		}
 	}
 	inProgress := node.InProgress
 	isDegraded := inProgress != nil && !node.IsChanging()

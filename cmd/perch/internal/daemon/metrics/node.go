@@ -103,7 +103,7 @@ func (s *snapshotCollector) Collect(ch chan<- prometheus.Metric) {
 		"Time of the reconcile loop's last heartbeat (during a long step, the step's deadline) as a Unix timestamp, or 0 if the loop is not monitored.")
 	sendGauge(ch, boolToFloat(n.Held != nil), "perch_held", "Whether this node is held (1) or not (0).")
 	sendGauge(ch, float64(len(n.HeldPods)), "perch_held_pods", "Number of held Pods on this node.")
-	sendGauge(ch, float64(len(n.Rejected)), "perch_rejected_revisions", "Number of revisions that were rolled back on this node and are blocked.")
+	sendGauge(ch, float64(len(n.Rejected)), "perch_rejected_revisions", "Number of revisions that are blocked on this node after a rollback or a failed rehearsal.")
 	sendGauge(ch, float64(len(n.Deferred)), "perch_deferred_revisions", "Number of revisions that were rolled back on this node for an external cause and will be retried after a backoff.")
 	sendGauge(ch, float64(len(valueOrZero(n.LastSync).Drift)), "perch_drifted_manifests", "Number of manifests on this node that have drifted from the confirmed revision.")
 	collectWarnings(ch, valueOrZero(n.LastSync).Warnings)

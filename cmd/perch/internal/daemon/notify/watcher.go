@@ -102,7 +102,7 @@ func (w *Watcher) emit(kind Kind, at time.Time, reason, message string, revision
 
 func (w *Watcher) syncTime() time.Time { return w.node.LastSync.Time }
 
-// rolledBackRevisions returns the revisions that were rolled back on this node, oldest first.
+// rolledBackRevisions returns the revisions that were rolled back or failed their rehearsal on this node, oldest first.
 func (w *Watcher) rolledBackRevisions() []status.Rejection {
 	all := slices.Concat(w.node.Rejected, w.node.Deferred)
 	slices.SortStableFunc(all, func(a, b status.Rejection) int { return a.Time.Compare(b.Time) })
@@ -113,8 +113,8 @@ func rejectionKey(r status.Rejection) string {
 	return r.Digest + "@" + r.Time.UTC().Format(time.RFC3339)
 }
 
-// emitRollbacks emits an event for each new rollback. It uses the stored rejections so that a rollback just before a
-// crash is not missed. It skips the change in progress, which can have a rejection before it finishes.
+// emitRollbacks emits an event for each new rollback or failed rehearsal. It uses the stored rejections so that one just
+// before a crash is not missed. It skips the change in progress, which can have a rejection before it finishes.
 func (w *Watcher) emitRollbacks() {
 	var keys []string
 	for _, r := range w.rolledBackRevisions() {
@@ -125,7 +125,13 @@ func (w *Watcher) emitRollbacks() {
 		if slices.Contains(w.memory.RolledBack, rejectionKey(r)) {
 			continue
 		}
-		w.emit(RolledBack, r.Time, "", r.Reason, &Revision{r.Digest, r.Commit, r.Subject, r.Author})
+		revision := &Revision{r.Digest, r.Commit, r.Subject, r.Author}
+		if r.Rehearsed {
+			w.emit(Refused, r.Time, state.ReasonRehearsal, r.Reason, revision)
+			w.rememberRefusal(reportedRefusal{state.ReasonRehearsal, r.Commit, w.syncTime()})
+			continue
+		}
+		w.emit(RolledBack, r.Time, "", r.Reason, revision)
 		w.rememberRefusal(reportedRefusal{state.ReasonRolledBack, r.Commit, w.syncTime()})
 	}
 	w.memory.RolledBack = keys

@@ -1,0 +1,10 @@
+package guard
+
+import "github.com/perch-gitops/perch/nodeselect"
+
+// RehearsalOverride returns the override that skips the rehearsal of the commit with the given content ID. It borrows the
+// name of an existing guard, because released agents reject a fleet file with any other.
+func RehearsalOverride(contentID string) nodeselect.Override {
+	// Users copy the Of text into their fleet files. Do not change it.
+	return nodeselect.Override{Guard: nodeselect.VersionSkew, Of: "rehearsal" + contentSeparator + contentID}
+}

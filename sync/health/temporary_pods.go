@@ -1,0 +1,51 @@
+package health
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
+)
+
+// This file observes the temporary Pods of package rehearsal.
+
+// CountPods returns the number of Pods that count toward the kubelet's maxPods. If the kubelet does not expose its Pods,
+// the result lacks those that have no sandbox yet.
+func (n *Node) CountPods(ctx context.Context) (int, error) {
+	n.config.Heartbeat()
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
+	if err != nil {
+		return 0, err
+	}
+	pods, _, _ := n.client.DiscoverPods(ctx) // The sandboxes suffice if this fails.
+	active := 0
+	for _, pod := range pods {
+		if pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed {
+			active++
+		}
+	}
+	return max(active, len(sandboxes)), nil
+}
+
+// ExitedContainers returns the containers of a Pod that have exited, by name. It queries the container runtime, which
+// reports an exit up to a second earlier than the kubelet.
+func (n *Node) ExitedContainers(ctx context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error) {
+	n.config.Heartbeat()
+	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{
+		State:         &criv1.ContainerStateValue{State: criv1.ContainerState_CONTAINER_EXITED},
+		LabelSelector: map[string]string{kubelet.LabelPodNamespace: manifest.Namespace, kubelet.LabelPodName: n.staticPodName(manifest)},
+	})
+	if err != nil {
+		return nil, err
+	}
+	exits := map[string]kubelet.Exit{}
+	for name, container := range containers {
+		if exits[name], err = n.client.ContainerExit(ctx, container.Id); err != nil {
+			return nil, err
+		}
+	}
+	return exits, nil
+}

@@ -1,0 +1,139 @@
+package rehearsal
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/render/configmap"
+)
+
+// copyMounts returns the mounts of a container for the temporary Pod, and adds their volumes to that Pod. Nothing that the
+// container writes reaches the host.
+func (r *Rehearser) copyMounts(t *trial, change Change, source corev1.Container) ([]corev1.VolumeMount, error) {
+	var mounts []corev1.VolumeMount
+	for _, mount := range source.VolumeMounts {
+		volume := findVolume(t.source.Pod, mount.Name).DeepCopy()
+		if volume == nil {
+			return nil, fmt.Errorf("volume %q is not defined", mount.Name)
+		}
+		hasOtherWriter := isWrittenBySidecar(t.source.Pod, source.Name, mount.Name) || isWrittenByIncomingPod(change, t.source, volume.HostPath)
+		if hasOtherWriter {
+			t.uncertainPaths = append(t.uncertainPaths, mount.MountPath)
+		}
+		switch directory := findDirectory(t.source, volume.HostPath); {
+		case directory != nil:
+			volume.HostPath.Path = filepath.Join(r.VolumesDir, directory.Digest())
+			t.volumes = append(t.volumes, *directory)
+			t.mountsPrivateFiles = t.mountsPrivateFiles || slices.ContainsFunc(directory.Files, isSecretFile)
+		case volume.HostPath == nil:
+			if err := checkVolumeType(*volume); err != nil {
+				return nil, err
+			}
+		case !r.Host.IsMissing(filepath.Join(volume.HostPath.Path, mount.SubPath)):
+			t.mountsPrivateFiles = true
+		// A missing path is never mounted, because the kubelet or the container runtime might create it on the host.
+		case mount.SubPath == "" && hasType(volume.HostPath, corev1.HostPathUnset, corev1.HostPathDirectoryOrCreate):
+			volume.VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
+		case mount.SubPath != "" || hasOtherWriter || hasType(volume.HostPath, corev1.HostPathFileOrCreate):
+			t.uncertainPaths = append(t.uncertainPaths, mount.MountPath)
+			continue
+		default: // The kubelet would not start the real Pod (pkg/volume/hostpath, checkType).
+			return nil, &missingFileError{usedBy: fmt.Sprintf("volume %q", volume.Name), path: volume.HostPath.Path}
+		}
+		if mount.MountPropagation != nil && *mount.MountPropagation == corev1.MountPropagationBidirectional {
+			mount.MountPropagation = nil
+		}
+		mount.ReadOnly = mount.ReadOnly || volume.EmptyDir == nil
+		mounts = append(mounts, mount)
+		if findVolume(t.pod, volume.Name) == nil {
+			t.pod.Spec.Volumes = append(t.pod.Spec.Volumes, *volume)
+		}
+	}
+	return mounts, nil
+}
+
+// checkVolumeType returns an error unless a volume other than a hostPath has the same content in a temporary Pod, and can
+// be mounted without attaching a device.
+func checkVolumeType(volume corev1.Volume) error {
+	var files []corev1.DownwardAPIVolumeFile
+	switch {
+	case volume.EmptyDir != nil, volume.Image != nil, volume.VolumeSource == corev1.VolumeSource{}:
+	case volume.DownwardAPI != nil:
+		files = volume.DownwardAPI.Items
+	default:
+		return fmt.Errorf("a rehearsal does not mount volumes of the type that volume %q has", volume.Name)
+	}
+	if slices.ContainsFunc(files, func(file corev1.DownwardAPIVolumeFile) bool { return isLabelReference(file.FieldRef) }) {
+		return errReadsLabels
+	}
+	return nil
+}
+
+func findVolume(pod *corev1.Pod, name string) *corev1.Volume {
+	if i := slices.IndexFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == name }); i >= 0 {
+		return &pod.Spec.Volumes[i]
+	}
+	return nil
+}
+
+// findDirectory returns the ConfigMap or Secret files that a hostPath stands for, or nil.
+func findDirectory(m render.Manifest, hostPath *corev1.HostPathVolumeSource) *configmap.Directory {
+	if hostPath == nil || !isWithin(hostPath.Path, configmap.Root) {
+		return nil
+	}
+	if i := slices.IndexFunc(m.Volumes, func(d configmap.Directory) bool { return d.Digest() == path.Base(hostPath.Path) }); i >= 0 {
+		return &m.Volumes[i]
+	}
+	return nil
+}
+
+func isSecretFile(file configmap.File) bool { return file.Secret || file.Encrypted != nil }
+
+func hasType(hostPath *corev1.HostPathVolumeSource, types ...corev1.HostPathType) bool {
+	if hostPath.Type == nil {
+		return slices.Contains(types, corev1.HostPathUnset)
+	}
+	return slices.Contains(types, *hostPath.Type)
+}
+
+// isWrittenBySidecar reports whether another container of a Pod can write to a volume.
+func isWrittenBySidecar(pod *corev1.Pod, container, volume string) bool {
+	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name != container && canWrite(c, volume) })
+}
+
+// isWrittenByIncomingPod reports whether another Pod of the change can write to a hostPath, as a KMS plugin or an
+// authenticator does. Control plane components do not count: they provide no files, but kubeadm lets etcd write to a part
+// of the API server's certificate directory.
+func isWrittenByIncomingPod(change Change, reader render.Manifest, hostPath *corev1.HostPathVolumeSource) bool {
+	if hostPath == nil {
+		return false
+	}
+	for _, m := range change.Incoming {
+		if m.File == reader.File || len(findComponents(m.Pod)) > 0 {
+			continue
+		}
+		containers := slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers)
+		for _, volume := range m.Pod.Spec.Volumes {
+			overlaps := volume.HostPath != nil && (isWithin(volume.HostPath.Path, hostPath.Path) || isWithin(hostPath.Path, volume.HostPath.Path))
+			if overlaps && slices.ContainsFunc(containers, func(c corev1.Container) bool { return canWrite(c, volume.Name) }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func canWrite(container corev1.Container, volume string) bool {
+	return slices.ContainsFunc(container.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == volume && !m.ReadOnly })
+}
+
+// isWithin reports whether a path is dir or lies below it.
+func isWithin(name, dir string) bool {
+	return strings.HasPrefix(path.Clean(name)+"/", strings.TrimSuffix(path.Clean(dir), "/")+"/")
+}

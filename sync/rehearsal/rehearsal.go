@@ -1,0 +1,233 @@
+// Package rehearsal tests new manifests in temporary static Pods, while the old Pods keep serving.
+//
+// The new program itself judges its configuration. A control plane component parses its arguments with --version, an API
+// server also starts against an empty etcd of its own, and any other Pod runs the command in its perch/check-command
+// annotation. Only a definite failure counts. If anything else prevents a verdict, the result is inconclusive.
+//
+// A temporary Pod has no labels, ports, probes or resource requests, and mounts host paths read-only. Its namespace does
+// not exist, so the API server rejects its mirror Pod. It ends by its own deadline if the agent is killed.
+package rehearsal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/volumes"
+)
+
+const (
+	// Timeout limits the wait for all verdicts. It exceeds the kubelet's default fileCheckFrequency of 20 seconds, which
+	// applies if inotify does not work.
+	Timeout = 30 * time.Second
+	// podDeadline is the activeDeadlineSeconds of a temporary Pod.
+	podDeadline = Timeout + 15*time.Second
+	// lockTimeout limits the wait for the rehearsal of another process.
+	lockTimeout  = Timeout + 10*time.Second
+	pollInterval = 100 * time.Millisecond
+)
+
+// Verdict is the outcome of a Pod's rehearsal. Its values appear in JSON output.
+type Verdict string
+
+// These are the possible verdicts.
+const (
+	Passed       Verdict = "Passed"
+	Failed       Verdict = "Failed"
+	Inconclusive Verdict = "Inconclusive"
+)
+
+// Result is the result of a Pod's rehearsal.
+type Result struct {
+	// Pod is the namespace/name of the real Pod.
+	Pod     string  `json:"pod"`
+	Verdict Verdict `json:"verdict"`
+	// Message explains the verdict. It contains no secrets.
+	Message string `json:"message"`
+	// Output is the program's error message if it may contain secrets. Only root on this node may see it.
+	Output string `json:"output,omitempty"`
+}
+
+// Results holds one result for each Pod that has a verdict.
+type Results []Result
+
+// Failure returns the first failed result, or nil.
+func (r Results) Failure() *Result {
+	if i := slices.IndexFunc(r, func(result Result) bool { return result.Verdict == Failed }); i >= 0 {
+		return &r[i]
+	}
+	return nil
+}
+
+// Change describes the manifests to rehearse.
+type Change struct {
+	// Incoming holds the new manifests, including their Volumes.
+	Incoming render.Manifests
+	// Installed holds the content of the manifest directory.
+	Installed render.Manifests
+}
+
+// Node provides access to the kubelet and the container runtime. It is implemented by health.Node.
+type Node interface {
+	// CheckReachable returns an error if the kubelet would not start and terminate Pods.
+	CheckReachable(ctx context.Context, installed render.Manifests) error
+	// CountPods returns the number of Pods that count toward the kubelet's maxPods.
+	CountPods(ctx context.Context) (int, error)
+	// ExitedContainers returns the containers of a Pod that have exited, by name.
+	ExitedContainers(ctx context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error)
+	// KillContainers kills the running containers of a Pod.
+	KillContainers(ctx context.Context, manifest render.Manifest) error
+}
+
+// Rehearser runs rehearsals on one node.
+type Rehearser struct {
+	Dir  *manifestdir.Dir
+	Node Node
+	Host Host
+	Log  logrus.FieldLogger
+	// MaxPods is the number of Pods that the kubelet admits.
+	MaxPods int
+	// VolumesDir is the directory for the ConfigMap and Secret files of temporary Pods. It exists only during a rehearsal.
+	VolumesDir string
+	// Identities lists the files with the keys that decrypt Secrets.
+	Identities []string
+	// Heartbeat feeds the watchdog while another process rehearses.
+	Heartbeat func()
+}
+
+// Run rehearses all incoming Pods that have a test, in parallel, and stops at the first failure. Their images should be
+// on the node already. It returns an error only if the context is canceled.
+func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
+	if !slices.ContainsFunc(change.Incoming, HasTest) {
+		return nil, nil
+	}
+	lock, err := r.waitForLock(ctx)
+	if err != nil {
+		return inconclusiveResults(change, err), context.Cause(ctx)
+	}
+	defer r.cleanUp(lock)
+	if err := r.Node.CheckReachable(ctx, change.Installed); err != nil {
+		return inconclusiveResults(change, err), context.Cause(ctx)
+	}
+	trials, results := r.planTrials(change)
+	if len(trials) == 0 || results.Failure() != nil {
+		return results, nil
+	}
+	defer r.killTrials(ctx, trials)
+	if err := r.startTrials(ctx, lock, trials); err != nil {
+		for _, t := range trials {
+			results = append(results, t.newResult(Inconclusive, err.Error()))
+		}
+		return results, context.Cause(ctx)
+	}
+	return append(results, r.awaitVerdicts(ctx, trials)...), context.Cause(ctx)
+}
+
+// RemoveLeftovers removes the files of a rehearsal whose process was killed. It leaves a running rehearsal alone.
+func (r *Rehearser) RemoveLeftovers() {
+	scan, scanErr := r.Dir.Scan()
+	_, statErr := os.Lstat(r.VolumesDir)
+	if scanErr != nil || (!scan.HasRehearsal() && statErr != nil) {
+		return
+	}
+	if lock, err := r.Dir.LockRehearsal(); err == nil {
+		r.Log.Info("removing the files of an interrupted rehearsal")
+		r.cleanUp(lock)
+	}
+}
+
+func (r *Rehearser) waitForLock(ctx context.Context) (*manifestdir.RehearsalLock, error) {
+	for deadline := time.Now().Add(lockTimeout); ; {
+		lock, err := r.Dir.LockRehearsal()
+		if !errors.Is(err, manifestdir.ErrRehearsalRunning) || time.Now().After(deadline) || !wait.Sleep(ctx, pollInterval) {
+			return lock, err
+		}
+		r.Heartbeat()
+	}
+}
+
+// inconclusiveResults returns the results for a change whose rehearsal cannot start.
+func inconclusiveResults(change Change, cause error) (results Results) {
+	for _, m := range change.Incoming {
+		if HasTest(m) {
+			results = append(results, Result{Pod: m.String(), Verdict: Inconclusive, Message: cause.Error()})
+		}
+	}
+	return results
+}
+
+// startTrials writes the volumes and the manifests of the temporary Pods.
+func (r *Rehearser) startTrials(ctx context.Context, lock *manifestdir.RehearsalLock, trials []*trial) error {
+	if err := r.checkCapacity(ctx, trials); err != nil {
+		return err
+	}
+	dir := volumes.New(r.VolumesDir, r.Identities...)
+	for _, t := range trials {
+		for _, volume := range t.volumes {
+			if err := dir.Write(volume); err != nil {
+				return err
+			}
+		}
+	}
+	for _, t := range trials {
+		if err := lock.Write(t.manifest); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitVerdicts polls the trials until each has a verdict, one has failed, or the timeout expires.
+func (r *Rehearser) awaitVerdicts(ctx context.Context, trials []*trial) (results Results) {
+	pending := slices.Clone(trials)
+	for deadline := time.Now().Add(Timeout); time.Now().Before(deadline) && wait.Sleep(ctx, pollInterval); {
+		pending = slices.DeleteFunc(pending, func(t *trial) bool {
+			result, isDone := r.observe(ctx, t)
+			if isDone {
+				results = append(results, result)
+			}
+			return isDone
+		})
+		if len(pending) == 0 || results.Failure() != nil {
+			return results
+		}
+	}
+	for _, t := range pending {
+		results = append(results, t.newResult(Inconclusive, fmt.Sprintf("no result after %s: %s", Timeout, t.waitingFor)))
+	}
+	return results
+}
+
+// killTrials kills the containers that still run, so that they do not compete with the change for CPU and memory. The
+// kubelet would need several seconds for that.
+func (r *Rehearser) killTrials(ctx context.Context, trials []*trial) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kubelet.RequestTimeout)
+	defer cancel()
+	for _, t := range trials {
+		if err := r.Node.KillContainers(ctx, t.manifest); err != nil {
+			r.Log.WithError(err).Debug("failed to kill a temporary Pod; the kubelet will terminate it")
+		}
+	}
+}
+
+// cleanUp removes all files of rehearsals and releases the lock.
+func (r *Rehearser) cleanUp(lock *manifestdir.RehearsalLock) {
+	err := lock.RemoveAll()
+	if _, statErr := os.Lstat(r.VolumesDir); !errors.Is(statErr, fs.ErrNotExist) {
+		err = errors.Join(err, durable.RemoveAll(r.VolumesDir))
+	}
+	if err = errors.Join(err, lock.Unlock()); err != nil {
+		r.Log.WithError(err).Error("failed to remove the files of a rehearsal; the next sync will retry")
+	}
+}

@@ -1,0 +1,178 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// rehearsalWarningDuration is how long an inconclusive rehearsal is a warning. The change's own result supersedes it.
+const rehearsalWarningDuration = time.Hour
+
+// rehearse tests the new Pods while the old ones keep running, and blocks a revision that definitely fails.
+func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
+	if !r.needsRehearsal(p) {
+		return nil
+	}
+	// A rehearsal runs the new code, and the pull before it may have taken an hour.
+	if err := runChecks(ctx, p, append(r.operatorChecks(), preflightCheck{run: r.checkStillDesired})); err != nil {
+		return err
+	}
+	started := now()
+	r.reportProgress("rehearsing the new Pods")
+	var results rehearsal.Results
+	var err error
+	r.runBlocking(ctx, func() { results, err = r.Rehearser.Run(ctx, p.rehearsalChange()) })
+	if err != nil {
+		return err
+	}
+	if failure := results.Failure(); failure != nil {
+		return r.blockAfterRehearsal(p, *failure, started)
+	}
+	return r.recordRehearsal(p, results)
+}
+
+// needsRehearsal reports whether a change must be rehearsed before it starts.
+func (r *Rollout) needsRehearsal(p *plan) bool {
+	stored := r.Store.State()
+	isConfirmed := stored.Confirmed != nil && stored.Confirmed.Digest == p.next.Digest
+	isNewCommit := p.next.Source == state.SourceGit && !isConfirmed && !r.isHeldAtTarget(p)
+	isRehearsed := stored.Rehearsal != nil && stored.Rehearsal.Digest == p.next.Digest
+	if !p.policy().needsRehearsal || !isNewCommit || isRehearsed || r.skipsRehearsal(p.next) {
+		return false
+	}
+	return slices.ContainsFunc(p.rehearsalChange().Incoming, rehearsal.HasTest)
+}
+
+// skipsRehearsal reports whether the agent configuration or an override turns off the rehearsal of a revision.
+func (r *Rollout) skipsRehearsal(next state.Revision) bool {
+	return r.Rehearser == nil || r.SkipRehearsals || slices.Contains(next.Overrides, guard.RehearsalOverride(next.ContentID))
+}
+
+// rehearsalChange returns the Pods that a plan introduces. It omits those whose drift the change repairs.
+func (p *plan) rehearsalChange() rehearsal.Change {
+	written := selectFiles(p.next.Manifests, fileNames(p.writtenManifests()))
+	incoming := slices.DeleteFunc(written, func(m render.Manifest) bool { return containsManifest(p.from.Manifests, m) })
+	return rehearsal.Change{Incoming: incoming, Installed: p.inPlace}
+}
+
+// blockAfterRehearsal blocks a revision as a rollback would, so that other nodes do not try it.
+func (r *Rollout) blockAfterRehearsal(p *plan, failure rehearsal.Result, started time.Time) error {
+	rejection := state.Rejection{
+		Origin:     p.next.Origin,
+		Reason:     DescribeFailedRehearsal(failure),
+		Output:     failure.Output,
+		RejectedAt: now(),
+		Rehearsed:  true,
+	}
+	stored := r.Store.State()
+	stored.Reject(rejection)
+	stored.AddRecord(state.Record{
+		Origin:  p.next.Origin,
+		Kind:    p.kind,
+		From:    p.from.Digest,
+		Started: started,
+		Ended:   rejection.RejectedAt,
+		Outcome: lifecycle.Refused,
+		Reason:  rejection.Reason,
+		Blamed:  true,
+		Trigger: r.findTrigger(p),
+	})
+	if err := r.Store.Save(stored); err != nil {
+		r.Log.WithError(err).Error("failed to block the revision; the next sync will rehearse it again")
+	}
+	return newRehearsalError(p.next, rejection)
+}
+
+// DescribeFailedRehearsal returns the reason for refusing a revision. It is safe to publish.
+func DescribeFailedRehearsal(failure rehearsal.Result) string {
+	return fmt.Sprintf("Pod %s failed its rehearsal: %s", failure.Pod, failure.Message)
+}
+
+func newRehearsalError(next state.Revision, rejection state.Rejection) error {
+	advice := "push a fix, or run `perch retry` if the cause was on this node"
+	if rejection.Output != "" {
+		advice = "run `perch status` on this node for the program's output, then " + advice
+	}
+	override := guard.RehearsalOverride(next.ContentID)
+	return newRefusalError(CheckRehearsal, fmt.Errorf("revision %s of commit %s was refused, and nothing was changed: %s\n%s\n"+
+		"to skip the rehearsal, add the following to the fleet file perch.yaml (merge it with any existing overrides):\noverrides:\n- guard: %s\n  of: %q",
+		next.Short(), next.ShortCommit(), rejection.Reason, advice, override.Guard, override.Of))
+}
+
+// recordRehearsal records a rehearsal without a failure, so that a revision that has to wait is not rehearsed again.
+func (r *Rollout) recordRehearsal(p *plan, results rehearsal.Results) error {
+	record := &state.Rehearsal{Digest: p.next.Digest, Time: now()}
+	for _, result := range results {
+		if result.Verdict == rehearsal.Passed {
+			r.logFor(p.next.Origin).WithField("pod", result.Pod).Info("rehearsal passed: " + result.Message)
+			continue
+		}
+		r.logFor(p.next.Origin).WithField("pod", result.Pod).Warn("rehearsal was inconclusive; continuing: " + result.Message)
+		record.Inconclusive = append(record.Inconclusive, state.InconclusivePod{Pod: result.Pod, Reason: result.Message, Output: result.Output})
+	}
+	stored := r.Store.State()
+	stored.Rehearsal = record
+	return r.Store.Save(stored)
+}
+
+// isRehearsalBlockLifted reports whether a revision is blocked by a rehearsal that no longer applies to it.
+func (r *Rollout) isRehearsalBlockLifted(next state.Revision) bool {
+	rejection := r.Store.State().Rejection(next.Digest)
+	return rejection != nil && rejection.Rehearsed && (next.Source != state.SourceGit || r.skipsRehearsal(next))
+}
+
+// liftRehearsalBlock unblocks a revision whose rehearsal is now skipped. An override does not change the digest, so the
+// node would otherwise publish the commit that adds it as blocked.
+func (r *Rollout) liftRehearsalBlock(next state.Revision) error {
+	if !r.isRehearsalBlockLifted(next) {
+		return nil
+	}
+	stored := r.Store.State()
+	stored.Unblock(next.Digest)
+	return r.Store.Save(stored)
+}
+
+// rehearsalWarnings reports the Pods whose last rehearsal was inconclusive.
+func (r *Rollout) rehearsalWarnings() (warnings []state.Warning) {
+	last := r.Store.State().Rehearsal
+	if last == nil || time.Since(last.Time).Abs() > rehearsalWarningDuration {
+		return nil
+	}
+	for _, pod := range last.Inconclusive {
+		warnings = append(warnings, state.Warning{
+			Kind:    state.WarningRehearsal,
+			Message: fmt.Sprintf("the rehearsal of Pod %s in revision %s was inconclusive: %s", pod.Pod, state.Origin{Digest: last.Digest}.Short(), pod.Reason),
+		})
+	}
+	return warnings
+}
+
+// RemoveRehearsalLeftovers removes the temporary Pods of a rehearsal whose process was killed. It ignores holds, because
+// these Pods belong to no revision.
+func (r *Rollout) RemoveRehearsalLeftovers() {
+	if r.Rehearser != nil {
+		r.Rehearser.RemoveLeftovers()
+	}
+}
+
+// Rehearse pulls the images of a revision and rehearses it, regardless of holds, maintenance windows and other nodes. It
+// records nothing.
+func (r *Rollout) Rehearse(ctx context.Context, next state.Revision) (rehearsal.Results, error) {
+	p := r.planChange(next, Options{})
+	if p.err != nil {
+		return nil, p.err
+	}
+	change := p.rehearsalChange()
+	if err := r.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(change.Incoming), func(m render.Manifest) bool { return !rehearsal.HasTest(m) })); err != nil {
+		return nil, err
+	}
+	return r.Rehearser.Run(ctx, change)
+}
