@@ -16,7 +16,10 @@ type Remembers struct {
 		To   struct{ Commit string }
 		Back *struct{ Reason string }
 	}
-	Rejected []struct{ Commit, Reason string }
+	Rejected []struct {
+		Commit, Reason string
+		Rehearsed      bool
+	}
 }
 
 // Remembers reads state.json; of an agent that has written none it is empty.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,9 +17,18 @@ import (
 // PodsSocket is where the kubelet serves its Pods API.
 func (n *Node) PodsSocket() string { return filepath.Join(n.RootDir, "pods-api", "pods-api.sock") }
 
-// Pods lists the Pods the kubelet knows, from its Pods API. That answers FailedPrecondition until the kubelet has seen the API
-// server, if it is to have one. An OldKubelet is asked on its read-only port, and answers at once.
+// RehearsalNamespace is the namespace of the temporary Pods in which perch rehearses a change.
+const RehearsalNamespace = "perch-rehearsal"
+
+// Pods is like AllPods, but omits temporary Pods, which the kubelet still lists for a few seconds after a rehearsal.
 func (n *Node) Pods(ctx context.Context) ([]corev1.Pod, error) {
+	pods, err := n.AllPods(ctx)
+	return slices.DeleteFunc(pods, func(pod corev1.Pod) bool { return pod.Namespace == RehearsalNamespace }), err
+}
+
+// AllPods lists the kubelet's Pods through its Pods API, which returns FailedPrecondition until a kubelet that is not
+// standalone has reached the API server. An OldKubelet is queried on its read-only port, and responds at once.
+func (n *Node) AllPods(ctx context.Context) ([]corev1.Pod, error) {
 	if !n.hasPodsAPI() {
 		return n.readOnlyPods(ctx)
 	}

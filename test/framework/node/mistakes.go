@@ -1,0 +1,17 @@
+package node
+
+// These flags pass a rehearsal, but make the real component exit with code 1 as soon as it starts, before it touches any
+// data. Tests use them to provoke a rollback. They work with Kubernetes 1.31 and 1.37 and with etcd 3.5 to 3.7. No manifest
+// of kubeadm or of the examples sets them, so their position does not matter. They remain invalid with any digits appended.
+const (
+	// CrashingAPIServerFlag lacks the form group/resource#servers (k8s.io/apiserver/pkg/server/options, EtcdOptions.Validate).
+	// The API server prints its version before it validates flags, and a rehearsal starts it without any --etcd-* flags of
+	// the real one.
+	CrashingAPIServerFlag = "--etcd-servers-overrides=malformed"
+	// CrashingEtcdFlag is neither "periodic" nor "revision" (go.etcd.io/etcd/server/v3/embed, Config.Validate). etcd prints
+	// its version before it validates flags.
+	CrashingEtcdFlag = "--auto-compaction-mode=hourly"
+	// CrashingSchedulerFlag names a missing file. The scheduler prints its version before it reads the file
+	// (k8s.io/kubernetes/cmd/kube-scheduler/app, runCommand).
+	CrashingSchedulerFlag = "--config=/etc/kubernetes/missing-scheduler-config"
+)
