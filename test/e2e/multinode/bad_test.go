@@ -12,18 +12,22 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/test/framework/cluster"
+	"github.com/perch-gitops/perch/test/framework/node"
 )
 
 // badCommit pushes an API server that does not start. The first node takes it back, the other two never try it, and with the fix all go on.
 func (w *world) badCommit(t *testing.T) {
 	o := w.Observe()
 	uids := w.uids(limit(t, time.Minute))
-	w.git.AddFlag("kube-apiserver", "--no-such-flag=1")
-	bad := w.git.Push("an API server with a flag that there is not")
+	w.git.AddFlag("kube-apiserver", node.CrashingAPIServerFlag)
+	bad := w.git.Push("an API server with a bad flag")
 	var first *cluster.Member
 	w.await(5*time.Minute, "one node has taken it back", func() bool {
 		for _, m := range w.Nodes {
 			if r, err := m.Remembers(); err == nil && len(r.Rejected) > 0 && r.InFlight == nil {
+				if r.Rejected[0].Rehearsed {
+					t.Fatalf("%s refused the commit instead of rolling it back: %s", m.Name, r.Rejected[0].Reason)
+				}
 				first = m
 				return true
 			}
@@ -51,7 +55,7 @@ func (w *world) badCommit(t *testing.T) {
 	if !strings.Contains(log, "was rolled back on node "+first.Name) || !strings.Contains(log, "perch retry --fleet") {
 		t.Errorf("another node does not say why it waits:\n%s", log)
 	}
-	w.git.Edit("kube-apiserver", "    - --no-such-flag=1\n", "")
+	w.git.Edit("kube-apiserver", "    - "+node.CrashingAPIServerFlag+"\n", "")
 	w.commit = w.git.Push("without that flag")
 	w.awaitAll(w.commit, 3*time.Minute)
 	o.Stop(t)
@@ -68,9 +72,9 @@ func other(w *world, than *cluster.Member) *cluster.Member {
 }
 
 // label is one of a Node; empty if the API does not answer.
-func (w *world) label(node, key string) string {
+func (w *world) label(name, key string) string {
 	var n corev1.Node
-	if w.Do(limit(w.t, 10*time.Second), http.MethodGet, "/api/v1/nodes/"+node, nil, &n) != nil {
+	if w.Do(limit(w.t, 10*time.Second), http.MethodGet, "/api/v1/nodes/"+name, nil, &n) != nil {
 		return ""
 	}
 	return n.Labels[key]

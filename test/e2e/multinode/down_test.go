@@ -105,7 +105,7 @@ func (w *world) noAPI(t *testing.T) {
 			t.Errorf("%s has begun something without a slot", m.Name)
 		}
 	}
-	w.git.Edit("kube-apiserver", "pki/apiserver.crt", "pki/apiserver-new.crt")
+	w.git.Edit("kube-apiserver", "pki/apiserver-etcd-client.crt", "pki/apiserver-etcd-client-new.crt")
 	w.commit = w.git.Push("the certificate's new name")
 	w.await(6*time.Minute, unhealthy.Name+" is cured", func() bool { return unhealthy.Runs(w.commit) })
 	w.awaitAll(w.commit, 10*time.Minute)
@@ -114,10 +114,15 @@ func (w *world) noAPI(t *testing.T) {
 	}
 }
 
-// loseCertificate moves the API server's certificate away and kills the API server: it cannot start any more.
+// loseCertificate moves the API server's client certificate for etcd away, leaves an empty file in its place, and kills the
+// API server, which then cannot start. A rehearsal does not notice: it uses its own etcd, and only checks that the file exists.
 func (w *world) loseCertificate(ctx context.Context, m *cluster.Member) {
 	w.t.Helper()
-	if err := os.Rename(filepath.Join(m.PKI, "apiserver.crt"), filepath.Join(m.PKI, "apiserver-new.crt")); err != nil {
+	certificate := filepath.Join(m.PKI, "apiserver-etcd-client.crt")
+	if err := os.Rename(certificate, filepath.Join(m.PKI, "apiserver-etcd-client-new.crt")); err != nil {
+		w.t.Fatal(err)
+	}
+	if err := os.WriteFile(certificate, nil, 0o600); err != nil {
 		w.t.Fatal(err)
 	}
 	containers, err := m.Containers(ctx)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/test/framework/cluster"
+	"github.com/perch-gitops/perch/test/framework/node"
 )
 
 // phase is where a node is with a change.
@@ -83,7 +84,7 @@ func (w *world) strikes(t *testing.T, f fault, p phase) {
 		w.mute(m, false)
 	}
 	if p == back { // the commit goes nowhere; its fix does
-		w.git.Edit("kube-scheduler", "    - --no-such-flag=1\n", "")
+		w.git.Edit("kube-scheduler", "    - "+node.CrashingSchedulerFlag+"\n", "")
 		w.commit = w.git.Push("without that flag")
 	}
 	w.awaitAll(w.commit, 5*time.Minute)
@@ -100,7 +101,7 @@ func (w *world) strikes(t *testing.T, f fault, p phase) {
 func (w *world) change(p phase) string {
 	w.t.Helper()
 	if p == back {
-		w.git.AddFlag("kube-scheduler", "--no-such-flag=1")
+		w.git.AddFlag("kube-scheduler", node.CrashingSchedulerFlag)
 		return w.git.Push("a scheduler that does not start")
 	}
 	w.git.AddFlag("kube-scheduler", fmt.Sprintf("--kube-api-burst=%d", 100+time.Now().Unix()%100000))

@@ -91,13 +91,14 @@ func aBrokenPolicyIsRolledBackWithItsFile(r *rig) {
 	}
 	r.edit(policyFile, "kind: Policy", "kind: Polity")
 	r.start()
-	commit := r.pushed("an audit policy that is none")
-	r.until(5*time.Minute, "it is blocked", func() bool { return r.rejected(commit) })
+	r.awaitFailedRehearsal(r.pushed("an audit policy that is none"))
+	r.addPrintedOverride()
+	r.awaitRollback(5*time.Minute, r.pushed("Skip the rehearsal"))
 	r.apiServerIsBack()
 	if got, err := os.ReadFile(filepath.Join(r.mounted("kube-apiserver"), "policy.yaml")); r.mounted("kube-apiserver") != good || string(got) != string(want) {
 		r.Errorf("it reads %s from %s, %v", got, r.mounted("kube-apiserver"), err)
 	}
-	r.git.Revert()
+	r.git.Git("revert", "--no-edit", "HEAD", "HEAD~")
 	r.until(time.Minute, "the revert is noted", func() bool { return r.status().LastSync.Outcome == "Unchanged" })
 }
 

@@ -19,7 +19,7 @@ func (s story) finishesForwardAfterACrash(r *rig) {
 	before := r.manifests()
 	commit := r.git.CommitAll("a change of two Pods")
 	first, second := s.first+".yaml", s.second+".yaml"
-	r.untilEvery(20*time.Millisecond, time.Minute, "the first of two files is written", func() bool { return r.manifests()[first] != before[first] })
+	r.written(first, before)
 	r.kill()
 	if r.manifests()[second] != before[second] {
 		r.Fatal("the second file is written too: this was not between the renames")
@@ -38,9 +38,8 @@ func (s story) finishesTheWayBackAfterACrash(r *rig) {
 	s.badFlag(r)
 	r.start()
 	before := r.manifests()
-	commit := r.git.CommitAll("a flag that does not exist, and crashes of the agent")
-	file := s.second + ".yaml"
-	r.untilEvery(20*time.Millisecond, time.Minute, "the bad manifest is written", func() bool { return r.manifests()[file] != before[file] })
+	commit := r.git.CommitAll("a bad flag, and crashes of the agent")
+	r.written(s.second+".yaml", before)
 	r.kill()
 	r.git.away.Store(true)
 	defer r.git.away.Store(false)

@@ -44,8 +44,8 @@ func exampleStory() story {
 			r.edit(overlayFile, "newTag: 3.6.16-0", "newTag: 3.7.3-0")
 			r.edit(apiserverFile, lastFlag, lastFlag+"    - --event-ttl=2h\n")
 		},
-		badFlag: func(r *rig) { r.edit(apiserverFile, lastFlag, lastFlag+"    - --no-such-flag=1\n") },
-		fix:     func(r *rig) { r.edit(apiserverFile, "--no-such-flag=1", "--min-request-timeout=1799") },
+		badFlag: func(r *rig) { r.edit(apiserverFile, lastFlag, lastFlag+"    - "+node.CrashingAPIServerFlag+"\n") },
+		fix:     func(r *rig) { r.edit(apiserverFile, node.CrashingAPIServerFlag, "--min-request-timeout=1799") },
 		both: func(r *rig) {
 			r.edit(apiserverFile, "--event-ttl=2h", "--event-ttl=3h")
 			r.edit("base/etcd.yaml", "--snapshot-count=10000", "--snapshot-count=20000")

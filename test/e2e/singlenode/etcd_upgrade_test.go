@@ -32,12 +32,12 @@ func TestRollback_OfAnEtcdMinorUpgrade(t *testing.T) {
 	r.edit(overlayFile, "newTag: 3.6.16-0", "newTag: 3.7.3-0")
 
 	r.sub("BadFlagRestoresTheOldImage", func(r *rig) {
-		r.edit(etcdFile, oldFlag, "--no-such-flag=1")
+		r.edit(etcdFile, oldFlag, node.CrashingEtcdFlag)
 		r.start()
-		commit := r.pushed("etcd 3.7 with a flag that does not exist")
-		r.until(6*time.Minute, "the commit is rolled back", func() bool { return r.rejected(commit) })
+		commit := r.pushed("etcd 3.7 with a bad flag")
+		r.awaitRollback(6*time.Minute, commit)
 		r.wantEtcdManifest(node.Etcd36, oldFlag)
-		r.edit(etcdFile, "--no-such-flag=1", oldFlag)
+		r.edit(etcdFile, node.CrashingEtcdFlag, oldFlag)
 	})
 	r.sub("WrongProbeKeepsTheNewImage", func(r *rig) {
 		r.edit(etcdFile, oldFlag, "--max-snapshots=6")
@@ -50,7 +50,7 @@ func TestRollback_OfAnEtcdMinorUpgrade(t *testing.T) {
 		})
 		r.kill() // the next agent has to find out from the disk and from etcd what has happened
 		r.start()
-		r.until(6*time.Minute, "the commit is rolled back", func() bool { return r.rejected(commit) })
+		r.awaitRollback(6*time.Minute, commit)
 		r.wantEtcdManifest(node.Etcd37, "--max-snapshots=6")
 		if manifest := r.manifests()["etcd.yaml"]; strings.Contains(manifest, "/no-such-path") || strings.Contains(manifest, oldFlag) {
 			r.Errorf("etcd has the mistyped probe or the old flag:\n%s", manifest)

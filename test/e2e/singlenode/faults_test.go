@@ -59,10 +59,10 @@ func onlyTheSchedulerChanges(r *rig) {
 
 func badEtcdFlag(r *rig) {
 	before := r.uidsByPod()
-	r.addFlag(etcdFile, "--client-cert-auth=true", "--no-such-flag=1")
+	r.addFlag(etcdFile, "--client-cert-auth=true", node.CrashingEtcdFlag)
 	r.start()
-	commit := r.pushed("an etcd flag that does not exist")
-	r.until(5*time.Minute, "it is blocked", func() bool { return r.rejected(commit) })
+	commit := r.pushed("a bad etcd flag")
+	r.awaitRollback(5*time.Minute, commit)
 	r.apiServerIsBack()
 	for _, name := range []string{"kube-scheduler", "kube-controller-manager", "kube-apiserver", "app"} {
 		if after := r.uidsByPod(); after[name] != before[name] {
@@ -86,7 +86,7 @@ func readyButBreaksTheAPIServer(r *rig) {
 	}
 	r.start()
 	commit := r.pushed("an etcd that the API server cannot reach")
-	r.until(6*time.Minute, "it is blocked", func() bool { return r.rejected(commit) })
+	r.awaitRollback(6*time.Minute, commit)
 	rejected := r.status().Rejected
 	if reason := rejected[len(rejected)-1].Reason; !strings.Contains(reason, "kube-apiserver") && !strings.Contains(reason, "API server") {
 		r.Errorf("reason %q", reason)
@@ -150,11 +150,11 @@ func TestFaultsOfTheMachine(t *testing.T) {
 	r.sub("PowerCutOnTheWayBack", powerCutOnTheWayBack)
 }
 
-// badAPIServer pushes a flag that does not exist and waits until it is in place.
+// badAPIServer pushes a flag that crashes the API server, and waits until it is in place.
 func badAPIServer(r *rig, subject string) string {
 	before := r.manifests()
 	r.addFlag(apiserverFile, "--service-account-signing-key-file=/etc/kubernetes/pki/sa.key", // one that was not blocked yet
-		fmt.Sprintf("--no-such-flag-%d=1", len(r.status().Rejected)))
+		fmt.Sprintf("%s%d", node.CrashingAPIServerFlag, len(r.status().Rejected)))
 	r.start()
 	commit := r.pushed(subject)
 	r.written("kube-apiserver.yaml", before)

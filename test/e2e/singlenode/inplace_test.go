@@ -183,14 +183,15 @@ func (r *rig) allReady() {
 	})
 }
 
-// takesABadImageBackInPlace pushes an image that has no such program.
+// takesABadImageBackInPlace pushes an image that has no such program. A container that cannot start makes the rehearsal
+// inconclusive, so the change proceeds.
 func (r *rig) takesABadImageBackInPlace() {
 	r.allReady()
 	before := r.pods()
 	r.start()
 	r.edit(overlayFile, "- name: registry.k8s.io/kube-scheduler\n", "- name: registry.k8s.io/kube-scheduler\n  newName: registry.k8s.io/kube-controller-manager\n")
 	commit := r.pushed("an image without the program")
-	r.until(5*time.Minute, "it is blocked", func() bool { return r.rejected(commit) })
+	r.awaitRollback(5*time.Minute, commit)
 	after := r.pods()
 	for name := range before {
 		if before[name].UID != after[name].UID {

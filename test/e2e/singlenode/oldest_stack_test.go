@@ -125,14 +125,14 @@ func (s oldestStack) testEtcdUpgrade(r *rig) {
 // testBadFlag checks that perch rolls back an API server that crash-loops, and replaces no other Pod. If the API
 // server has not been ready for a full minute since the power cut, the rollback may also restart the kubelet.
 func (s oldestStack) testBadFlag(r *rig) {
-	const flag = "--no-such-flag=1"
+	const flag = node.CrashingAPIServerFlag
 	before := r.pods()
 	confirmed := *r.status().Confirmed
 	r.addFlag(apiserverFile, "kube-apiserver", flag)
 	r.start()
 	began := time.Now()
-	commit := r.pushed("Add an unknown flag")
-	r.until(4*time.Minute, "the commit is rolled back", func() bool { return r.rejected(commit) })
+	commit := r.pushed("Add a bad flag")
+	r.awaitRollback(4*time.Minute, commit)
 	s.reportDowntime(r, "bad flag and rollback", began)
 
 	status := r.status()

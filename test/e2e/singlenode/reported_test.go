@@ -3,6 +3,8 @@
 package singlenode
 
 import (
+	"maps"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,27 +34,36 @@ func upgradesEtcd(r *rig, api *node.Absence) {
 	}))
 }
 
-// kops#15489: an API server does not start since a flag names a file that is in no volume of its Pod. There it stays away until somebody comes.
+// kops#15489: an API server does not start, because a flag names a file that is in no volume of its Pod. It stays down until
+// an operator intervenes. perch refuses the change, and the old API server keeps running.
 func namesAFileInNoVolume(r *rig, api *node.Absence) {
+	const flag = "--audit-policy-file=/etc/kubernetes/audit/policy.yaml"
 	r.rests(api)
-	before, began := r.manifests(), time.Now()
-	r.addFlag(apiserverFile, "--service-account-signing-key-file=/etc/kubernetes/pki/sa.key", "--audit-policy-file=/etc/kubernetes/audit/policy.yaml")
+	before := r.manifests()
+	container := r.runningContainer("kube-apiserver")
+	began := time.Now()
+	r.addFlag(apiserverFile, "--service-account-signing-key-file=/etc/kubernetes/pki/sa.key", flag)
 	r.start()
-	commit := r.pushed("an audit policy that is in no volume")
-	r.written("kube-apiserver.yaml", before)
-	bad := r.manifests()["kube-apiserver.yaml"]
-	r.until(5*time.Minute, "it is blocked", func() bool { return r.rejected(commit) })
+	r.awaitFailedRehearsal(r.pushed("an audit policy that is in no volume"))
 	r.rests(api)
+	if !maps.Equal(before, r.manifests()) || r.runningContainer("kube-apiserver").Id != container.Id {
+		r.Error("the refused commit changed a manifest or restarted the API server")
+	}
 	from, to := api.Gap(began)
 	away := to.Sub(from)
 	r.stop()
 
-	good := r.manifests()["kube-apiserver.yaml"]
+	good := before["kube-apiserver.yaml"]
+	const program = "    - kube-apiserver\n"
+	if !strings.Contains(good, program) {
+		r.Fatalf("the manifest lacks %q:\n%s", program, good)
+	}
+	bad := strings.Replace(uidLine.ReplaceAllString(good, ""), program, program+"    - "+flag+"\n", 1)
 	began = time.Now()
 	if err := r.n.WriteManifest("kube-apiserver.yaml", []byte(attempts.ReplaceAllString(bad, `perch/attempt: "900"`))); err != nil {
 		r.Fatal(err)
 	}
-	longer := away + 30*time.Second
+	longer := away + time.Minute
 	r.until(longer+3*time.Minute, "without perch the API server is away for longer, and still is", func() bool {
 		from, to := api.Gap(began)
 		return !from.IsZero() && to.IsZero() && time.Since(from) > longer

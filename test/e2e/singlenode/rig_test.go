@@ -196,7 +196,10 @@ type status struct {
 		To   struct{ Commit string }
 		Back *struct{ Reason string }
 	}
-	Rejected []struct{ Digest, Commit, Reason, Time string }
+	Rejected []struct {
+		Digest, Commit, Reason, Time string
+		Rehearsed                    bool
+	}
 	Deferred []struct{ Digest, Commit, Reason string }
 	Evidence string
 	Now      *struct{ Evidence string }

@@ -131,10 +131,11 @@ func aKeyIsRotatedByTwoPushes(r *rig) {
 }
 
 func aBrokenConfigurationIsRolledBack(r *rig) {
+	r.reconfigure("health: {", "health: {rehearse: false, ") // The rehearsal would refuse the configuration.
 	r.start()
 	r.encryptBy("broken", "second", "first")
 	commit := r.pushed("a key that is too short")
-	r.until(5*time.Minute, "it is blocked", func() bool { return r.rejected(commit) })
+	r.awaitRollback(5*time.Minute, commit)
 	r.apiServerIsBack()
 	r.reads("one", "two", "three")
 	r.create("four", "second")
@@ -144,6 +145,9 @@ func aBrokenConfigurationIsRolledBack(r *rig) {
 
 // nothingElseIsInPlainText searches what perch has written. An encryption key is written in base64 in its file.
 func nothingElseIsInPlainText(r *rig, volumes string) {
+	if _, err := os.Lstat(volumes + "-rehearsal"); !os.IsNotExist(err) {
+		r.Errorf("the volumes of a rehearsal still exist: %v", err)
+	}
 	mounted := 0
 	for _, folder := range []string{r.state, r.n.ManifestDir, volumes} {
 		err := filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {

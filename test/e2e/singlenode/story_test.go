@@ -17,8 +17,8 @@ type story struct {
 	pods          []string         // by wave
 	first, second string           // the Pods that the upgrade changes, in order
 	upgrade       func(*rig)       // to newer images and another flag
-	badFlag       func(*rig)       // second gets a flag that it does not know
-	fix           func(*rig)       // and then another one, that it knows
+	badFlag       func(*rig)       // second gets a flag that passes the rehearsal, but crashes it
+	fix           func(*rig)       // and then a valid one
 	both          func(*rig)       // a good change of the first and the second Pod
 	badImage      func(*rig)       // an image that nobody has, for a Pod of the last wave
 	remember      func(*rig) error // writes something
@@ -105,9 +105,9 @@ func (s story) takesABadFlagBack(r *rig) {
 	before, good := r.pods(), r.status().Confirmed
 	s.badFlag(r)
 	r.start()
-	commit := r.git.CommitAll("a flag that does not exist")
+	commit := r.git.CommitAll("a bad flag")
 	r.tl.Add("test   pushed %.12s", commit)
-	r.until(4*time.Minute, "the bad flag is blocked", func() bool { return r.rejected(commit) })
+	r.awaitRollback(4*time.Minute, commit)
 	s.answers(r)
 	if err := s.recall(r); err != nil {
 		r.Error(err)

@@ -46,10 +46,10 @@ func TestANodeLikeTyphoonsIsTakenOver(t *testing.T) {
 		r.apiServerAnswers()
 	})
 	r.sub("BadFlag", func(r *rig) {
-		r.edit("base/kube-apiserver.yaml", "    - --allow-privileged=true\n", "    - --allow-privileged=true\n    - --no-such-flag\n")
+		r.addFlag(apiserverFile, "--allow-privileged=true", node.CrashingAPIServerFlag)
 		r.start()
-		commit := r.pushed("a flag that does not exist")
-		r.until(4*time.Minute, "it is blocked", func() bool { return r.rejected(commit) })
+		commit := r.pushed("a bad flag")
+		r.awaitRollback(4*time.Minute, commit)
 		r.apiServerAnswers()
 	})
 }
