@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Demonstrates a push, an automatic rollback and a fix, without root. The agent and its health checks are real;
-# test/demo/fakekubelet simulates the kubelet and the container runtime. The script fails if any outcome is unexpected.
+# Demonstrates a push, a failed rehearsal, an automatic rollback and a fix, without root. The agent and its health checks
+# are real; test/demo/fakekubelet simulates the kubelet and the container runtime. The script fails if any outcome is
+# unexpected.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 binary=${PERCH:-$root/bin/perch}
@@ -101,21 +102,32 @@ step 'Push a good change'
 push 'Raise the log level' --v=2
 show perch sync --wait
 grep -q -- --v=2 "$manifest" || fail 'the good change was not applied'
+grep -q 'rehearsal passed' "$work/agent.log" || fail 'the good change did not pass its rehearsal'
 
-step 'Push a mistyped flag that crashes the scheduler'
+step 'Push a misspelled flag, which the rehearsal refuses'
+cp "$manifest" "$work/good.yaml"
 push 'Enable leader election' --leader-elcet=true
+if show perch sync --wait; then
+  fail 'the misspelled flag was confirmed'
+fi
+grep -q '"rehearsed": *true' <<< "$(perch status -o json)" || fail 'the rehearsal did not refuse the misspelled flag'
+cmp -s "$manifest" "$work/good.yaml" || fail 'the manifest was changed'
+echo 'perch did not change the manifest, so the scheduler was not restarted.'
+
+step 'Push a mistake that passes the rehearsal, but crashes the scheduler'
+push 'Use a configuration file' --config=/etc/scheduler.yaml
 if show perch sync --wait; then
   fail 'the bad change was confirmed'
 fi
 show perch status
 grep -q '"outcome": *"RolledBack"' <<< "$(perch history -o json)" || fail 'the bad change was not rolled back'
-if grep -q -- --leader-elcet "$manifest" || ! grep -q -- --v=2 "$manifest"; then
+if grep -q -- --config "$manifest" || ! grep -q -- --v=2 "$manifest"; then
   fail 'the previous manifest was not restored'
 fi
 echo 'perch restored the previous manifest and blocked the bad revision.'
 
 step 'Push the fix'
-push 'Fix the flag' --leader-elect=true
+push 'Use a flag instead of the file' --leader-elect=true
 show perch sync --wait
 grep -q -- --leader-elect=true "$manifest" || fail 'the fix was not applied'
 show perch history

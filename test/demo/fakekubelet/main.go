@@ -5,8 +5,8 @@
 //
 //	fakekubelet DIR
 //
-// It reads manifests from DIR/manifests, creates its sockets under DIR, and writes its healthz URL to DIR/healthz once
-// it is ready.
+// It reads manifests from DIR/manifests, creates its sockets and container logs under DIR, and writes its healthz URL
+// to DIR/healthz once it is ready.
 package main
 
 import (
@@ -30,7 +30,7 @@ func main() {
 	}
 	// The agent runs the kubelet's executable with --version to check the version skew.
 	if os.Args[1] == "--version" {
-		fmt.Println("Kubernetes v1.37.2")
+		fmt.Println(versionOutput)
 		return
 	}
 	log.Fatal(serve(os.Args[1]))
@@ -41,7 +41,7 @@ func serve(dir string) error {
 	node := &node{manifestDir: filepath.Join(dir, "manifests"), startTimes: map[string]time.Time{}}
 	server := grpc.NewServer()
 	podsv1alpha1.RegisterPodsServer(server, &podsServer{node: node})
-	criv1.RegisterRuntimeServiceServer(server, &runtimeServer{node: node})
+	criv1.RegisterRuntimeServiceServer(server, &runtimeServer{node: node, logDir: dir})
 	criv1.RegisterImageServiceServer(server, &imageServer{})
 
 	if err := os.MkdirAll(filepath.Join(dir, "pods-api"), 0o700); err != nil {

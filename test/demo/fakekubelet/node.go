@@ -2,11 +2,11 @@ package main
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -22,9 +22,6 @@ const (
 	restartInterval = time.Second
 )
 
-// knownFlags are the flags that the demo uses. A simulated container crashes on any other flag.
-var knownFlags = []string{"--kubeconfig", "--leader-elect", "--v"}
-
 // node derives the state of the simulated Pods from the manifest directory.
 type node struct {
 	manifestDir string
@@ -37,13 +34,16 @@ type node struct {
 // listPods returns one Pod per manifest, including its status.
 func (n *node) listPods() ([]*corev1.Pod, error) {
 	// The kubelet ignores files whose names start with a dot (pkg/kubelet/config/file.go).
-	files, err := filepath.Glob(filepath.Join(n.manifestDir, "[^.]*.yaml"))
+	files, err := filepath.Glob(filepath.Join(n.manifestDir, "[^.]*"))
 	if err != nil {
 		return nil, err
 	}
 	var pods []*corev1.Pod
 	for _, file := range files {
 		manifest, err := os.ReadFile(file)
+		if errors.Is(err, fs.ErrNotExist) { // The agent has just removed a temporary Pod.
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -72,16 +72,18 @@ func (n *node) startTime(uid string) time.Time {
 	return n.startTimes[uid]
 }
 
-// simulateStatus reports a Pod as Ready unless one of its containers has an unknown flag.
+// simulateStatus reports a Pod as Ready unless one of its containers exits.
 func simulateStatus(spec corev1.PodSpec, started time.Time) corev1.PodStatus {
 	status := corev1.PodStatus{Phase: corev1.PodRunning, StartTime: &metav1.Time{Time: started}}
 	ready := corev1.ConditionTrue
 	for _, container := range spec.Containers {
 		current := corev1.ContainerStatus{Name: container.Name}
-		if flag := findUnknownFlag(container.Command); flag != "" {
+		if exit := simulateScheduler(container.Command); exit != nil {
 			ready = corev1.ConditionFalse
-			current.RestartCount = int32(time.Since(started) / restartInterval) //nolint:gosec // The demo runs for seconds.
-			current.State.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", Message: "unknown flag: " + flag}
+			current.State.Terminated = exit
+			if spec.RestartPolicy != corev1.RestartPolicyNever {
+				current.RestartCount = int32(time.Since(started) / restartInterval) //nolint:gosec // The demo runs for seconds.
+			}
 		} else {
 			current.Ready = true
 			current.State.Running = &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(started)}
@@ -90,14 +92,4 @@ func simulateStatus(spec corev1.PodSpec, started time.Time) corev1.PodStatus {
 	}
 	status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
 	return status
-}
-
-func findUnknownFlag(command []string) string {
-	for _, argument := range command {
-		name, _, _ := strings.Cut(argument, "=")
-		if strings.HasPrefix(name, "--") && !slices.Contains(knownFlags, name) {
-			return name
-		}
-	}
-	return ""
 }
