@@ -84,6 +84,7 @@ source:
 #   mode: full                             # Set to "none" to disable health checks, for image builds and experiments.
 #   deadline: 5m                           # How long a Pod may take to become healthy.
 #   soak: 30s                              # How long a Pod must stay healthy.
+#   rehearse: true                         # Tests new Pods in temporary ones before a change.
 #   apiServer: https://127.0.0.1:6443      # Defaults to the API server among this node's Pods.
 # drift: heal                              # Set to "report" to report manual edits in staticPodPath without repairing them. Neither mode reverts a control plane version.
 # state:

@@ -173,6 +173,9 @@ func (w *walker) renderPod(doc map[string]any, origin, nodeName string, configs 
 		at := w.locate(m.Source, name, p.Field, origin)
 		w.addWarningAt(at, "Pod %s: %s", pod, p.Message)
 	}
+	for _, p := range podcheck.FindUnmountedFiles(m.Pod) {
+		w.addWarningAt(w.locate(text, name, p.Field, origin), "Pod %s: %s", pod, p.Message)
+	}
 	m.Overlay = w.overlay
 	m.origin = origin
 	return m, true

@@ -22,15 +22,7 @@ func HostFile(pod *corev1.Pod, c corev1.Container, file string) (string, error) 
 		return "", fmt.Errorf("%s is not an absolute path", file)
 	}
 	file = path.Clean(file)
-	var mount *corev1.VolumeMount
-	for i, m := range c.VolumeMounts {
-		mountPath := path.Clean(m.MountPath)
-		containsFile := file == mountPath || strings.HasPrefix(file, strings.TrimSuffix(mountPath, "/")+"/")
-		isMoreSpecific := mount == nil || len(mountPath) > len(path.Clean(mount.MountPath))
-		if containsFile && isMoreSpecific {
-			mount = &c.VolumeMounts[i]
-		}
-	}
+	mount := findMount(c, file)
 	if mount == nil {
 		return "", fmt.Errorf("%s is not under any of the container's volumeMounts, so it has no host path", file)
 	}
@@ -44,4 +36,20 @@ func HostFile(pod *corev1.Pod, c corev1.Container, file string) (string, error) 
 		return "", fmt.Errorf("%s is under a subPathExpr, which only the kubelet can resolve", file)
 	}
 	return filepath.Join(pod.Spec.Volumes[i].HostPath.Path, mount.SubPath, strings.TrimPrefix(file, path.Clean(mount.MountPath))), nil
+}
+
+// IsMounted reports whether one of a container's volumeMounts covers a path.
+func IsMounted(c corev1.Container, file string) bool { return findMount(c, path.Clean(file)) != nil }
+
+// findMount returns the most specific mount that covers a clean path, or nil.
+func findMount(c corev1.Container, file string) (mount *corev1.VolumeMount) {
+	for i, m := range c.VolumeMounts {
+		mountPath := path.Clean(m.MountPath)
+		containsFile := file == mountPath || strings.HasPrefix(file, strings.TrimSuffix(mountPath, "/")+"/")
+		isMoreSpecific := mount == nil || len(mountPath) > len(path.Clean(mount.MountPath))
+		if containsFile && isMoreSpecific {
+			mount = &c.VolumeMounts[i]
+		}
+	}
+	return mount
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// rehearsalWarningDuration is how long an inconclusive rehearsal is a warning. The change's own result supersedes it.
-const rehearsalWarningDuration = time.Hour
+// rehearsalWarningDuration is how long an inconclusive rehearsal is a warning. It needs no action, so it ends before the
+// example alert for warnings fires.
+const rehearsalWarningDuration = 30 * time.Minute
 
 // rehearse tests the new Pods while the old ones keep running, and blocks a revision that definitely fails.
 func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
@@ -67,7 +68,7 @@ func (p *plan) rehearsalChange() rehearsal.Change {
 func (r *Rollout) blockAfterRehearsal(p *plan, failure rehearsal.Result, started time.Time) error {
 	rejection := state.Rejection{
 		Origin:     p.next.Origin,
-		Reason:     DescribeFailedRehearsal(failure),
+		Reason:     withOutputHint(DescribeFailedRehearsal(failure), failure.Output),
 		Output:     failure.Output,
 		RejectedAt: now(),
 		Rehearsed:  true,
@@ -97,14 +98,11 @@ func DescribeFailedRehearsal(failure rehearsal.Result) string {
 }
 
 func newRehearsalError(next state.Revision, rejection state.Rejection) error {
-	advice := "push a fix, or run `perch retry` if the cause was on this node"
-	if rejection.Output != "" {
-		advice = "run `perch status` on this node for the program's output, then " + advice
-	}
 	override := guard.RehearsalOverride(next.ContentID)
-	return newRefusalError(CheckRehearsal, fmt.Errorf("revision %s of commit %s was refused, and nothing was changed: %s\n%s\n"+
+	return newRefusalError(CheckRehearsal, fmt.Errorf("revision %s of commit %s was refused, and nothing was changed: %s\n"+
+		"push a fix, or run `perch retry` if the cause was on this node\n"+
 		"to skip the rehearsal, add the following to the fleet file perch.yaml (merge it with any existing overrides):\noverrides:\n- guard: %s\n  of: %q",
-		next.Short(), next.ShortCommit(), rejection.Reason, advice, override.Guard, override.Of))
+		next.Short(), next.ShortCommit(), rejection.Reason, override.Guard, override.Of))
 }
 
 // recordRehearsal records a rehearsal without a failure, so that a revision that has to wait is not rehearsed again.

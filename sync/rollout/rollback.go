@@ -50,12 +50,21 @@ func (r *Rollout) startRollback(t *transaction, cause error) {
 		Time:      now(),
 	}
 	if unhealthyErr != nil {
+		t.Rollback.Reason = withOutputHint(t.Rollback.Reason, unhealthyErr.Output)
 		t.Rollback.Output = unhealthyErr.Output
 	}
 	r.logFor(t.To).WithError(cause).Warn("rolling back: the node did not become healthy with this revision")
 	if err := r.saveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.
 		r.Log.WithError(err).Error("failed to record the rollback; continuing")
 	}
+}
+
+// withOutputHint adds to a reason where to find the program output that the reason omits, if there is any.
+func withOutputHint(reason, output string) string {
+	if output == "" {
+		return reason
+	}
+	return reason + " (`perch status` on the node shows its output)"
 }
 
 // blamelessError is a reason for a rollback that does not count against the revision.

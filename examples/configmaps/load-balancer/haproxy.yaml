@@ -2,7 +2,10 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: haproxy
-  annotations: {perch/wave: "5"}
+  annotations:
+    perch/wave: "5"
+    # perch runs this command with the new image and files before it replaces the Pod.
+    perch/check-command: haproxy -c -f /usr/local/etc/haproxy/haproxy.cfg
 spec:
   hostNetwork: true
   priority: 2000001000

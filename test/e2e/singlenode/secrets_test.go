@@ -56,9 +56,14 @@ func (r *rig) encryptBy(names ...string) {
 	for _, name := range names {
 		keys = append(keys, fmt.Sprintf("{name: %s, secret: %s}", name, base64.StdEncoding.EncodeToString([]byte(encryptionKeys[name]))))
 	}
-	file := filepath.Join(encryptionFolder, "encryption.sops.yaml")
-	r.put(file, "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources: [secrets]\n  providers:\n  - secretbox: {keys: ["+
+	r.putEncrypted(filepath.Join(encryptionFolder, "encryption.sops.yaml"), "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources: [secrets]\n  providers:\n  - secretbox: {keys: ["+
 		strings.Join(keys, ", ")+"]}\n  - identity: {}\n")
+}
+
+// putEncrypted writes a YAML file to the repository, and encrypts its secret and endpoint fields for the node.
+func (r *rig) putEncrypted(file, plaintext string) {
+	r.Helper()
+	r.put(file, plaintext)
 	identities, err := sops.ReadIdentities([]string{r.ageKey()})
 	if err != nil {
 		r.Fatal(err)
@@ -67,7 +72,7 @@ func (r *rig) encryptBy(names ...string) {
 	if err != nil {
 		r.Fatal(err)
 	}
-	encrypt := exec.CommandContext(r.Context(), program, "encrypt", "--in-place", "--encrypted-regex", "^secret$", "--age", identities[0].Recipient, file)
+	encrypt := exec.CommandContext(r.Context(), program, "encrypt", "--in-place", "--encrypted-regex", "^(secret|endpoint)$", "--age", identities[0].Recipient, file)
 	encrypt.Dir, encrypt.Env = r.git.Dir, []string{"HOME=" + r.n.Dir}
 	if out, err := encrypt.CombinedOutput(); err != nil {
 		r.Fatalf("sops encrypt: %v\n%s", err, out)

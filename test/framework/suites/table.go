@@ -82,6 +82,12 @@ func nodeShards() []Shard {
 				"Bootstrap", "FromStaticToNormal", "MadeFromTheNormalPod", "PowerCutWithoutAPIServerAndGit")},
 		},
 		Shard{
+			Name: "node-rehearsal", tests: []string{"TestRehearsal_NewestKubelet"},
+			full:  variant{nodes: 1},
+			smoke: variant{nodes: 1, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Apply")},
+			quick: &variant{nodes: 1, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Mistakes")},
+		},
+		Shard{
 			Name:  "node-mirror-pods",
 			tests: subtests("TestUpdatesInPlace", "Bootstrap", "MirrorPods"),
 			full:  variant{nodes: 1, args: "-updates=50"},
@@ -99,7 +105,7 @@ func nodeShards() []Shard {
 		// This shard has its own name prefix, so that `make e2e` does not need the components of a second stack.
 		Name: "oldest-stack", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
 		setup: []string{buildComponents, buildComponents + " stack-1.31"},
-		tests: []string{"TestOldestStack"},
+		tests: []string{"TestOldestStack", "TestRehearsal_OldestKubelet"},
 		full:  variant{nodes: 1},
 		smoke: variant{nodes: 1, tests: subtests("TestOldestStack", "Adoption")},
 	})

@@ -1,0 +1,52 @@
+package podcheck
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/strictyaml"
+)
+
+// fileFlagPattern matches the names of flags whose value is a file or a directory. Other flags, such as --etcd-prefix,
+// have values that only look like one.
+var fileFlagPattern = regexp.MustCompile(`(file|dir|path|config|key|certificate|authority)$`)
+
+// FindUnmountedFiles returns a warning for each flag of a control plane component that names a path outside of the
+// container's volumes. It is not an error, because the image may contain the path.
+func FindUnmountedFiles(pod *corev1.Pod) (warnings strictyaml.Problems) {
+	for _, component := range controlplane.Detect(pod) {
+		for _, flag := range component.Flags() {
+			for _, file := range component.Values(flag) {
+				isFile := fileFlagPattern.MatchString(flag) && path.IsAbs(file) && controlplane.IsResolved(file)
+				if isFile && !strings.HasPrefix(file, "/dev/") && !controlplane.IsMounted(component.Container, file) {
+					warnings.Add(findFlagField(pod, component.Container, flag), "--%s refers to %s, which none of the container's volumeMounts covers; "+
+						"unless the image contains that path, add a volume for it", flag, file)
+				}
+			}
+		}
+	}
+	return warnings
+}
+
+// findFlagField returns the field that sets a flag, or the container's field if a variable does.
+func findFlagField(pod *corev1.Pod, container corev1.Container, flag string) string {
+	index := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == container.Name })
+	if index < 0 {
+		return "spec.initContainers"
+	}
+	field := fmt.Sprintf("spec.containers[%d]", index)
+	setsFlag := func(word string) bool { return word == "--"+flag || strings.Contains(word, "--"+flag+"=") }
+	if i := slices.IndexFunc(container.Args, setsFlag); i >= 0 {
+		return fmt.Sprintf("%s.args[%d]", field, i)
+	}
+	if i := slices.IndexFunc(container.Command, setsFlag); i >= 0 {
+		return fmt.Sprintf("%s.command[%d]", field, i)
+	}
+	return field
+}

@@ -1,0 +1,48 @@
+package health
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/sync/health/probe"
+)
+
+func TestWithOutput_IsPrivateIfThePodMountsHostPaths(t *testing.T) {
+	const output = "secret: aHVudGVyMg=="
+	n := &Node{limits: defaultLimits}
+	terminated := func(restarts int) func(*corev1.Pod) error {
+		return func(pod *corev1.Pod) error {
+			pod.Status.Phase = corev1.PodRunning
+			state := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Reason: "Error", ExitCode: 1, Message: output}}
+			pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "app", State: state, RestartCount: int32(restarts)}} //nolint:gosec // It is small.
+			return n.checkPodStatus(pod, &restartTracker{baseline: map[string]int32{"/app": 0}})
+		}
+	}
+	for name, fail := range map[string]func(*corev1.Pod) error{
+		"a crash loop": terminated(5),
+		"one crash":    terminated(0),
+		"a probe": func(pod *corev1.Pod) error {
+			return withProbeOutput(&probe.FailureError{Reason: "exited with code 1", Output: output}, pod)
+		},
+	} {
+		for _, mountsHostPath := range []bool{false, true} {
+			pod := &corev1.Pod{}
+			if mountsHostPath {
+				pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/a"}}}}
+			}
+			problem := fail(pod)
+			_, err := newEvaluator(Config{}, DesiredState{}, time.Now()).evaluate(0, problem, time.Now())
+			unhealthy, isUnhealthy := errors.AsType[*UnhealthyError](err)
+			if !isUnhealthy || strings.Contains(unhealthy.Reason, output) == mountsHostPath || (unhealthy.Output == output) != mountsHostPath {
+				t.Errorf("%s, with a host path: %t; result = %#v", name, mountsHostPath, err)
+			}
+			if summary := summarizeError(problem); strings.Count(summary, output) != 1 {
+				t.Errorf("%s, with a host path: %t; the report shows %q", name, mountsHostPath, summary)
+			}
+		}
+	}
+}
