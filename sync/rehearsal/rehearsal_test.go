@@ -250,6 +250,7 @@ func TestRehearser_Verdicts(t *testing.T) {
 		{name: "a write to a read-only mount", prepare: exits("kube-apiserver", 1, "Error: open /pki/a: read-only file system\n"),
 			want: Inconclusive, message: "possibly only", output: "open /pki/a: read-only file system"},
 		{name: "a crash", prepare: exits("kube-apiserver", 2, ""), want: Inconclusive, message: "code 2"},
+		{name: "a termination", prepare: exits("kube-apiserver-version", 2, ""), want: Inconclusive, message: "code 2"},
 		{name: "a kill", prepare: exits("kube-apiserver-version", 137, ""), want: Inconclusive, message: "code 137"},
 		{name: "etcd exits", prepare: exits(etcdContainer, 1, ""), want: Inconclusive, message: "temporary etcd"},
 		{name: "never ready", prepare: func(m *machine) { m.readyz = 500 }, want: Inconclusive, message: "no result after 30s: the API server's /readyz returns 500"},

@@ -22,7 +22,7 @@ const (
 
 // environmentPattern matches errors that the rehearsal itself or the state of the node may have caused.
 var environmentPattern = regexp.MustCompile(`(?i)read-only file system|address already in use|no space left on device|cannot allocate memory|` +
-	`out of memory|too many open files|resource temporarily unavailable|connection refused|deadline exceeded|i/o timeout|` + scratchDir + `/`)
+	`out of memory|too many open files|resource temporarily unavailable|connection refused|deadline exceeded|context canceled|i/o timeout|` + scratchDir + `/`)
 
 // observe checks a trial once, and reports whether it has a result.
 func (r *Rehearser) observe(ctx context.Context, t *trial) (Result, bool) {
@@ -65,14 +65,13 @@ func (t *trial) judgeExit(s step, exit kubelet.Exit) Result {
 	case exit.Code > maxProgramExitCode || exit.Code <= 0 || exit.Reason == "OOMKilled":
 		result.Verdict = Inconclusive
 		result.Message += " (" + sanitize.Message(strings.TrimSuffix(exit.Reason+": "+exit.Message, ": "), maxErrorBytes) + ")"
-	// The API server returns its own errors with code 1 (k8s.io/component-base/cli, Run). Other codes are crashes.
-	case s.kind == stepStart && exit.Code != 1:
+	case !isOwnError(s.kind, exit.Code, text):
 		result.Verdict = Inconclusive
-	case s.kind == stepArguments:
-		result.Message = s.program + " rejected its arguments"
-	case environmentPattern.MatchString(text), slices.ContainsFunc(t.uncertainPaths, func(path string) bool { return strings.Contains(text, path) }):
+	case environmentPattern.MatchString(text), s.kind != stepArguments && t.mentionsUncertainPath(text):
 		result.Verdict = Inconclusive
 		result.Message += ", possibly only because it ran in a rehearsal"
+	case s.kind == stepArguments:
+		result.Message = s.program + " rejected its arguments"
 	}
 	// With --version, a program reads no files. Otherwise it may quote them: the API server prints a malformed encryption
 	// configuration with its keys.
@@ -84,6 +83,23 @@ func (t *trial) judgeExit(s step, exit kubelet.Exit) Result {
 		result.Message += ": " + text
 	}
 	return result
+}
+
+// isOwnError reports whether a program has ended because it found an error, rather than by a crash or a signal. A Go program
+// that is process 1 of its container exits with 2, and prints nothing, if it is terminated.
+func isOwnError(kind stepKind, code int32, text string) bool {
+	switch kind {
+	case stepStart: // The API server returns its errors with code 1 (k8s.io/component-base/cli, Run).
+		return code == 1 && text != ""
+	case stepArguments:
+		return text != ""
+	default:
+		return code != 2 || text != ""
+	}
+}
+
+func (t *trial) mentionsUncertainPath(text string) bool {
+	return slices.ContainsFunc(t.uncertainPaths, func(path string) bool { return strings.Contains(text, path) })
 }
 
 // commandFailedPattern matches the line in which a Kubernetes component reports the error that ends it. The prefix

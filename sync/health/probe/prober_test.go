@@ -108,7 +108,8 @@ func TestARestartedContainerBeginsAnew(t *testing.T) {
 		target.ID, target.Exec = "2", script("f")
 		p.CheckReady(target) //nolint:errcheck // begins the probing
 		synctest.Wait()
-		if err := p.CheckReady(target); err == nil || !strings.Contains(err.Error(), "exited with code 1: not yet") {
+		err := p.CheckReady(target)
+		if failure, ok := errors.AsType[*FailureError](err); !ok || !strings.HasSuffix(err.Error(), "exited with code 1") || failure.Output != "not yet" {
 			t.Errorf("%v", err)
 		}
 	})

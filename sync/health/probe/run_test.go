@@ -105,10 +105,11 @@ func TestEveryKindOfProbe(t *testing.T) {
 		handler corev1.ProbeHandler
 		want    string // part of the failure; empty: success
 		unrun   bool
+		output  string
 	}{
 		{name: "httpGet: 200", handler: httpGet("/", nil)},
 		{name: "httpGet: no path", handler: httpGet("", nil)},
-		{name: "httpGet: 500, with what it says", handler: httpGet("/unhealthy", nil), want: "returned 500 etcd failed"},
+		{name: "httpGet: 500, with what it says", handler: httpGet("/unhealthy", nil), want: "returned 500", output: "etcd failed"},
 		{name: "httpGet: a query", handler: httpGet("/query?verbose=1", nil)},
 		{name: "httpGet: too slow", handler: httpGet("/slow", nil), want: "Timeout"},
 		{name: "httpGet: headers, and the host among them", handler: httpGet("/headers", func(g *corev1.HTTPGetAction) {
@@ -145,6 +146,9 @@ func TestEveryKindOfProbe(t *testing.T) {
 				patience = 1
 			}
 			err := runProbe(t.Context(), target, &corev1.Probe{ProbeHandler: c.handler, TimeoutSeconds: patience})
+			if failure, ok := errors.AsType[*FailureError](err); c.output != "" && (!ok || failure.Output != c.output) {
+				t.Errorf("got %#v, want the output %q", err, c.output)
+			}
 			var unrun *notRunError
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) || errors.As(err, &unrun) != c.unrun {
 				t.Errorf("got %v (unrun %v), want %q", err, errors.As(err, &unrun), c.want)
