@@ -30,7 +30,7 @@ func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
 	r.reportProgress("rehearsing the new Pods")
 	var results rehearsal.Results
 	var err error
-	r.runBlocking(ctx, func() { results, err = r.Rehearser.Run(ctx, p.rehearsalChange()) })
+	r.runBlocking(ctx, func() { results, err = r.runRehearsal(ctx, p.rehearsalChange()) })
 	if err != nil {
 		return err
 	}
@@ -38,6 +38,30 @@ func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
 		return r.blockAfterRehearsal(p, *failure, started)
 	}
 	return r.recordRehearsal(p, results)
+}
+
+// runRehearsal rehearses a change. The failure of a Pod whose current version is also unhealthy is inconclusive: the cause
+// may be on this node, and must not block the commit for the others.
+func (r *Rollout) runRehearsal(ctx context.Context, change rehearsal.Change) (rehearsal.Results, error) {
+	results, err := r.Rehearser.Run(ctx, change)
+	failure := results.Failure()
+	if err != nil || failure == nil {
+		return results, err
+	}
+	isFailedPod := func(m render.Manifest) bool { return m.String() == failure.Pod }
+	i := slices.IndexFunc(change.Installed, isFailedPod)
+	if i < 0 {
+		return results, nil
+	}
+	if unhealthy, _ := r.Node.UnhealthyPods(ctx, change.Installed[i:i+1]); len(unhealthy) == 0 { // Without evidence, the failure stands.
+		return results, context.Cause(ctx)
+	}
+	excused := *failure
+	excused.Verdict = rehearsal.Inconclusive
+	excused.Message = "the current Pod is unhealthy too: " + excused.Message
+	change.Incoming = slices.DeleteFunc(slices.Clone(change.Incoming), isFailedPod)
+	others, err := r.runRehearsal(ctx, change) // The failure has ended the rehearsal of the other Pods.
+	return append(rehearsal.Results{excused}, others...), err
 }
 
 // needsRehearsal reports whether a change must be rehearsed before it starts.
@@ -172,5 +196,5 @@ func (r *Rollout) Rehearse(ctx context.Context, next state.Revision) (rehearsal.
 	if err := r.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(change.Incoming), func(m render.Manifest) bool { return !rehearsal.HasTest(m) })); err != nil {
 		return nil, err
 	}
-	return r.Rehearser.Run(ctx, change)
+	return r.runRehearsal(ctx, change)
 }

@@ -91,7 +91,7 @@ func printHistory(history state.History, width int, out io.Writer) error {
 			}
 		}
 	}
-	w.Printf("\n* confirmed revision; x no longer retained on this node\nTo restore a revision, run: perch rollback DIGEST\n")
+	w.Printf("\n* confirmed revision; x not retained on this node\nTo restore a revision, run: perch rollback DIGEST\n")
 	return w.Err
 }
 
@@ -124,7 +124,7 @@ func (e historyEntry) formatAuthor() string {
 	return cmp.Or(name, "-")
 }
 
-// formatMarker returns "*" for the confirmed revision and "x" for a revision that is no longer on disk.
+// formatMarker returns "*" for the confirmed revision and "x" for a revision that is not on disk.
 func (e historyEntry) formatMarker() string {
 	switch {
 	case e.Running:
