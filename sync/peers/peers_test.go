@@ -78,7 +78,7 @@ func runCluster(t *testing.T, name string, nodes int, test func(*testing.T, *clu
 					t.Fatal(err)
 				}
 				kubelet := fakes.NewKubelet(dir)
-				kubelet.CountPods()
+				kubelet.CountStaticPods()
 				members.Add(kubelet, "etcd.yaml")
 				c.kubelets = append(c.kubelets, kubelet)
 			}

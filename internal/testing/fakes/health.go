@@ -25,6 +25,9 @@ var (
 	errShuttingDown        = errors.New("the node is shutting down")
 )
 
+// TerminationMessage is the private output of every Pod that does not become healthy.
+const TerminationMessage = "content of the termination log"
+
 // pullDuration is how long it takes to pull the images of one Pod.
 const pullDuration = 12 * time.Second
 
@@ -116,7 +119,7 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 			unhealthyFor += checkInterval
 			healthyFor = 0
 			if unhealthyFor >= maxUnhealthy {
-				return &health.UnhealthyError{Reason: fmt.Sprintf("not healthy after %s: %v", maxUnhealthy, problem)}
+				return &health.UnhealthyError{Reason: fmt.Sprintf("not healthy after %s: %v", maxUnhealthy, problem), Output: TerminationMessage}
 			}
 		} else if healthyFor += checkInterval; healthyFor > soakDuration {
 			return nil

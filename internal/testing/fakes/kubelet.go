@@ -3,6 +3,7 @@ package fakes
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
 // These constants are the durations of events on a simulated node.
@@ -23,9 +25,9 @@ const (
 	slowStartupDelay = time.Minute
 )
 
-// BehaviorVariable is the environment variable of a Pod's first container that selects the Pod's behavior: "bad" or
-// "slow". A Pod with any other value becomes healthy. The registry in the image name can select it too, as in
-// v2-bad.example.com.
+// BehaviorVariable is the environment variable of a Pod's first container that selects the Pod's behavior: "slow", or
+// any value that ends in "bad". A Pod with any other value becomes healthy. The registry in the image name can select it
+// too, as in v2-bad.example.com.
 const BehaviorVariable = "BEHAVES"
 
 // TruncatedManifest is the content of a manifest that a manual edit has broken.
@@ -71,6 +73,13 @@ type Kubelet struct {
 	terminating []sandbox
 
 	normalPod normalPod
+
+	// temporaryPods holds the Pods of rehearsals, by file.
+	temporaryPods map[string]*temporaryPod
+	// admitted lists the temporary Pods that TakeTemporaryPods has not returned yet.
+	admitted      render.Manifests
+	impairment    Impairment
+	impairedUntil time.Time
 
 	activePulls       int
 	registryDownUntil time.Time
@@ -125,7 +134,15 @@ const BackupSuffix = ".bak"
 
 // NewKubelet returns a running kubelet for a manifest directory.
 func NewKubelet(dir string) *Kubelet {
-	return &Kubelet{dir: dir, files: map[string]cachedFile{}, pods: map[string]*pod{}, images: map[string]bool{}, mirrorDeletedAt: map[string]time.Time{}, isStale: true}
+	return &Kubelet{
+		dir:             dir,
+		files:           map[string]cachedFile{},
+		pods:            map[string]*pod{},
+		temporaryPods:   map[string]*temporaryPod{},
+		images:          map[string]bool{},
+		mirrorDeletedAt: map[string]time.Time{},
+		isStale:         true,
+	}
 }
 
 // NotifyChange must be called after each change of the manifest directory.
@@ -172,6 +189,7 @@ func (k *Kubelet) Reboot() {
 	defer k.mutex.Unlock()
 	k.isShuttingDown = false
 	clear(k.pods)
+	clear(k.temporaryPods)
 	k.isStale = true
 	k.port = hostPort{}
 	k.syncPods()
@@ -230,8 +248,8 @@ func (k *Kubelet) TakeLatePulls() []string {
 	return files
 }
 
-// CountPods returns the number of Pods that the kubelet runs.
-func (k *Kubelet) CountPods() int {
+// CountStaticPods returns the number of static Pods that the kubelet runs, without temporary ones.
+func (k *Kubelet) CountStaticPods() int {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
 	k.syncPods()
@@ -276,6 +294,14 @@ func (k *Kubelet) syncPods() {
 			continue // A real kubelet logs the error and terminates the Pod.
 		}
 		present[file] = true
+		if strings.HasSuffix(file, manifestdir.RehearsalExtension) {
+			if k.temporaryPods[file] == nil {
+				if err := k.startTemporaryPod(file, content, now); err != nil {
+					k.violations = append(k.violations, err.Error())
+				}
+			}
+			continue
+		}
 		if old := k.pods[file]; old == nil || old.content != content {
 			if err := k.applyManifest(file, content, portBefore, now); err != nil {
 				k.violations = append(k.violations, err.Error())
@@ -288,6 +314,7 @@ func (k *Kubelet) syncPods() {
 		}
 		fileByPod[name] = file
 	}
+	maps.DeleteFunc(k.temporaryPods, func(file string, _ *temporaryPod) bool { return !present[file] })
 	for file := range k.pods {
 		if !present[file] {
 			k.releasePort(file, now)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -51,10 +53,9 @@ func (k *Kubelet) CheckServing(file string) error {
 	return err
 }
 
-func (p *pod) checkStarted() error {
-	delay := startupDelay
+// behaviorOf returns the behavior that a container's environment or image selects; see BehaviorVariable.
+func behaviorOf(container corev1.Container) string {
 	behavior := ""
-	container := p.containerManifest.Pod.Spec.Containers[0]
 	for _, variable := range container.Env {
 		if variable.Name == BehaviorVariable {
 			behavior = variable.Value
@@ -63,10 +64,16 @@ func (p *pod) checkStarted() error {
 	if host, _, _ := strings.Cut(container.Image, "."); behavior == "" {
 		_, behavior, _ = strings.Cut(host, "-")
 	}
+	return behavior
+}
+
+func (p *pod) checkStarted() error {
+	delay := startupDelay
+	behavior := behaviorOf(p.containerManifest.Pod.Spec.Containers[0])
 	if behavior == "slow" {
 		delay = slowStartupDelay
 	}
-	neverStarts := p.isRejected || behavior == "bad"
+	neverStarts := p.isRejected || strings.HasSuffix(behavior, "bad")
 	if neverStarts || time.Now().Before(p.startsAt.Add(delay)) {
 		return fmt.Errorf("the Pod %s is not ready", p)
 	}

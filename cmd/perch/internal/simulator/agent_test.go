@@ -33,7 +33,7 @@ kind: AgentConfiguration
 source: {url: "https://git.example.com/fleet.git", schedule: "@every 10m", jitter: 1m}
 node: {name: %q}
 kubelet: {staticPodPath: %q, restart: []}
-health: {deadline: 2m, apiServer: "https://127.0.0.1:6443"}
+health: {deadline: 2m, apiServer: "https://127.0.0.1:6443", rehearse: %t}
 state: {dir: %q, volumes: %q}
 secrets: {identities: [%q]}
 kubernetes: %s
@@ -50,7 +50,7 @@ func (n *simNode) loadConfig() (config.AgentConfiguration, error) {
 		kubernetes = fmt.Sprintf("{kubeconfig: %q, coordination: none}", kubeconfig)
 	}
 	path := filepath.Join(n.configDir(), "perch.yaml")
-	text := fmt.Sprintf(agentConfiguration, n.name, n.folder(), n.state(), n.volumes(), n.keyFile(), kubernetes)
+	text := fmt.Sprintf(agentConfiguration, n.name, n.folder(), !n.skipsRehearsals, n.state(), n.volumes(), n.keyFile(), kubernetes)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		return config.AgentConfiguration{}, err
 	}
@@ -63,7 +63,8 @@ func (n *simNode) runAgent() {
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	n.mutex.Lock()
-	p := &process{node: n, name: filepath.Base(n.disk()), asked: make(chan struct{}, 1), cancel: cancel}
+	p := &process{node: n, name: filepath.Base(n.disk()), asked: make(chan struct{}, 1), cancel: cancel, skipsRehearsals: n.skipsRehearsals}
+	n.hasSkippedRehearsals = n.hasSkippedRehearsals || p.skipsRehearsals
 	c, configErr := n.loadConfig()
 	n.mutex.Unlock()
 	n.dates()
@@ -92,6 +93,7 @@ func (n *simNode) runAgent() {
 	n.mutex.Lock()
 	n.process = p
 	n.mutex.Unlock()
+	p.watchLeftovers()
 	assembled.Run(ctx, p.asked)
 	cancel()
 	stopNotifications()
@@ -108,11 +110,13 @@ func (p *process) newOptions(source *fakes.Source) assembly.Options {
 		Log:     n.newLogger(),
 		Dependencies: assembly.Dependencies{
 			Source:      source,
-			Kubelet:     kubelet{Kubelet: n.kubelet},
+			Kubelet:     kubelet{Kubelet: n.kubelet, process: p},
+			Host:        n.kubelet,
 			Mirrors:     fakes.Mirrors{Kubelet: n.kubelet},
 			DialEtcd:    fakes.RefuseConnection,
 			ConnectEtcd: w.etcd.Connect(n.index),
 			ClusterTransport: clusterTransport{
+				node:   n,
 				loop:   fakes.Network{Handler: http.HandlerFunc(n.serve), Latency: n.takes(5 * time.Millisecond), InjectFault: p.asksAPIServer},
 				events: fakes.Network{Handler: w.cluster, Latency: n.takes(7300 * time.Microsecond), InjectFault: p.asksAPIServer},
 			},
@@ -135,12 +139,22 @@ func (n *simNode) newLogger() *logrus.Logger {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
 	log.SetLevel(logrus.PanicLevel) // This saves formatting entries that are not read.
+	log.SetFormatter(silentFormatter{})
+	if n.world.begin.hasRehearsalEvents {
+		log.SetLevel(logrus.DebugLevel)
+		log.AddHook(logChecker{n})
+	}
 	if n.world.aloud {
-		log.SetLevel(logrus.InfoLevel)
+		log.SetLevel(max(log.Level, logrus.InfoLevel))
 		log.AddHook(teller{n})
 	}
 	return log
 }
+
+// silentFormatter saves formatting entries that only hooks read.
+type silentFormatter struct{}
+
+func (silentFormatter) Format(*logrus.Entry) ([]byte, error) { return nil, nil }
 
 // observeStatus receives the status that the agent publishes.
 func (p *process) observeStatus(now status.Node, synced bool) {
@@ -149,6 +163,7 @@ func (p *process) observeStatus(now status.Node, synced bool) {
 	}
 	p.node.traceOutcome(*now.LastSync)
 	p.node.checkKeyIsReported(now)
+	p.checkSyncAfterRehearsal(*now.LastSync)
 }
 
 func (p *process) store() *state.Store            { return p.agent.Store }
@@ -158,9 +173,13 @@ func (p *process) recheckHolds()                  { p.agent.Requests.RecheckHold
 func (p *process) retryImages()                   { p.agent.Requests.RetryImages() }
 
 // clusterTransport gives Events another latency than the requests of the agent's loop, so that their order is fixed.
-type clusterTransport struct{ loop, events fakes.Network }
+type clusterTransport struct {
+	node         *simNode
+	loop, events fakes.Network
+}
 
 func (t clusterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	t.node.checkRequestIsPublic(r)
 	if strings.HasSuffix(r.URL.Path, "/events") {
 		return t.events.RoundTrip(r)
 	}
@@ -169,7 +188,22 @@ func (t clusterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // kubelet completes the fake kubelet with no-op implementations of the methods that it does not model. It does not embed
 // rollout.UncheckedNode, which would silently replace a method of the fake whose name no longer matches.
-type kubelet struct{ *fakes.Kubelet }
+type kubelet struct {
+	*fakes.Kubelet
+	process *process
+}
+
+// CountPods is the last call of a rehearsal before it writes anything.
+func (k kubelet) CountPods(ctx context.Context) (int, error) {
+	k.process.checkRehearsalStart(ctx)
+	return k.Kubelet.CountPods(ctx)
+}
+
+// KillContainers is the first call of a rehearsal after its verdict.
+func (k kubelet) KillContainers(ctx context.Context, manifest render.Manifest) error {
+	k.process.noteRehearsalEnd()
+	return k.Kubelet.KillContainers(ctx, manifest)
+}
 
 func (kubelet) Evidence() string                                                  { return "" }
 func (kubelet) KubeletVersion(context.Context) (string, error)                    { return "", nil }
@@ -177,8 +211,7 @@ func (kubelet) APIServerVersion(context.Context, render.Manifest) (string, error
 func (kubelet) FindURLConflicts(context.Context, render.Manifests) (render.Manifests, error) {
 	return nil, nil
 }
-func (kubelet) ObserveKubelet(context.Context, render.Manifests)      {}
-func (kubelet) KillContainers(context.Context, render.Manifest) error { return nil }
+func (kubelet) ObserveKubelet(context.Context, render.Manifests) {}
 
 func (kubelet) MeasureAPIServerDowntime(context.Context, bool, ...render.Manifests) func() health.Downtime {
 	return func() health.Downtime { return health.Downtime{} }

@@ -69,14 +69,20 @@ func (n *simNode) begins(p *process, file string) {
 	if accepted, err := p.store().LoadAccepted(fakes.MainRef); err == nil && !w.git.IsDescendant(accepted.Commit, inProgress.To.Commit) {
 		w.fault("accepted: node %s begins commit %s, and has accepted %s", n.name, inProgress.To.Commit, accepted.Commit)
 	}
-	w.mutex.Lock()
-	paused := slices.ContainsFunc([]string{"", w.groupOf(n.name)}, func(group string) bool {
-		since := w.paused[group]
-		return !since.IsZero() && inProgress.Started.After(since.Add(time.Minute)) // who had its slot before may begin
-	})
-	w.mutex.Unlock()
-	if paused && w.hasSlots() && !replaces(stored, *inProgress) {
+	if n.isPausedAt(inProgress.Started) && !replaces(stored, *inProgress) {
 		w.fault("paused: node %s begins revision %s although its group is paused", n.name, inProgress.To.Short())
 	}
 	n.isNext(*inProgress)
+}
+
+// isPausedAt reports whether a pause forbids the node to begin anything at a given time. A node that had its rollout slot
+// before the pause may still begin for a minute.
+func (n *simNode) isPausedAt(at time.Time) bool {
+	w := n.world
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	return w.hasSlots() && slices.ContainsFunc([]string{"", w.groupOf(n.name)}, func(group string) bool {
+		since := w.paused[group]
+		return !since.IsZero() && at.After(since.Add(time.Minute))
+	})
 }

@@ -123,17 +123,28 @@ func manifestOf(name, version string) string {
 		registry = strings.TrimSuffix("v"+version+"-"+behaves, "-") + ".example.com/"
 		version, behaves = "", ""
 	}
+	annotations, command, mounts := "", "", ""
+	switch name {
+	case "etcd", "kube-apiserver":
+		command = name
+	case "web", "dns":
+		annotations = ", perch/check-command: check"
+	}
+	if name == "kube-apiserver" {
+		mounts = fmt.Sprintf("    volumeMounts: [{name: pki, mountPath: %s, readOnly: true}]\n  volumes: [{name: pki, hostPath: {path: %[1]s}}]\n", hostMountPath)
+	}
 	return fmt.Sprintf(`apiVersion: v1
 kind: Pod
-metadata: {name: %s, namespace: kube-system, labels: {component: %s}, annotations: {perch/wave: "%d"}}
+metadata: {name: %s, namespace: kube-system, labels: {component: %s}, annotations: {perch/wave: "%d"%s}}
 spec:
   hostNetwork: true
   containers:
   - name: %s
     image: %s
+    command: [%s]
     ports: [%s]
     env: [{name: BEHAVES, value: "%s"}, {name: VERSION, value: "%s"}]
-`, name, name, waves[name], name, registry+podImages[name], ports, behaves, version)
+%s`, name, name, waves[name], annotations, name, registry+podImages[name], command, ports, behaves, version, mounts)
 }
 
 // versionOf is what a commit would say of a Pod; empty if there is none.
@@ -141,7 +152,7 @@ func versionOf(m render.Manifest) string {
 	if m.Pod == nil {
 		return ""
 	}
-	container := m.Pod.Spec.Containers[0]
+	container := m.Pod.Spec.Containers[len(m.Pod.Spec.Containers)-1] // A temporary API server follows its etcd.
 	if len(container.Env) < 2 {
 		return "of the first release"
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -26,7 +27,9 @@ func (w *world) calm() {
 		time.Sleep(apart)
 	}
 	commit := w.newest
-	if !w.begin.done || w.content.bad() || w.git.AcceptableHead() != commit || slices.ContainsFunc(w.nodes, (*simNode).refusesNewest) || w.dropsEtcd() {
+	isStalled := w.isWindowClosed || w.content.hasFalseAlarm() && !w.isOverridden(commit)
+	w.isWindowClosed = false
+	if !w.begin.done || isStalled || w.content.bad() || w.git.AcceptableHead() != commit || slices.ContainsFunc(w.nodes, (*simNode).refusesNewest) || w.dropsEtcd() {
 		w.content = w.final()
 		commit = w.merge("the last commit")
 	}
@@ -66,7 +69,7 @@ func (n *simNode) refusesNewest() bool {
 		return maps.Equal(n.world.names(commit).on(n.name), n.world.content.on(n.name))
 	}
 	return !n.world.content.on(n.name).controls() || stored.InProgress != nil && stored.InProgress.IsRollingBack() && same(stored.InProgress.To.Commit) ||
-		slices.ContainsFunc(stored.Rejected, func(r state.Rejection) bool { return same(r.Commit) })
+		slices.ContainsFunc(stored.Rejected, func(r state.Rejection) bool { return same(r.Commit) && !r.Rehearsed })
 }
 
 // dropsEtcd reports whether the newest commit takes away members of etcd that a fleet has come to run. For its quorum no more than one may go.
@@ -83,6 +86,7 @@ func (n *simNode) mends() {
 	n.stopKubelet(false)
 	n.holdByFile(false)
 	n.kubelet.LoseNormalPod(0, false)
+	n.kubelet.Impair(fakes.Slow, 0)
 	if n.world.begin.hasSecret {
 		n.installKey(rightKey)
 	}
@@ -206,6 +210,9 @@ func (n *simNode) check(last string) {
 	}
 	if n.isStandInInPlace() {
 		w.fault("stand-in: all faults have ended, and node %s still runs the stand-in", n.name)
+	}
+	if left := n.listTemporaryFiles(); len(left) > 0 {
+		w.fault("temporary: all faults have ended, and node %s still has %v", n.name, left)
 	}
 	if w.begin.hasSecret {
 		n.checkNoPlaintextLeaked()

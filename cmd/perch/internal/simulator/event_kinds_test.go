@@ -28,7 +28,7 @@ var (
 	subjects   = [][]happening{pushes, commands, lives, edits, outages, clusterEvents}
 	happenings = slices.Concat(subjects...)
 	// allHappenings includes those that only some worlds have.
-	allHappenings = slices.Concat(happenings, standInEvents, secretEvents, imageEvents)
+	allHappenings = slices.Concat(happenings, standInEvents, secretEvents, imageEvents, rehearsalEvents)
 )
 
 // pushes are what authors do to the repository.
@@ -53,7 +53,9 @@ var pushes = []happening{
 	{what: "push what changes no Pod", odds: 20, git: func(w *world, e event) {
 		files := w.files()
 		files["README"] = fmt.Sprint(e.a, e.b)
-		w.committed(w.git.Push("a text", files))
+		hash := w.git.Push("a text", files)
+		w.committed(hash)
+		w.overriddenCommits.Delete(hash) // The file changes the content ID.
 	}},
 	{what: "move the port to another Pod", odds: 6, git: func(w *world, _ event) {
 		w.content = w.content.renamed()

@@ -61,7 +61,8 @@ func (n *simNode) besides(inProgress state.Transaction, other *simNode, theirs s
 		if len(inProgress.ReplacedDigests) > 0 { // a repair asks, but waits for no answer
 			heard = inProgress.Started.Sub(r.RejectedAt) > time.Minute && w.speaks(n) && w.speaks(other)
 		}
-		if same && heard && r.RejectedAt.Before(inProgress.Started) && !w.lifts(other, r) {
+		isOverridden := r.Rehearsed && w.isOverridden(inProgress.To.Commit)
+		if same && heard && !isOverridden && r.RejectedAt.Before(inProgress.Started) && !w.lifts(other, r) {
 			w.fault("blocked: node %s begins commit %s, which %s has blocked", n.name, inProgress.To.ShortCommit(), other.name)
 		}
 	}

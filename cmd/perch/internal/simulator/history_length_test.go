@@ -89,7 +89,7 @@ func (m *manifestWrites) record(dir string) {
 	}
 	line := node + ":"
 	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), ".") {
+		if !isPermanentEntry(entry.Name()) {
 			continue
 		}
 		data, err := os.ReadFile(filepath.Join(dir, entry.Name()))

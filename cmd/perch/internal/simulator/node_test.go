@@ -51,6 +51,7 @@ type simNode struct {
 	memory
 	heard
 	keyState
+	rehearsalState
 
 	lastEventAt time.Time // See nextEventOffset.
 	eventOffset time.Duration
@@ -67,6 +68,7 @@ func newSimNode(w *world, index int, name string) *simNode {
 	if err := errors.Join(os.MkdirAll(n.folder(), 0o700), os.Mkdir(n.configDir(), 0o700)); err != nil {
 		w.t.Fatal(err)
 	}
+	n.skipsRehearsals = w.begin.skipsRehearsals[index]
 	if w.begin.hasSecret {
 		n.installKey(rightKey)
 	}
@@ -133,7 +135,7 @@ func (n *simNode) write(file, content string) {
 func (n *simNode) touch() {
 	n.traceManifests("manual ")
 	n.kubelet.NotifyChange()
-	n.kubelet.CountPods() // it reads the folder at once
+	n.kubelet.CountStaticPods() // it reads the folder at once
 	select {
 	case n.changed <- struct{}{}:
 	default:

@@ -39,6 +39,7 @@ func (n *simNode) hear(w http.ResponseWriter, r *http.Request) {
 	if strings.Contains(news.Message, password) {
 		n.world.fault("plaintext: node %s sends a decrypted Secret: %s", n.name, news.Message)
 	}
+	n.checkIsPublic("a notification", fmt.Sprintf("%+v", news))
 	n.world.say(n.name, "tells: %s %s", news.Kind, news.Message)
 	if last := len(n.news) - 1; last >= 0 && n.from == n.process && sameNews(n.news[last], news) {
 		n.world.fault("once: node %s tells twice that it is %s: %s", n.name, news.Kind, news.Message)
@@ -59,7 +60,8 @@ func sameNews(a, b notices.Payload) bool {
 	case notices.RolledBack, notices.Stale: // it was tried once more; Git was heard of in between
 		return false
 	case notices.Refused:
-		return a.Message == b.Message
+		isRetried := b.Reason == state.ReasonRehearsal && b.Revision.Digest != "" && !a.Time.Equal(b.Time)
+		return a.Message == b.Message && !isRetried
 	}
 	return true
 }
@@ -86,11 +88,15 @@ func (n *simNode) untold(last string) string {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	for _, r := range slices.Concat(stored.Rejected, []state.Rejection(stored.Deferred)) {
+		kind := notices.RolledBack
+		if r.Rehearsed {
+			kind = notices.Refused
+		}
 		said := func(p notices.Payload) bool {
-			return p.Kind == notices.RolledBack && p.Revision.Digest == r.Digest && p.Time.Equal(r.RejectedAt)
+			return p.Kind == kind && p.Revision.Digest == r.Digest && p.Time.Equal(r.RejectedAt)
 		}
 		if !slices.ContainsFunc(n.news, said) && !n.pardoned[""].After(time.Now()) { // whose times those are nobody can tell any more
-			return fmt.Sprintf("nobody was told that it has rolled revision %s back at %s", r.Short(), r.RejectedAt)
+			return fmt.Sprintf("no notification %s was sent for revision %s at %s", kind, r.Short(), r.RejectedAt)
 		}
 	}
 	if unsaid := n.unsaid(stored); unsaid != "" {

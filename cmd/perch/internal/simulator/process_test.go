@@ -20,6 +20,12 @@ type process struct {
 	cancel context.CancelFunc
 	dead   bool
 	unsure bool // whether the disk has what it was to have: a folder could not be synced
+
+	skipsRehearsals bool
+	leftovers       []string     // These are the temporary files that the agent found at its start.
+	rehearsal       rehearsalRun // This is the last one.
+	// isWritingTemporaryPod is true if the last write to the manifest directory belongs to a rehearsal.
+	isWritingTemporaryPod bool
 }
 
 func (n *simNode) processAt(disk string) *process {
@@ -42,6 +48,7 @@ func (p *process) writes(path string) error {
 	if p.isDead() {
 		return errDead
 	}
+	path = p.classifyWrite(path)
 	n.traceWrite(path)
 	if path == "manifests/etcd.yaml" {
 		n.spares(p)
@@ -59,6 +66,9 @@ func (p *process) writes(path string) error {
 		n.traceWrite(path) // An event in the middle of this write may have edited a manifest.
 	}
 	switch {
+	case path == rehearsalPrefix+"manifests":
+		n.kubelet.NotifyChange()
+		p.checkTemporaryPods()
 	case path == "manifests/"+standInFile:
 		n.checkStandInStart()
 		n.kubelet.TakeLatePulls()

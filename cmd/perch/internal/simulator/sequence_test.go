@@ -28,6 +28,9 @@ func sequence(seed uint64) []event {
 	if r.IntN(3) == 0 {
 		insert(imageEvents)
 	}
+	if begin.hasRehearsalEvents {
+		events = slices.Insert(events, r.IntN(len(events)+1), drawRehearsalEvents(r, begin.nodes)...)
+	}
 	return events
 }
 
@@ -106,16 +109,16 @@ func randomEvent(r *rand.Rand, of happening, pod int) event {
 	case 0:
 		e.nth = 1 + r.IntN(40)
 	case 1, 2, 3, 4, 5:
-		e.turning, e.nth = 1+r.IntN(len(turnings)-1), 1+r.IntN(2)
+		e.turning, e.nth = 1+r.IntN(len(turnings)-2), 1+r.IntN(2)
 	}
 	return e
 }
 
 // turnings are what an agent writes where something changes: it is to have a rollout slot, it begins, it is under way, it has a copy of etcd's data, it writes or removes files of ConfigMaps,
-// it tells how a change has ended. The first is all that it writes.
+// it tells how a change has ended. The first is all that it writes. The last is only for drawRehearsalEvents.
 //
 // Many an event waits for one of them: half of all faults need two things at one moment, and chance seldom has them meet.
-var turnings = []string{"", "state/turn.json", "state/revisions/", "state/state.json", "manifests/", "state/etcd", "volumes", "state/notifications.json"}
+var turnings = []string{"", "state/turn.json", "state/revisions/", "state/state.json", "manifests/", "state/etcd", "volumes", "state/notifications.json", rehearsalPrefix}
 
 // awaits has an event happen in the middle of what an agent does: of each where it is to happen everywhere.
 func (w *world) awaits(e event) {

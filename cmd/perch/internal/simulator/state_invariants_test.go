@@ -48,6 +48,10 @@ func (n *simNode) learns(stored state.State) {
 		if !r.RejectedAt.After(n.pardoned[r.Digest]) || !r.RejectedAt.After(n.pardoned[""]) {
 			continue
 		}
+		if r.Rehearsed {
+			n.checkRehearsalBlock(r)
+			continue
+		}
 		if !n.failed[r.Digest] {
 			n.blames(stored, r)
 		}

@@ -123,6 +123,10 @@ func (n *simNode) traceOutcome(last state.LastSync) {
 	})
 }
 
+func (n *simNode) traceRehearsal(pod, version string) {
+	n.record(func(t *nodeTrace) { t.lines = append(t.lines, fmt.Sprintf("rehearse %s version=%s", pod, version)) })
+}
+
 func (n *simNode) traceNotification(payload notify.Payload) {
 	n.record(func(t *nodeTrace) {
 		t.notifications = append(t.notifications, strings.TrimSpace(fmt.Sprintf("notification %s %s", payload.Kind, payload.Reason)))
@@ -143,12 +147,12 @@ func (t *nodeTrace) appendChanges(kind string, before, after map[string]string, 
 	}
 }
 
-// readVisible returns the result of read for each entry of a directory that is not hidden. A missing directory is empty.
+// readVisible returns the result of read for each entry of a directory that is neither hidden nor temporary. A missing directory is empty.
 func readVisible(dir string, read func(path string) string) map[string]string {
 	contents := map[string]string{}
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {
-		if !strings.HasPrefix(entry.Name(), ".") {
+		if isPermanentEntry(entry.Name()) {
 			contents[entry.Name()] = read(filepath.Join(dir, entry.Name()))
 		}
 	}

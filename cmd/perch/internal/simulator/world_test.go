@@ -56,6 +56,8 @@ type world struct {
 	resumes  atomic.Int64         // how many have begun
 	lifted   time.Time            // when an operator let the fleet try again what it had blocked
 
+	fleetFileOptions
+
 	mutex  sync.Mutex
 	story  strings.Builder
 	faults []string // promises that were broken
@@ -84,6 +86,9 @@ type start struct {
 	hasStandIn   bool
 	hasSecret    bool // the Pod withFiles also mounts an encrypted Secret
 	limits       assembly.Limits
+
+	hasRehearsalEvents bool
+	skipsRehearsals    [3]bool // This is true for the nodes on which health.rehearse is false at first.
 
 	isTraced          bool
 	ignoresInvariants bool
@@ -136,6 +141,11 @@ func startOf(seed uint64) start {
 	}
 	if r.IntN(4) == 0 {
 		s.limits = drawLimits(r)
+	}
+	s.hasRehearsalEvents = r.IntN(3) == 0 || s.nodes > 1 && r.IntN(3) == 0
+	for i := range s.skipsRehearsals {
+		// A rehearsal of good Pods takes time and tests little, so most of the other worlds have none.
+		s.skipsRehearsals[i] = (r.IntN(5) == 0) == s.hasRehearsalEvents
 	}
 	return s
 }
@@ -242,8 +252,15 @@ func (w *world) files() map[string]string {
 		files[standInPod+"/kustomization.yaml"] = "resources:\n- pod.yaml\n"
 	}
 	files["perch.yaml"] = fmt.Sprintf(fleetFile, strings.Join(overlays, ", "), w.begin.groups, atOnce)
+	overrides := ""
 	if w.letsPod() != "" {
-		files["perch.yaml"] += fmt.Sprintf("overrides: [{guard: ForeignFile, of: %s.yaml%s}]\n", w.letsPod(), fakes.BackupSuffix)
+		overrides = fmt.Sprintf("- {guard: ForeignFile, of: %s.yaml%s}\n", w.letsPod(), fakes.BackupSuffix)
+	}
+	if overrides += w.rehearsalOverride; overrides != "" {
+		files["perch.yaml"] += "overrides:\n" + overrides
+	}
+	if w.isWindowClosed {
+		files["perch.yaml"] += closedWindow
 	}
 	return files
 }
@@ -269,6 +286,7 @@ func (w *world) committed(hash string) {
 	w.commits.Store(hash, w.content)
 	w.commitNumbers.LoadOrStore(hash, w.commitCount.Add(1))
 	w.passes.Store(hash, w.letsPod())
+	w.noteFleetFile(hash)
 }
 
 // names says which Pods a commit is about.

@@ -18,7 +18,7 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 		n.manifests.Add(1)
 	}
 	n.kubelet.TakeLatePulls() // whatever was put there by hand
-	n.pods = n.kubelet.CountPods()
+	n.pods = n.kubelet.CountStaticPods()
 	n.wasWorking = n.kubelet.CheckHealth(pod+".yaml") == nil
 	n.leavesHeld(inProgress, pod)
 	if pod == "etcd" && inProgress != nil && (inProgress.IsRollingBack() || n.world.lost(n.name)) { // a way back asks nobody, and whoever has taken its slot may ask at this very moment
@@ -42,6 +42,7 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 		n.oneMember(inProgress.Started)
 	}
 	n.waits(*inProgress, pod)
+	p.checkWriteWasRehearsed(*inProgress, pod)
 	if !inProgress.FromStore && stalled < 10*time.Second { // else the kubelet has started the Pod before the second write of its manifest, which was to save that wait
 		n.leaves(*inProgress, pod)
 	}
@@ -132,7 +133,7 @@ func (n *simNode) carried(p *process) {
 	}
 	n.checkImagesOfWrite(p)
 	sudden := time.Since(time.Unix(n.lessened.Load(), 0)) < n.drags("manifests/")+time.Second // somebody has spoiled the other Pod within this very write
-	if n.kubelet.CountPods() == 0 && n.pods > 0 && len(n.copies) == 0 && !sudden {            // a copy is a Pod, too
+	if n.kubelet.CountStaticPods() == 0 && n.pods > 0 && len(n.copies) == 0 && !sudden {      // a copy is a Pod, too
 		n.world.fault("empty: node %s has left its kubelet without a Pod", n.name)
 	}
 	n.strangers()
