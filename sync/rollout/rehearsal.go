@@ -22,8 +22,9 @@ func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
 	if !r.needsRehearsal(p) {
 		return nil
 	}
-	// A rehearsal runs the new code, and the pull before it may have taken an hour.
-	if err := runChecks(ctx, p, append(r.operatorChecks(), preflightCheck{run: r.checkStillDesired})); err != nil {
+	// A rehearsal runs the new code, and the pull before it may have taken an hour. Holds come last, because a poll can be slow.
+	checks := append([]preflightCheck{{run: r.checkStillDesired, hasSideEffects: true}}, r.operatorChecks()...)
+	if err := runChecks(ctx, p, checks); err != nil {
 		return err
 	}
 	started := now()

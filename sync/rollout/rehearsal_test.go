@@ -2,6 +2,7 @@ package rollout_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	kubeletclient "github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -222,4 +224,18 @@ func readTree(t *testing.T, dir string) map[string]string {
 		t.Fatal(err)
 	}
 	return files
+}
+
+func TestRollout_DoesNotRehearseAfterAHoldDuringTheLastPoll(t *testing.T) {
+	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
+		m.CheckCurrent = func(context.Context, state.Revision) error {
+			m.holdNode()
+			return nil
+		}
+		err := m.apply(checkedWeb(t, "c2", ""), lifecycle.Held)
+		if objection, ok := errors.AsType[*rollout.PreflightError](err); !ok || objection.Check != rollout.CheckHold {
+			t.Errorf("error = %v, want a hold", err)
+		}
+		m.requireRehearsals(0)
+	})
 }
