@@ -63,28 +63,29 @@ func changes(tracer.Call) bool { return true }
 // once runs perch on a disk that refuses one call. The same process then syncs again, as it would after a poll, and has to
 // land the change; then perch is started anew.
 func (e *expectation) once(r *rig, run runner, number int, errno unix.Errno) error {
-	output, err := e.refuse(r, run, 2, func(c tracer.Call) bool { return c.Number == number }, errno)
+	expected, output, err := e.refuse(r, run, 2, func(c tracer.Call) bool { return c.Number == number }, errno)
 	if err != nil {
 		return err
 	}
-	if err := e.landed(r); err != nil && !hasOutcome(output, "NoSync") {
+	if err := errors.Join(e.landed(r), checkRehearsalIsRemoved(r)); err != nil && !hasOutcome(output, "NoSync") {
 		return fmt.Errorf("when the same process had synced again: %w; it said %s", err, output)
 	}
-	return e.recover(r)
+	return expected.recover(r)
 }
 
 // throughout runs perch on a disk that goes on refusing calls until perch ends, and starts it anew on one that does not.
 func (e *expectation) throughout(r *rig, refused func(tracer.Call) bool, errno unix.Errno) error {
-	if _, err := e.refuse(r, (*rig).run, 1, refused, errno); err != nil {
+	expected, _, err := e.refuse(r, (*rig).run, 1, refused, errno)
+	if err != nil {
 		return err
 	}
-	return e.recover(r)
+	return expected.recover(r)
 }
 
-// refuse runs perch on a disk that refuses some calls, and returns what it said.
-func (e *expectation) refuse(r *rig, run runner, syncs int, refused func(tracer.Call) bool, errno unix.Errno) (string, error) {
+// refuse runs perch on a disk that refuses some calls, and returns the expectation from then on and the output.
+func (e *expectation) refuse(r *rig, run runner, syncs int, refused func(tracer.Call) bool, errno unix.Errno) (*expectation, string, error) {
 	if err := r.restore(); err != nil {
-		return "", err
+		return nil, "", err
 	}
 	some := false
 	ended, err := run(r, syncs, &tracer.Observer{Enter: func(call tracer.Call) tracer.Action {
@@ -95,18 +96,19 @@ func (e *expectation) refuse(r *rig, run runner, syncs int, refused func(tracer.
 		return tracer.Action{Fail: errno}
 	}})
 	if err != nil {
-		return "", err
+		return nil, "", err
 	}
 	if crash := ended.crash(); crash != "" {
-		return "", errors.New(crash)
+		return nil, "", errors.New(crash)
 	}
 	if !some {
-		return "", errors.New("no call was refused")
+		return nil, "", errors.New("no call was refused")
 	}
-	if err := errors.Join(e.atAnyInstant(r), e.nothingCondemned(r)); err != nil {
-		return "", fmt.Errorf("when it ended: %w; it said %s", err, ended.output)
+	expected, err := e.afterDiskError(r)
+	if err := errors.Join(err, expected.atAnyInstant(r), expected.nothingCondemned(r)); err != nil {
+		return nil, "", fmt.Errorf("when it ended: %w; it said %s", err, ended.output)
 	}
-	return ended.output, nil
+	return expected, ended.output, nil
 }
 
 // landed says whether a change is open, or the node is elsewhere than at its confirmed revision.

@@ -23,12 +23,21 @@ type expectation struct {
 	stranger  []byte                     // the foreign file
 	folders   []string                   // that Pods mount in place of ConfigMaps, after it
 	recording map[*rig]recording         // what each rig's run did: their temporary names differ
+
+	// unrehearsed is the expectation without a rehearsal. It is nil unless the rehearsal refuses the commit.
+	unrehearsed *expectation
 }
 
 // expect prepares a scenario on all rigs and runs it on each, undisturbed.
 func expect(t *testing.T, s scenario, rigs []*rig) *expectation {
 	t.Helper()
 	e := &expectation{scenario: s, contents: map[string]map[string]bool{}, recording: map[*rig]recording{}}
+	if s.isRefused {
+		unrehearsed := s
+		unrehearsed.rehearses = false
+		unrehearsed.isRefused = false
+		e.unrehearsed = expect(t, unrehearsed, rigs[:1])
+	}
 	for _, r := range rigs {
 		s.prepare(t, r)
 		first, err := readSet(r.manifests())
@@ -42,6 +51,9 @@ func expect(t *testing.T, s scenario, rigs []*rig) *expectation {
 	}
 	if got := len(e.recording[rigs[0]].calls); got != len(e.recording[rigs[len(rigs)-1]].calls) {
 		t.Fatalf("two undisturbed runs make a different number of calls")
+	}
+	if s.rehearses {
+		e.requireRehearsal(t, rigs[0])
 	}
 	return e
 }
@@ -138,7 +150,7 @@ func (e *expectation) onARecordedWay(r *rig, found set) error {
 
 // atTheEnd says in what a node differs from one that nothing disturbed.
 func (e *expectation) atTheEnd(r *rig) error {
-	if err := e.atTheLastRevision(r); err != nil {
+	if err := errors.Join(e.atTheLastRevision(r), checkRehearsalIsRemoved(r)); err != nil {
 		return err
 	}
 	m, err := readMemory(r.state())

@@ -54,7 +54,7 @@ func readSet(dir string) (set, error) {
 	}
 	found, problems := set{}, []error(nil)
 	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), ".") || entry.Name() == foreignFile {
+		if strings.HasPrefix(entry.Name(), ".") || entry.Name() == foreignFile || strings.HasSuffix(entry.Name(), temporaryExtension) {
 			continue
 		}
 		digest, err := readPod(filepath.Join(dir, entry.Name()))

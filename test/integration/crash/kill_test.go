@@ -74,7 +74,7 @@ func (e ended) killed() bool { return e.status.Signaled() && e.status.Signal() =
 
 // startAgain looks at a node on which perch stopped suddenly, and starts it again: without Git, then with it.
 func (e *expectation) startAgain(r *rig) error {
-	if err := e.atAnyInstant(r); err != nil {
+	if err := errors.Join(e.atAnyInstant(r), checkTemporaryPods(r)); err != nil {
 		return fmt.Errorf("when it stopped: %w", err)
 	}
 	if err := e.startWithoutGit(r); err != nil {
@@ -120,7 +120,7 @@ func (e *expectation) startWithoutGit(r *rig) error {
 	} else {
 		err = e.still(r, found)
 	}
-	if err != nil {
+	if err = errors.Join(err, checkRehearsalIsRemoved(r)); err != nil {
 		return fmt.Errorf("%w; it said %s", err, ended.output)
 	}
 	return nil

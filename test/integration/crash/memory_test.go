@@ -18,6 +18,7 @@ type memory struct {
 	Rejected  []origin
 	Deferred  []origin
 	InFlight  *struct{ From, To origin }
+	Rehearsal *struct{ Inconclusive []struct{ Reason string } }
 }
 
 type origin struct{ Digest, Commit string }

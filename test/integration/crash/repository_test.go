@@ -18,6 +18,9 @@ var commits = map[string][]string{
 	"old":  {"etcd=etcd:1", "kube-apiserver=api:1", "old=old:1"},
 	"good": {"etcd=etcd:2", "kube-apiserver=api:2", "web=web:1"},
 	"bad":  {"etcd=etcd:2", "kube-apiserver=api:1", "web=web:bad"},
+
+	"checked":       {"etcd=etcd:1", "kube-apiserver=api:1", "old=checked:1"},
+	"misconfigured": {"etcd=etcd:1", "kube-apiserver=api:1", "old=checked:bad"},
 }
 
 // repository has its commits by name. All rigs have the same: their dates are fixed.
@@ -31,7 +34,7 @@ func makeRepository(t *testing.T) repository {
 	const date = "2026-01-01T00:00:00Z"
 	r := repository{gittest.New(t).WithEnv("GIT_AUTHOR_DATE="+date, "GIT_COMMITTER_DATE="+date), map[string]string{}}
 	r.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: pods, nodeSelector: {}}]\n")
-	for _, name := range []string{"old", "good", "bad"} {
+	for _, name := range []string{"old", "good", "bad", "checked", "misconfigured"} {
 		var files []string
 		for _, p := range commits[name] {
 			pod, image, _ := strings.Cut(p, "=")
@@ -61,17 +64,21 @@ func manifest(pod, image string) string {
 	if pod == "old" || image == "web:bad" {
 		port = "\n    ports: [{containerPort: 80, hostPort: 8080}]"
 	}
+	annotations := ""
+	if strings.HasPrefix(image, "checked:") {
+		annotations = "\n  annotations: {perch/check-command: check}"
+	}
 	return fmt.Sprintf(`apiVersion: v1
 kind: Pod
 metadata:
   name: %s
   namespace: kube-system
-  labels: {component: %s}
+  labels: {component: %s}%s
 spec:
   containers:
   - name: main
     image: %s%s
-`, pod, pod, image, port)
+`, pod, pod, annotations, image, port)
 }
 
 func put(t *testing.T, path, content string) {

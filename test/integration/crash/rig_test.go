@@ -20,6 +20,7 @@ import (
 type rig struct {
 	dir        string // without symbolic links
 	repository repository
+	rehearses  bool // The subject rehearses changes.
 }
 
 func newRig(t *testing.T, dir string) *rig {
@@ -110,7 +111,7 @@ func (r *rig) runProgram(program tracer.Program, syncs int, observer *tracer.Obs
 		return ended{}, err
 	}
 	defer output.Close() //nolint:errcheck // it is read again below
-	program.Args = []string{subject, r.repository.Dir, r.state(), r.manifests(), strconv.Itoa(syncs)}
+	program.Args = []string{subject, r.repository.Dir, r.state(), r.manifests(), strconv.Itoa(syncs), strconv.FormatBool(r.rehearses)}
 	program.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=off") // faster: it is short
 	program.Output = output
 	var status unix.WaitStatus

@@ -20,6 +20,9 @@ type scenario struct {
 	commit  string
 	foreign bool // there is a Pod that no revision names
 	bare    bool // the state folder does not exist yet
+
+	rehearses bool // The agent rehearses the commit.
+	isRefused bool // The commit fails that rehearsal.
 }
 
 var upgrade = scenario{name: "upgrade", before: "old", commit: "good", foreign: true}
@@ -34,6 +37,8 @@ var scenarios = []scenario{
 	{name: "heal", before: "old", hand: meddle, commit: "old", foreign: true},
 	{name: "rolled back by hand", before: "old", hand: rollBack, commit: "good", foreign: true},
 	{name: "remove files", before: "old", hand: outlive, commit: "old", foreign: true},
+	{name: "rehearsal passes", before: "old", commit: "checked", foreign: true, rehearses: true},
+	{name: "rehearsal refuses", before: "old", commit: "misconfigured", foreign: true, rehearses: true, isRefused: true},
 }
 
 // outlive leaves the files of a Pod that no kept revision names any more.
@@ -91,6 +96,7 @@ const foreignFile = "theirs.yaml"
 func (s scenario) prepare(t *testing.T, r *rig) {
 	t.Helper()
 	r.clear(t)
+	r.rehearses = s.rehearses
 	if !s.bare {
 		if err := os.Mkdir(r.state(), 0o700); err != nil {
 			t.Fatal(err)

@@ -20,7 +20,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -28,13 +30,13 @@ import (
 
 // main prints the outcome of each sync. Whatever it is, it is no crash: the exit status is 1 only if there was no sync.
 func main() {
-	if len(os.Args) != 5 {
-		fmt.Fprintln(os.Stderr, "usage: subject REPOSITORY STATE STATICPODPATH SYNCS")
+	if len(os.Args) != 6 {
+		fmt.Fprintln(os.Stderr, "usage: subject REPOSITORY STATE STATICPODPATH SYNCS REHEARSE")
 		os.Exit(2)
 	}
 	syncs, err := strconv.Atoi(os.Args[4])
 	if err == nil {
-		err = sync(os.Args[1], os.Args[2], os.Args[3], syncs)
+		err = sync(os.Args[1], os.Args[2], os.Args[3], syncs, os.Args[5] == "true")
 	}
 	if err != nil {
 		fmt.Println("NoSync:", err)
@@ -42,7 +44,7 @@ func main() {
 	}
 }
 
-func sync(url, stateDir, manifests string, times int) error {
+func sync(url, stateDir, manifests string, times int, rehearses bool) error {
 	source, err := gitsrc.New(gitsrc.Config{URL: url, Ref: "main", Dir: filepath.Join(stateDir, "git")})
 	if err != nil {
 		return err
@@ -54,6 +56,10 @@ func sync(url, stateDir, manifests string, times int) error {
 	log := logrus.New()
 	r := wire(manifestdir.New(manifests), store, log)
 	r.Volumes = rollout.Volumes{Dir: volumes.New(filepath.Join(filepath.Dir(stateDir), "volumes")), InUse: func(context.Context) ([]string, error) { return nil, nil }}
+	if rehearses {
+		volumesDir := filepath.Join(filepath.Dir(stateDir), "volumes-rehearsal")
+		r.Rehearser = &rehearsal.Rehearser{Dir: r.Dir, Node: node{}, Host: rehearsal.LocalHost{}, Log: log, MaxPods: 110, VolumesDir: volumesDir, Heartbeat: func() {}}
+	}
 	poller := &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: r.Dir.Path()}
 	a := &agent.Agent{Poller: poller, Rollout: r, Store: store, Log: log}
 	for range times {
@@ -92,6 +98,17 @@ func (node) UpdatableUID(_ context.Context, inPlace render.Manifest) (string, er
 		return "", errors.New("it is to be replaced")
 	}
 	return "3a5f0c9d2b7e41668c0d9e8f7a6b5c4d", nil
+}
+
+func (node) CountPods(context.Context) (int, error) { return 0, nil }
+
+// ExitedContainers makes a check command fail in the images that are unhealthy.
+func (node) ExitedContainers(_ context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error) {
+	var exit kubelet.Exit
+	if reason := unhealthy(render.Manifests{manifest})[manifest.File]; reason != "" {
+		exit = kubelet.Exit{Code: 1, Log: reason}
+	}
+	return map[string]kubelet.Exit{manifest.Pod.Spec.Containers[0].Name: exit}, nil
 }
 
 func unhealthy(manifests render.Manifests) map[string]string {
