@@ -223,6 +223,11 @@ func cpuShards() []Shard {
 				quick: &variant{args: "-every=8"},
 			},
 			Shard{
+				Name: "crash-rehearsals", tests: subtests(matrix, "rehearsal_passes", "rehearsal_refuses"),
+				smoke: variant{args: "-every=50", tests: subtests(matrix, "rehearsal_refuses/killed")},
+				quick: &variant{args: "-every=16"},
+			},
+			Shard{
 				Name: "crash-other", tests: []string{matrix, "TestAMissingSyncIsFound"},
 				smoke: variant{args: "-every=50", tests: subtests(matrix, "heal/power_cut")},
 				quick: &variant{args: "-every=8"},
