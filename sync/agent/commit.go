@@ -21,6 +21,12 @@ func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 	if commit.Revision.Commit != "" {
 		a.Rollout.SetDesired(commit.Revision)
 	}
+	// The block must end before the commit is recorded as desired. Otherwise a crash would publish that commit as blocked.
+	if commit.Err == nil {
+		if commit.Err = a.Rollout.LiftRehearsalBlock(commit.Revision); commit.Err != nil {
+			return commit
+		}
+	}
 	a.recordCommit(ctx, commit)
 	commit.Err = errors.Join(commit.Err, a.Poller.accept(commit.fetch))
 	return commit

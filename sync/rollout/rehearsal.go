@@ -152,9 +152,9 @@ func (r *Rollout) isRehearsalBlockLifted(next state.Revision) bool {
 	return rejection != nil && rejection.Rehearsed && (next.Source != state.SourceGit || r.skipsRehearsal(next))
 }
 
-// liftRehearsalBlock unblocks a revision whose rehearsal is now skipped. An override does not change the digest, so the
+// LiftRehearsalBlock unblocks a revision whose rehearsal is now skipped. An override does not change the digest, so the
 // node would otherwise publish the commit that adds it as blocked.
-func (r *Rollout) liftRehearsalBlock(next state.Revision) error {
+func (r *Rollout) LiftRehearsalBlock(next state.Revision) error {
 	if !r.isRehearsalBlockLifted(next) {
 		return nil
 	}

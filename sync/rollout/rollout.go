@@ -122,7 +122,7 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (li
 		return lifecycle.Failed, fmt.Errorf("apply revision %s: invalid source %q", next.Short(), next.Source)
 	}
 	defer r.useStandInCheck(o)()
-	if err := errors.Join(r.restageRevision(next), r.liftRehearsalBlock(next)); err != nil {
+	if err := errors.Join(r.restageRevision(next), r.LiftRehearsalBlock(next)); err != nil {
 		return lifecycle.Failed, err
 	}
 	if outcome, err := r.checkReplaceable(next); err != nil {
