@@ -53,7 +53,6 @@ func (u *upgraded) joinSecondNode() {
 		}
 		return nil
 	})
-	go joining.follow(joiningName, filepath.Join(joining.n.Dir, "perch.log"))
 	joining.types(examples.Replace(blocks[2]))
 	u.confirms(commit)
 	joining.confirms(commit)
@@ -88,6 +87,9 @@ func (u *upgraded) startBlankNode() *upgraded {
 	blank := &upgraded{T: u.T, git: u.git, tl: u.tl, n: node.Start(u.T, options), config: "/etc/perch/perch.yaml"}
 	blank.stateDir = filepath.Join(blank.n.Dir, "var-lib", "perch")
 	u.must(blank.n.ResetForJoin(u.Context()))
+	installDir, err := blank.n.InstallPerch(binary)
+	u.must(err)
+	go blank.follow(joiningName, filepath.Join(installDir, "perch.log"))
 	u.must(os.Mkdir(blank.stubDir(), 0o700))
 	u.must(os.WriteFile(filepath.Join(blank.stubDir(), "systemctl"), []byte(systemctlStub), 0o700)) //nolint:gosec // It is a program.
 	return blank
@@ -96,18 +98,12 @@ func (u *upgraded) startBlankNode() *upgraded {
 // stubDir is the first directory in the PATH of the documented commands.
 func (u *upgraded) stubDir() string { return filepath.Join(u.n.Dir, "stubs") }
 
-// systemctlStub replaces systemd, which the test nodes lack. It starts perch itself, and leaves the kubelet to the test.
+// systemctlStub adds the kubelet to the replacement for systemctl from node.InstallPerch. It leaves the start to the test.
 const systemctlStub = `#!/bin/sh
 node=$(dirname "$0")/..
-case "$1 $2" in
+case "$*" in
+*perch*) exec "$node/bin/systemctl" "$@" ;;
 "start kubelet" | "restart kubelet") touch "$node/kubelet-requested" ;;
-"show perch.service")
-  echo LoadState=loaded
-  [ ! -S /run/perch/perch.sock ] || printf 'ActiveState=active\nUnitFileState=enabled\n' ;;
-"enable perch.service")
-  mkdir -p /run/perch
-  setsid perch run </dev/null >>"$node/perch.log" 2>&1 &
-  timeout 60 sh -c 'until [ -S /run/perch/perch.sock ]; do sleep 0.2; done' ;;
 esac
 `
 
