@@ -89,6 +89,7 @@ agent configuration, kubelet or cluster. It refuses an etcd that is not configur
 	flags := cmd.Flags()
 	flags.StringVar(&options.node.Name, "node", "", "node `name` (default: the name that the kubelet will use)")
 	flags.StringToStringVarP(&options.node.Labels, "label", "l", nil, "node label as `key=value`, in addition to the control-plane role; may be repeated")
+	flags.Var((*sampleVars)(&options.node.Vars), "var", "node variable as `key=value`, for a node that will set it in its agent configuration; may be repeated")
 	flags.StringArrayVar(&options.identityFiles, "identity-file", []string{"/etc/perch/age.txt"}, "age or SSH key `file` that decrypts Secrets; may be repeated")
 	flags.StringVar(&options.patchDir, "patches", "/etc/kubernetes/perch/patches", "`directory` for the kubeadm patches; other files in it are kept")
 	return cmd

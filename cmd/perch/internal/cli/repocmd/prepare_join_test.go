@@ -2,6 +2,7 @@ package repocmd
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
@@ -176,6 +178,25 @@ func TestPrepareJoin_RefusesWithoutWriting(t *testing.T) {
 				t.Errorf("got files %v, %v, want none", written, err)
 			}
 		})
+	}
+}
+
+func TestPrepareJoin_TakesVariablesFromGitAndFlags(t *testing.T) {
+	f := newJoinFixture(t)
+	f.Edit("pods/kustomization.yaml", "components: [../audit, ../encryption]\n", "") // The command would write their volumes to /etc.
+	f.Edit("pods/kube-scheduler.yaml", "    - kube-scheduler\n", "    - kube-scheduler\n    - --note=${node.zone}/${node.racks}\n")
+	f.Edit("perch.yaml", "overlays:", "nodes: [{name: cp-3, vars: {zone: a}}]\noverlays:")
+	if _, err := os.Stat(filepath.Join(joinManifestDir, "kube-apiserver.yaml")); err == nil {
+		t.Skip("the command refuses to run on a control-plane node")
+	}
+	cmd := NewPrepareJoin(&cli.Options{})
+	cmd.SetOut(io.Discard)
+	cmd.SetArgs([]string{f.Dir, "--node=cp-3", "--var=racks=1,2", "--patches", f.options.patchDir})
+	if err := cmd.ExecuteContext(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if patch := readJoinFile(t, filepath.Join(f.options.patchDir, "kube-scheduler-perch+json.yaml")); !strings.Contains(patch, "--note=a/1,2") {
+		t.Errorf("the variables are missing from\n%s", patch)
 	}
 }
 
