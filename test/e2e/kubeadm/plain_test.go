@@ -13,6 +13,7 @@ import (
 // The documented protection stops the API server of a plain kubeadm upgrade. Without the protection, the same upgrade
 // triggers every check of the observer, which shows that the other tests would notice an unprotected API server.
 func TestPlainKubeadmUpgrade_ServesWithoutEncryptionUnlessProtected(t *testing.T) {
+	t.Parallel()
 	u := newUpgraded(t, "plain")
 	u.etcd = "3.6.8-0"
 	u.enableEncryptionAndAudit()

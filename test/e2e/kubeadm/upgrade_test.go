@@ -26,6 +26,7 @@ import (
 // kubeadm upgrade takes a node from Kubernetes 1.36 to 1.37 that perch looks after. What it has written is in place at the end. One command undoes it, another one takes
 // it into the repository, and no Pod restarts for that.
 func TestKubeadmUpgradesANode(t *testing.T) {
+	t.Parallel()
 	// Who has not read how it is done. etcd stays: with a newer one in place a guard keeps an agent from going back.
 	t.Run("without a hold", func(t *testing.T) {
 		t.Parallel()
