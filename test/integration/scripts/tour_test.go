@@ -20,7 +20,7 @@ var toured = map[string]map[string]string{
 		"Make a change":             "TestGettingStartedAsItIsWritten",
 		"Make a mistake":            "TestGettingStartedAsItIsWritten",
 	},
-	"docs/ci.md": {"Check a change": "TestCheckingARepositoryAsItIsWritten"},
+	"docs/ci.md": {"Check a change": "TestCheckingARepositoryAsItIsWritten", "Sample values": "TestCheckingARepositoryAsItIsWritten"},
 	"docs/adopt-kubeadm.md": {
 		"Make the repository": "TestAdoptingKubeadmAsItIsWritten",
 		"Start the agents":    "TestAdoptingKubeadmAsItIsWritten",
@@ -197,8 +197,11 @@ func TestREADME_ShowsRealFleetStatus(t *testing.T) {
 
 func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 	s := fleetSite(t)
+	s.sh("cd fleet; sed -n '/^nodes:/,$p' nodes.yaml >> perch.yaml")
 	s.sh("cd fleet; sed -i 's/cpu: 100m/cpu: 200m/' base/kube-scheduler.yaml; git checkout -q -b more; git commit -q -a -m more")
 	says(t, s.tour("cd fleet\n"+section(t, "docs/ci.md", "Check a change", 1)[0]), "kube-system/kube-scheduler restarts")
+	s.sh("cd fleet; sed -i 's/$(HOST_IP)/${node.ip}/' base/*.yaml; ! perch validate .")
+	says(t, s.tour("cd fleet\n"+section(t, "docs/ci.md", "Sample values", 1)[0]), "valid: 3 nodes")
 }
 
 // This test covers the steps that need no package manager or systemd. make e2e-package covers the rest.
