@@ -172,8 +172,10 @@ func (s *stage) testGoodChanges(r *rig) {
 	s.reset(r)
 	r.appendFlags("kube-controller-manager", "--no-such-flag")
 	commit := r.pushed("a mistake on a held node")
-	if code, pods := r.planWithRehearsal(); code != 4 || len(pods) != 1 || pods[0].Verdict != "Failed" {
-		r.Errorf("perch plan --rehearse exited with %d and %+v, want 4 and a failure", code, pods)
+	code, out := r.perch("plan", "--rehearse")
+	r.tl.Add("test   %s", out)
+	if code != 4 || !strings.Contains(out, "Rehearsal of Pod kube-system/kube-controller-manager: failed: ") {
+		r.Errorf("perch plan --rehearse exited with %d, want 4 and a failure:\n%s", code, out)
 	}
 	if _, out := r.perch("sync", "--wait"); r.rejected(commit) {
 		r.Errorf("the held node has rehearsed the commit:\n%s", out)
