@@ -102,8 +102,8 @@ func TestRollout_RefusesARevisionThatFailsItsRehearsal(t *testing.T) {
 	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
 		next := checkedWeb(t, "c2", fakes.BehaviorBadFile)
 		want := "revision " + next.Short() + " of commit c2 was refused, and nothing was changed: " +
-			"Pod kube-system/web failed its rehearsal: `web -t` exited with code 1\n" +
-			"run `perch status` on this node for the program's output, then push a fix, or run `perch retry` if the cause was on this node\n" +
+			"Pod kube-system/web failed its rehearsal: `web -t` exited with code 1 (`perch status` on the node shows its output)\n" +
+			"push a fix, or run `perch retry` if the cause was on this node\n" +
 			"to skip the rehearsal, add the following to the fleet file perch.yaml (merge it with any existing overrides):\n" +
 			"overrides:\n- guard: VersionSkew\n  of: \"rehearsal for content 0123456789c2\""
 		for range 2 {

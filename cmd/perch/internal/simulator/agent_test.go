@@ -199,6 +199,13 @@ func (k kubelet) CountPods(ctx context.Context) (int, error) {
 	return k.Kubelet.CountPods(ctx)
 }
 
+// UnhealthyPods also determines whether a failure in a rehearsal may have its cause on the node.
+func (k kubelet) UnhealthyPods(ctx context.Context, manifests render.Manifests) (map[string]string, error) {
+	unhealthy, err := k.Kubelet.UnhealthyPods(ctx, manifests)
+	k.process.noteUnhealthyPods(ctx, unhealthy)
+	return unhealthy, err
+}
+
 // KillContainers is the first call of a rehearsal after its verdict.
 func (k kubelet) KillContainers(ctx context.Context, manifest render.Manifest) error {
 	k.process.noteRehearsalEnd()

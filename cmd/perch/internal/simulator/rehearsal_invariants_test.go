@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -34,6 +35,8 @@ type rehearsalRun struct {
 	isNodeFull bool
 	// isComplete is true if the rehearsal was not canceled before its verdict.
 	isComplete bool
+	// mayContinue is true if a failure was excused, after which the remaining Pods are rehearsed.
+	mayContinue bool
 }
 
 // isPermanentEntry reports whether a name is neither hidden nor that of a temporary Pod's manifest.
@@ -65,6 +68,9 @@ func (p *process) checkRehearsalStart(ctx context.Context) {
 		run.from = *stored.Confirmed
 	}
 	p.rehearsal = run
+	if previous.mayContinue && previous.ctx == ctx {
+		return
+	}
 	etcd, _ := n.kubelet.RunningManifest("etcd.yaml")
 
 	n.mutex.Lock()
@@ -114,6 +120,17 @@ func (p *process) noteRehearsalEnd() {
 	if ctx := p.rehearsal.ctx; ctx != nil && ctx.Err() == nil {
 		p.rehearsal.isComplete = true
 	}
+}
+
+// noteUnhealthyPods records the Pods that the agent finds unhealthy in the same sync as a rehearsal.
+func (p *process) noteUnhealthyPods(ctx context.Context, unhealthy map[string]string) {
+	if len(unhealthy) == 0 || ctx != p.rehearsal.ctx {
+		return
+	}
+	p.rehearsal.mayContinue = true
+	p.node.mutex.Lock()
+	defer p.node.mutex.Unlock()
+	p.node.excusedFiles = slices.AppendSeq(p.node.excusedFiles, maps.Keys(unhealthy))
 }
 
 // checkTemporaryPods is called after an agent has written or removed the manifest of a temporary Pod.
@@ -173,6 +190,7 @@ func (p *process) checkWriteWasRehearsed(change state.Transaction, pod string) {
 	fails := failsRehearsal(pod, version, !n.lackedEtcd)
 	// A rehearsal may be inconclusive if the kubelet or the disk has failed, or if a Secret could not be decrypted.
 	mayBeInconclusive := n.wasImpaired || !n.missed.IsZero() || !n.refused.IsZero() || n.wasKeyUnusable
+	mayBeInconclusive = mayBeInconclusive || slices.Contains(n.excusedFiles, pod+".yaml")
 	hasSkipped := n.hasSkippedRehearsals
 	n.mutex.Unlock()
 	isNew := version != w.names(change.From.Commit)[pod]

@@ -53,6 +53,8 @@ type rehearsalState struct {
 	hasSkippedRehearsals bool
 	// wasImpaired is true if a rehearsal may have been inconclusive because of the kubelet.
 	wasImpaired bool
+	// excusedFiles lists the Pods whose current version was unhealthy after a rehearsal.
+	excusedFiles []string
 	// lackedEtcd is true if a rehearsal has begun without an etcd Pod, whose image a temporary API server needs.
 	lackedEtcd bool
 	// planEndsAt is when the last `perch plan --rehearse` was killed, or will be.
