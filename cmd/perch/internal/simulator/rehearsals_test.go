@@ -126,6 +126,10 @@ func drawRehearsalEvents(r *rand.Rand, nodes int) []event {
 	if len(after) > 0 {
 		after[0].after += time.Minute // The push is usually refused by then.
 	}
+	if r.IntN(4) == 0 {
+		what := []string{"crash", "cut the power"}[r.IntN(2)]
+		before = append(before, event{after: time.Second, what: what, node: everywhere, turning: slices.Index(turnings, rehearsalPrefix), nth: 1 + r.IntN(5)})
+	}
 	return slices.Concat(before, []event{push}, after)
 }
 
