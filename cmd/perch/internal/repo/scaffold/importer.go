@@ -1,9 +1,11 @@
 package scaffold
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 
@@ -153,7 +155,7 @@ func (i *importer) selectPods(ctx context.Context, o *overlay, previous, adopted
 	if desired == nil {
 		var err error
 		if desired, err = i.renderForNewNode(ctx, o); err != nil {
-			return explainRenderError(err, i.node.Name)
+			return cmp.Or(i.checkSiblings(o), explainRenderError(err, i.node.Name))
 		}
 	}
 	for _, m := range desired {
@@ -163,8 +165,7 @@ func (i *importer) selectPods(ctx context.Context, o *overlay, previous, adopted
 		case isPatchable && (!i.IsUpdate || isControlPlane(m)):
 			o.excludePod(m.Namespace, m.Name)
 		case isControlPlane(m):
-			return fmt.Errorf("%s would start the control-plane Pod %s, which this node does not run; "+
-				"restrict the overlay to other nodes in the fleet file (%s), and run init again", m.Overlay, m, nodeselect.File)
+			return newControlPlaneError(m.Overlay, m)
 		default:
 			// After a disk replacement, the node lacks the Pods that exist only in the repository.
 			i.PodsToStart = append(i.PodsToStart, m.String())
@@ -189,6 +190,24 @@ func (i *importer) renderForNewNode(ctx context.Context, o *overlay) (render.Man
 		}
 	}
 	return o.render(ctx, o.userPatches())
+}
+
+// checkSiblings returns an error if another overlay of the node has a control-plane Pod that the node does not run.
+func (i *importer) checkSiblings(o *overlay) error {
+	for _, sibling := range o.siblings {
+		for _, pod := range readSources(i.tree, sibling).pods {
+			data, _ := fs.ReadFile(i.tree, pod.file)
+			if m, err := render.Parse(pod.file, data); err == nil && isControlPlane(m) && pod.findIn(i.running) == nil {
+				return newControlPlaneError(sibling, m)
+			}
+		}
+	}
+	return nil
+}
+
+func newControlPlaneError(overlay string, m render.Manifest) error {
+	return fmt.Errorf("%s would start the control-plane Pod %s, which this node does not run; "+
+		"restrict the overlay to other nodes in the fleet file (%s), and run init again", overlay, m, nodeselect.File)
 }
 
 // saveOverlay patches the changed Pods, checks that the node gets all adopted ones, and keeps the overlay if it is needed. It

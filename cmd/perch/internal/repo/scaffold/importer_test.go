@@ -296,7 +296,7 @@ func TestImport_PatchesIfVariableWouldBreakAnotherNode(t *testing.T) {
 	f := newTestFleet(t, "1.37", "cp-1")
 	f.replace("perch.yaml", "path: base", "path: overlays/cp-1")
 	f.write(cp1Kustomization, "resources: [../../base]\npatches:\n- target: {name: kube-apiserver}\n"+
-		"  patch: '[{op: test, path: /spec/containers/0/command/2, value: --allow-privileged=true}]'\n")
+		"  patch: '- {op: test, path: /spec/containers/0/command/2, value: --allow-privileged=true}'\n")
 	before := f.read(serverFile)
 	r := f.adopt("cp-2", editedKubeadmFiles(t, "1.37", "cp-2", serverCommand, serverCommand+"    - --v=3\n"))
 	if f.read(serverFile) != before || !slices.Equal(r.PatchedPods, []string{"kube-system/kube-apiserver"}) {
@@ -337,8 +337,15 @@ func TestImport_UserVariables(t *testing.T) {
 		t.Errorf("variables %v; the base has\n%s", r.Values, f.read(serverFile))
 	}
 
+	t.Run("a new node is reported if it lacks an item that all others have", func(t *testing.T) {
+		f.replace("perch.yaml", `extra: ""`, "extra: --profiling=false")
+		r := f.adopt("cp-4", editedKubeadmFiles(t, "1.37", "cp-3", serverCommand, serverCommand+"    - --v=4\n"))
+		if !slices.Equal(r.LostFlags, []string{"kube-apiserver --profiling"}) || !slices.Equal(r.ReplacingVariables, []string{"extra"}) {
+			t.Errorf("lost %v, replacing %v", r.LostFlags, r.ReplacingVariables)
+		}
+	})
 	t.Run("a variable that no manifest reveals must be given", func(t *testing.T) {
-		f.extend(baseFile, "patches:\n- target: {name: etcd}\n  patch: '[{op: add, path: /spec/hostname, value: \"${node.zone}\"}]'\n")
+		f.extend(baseFile, "patches:\n- target: {name: etcd}\n  patch: '- {op: add, path: /spec/hostname, value: \"${node.zone}\"}'\n")
 		f.wantRefusal("cp-3", kubeadmFiles(t, "1.37", "cp-3"), "init cannot read the value of zone from the node's manifests")
 	})
 }

@@ -57,8 +57,10 @@ func (i *importer) inferVariables(sources sources, running render.Manifests) err
 			case len(e.values) > 0:
 				value = e.chooseValue(cmp.Or(old, identity[key]))
 			case isDefined:
-			case identity[key] != "" || e.isOptional:
+			case identity[key] != "":
 				value = identity[key]
+			case e.isOptional:
+				value = findExpectedItem(fleet, key)
 			default:
 				// The node lacks the field. Any valid value lets the Pod render until the field is removed for this node.
 				value = findAnyValue(fleet, key)
@@ -90,6 +92,20 @@ func compareKeys(a, b string) int {
 		return 1
 	}
 	return strings.Compare(a, b)
+}
+
+// findExpectedItem returns the value of an optional list item if all nodes that define it agree, and otherwise "". Starting
+// from that value ensures that a new node is reported if it lacks a flag that all other nodes have.
+func findExpectedItem(fleet nodeselect.Fleet, key string) string {
+	value := findAnyValue(fleet, key)
+	isDisputed := slices.ContainsFunc(fleet.Nodes, func(node nodeselect.Node) bool {
+		other, isDefined := node.Vars[key]
+		return isDefined && other != value
+	})
+	if isDisputed || flagName(value) == initialClusterStateFlag {
+		return ""
+	}
+	return value
 }
 
 func findAnyValue(fleet nodeselect.Fleet, key string) string {

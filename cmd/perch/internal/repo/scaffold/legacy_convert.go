@@ -287,14 +287,15 @@ func (c *converter) verify(ctx context.Context) ([]ConvertedNode, error) {
 func (c *converter) explain(err error) error {
 	var files []string
 	visitFiles(c.tree.lower, ".", func(name string, data []byte) {
-		isConverted := name == readmeFile || readSources(c.tree.lower, name).hasFile(name)
-		if c.fleet.Nodes == nil && !isConverted && referencePattern.Match(data) {
+		if name != readmeFile && referencePattern.Match(data) {
 			files = append(files, name)
 		}
 	})
-	if len(files) > 0 {
+	// The conversion escapes Pods itself. They are listed too, because it no longer does once the fleet file has nodes.
+	isUnescaped := func(name string) bool { return !readSources(c.tree.lower, name).hasFile(name) }
+	if c.fleet.Nodes == nil && slices.ContainsFunc(files, isUnescaped) {
 		return fmt.Errorf("%w\nnode variables change the meaning of ${node. and $${ in %s; add nodes: [] to the fleet file (%s), "+
-			"put one more $ before each of them, and run init again", err, strings.Join(files, ", "), nodeselect.File)
+			"put one more $ before each of them outside Secrets, check that perch diff shows no change, and run init again", err, strings.Join(files, ", "), nodeselect.File)
 	}
 	return fmt.Errorf("%w\nafter the conversion, patches see references instead of the node's values, and %s no longer exists; "+
 		"adjust any patch or replacement that depends on them, or keep the current layout, which remains supported", err, valuesFile)

@@ -132,7 +132,7 @@ func TestConvert_Refuses(t *testing.T) {
 		},
 		"a patch that tests a node's value": {
 			func(f testFleet) {
-				f.extend(cp1Kustomization, "patches:\n- target: {name: etcd}\n  patch: '[{op: test, path: /spec/containers/0/command/12, value: --name=cp-1}]'\n")
+				f.extend(cp1Kustomization, "patches:\n- target: {name: etcd}\n  patch: '- {op: test, path: /spec/containers/0/command/12, value: --name=cp-1}'\n")
 			},
 			"patches see references instead of the node's values",
 		},

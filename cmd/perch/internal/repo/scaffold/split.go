@@ -219,8 +219,9 @@ func (s *splitter) splitString(node *kyaml.Node, at site, desired, running strin
 		prefix = ""
 	}
 	replaced := ""
-	// For a new node, the expansion of references is only a guess.
-	if isGuess := s.isNewNode && len(t.keys) > 0; keepsRecord && !isGuess {
+	// For a new node, the expansion of references is only a guess, except for an item that all other nodes have.
+	isGuess := s.isNewNode && len(t.keys) > 0 && (!isExclusive || t.soleKey() == "")
+	if keepsRecord && !isGuess {
 		replaced = strings.TrimPrefix(desired, prefix)
 	}
 	value := strings.TrimPrefix(running, prefix)
