@@ -21,33 +21,33 @@ func (i *importer) inlineVariables(ctx context.Context, sources sources) error {
 	if err != nil {
 		return err
 	}
-	var before renderedFleet
 	references := countReferences(i.tree)
-	for _, source := range sources.pods {
-		m := source.findIn(i.running)
-		// Nodes without an entry have their own values in their agent configuration.
-		if m == nil || hasUnlistedUsers(i.tree, fleet, source.file) {
-			continue
-		}
+	// Nodes without an entry have their own values in their agent configuration.
+	candidates := slices.DeleteFunc(sources.pods, func(source sourcePod) bool {
+		return source.findIn(i.running) == nil || hasUnlistedUsers(i.tree, fleet, source.file)
+	})
+	tryTogether(candidates, func(pods []sourcePod) bool {
 		attempt := i.clone()
 		in := inliner{fleet: fleet, references: references, changed: i.changedVariables}
-		if err := in.inline(&attempt, source.file, *m); err != nil || !in.hasEdited {
-			continue
-		}
-		if before == nil {
-			if before, err = i.renderFleet(ctx); err != nil {
-				return err
+		for _, source := range pods {
+			if err := in.inline(&attempt, source.file, *source.findIn(i.running)); err != nil {
+				return false
 			}
 		}
-		if attempt.preserves(ctx, before) {
-			i.tree = attempt.tree
-			i.BaseUpgraded = i.BaseUpgraded || (in.hasEditedImage && i.IsUpdate)
+		if !in.hasEdited {
+			return true
 		}
-	}
-	return nil
+		if before, err := i.renderFleet(ctx); err != nil || !attempt.preserves(ctx, before) {
+			return false
+		}
+		i.tree = attempt.tree
+		i.BaseUpgraded = i.BaseUpgraded || (in.hasEditedImage && i.IsUpdate)
+		return true
+	})
+	return ctx.Err()
 }
 
-// inliner replaces the variables in the source of one Pod.
+// inliner replaces the variables in the sources of Pods.
 type inliner struct {
 	fleet      nodeselect.Fleet
 	references map[string]int

@@ -179,6 +179,12 @@ func (c *converter) convert(ctx context.Context) error {
 	if err := c.convertValues(); err != nil {
 		return err
 	}
+	// A node has no value for a field that it lacks. All nodes must render before the first import, which compares them.
+	for _, node := range c.nodes {
+		if err := newImporter(c.Repository, node).inferVariables(readSources(c.tree, ownOverlay(node.Name)), node.Manifests); err != nil {
+			return err
+		}
+	}
 	for _, node := range c.nodes {
 		scratch := c.clone()
 		i := newImporter(&scratch, node)
@@ -197,21 +203,27 @@ func (c *converter) removeGeneratedPatches(ctx context.Context, node string) err
 	if err != nil {
 		return err
 	}
-	pods, err := o.render(ctx, o.patches)
-	if err != nil {
-		return err
-	}
-	o.pinRequiredPatches(ctx, pods)
-	if _, err := o.renderUnpatched(ctx); err != nil {
-		return err
+	if slices.ContainsFunc(o.patches, patchEntry.isUserWritten) {
+		pods, err := o.render(ctx, o.patches)
+		if err != nil {
+			return err
+		}
+		o.pinRequiredPatches(ctx, pods)
+		if _, err := o.renderUnpatched(ctx); err != nil {
+			return err
+		}
 	}
 	for _, entry := range o.patches {
 		if entry.isGeneratedFile() {
 			c.removeFile(entry.file)
 		}
 	}
-	o.patches = o.userPatches()
-	return o.save(ctx, nil)
+	// The overlay is not rendered here, because a placeholder that a patch has removed may be an invalid value.
+	data, err := o.encode(o.userPatches())
+	if err == nil {
+		c.putFile(o.kustomization.name, data)
+	}
+	return err
 }
 
 // addMembershipVariable adds etcd's optional membership flag to the base if no node has needed it yet.

@@ -1,9 +1,13 @@
 package scaffold
 
 import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -161,5 +165,14 @@ func TestImport_KeepsLayoutOfReleasedRepository(t *testing.T) {
 		if fleet := f.read("perch.yaml"); strings.Contains(fleet, "\nnodes:") || f.read("overlays/cp-4/values.yaml") == "" {
 			t.Errorf("%s: the fleet file is\n%s", release, fleet)
 		}
+	}
+}
+
+func TestConvert_AnyGeneratedRepository(t *testing.T) {
+	for seed := range *fleets {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			dir, inPlace := newRandomFleet(t, rand.New(rand.NewPCG(uint64(seed), 3)), growLegacy)
+			testFleet{t, dir}.convert(slices.Sorted(maps.Keys(inPlace))...)
+		})
 	}
 }

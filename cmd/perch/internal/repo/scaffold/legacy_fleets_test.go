@@ -28,24 +28,7 @@ func TestAnyEditOfBaseReachesAllNodesOrIsAnError(t *testing.T) {
 	for seed := range *fleets {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(uint64(seed), 1))
-			folder := filepath.Join(t.TempDir(), "fleet")
-			inPlace := map[string]string{}
-			for i := range 1 + random.IntN(5) {
-				node := fmt.Sprint("cp-", i+1)
-				files := map[string]string{}
-				for _, pod := range []string{"vip", "vip-web", "a.b", "axb"} {
-					if i > 0 && random.IntN(5) == 0 || i == 0 && random.IntN(8) == 0 {
-						continue
-					}
-					files[pod+".yaml"] = randomPod(t, random, pod, node)
-				}
-				if len(files) == 0 {
-					files["vip.yaml"] = randomPod(t, random, "vip", node)
-				}
-				var manifests render.Manifests
-				inPlace[node], manifests = pods(t, node, files)
-				growLegacy(t, folder, node, manifests)
-			}
+			folder, inPlace := newRandomFleet(t, random, growLegacy)
 			before := map[string]render.Manifests{}
 			for _, node := range slices.Sorted(maps.Keys(inPlace)) {
 				before[node] = wantNoChange(t, folder, node, inPlace[node])
@@ -61,6 +44,30 @@ func TestAnyEditOfBaseReachesAllNodesOrIsAnError(t *testing.T) {
 	if reached == 0 {
 		t.Error("no edit reached a node")
 	}
+}
+
+// newRandomFleet imports nodes with random Pods. It returns the repository, and the manifest directory of each node.
+func newRandomFleet(t *testing.T, random *rand.Rand, grow func(*testing.T, string, string, render.Manifests) Repository) (string, map[string]string) {
+	t.Helper()
+	folder := filepath.Join(t.TempDir(), "fleet")
+	inPlace := map[string]string{}
+	for i := range 1 + random.IntN(5) {
+		node := fmt.Sprint("cp-", i+1)
+		files := map[string]string{}
+		for _, pod := range []string{"vip", "vip-web", "a.b", "axb"} {
+			if i > 0 && random.IntN(5) == 0 || i == 0 && random.IntN(8) == 0 {
+				continue
+			}
+			files[pod+".yaml"] = randomPod(t, random, pod, node)
+		}
+		if len(files) == 0 {
+			files["vip.yaml"] = randomPod(t, random, "vip", node)
+		}
+		var manifests render.Manifests
+		inPlace[node], manifests = pods(t, node, files)
+		grow(t, folder, node, manifests)
+	}
+	return folder, inPlace
 }
 
 func randomPod(t *testing.T, random *rand.Rand, pod, node string) string {

@@ -100,3 +100,14 @@ func mangle(t *testing.T, random *rand.Rand, text string) string {
 	}
 	return string(result)
 }
+
+func TestImport_AnyPods(t *testing.T) {
+	for seed := range *fleets {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			dir, inPlace := newRandomFleet(t, rand.New(rand.NewPCG(uint64(seed), 4)), grow)
+			for node, manifests := range inPlace {
+				wantNoChange(t, dir, node, manifests)
+			}
+		})
+	}
+}

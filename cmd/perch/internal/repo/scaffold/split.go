@@ -3,6 +3,7 @@ package scaffold
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -16,39 +17,60 @@ import (
 // splitPods turns the strings in which the running Pods differ from the desired ones into variables. It leaves a Pod's
 // source unchanged if the edit would affect another node, for example because that node patches the Pod by list index.
 func (i *importer) splitPods(ctx context.Context, o *overlay, sources sources, desired, running render.Manifests) error {
-	var others renderedFleet
-	for _, m := range running {
-		want := desired.Of(m.File)
-		source, hasSource := sources.findPod(m)
-		if want == nil || want.Digest == m.Digest || !hasSource {
-			continue
-		}
-		if others == nil {
-			all, err := i.renderFleet(ctx)
-			if err != nil {
-				return err
-			}
-			others = all.without(i.node.Name)
-		}
+	different := slices.DeleteFunc(slices.Clone(running), func(m render.Manifest) bool {
+		_, hasSource := sources.findPod(m)
+		return !hasSource || desired.Of(m.File) == nil || desired.Of(m.File).Digest == m.Digest
+	})
+	if len(different) == 0 {
+		return nil
+	}
+	all, err := i.renderFleet(ctx)
+	if err != nil {
+		return err
+	}
+	others := all.without(i.node.Name)
+	tryTogether(different, func(pods []render.Manifest) bool {
 		attempt := i.clone()
-		s, err := i.newSplitter(source.file, *want, others)
-		if err != nil {
-			return err
+		changed := map[string]string{}
+		var edited render.Manifests
+		for _, m := range pods {
+			source, _ := sources.findPod(m)
+			want := *desired.Of(m.File)
+			s, err := i.newSplitter(attempt.tree, source.file, want, others)
+			if err != nil || s.split(&attempt, source.file, want, m) != nil {
+				return false
+			}
+			if len(s.changed) > 0 {
+				edited = append(edited, want)
+				maps.Copy(changed, s.changed)
+			}
 		}
-		if err := s.split(&attempt, source.file, *want, m); err != nil {
-			continue // A patch expresses the differences instead.
+		if len(edited) == 0 {
+			return true
 		}
 		set, err := o.in(&attempt).render(ctx, o.userPatches())
-		hasEffect := err == nil && set.Of(m.File) != nil && set.Of(m.File).Digest != want.Digest
-		if !hasEffect || !attempt.preserves(ctx, others) {
-			continue
+		hasNoEffect := func(old render.Manifest) bool {
+			return set.Of(old.File) == nil || set.Of(old.File).Digest == old.Digest
 		}
-		i.tree = attempt.tree
-		i.NewVariables = slices.Concat(i.NewVariables, s.newKeys)
-		i.HasUnlistedNodes = i.HasUnlistedNodes || (s.hasUnlistedUsers && len(s.newKeys) > 0)
-		maps.Copy(i.changedVariables, s.changed)
-	}
+		if err != nil || slices.ContainsFunc(edited, hasNoEffect) || !attempt.preserves(ctx, others) {
+			return false
+		}
+		*i.Repository = attempt
+		maps.Copy(i.changedVariables, changed)
+		return true
+	})
 	return nil
+}
+
+// tryTogether calls try with all items, and if that fails, with each item alone. Checking an edit renders every node, so
+// one check for all edits is much faster.
+func tryTogether[T any](items []T, try func([]T) bool) {
+	if try(items) || len(items) == 1 {
+		return
+	}
+	for _, item := range items {
+		try([]T{item})
+	}
 }
 
 // splitter edits the source of one Pod and the fleet file, such that one node gets its own values and the others keep theirs.
@@ -68,8 +90,8 @@ type splitter struct {
 	err     error
 }
 
-func (i *importer) newSplitter(file string, pod render.Manifest, rendered renderedFleet) (*splitter, error) {
-	fleet, err := readFleet(i.tree)
+func (i *importer) newSplitter(tree fs.FS, file string, pod render.Manifest, rendered renderedFleet) (*splitter, error) {
+	fleet, err := readFleet(tree)
 	if err != nil {
 		return nil, err
 	}
@@ -77,8 +99,8 @@ func (i *importer) newSplitter(file string, pod render.Manifest, rendered render
 		node:             i.node.Name,
 		isNewNode:        !i.IsUpdate,
 		vars:             fleet.Variables(i.node),
-		hasUnlistedUsers: hasUnlistedUsers(i.tree, fleet, file),
-		references:       countReferences(i.tree),
+		hasUnlistedUsers: hasUnlistedUsers(tree, fleet, file),
+		references:       countReferences(tree),
 		definedKeys:      map[string]bool{},
 		changed:          map[string]string{},
 	}
@@ -88,7 +110,7 @@ func (i *importer) newSplitter(file string, pod render.Manifest, rendered render
 		}
 		set, isRendered := rendered[node.Name]
 		isExcluded := isRendered && set.Of(pod.File) == nil
-		if node.Name != s.node && !isExcluded && readSources(i.tree, selectOverlays(fleet, node)...).hasFile(file) {
+		if node.Name != s.node && !isExcluded && readSources(tree, selectOverlays(fleet, node)...).hasFile(file) {
 			s.others = append(s.others, nodeselect.Node{Name: node.Name, Vars: fleet.Variables(node)})
 		}
 	}
@@ -112,6 +134,8 @@ func (s *splitter) split(r *Repository, source string, desired, running render.M
 	if err != nil {
 		return err
 	}
+	r.NewVariables = slices.Concat(r.NewVariables, s.newKeys)
+	r.HasUnlistedNodes = r.HasUnlistedNodes || (s.hasUnlistedUsers && len(s.newKeys) > 0)
 	return r.putYAMLFile(file)
 }
 
