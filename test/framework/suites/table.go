@@ -264,6 +264,12 @@ func cpuShards() []Shard {
 				smoke: variant{args: "-fleets=2"},
 			},
 			{
+				Name: "scaffold-variables", module: ".", packages: []string{"cmd/perch/internal/repo/scaffold"},
+				tests: []string{"TestImport_AnyFlagInBaseReachesEveryNode", "TestImport_AnyPods", "TestConvert_AnyGeneratedRepository"},
+				full:  variant{args: "-fleets=60"},
+				smoke: variant{args: "-fleets=8"},
+			},
+			{
 				Name: "pack-index", module: ".", packages: []string{"gitsrc/pack"}, tests: []string{"TestTheIndexIsTheOneThatGitMakes"},
 				full: variant{args: "-times=5"},
 			},
