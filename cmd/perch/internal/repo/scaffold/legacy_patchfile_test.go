@@ -55,3 +55,12 @@ func TestAdd_RecognizesEarlierOmissionsHeader(t *testing.T) {
 		t.Errorf("the patch of an unchanged node was rewritten:\n%s", text)
 	}
 }
+
+func TestAdd_RecognizesPatchThatAddsField(t *testing.T) {
+	f := newLegacyFleet(t, "1.37", "cp-1")
+	before := f.files()
+	f.adopt("cp-1", editedKubeadmFiles(t, "1.37", "cp-1", "  hostNetwork: true\n", "  hostNetwork: true\n  hostname: cp-1\n"))
+	f.wantText("overlays/cp-1/kube-apiserver-patch.yaml", "value: null\n")
+	f.adopt("cp-1", kubeadmFiles(t, "1.37", "cp-1"))
+	wantSameFiles(t, f.files(), before)
+}

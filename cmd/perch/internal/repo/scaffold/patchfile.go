@@ -103,6 +103,12 @@ func parseGeneratedPatch(data []byte) (patchFile, bool) {
 			return p, false
 		}
 	}
+	for i, o := range p.operations {
+		// Decoding loses the explicit null of a test for a missing key, which the comparison below needs.
+		if o.Op == "test" && o.Value == nil {
+			p.operations[i].Value = jsonNull
+		}
+	}
 	p.isOmissions = strings.HasPrefix(text, omissionsHeader)
 	if encoded, err := p.encode(); err == nil && text == string(encoded) {
 		return p, true
@@ -113,7 +119,7 @@ func parseGeneratedPatch(data []byte) (patchFile, bool) {
 	}
 	switch text {
 	case firstPatchHeader + string(body):
-		return p, p.hasGeneratedShape(false)
+		return p, p.hasGeneratedShape(false) && !strings.Contains(text, "value: null\n")
 	case secondPatchHeader + string(body):
 		return p, p.hasGeneratedShape(true)
 	}
