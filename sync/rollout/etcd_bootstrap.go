@@ -21,8 +21,8 @@ func (r *Rollout) checkEtcdBootstrapAllowed(_ context.Context, p *plan) error {
 	if member == nil {
 		return nil
 	}
-	return newRefusalError(CheckGuard, fmt.Errorf("perch found no etcd data for Pod %s on this node, so it could bootstrap a new cluster, and etcd.allowBootstrap is false; "+
-		"nothing was changed on this node; to join an existing cluster, run `kubeadm join` first, or add the member and set --initial-cluster-state=existing; "+
+	return newRefusalError(CheckGuard, fmt.Errorf("no etcd data was found for Pod %s on this node, so it could bootstrap a new cluster, and etcd.allowBootstrap is false; "+
+		"nothing was changed on this node; to join an existing cluster, run `perch prepare-join` and `kubeadm join` first, or add the member and set --initial-cluster-state=existing; "+
 		"to create a new cluster, run `perch setup --bootstrap-etcd --start`", member))
 }
 

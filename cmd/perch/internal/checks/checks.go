@@ -95,17 +95,15 @@ func Names() (names []string) {
 	return names
 }
 
-// Run evaluates the named checks. If the agent configuration is invalid, all other checks are skipped.
+// Run evaluates the named checks. If the agent configuration is invalid, all other checks are omitted.
 func (n *Node) Run(ctx context.Context, names ...string) Results {
 	var results Results
 	for _, c := range checklist {
-		if !slices.Contains(names, c.name) {
+		canRun := n.ConfigErr == nil || c.name == NameConfiguration
+		if !canRun || !slices.Contains(names, c.name) {
 			continue
 		}
-		result := skip("requires a valid agent configuration")
-		if n.ConfigErr == nil || c.name == NameConfiguration {
-			result = c.run(ctx, n)
-		}
+		result := c.run(ctx, n)
 		result.Name = c.name
 		results = append(results, result)
 	}

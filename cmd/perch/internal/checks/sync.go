@@ -47,7 +47,7 @@ func checkNextSync(_ context.Context, n *Node) Result {
 	case !isKnown:
 		return skip("requires this node's manifests and a configured kubelet")
 	}
-	problems := n.findWarnings(state.WarningVolumes, state.WarningImages)
+	problems := n.findWarnings(state.WarningVolumes, state.WarningImages, state.WarningRehearsal)
 	const planFix = "review the changes with `perch plan`"
 	if len(changes) > 0 {
 		problems = append(problems, warn(strings.Join(changes, "\n"), planFix))
