@@ -9,10 +9,11 @@ import (
 	"testing"
 )
 
-// This test runs the commands of the adoption guide, with local manifests, a local Git remote and a stub for systemctl.
-func TestAdoptingKubeadmAsItIsWritten(t *testing.T) {
-	repository, start := section(t, "docs/adopt-kubeadm.md", "Make the repository", 2), section(t, "docs/adopt-kubeadm.md", "Start the agents", 1)
-	shorten := section(t, "docs/adopt-kubeadm.md", "Shorten restarts", 1)
+// This test runs the README's adoption commands on recorded kubeadm manifests, without a kubelet or a cluster.
+// TestREADME_AdoptsThreeNodes runs them on real nodes.
+func TestREADME_AdoptsRecordedManifests(t *testing.T) {
+	blocks := section(t, "README.md", "Adopt a kubeadm cluster", 3)
+	createRepository, setUpNode, pushChange := blocks[0], blocks[1], blocks[2]
 	work := t.TempDir()
 	nodes, err := filepath.Abs("../../../cmd/perch/internal/repo/scaffold/testdata/kubeadm/1.37")
 	if err != nil {
@@ -23,22 +24,14 @@ func TestAdoptingKubeadmAsItIsWritten(t *testing.T) {
 		"GIT_CONFIG_KEY_1=user.name", "GIT_CONFIG_VALUE_1=tester", "GIT_CONFIG_KEY_2=user.email", "GIT_CONFIG_VALUE_2=tester@example.com")
 	run := onNodes(t, work, prelude, env)
 	run("", "git init -q --bare -b main fleet.git; mkdir cp-1 cp-2 cp-3")
-	if out := run("cp-1", repository[0]); !strings.Contains(out, "the first perch run restarts no Pod") {
-		t.Errorf("perch init printed\n%s", out)
-	}
-	for _, node := range []string{"cp-2", "cp-3"} {
-		run(node, repository[1])
-	}
+	says(t, run("", createRepository), "the first perch run restarts no Pod")
 	for _, node := range []string{"cp-1", "cp-2", "cp-3"} {
-		if out := run(node, start[0]); !strings.Contains(out, "No changes.") || !strings.Contains(out, "systemctl enable --now perch") {
-			t.Errorf("on %s perch plan printed\n%s", node, out)
-		}
+		output := run(node, strings.ReplaceAll(setUpNode, "https://git.example.com", work))
+		says(t, output, "no Pod would be started, stopped or restarted", "node-role.kubernetes.io/control-plane")
 	}
 	const down = "kube-apiserver is down for up to 30 s plus its startup time"
-	if out := run("cp-3/fleet", "perch validate .\n"); !strings.Contains(out, down+"; --shutdown-watch-termination-grace-period=2s would reduce") {
-		t.Errorf("before the flag is there perch validate printed\n%s", out)
-	}
-	if out := run("cp-3/fleet", shorten[0]); strings.Contains(out, "is down") {
+	says(t, run("fleet", "perch validate .\n"), down+"; --shutdown-watch-termination-grace-period=2s would reduce")
+	if out := run("fleet", pushChange+"perch validate .\n"); strings.Contains(out, "is down") {
 		t.Errorf("with the flag perch validate printed\n%s", out)
 	}
 	for _, node := range []string{"cp-1", "cp-2", "cp-3"} {
@@ -63,20 +56,24 @@ func onNodes(t *testing.T, work, prelude string, env []string) func(node, script
 	}
 }
 
-// prelude simulates a node. It provides the settings that perch would discover from the kubelet, and stubs systemctl.
+// prelude simulates ssh and the nodes. It provides the settings that perch would discover from the kubelet, and keeps
+// perch from contacting the addresses in the manifests.
 const prelude = `
+sudo() { "$@"; }
+ssh() { local host=$1; shift; "${@/\/etc\/kubernetes\/manifests/$NODES/$host}"; }
 perch() {
-  if [ "$1" = init ]; then command perch "$@" --node "$NODE" --manifests "$NODES/$NODE"; return; fi
-  cat > "$WORK/$NODE.yaml" <<EOF
+  case $1 in
+    init | validate) command perch "$@"; return ;;
+    fleet) return ;;
+  esac
+  [ -e "$WORK/$NODE.yaml" ] || cat > "$WORK/$NODE.yaml" <<EOF
 apiVersion: perch/v1alpha1
 kind: AgentConfiguration
-source: {url: $WORK/fleet.git}
 node: {name: $NODE}
-kubelet: {staticPodPath: $NODES/$NODE}
+kubelet: {staticPodPath: $NODES/$NODE, kubeconfig: $WORK/kubelet.conf}
 health: {mode: none}
 state: {dir: $WORK/state-$NODE}
 EOF
   command perch "$@" --config "$WORK/$NODE.yaml"
 }
-systemctl() { echo systemctl "$@"; }
 `

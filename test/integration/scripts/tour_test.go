@@ -13,7 +13,8 @@ import (
 
 // toured maps each page and section that contains perch commands to the test that runs them.
 var toured = map[string]map[string]string{
-	"docs/install.md": {"First start": "TestInstallingAsItIsWritten"},
+	"docs/install.md": {"First start": "TestSetup_RunsAsInstallDocumentsIt", "Check a node": "TestSetup_RunsAsInstallDocumentsIt"},
+	"README.md":       {"Adopt a kubeadm cluster": "TestREADME_AdoptsThreeNodes"}, // which needs three nodes, and so is in test/e2e/multinode
 	"docs/getting-started.md": {
 		"Create a fleet repository": "TestGettingStartedAsItIsWritten",
 		"Apply it":                  "TestGettingStartedAsItIsWritten",
@@ -22,14 +23,10 @@ var toured = map[string]map[string]string{
 	},
 	"docs/ci.md": {"Check a change": "TestCheckingARepositoryAsItIsWritten", "Sample values": "TestCheckingARepositoryAsItIsWritten"},
 	"docs/adopt-kubeadm.md": {
-		"Make the repository": "TestAdoptingKubeadmAsItIsWritten",
-		"Start the agents":    "TestAdoptingKubeadmAsItIsWritten",
-		"Shorten restarts":    "TestAdoptingKubeadmAsItIsWritten",
-
 		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver", // which needs a kubelet, and so is in test/e2e/singlenode
 	},
 	"docs/stand-ins.md": {"Write one": "TestAStandIn"}, // which needs a kubelet, and so is in test/e2e/singlenode
-	"docs/trust.md":     {"Try it without any change": "TestATrialAsItIsWrittenChangesNothing"},
+	"docs/trust.md":     {"Try it without any change": "TestSetup_TrialChangesNothing"},
 	"docs/operations.md": {
 		"See where a node stands":          "TestOperationsAsTheyAreWritten",
 		"Roll back":                        "TestOperationsAsTheyAreWritten",
@@ -94,7 +91,7 @@ func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 		for _, part := range strings.Split(read(t, page), "\n## ") {
 			heading, text, _ := strings.Cut(part, "\n")
 			for _, line := range strings.Split(strings.Join(commands(text), "\n"), "\n") {
-				test, words := toured[page][heading], strings.Fields(line)
+				test, words := toured[page][heading], strings.Fields(strings.TrimPrefix(line, "sudo "))
 				switch {
 				case len(words) < 2:
 				case words[0] == "perch" && (test == "" || !strings.Contains(tests, "func "+test+"(")):
@@ -202,28 +199,6 @@ func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 	says(t, s.tour("cd fleet\n"+section(t, "docs/ci.md", "Check a change", 1)[0]), "kube-system/kube-scheduler restarts")
 	s.sh("cd fleet; sed -i 's/$(HOST_IP)/${node.ip}/' base/*.yaml; ! perch validate .")
 	says(t, s.tour("cd fleet\n"+section(t, "docs/ci.md", "Sample values", 1)[0]), "valid: 3 nodes")
-}
-
-// This test covers the steps that need no package manager or systemd. make e2e-package covers the rest.
-func TestInstallingAsItIsWritten(t *testing.T) {
-	s := fleetSite(t)
-	output := s.tour(section(t, "docs/install.md", "First start", 1)[0])
-	says(t, output, "perch.yaml: valid", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "[exit code 6]", "perch is enabled")
-}
-
-func TestATrialAsItIsWrittenChangesNothing(t *testing.T) {
-	s, blocks := fleetSite(t), section(t, "docs/trust.md", "Try it without any change", 3)
-	says(t, s.tour(blocks[0]), "perch is enabled")
-	agent := s.run("perch.yaml")
-	agent.says("is waiting: this node is", 1)
-	s.answers("state.sock")
-	says(t, s.tour(blocks[1]), "evaluating perch", "4 to change. Pods to restart: 0, to start: 4, to stop: 0.", "would not apply this revision", "[exit code 4]")
-	if found := s.sh("ls -A manifests"); found != "" {
-		t.Errorf("on a node that is held there is now\n%s", found)
-	}
-	s.tour(blocks[2])
-	s.sh("perch sync --wait --config perch.yaml")
-	says(t, s.sh("ls manifests"), "etcd.yaml")
 }
 
 func TestOperationsAsTheyAreWritten(t *testing.T) {

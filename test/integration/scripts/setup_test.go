@@ -1,0 +1,477 @@
+package scripts
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/gittest"
+)
+
+// setupNode is a site with a simulated kubelet and a replacement for systemctl. Like a node on which the Debian package
+// was just installed, it has an enabled unit and no repository in its agent configuration.
+type setupNode struct {
+	*site
+	url string
+}
+
+// setupConfig isolates a test from the machine's own kubelet and cluster.
+const setupConfig = `# Managed by the platform team.
+apiVersion: perch/v1alpha1
+kind: AgentConfiguration
+node: {name: cp-1}
+
+kubelet: {staticPodPath: WORK/manifests, rootDir: WORK, healthz: "HEALTHZ", kubeconfig: WORK/kubelet.conf, restart: []}
+runtime: {endpoint: "unix://WORK/cri.sock"}   # Not containerd.
+health: {soak: 1ms}
+state: {dir: WORK/state, volumes: WORK/volumes}
+`
+
+// buildSetupTools returns a directory with perch and the simulated kubelet.
+func buildSetupTools(t *testing.T) string {
+	t.Helper()
+	bin := t.TempDir()
+	if err := os.Symlink(filepath.Join(buildPerch(t), "perch"), filepath.Join(bin, "perch")); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../../demo/fakekubelet").CombinedOutput(); err != nil {
+		t.Fatalf("build the simulated kubelet: %v\n%s", err, out)
+	}
+	return bin
+}
+
+func newSetupNode(t *testing.T, bin string) *setupNode {
+	t.Helper()
+	n := &setupNode{site: newSite(t, bin)}
+	n.url = n.work + "/fleet.git"
+	kubelet := exec.CommandContext(t.Context(), filepath.Join(bin, "fakekubelet"), n.work) //nolint:gosec // The test has built it.
+	if err := kubelet.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { kubelet.Wait() }) //nolint:errcheck // The end of the test kills it.
+	n.eventually("the kubelet is ready", func() bool { return n.read("healthz") != "" })
+	n.write("perch.yaml", strings.NewReplacer("WORK", n.work, "HEALTHZ", strings.TrimSpace(n.read("healthz"))).Replace(setupConfig))
+
+	n.sh("mkdir unit; touch unit/enabled")
+	n.write("unit/systemctl", read(t, "test/framework/node/systemctl.sh"))
+	n.write("unit/config", n.work+"/perch.yaml")
+	n.sh("chmod +x unit/systemctl")
+	n.bin = n.work + "/unit:" + bin
+	t.Cleanup(func() { n.sh("systemctl stop perch") })
+	return n
+}
+
+// perch runs a command, checks its exit code and its output, and returns that output.
+func (n *setupNode) perch(command string, wantCode int, want ...string) string {
+	n.t.Helper()
+	output := n.sh("code=0; perch " + command + " --config $PWD/perch.yaml 2>&1 || code=$?; echo $code > code")
+	if code := strings.TrimSpace(n.read("code")); code != fmt.Sprint(wantCode) {
+		n.t.Fatalf("perch %s exited with code %s, want %d:\n%s", command, code, wantCode, output)
+	}
+	says(n.t, output, want...)
+	return output
+}
+
+// addPod adds a Pod to the repository, and returns its manifest.
+func (n *setupNode) addPod(name, spec string) string {
+	manifest := "apiVersion: v1\nkind: Pod\nmetadata: {name: " + name + ", namespace: kube-system}\nspec:\n" + spec
+	n.write("fleet/pods/"+name+".yaml", manifest)
+	n.sh("cd fleet; sed -i 's/pod.yaml/&, " + name + ".yaml/' pods/kustomization.yaml; git add -A; git commit -q -m " + name + "; git push -q origin HEAD:main")
+	return manifest
+}
+
+func (n *setupNode) addEtcd() {
+	n.addPod("etcd", `  containers:
+  - {name: etcd, image: "registry.k8s.io/etcd:3.7.3-0", command: [etcd, --data-dir=/data], volumeMounts: [{name: data, mountPath: /data}]}
+  volumes: [{name: data, hostPath: {path: `+n.work+"/etcd}}]\n")
+}
+
+func (n *setupNode) installPod() { n.write("manifests/a.yaml", n.read("fleet/pods/pod.yaml")) }
+
+// snapshot describes every file that setup or an agent may write.
+func (n *setupNode) snapshot() string {
+	return n.sh("cat perch.yaml; find perch.yaml unit manifests state volumes -not -name '*.log' -printf '%p %i %T@\n' 2> /dev/null || true")
+}
+
+func (n *setupNode) wantUnchanged(before string) {
+	n.t.Helper()
+	if after := n.snapshot(); after != before {
+		n.t.Errorf("the node changed from\n%s\nto\n%s", before, after)
+	}
+}
+
+func (n *setupNode) wantUnit(active, enabled string) {
+	n.t.Helper()
+	says(n.t, n.sh("systemctl show perch"), "ActiveState="+active, "UnitFileState="+enabled)
+}
+
+func (n *setupNode) wantNoManifests() {
+	n.t.Helper()
+	if files := n.sh("ls -A manifests"); files != "" {
+		n.t.Errorf("the manifest directory contains %s", files)
+	}
+}
+
+func TestSetup_Scenarios(t *testing.T) {
+	bin := buildSetupTools(t)
+	for name, scenario := range map[string]func(*setupNode){
+		"adopts a node and is idempotent":               adoptsIdempotently,
+		"does not start an agent that would add a Pod":  waitsForStart,
+		"never bootstraps etcd without its flag":        forbidsBootstrap,
+		"protects a replaced node if Git is down":       protectsWithoutGit,
+		"starts nothing before the node has joined":     waitsForJoin,
+		"keeps the settings of a running agent":         keepsWorkingSettings,
+		"detects the settings of a control plane node":  detectsControlPlane,
+		"authenticates to Git":                          authenticates,
+		"rejects invalid input":                         rejectsInput,
+		"leaves the service of another configuration":   leavesOtherService,
+		"fails if the service lacks the shell's access": reportsFirstSync,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			scenario(newSetupNode(t, bin))
+		})
+	}
+}
+
+func adoptsIdempotently(n *setupNode) {
+	n.installPod()
+	original, before := n.read("perch.yaml"), n.snapshot()
+	n.perch("setup --dry-run --url "+n.url, 0, "set source.url", "enable and start perch.service", "would be started")
+	n.wantUnchanged(before)
+
+	n.perch("setup --url "+n.url, 0, "The agent is running. No Pod was restarted.")
+	n.wantUnit("active", "enabled")
+	if n.read("manifests/a.yaml") != n.read("fleet/pods/pod.yaml") {
+		n.t.Error("the manifest was rewritten")
+	}
+	if got, want := n.read("perch.yaml"), original+"source:\n  url: "+n.url+"\netcd:\n  allowBootstrap: false\n"; got != want {
+		n.t.Errorf("got configuration\n%s\nwant\n%s", got, want)
+	}
+	says(n.t, n.sh("stat -c %a perch.yaml"), "600")
+
+	before = n.snapshot()
+	n.perch("setup -o json --url "+n.url, 0, `"outcome": "Running"`, `"actions": []`)
+	n.perch("setup", 0, "No changes.")
+	n.wantUnchanged(before)
+}
+
+func waitsForStart(n *setupNode) {
+	n.perch("setup --url "+n.url, 6, "Pod kube-system/a starts", "disable perch.service", "--start")
+	n.wantUnit("inactive", "disabled")
+	n.perch("setup --no-start", 0, "not started")
+	n.wantUnit("inactive", "disabled")
+	n.wantNoManifests()
+	n.perch("setup --start", 0, "applies the repository")
+	n.runs("1")
+}
+
+func forbidsBootstrap(n *setupNode) {
+	n.addEtcd()
+	// The configuration is a copy of the first node's, and the fleet file still has that node's override.
+	n.write("perch.yaml", n.read("perch.yaml")+"etcd: {mode: none, allowBootstrap: true}\n")
+	n.write("fleet/perch.yaml", n.read("fleet/perch.yaml")+"overrides: [{guard: EtcdQuorum, of: a new cluster of kube-system/etcd}]\n")
+	n.push("main", "2")
+	for _, flags := range []string{"--no-start", "", "--start", "--start --coordination none"} {
+		n.perch("setup --url "+n.url+" "+flags, 4, "could create a new etcd cluster", "--bootstrap-etcd")
+		n.wantUnit("inactive", "disabled")
+	}
+	n.perch("once --alone --repair-drift", 4, "etcd.allowBootstrap is false")
+	n.sh("systemctl start perch")
+	n.answers("state/perch.sock")
+	n.perch("sync --wait", 4, "etcd.allowBootstrap is false")
+	n.wantNoManifests()
+
+	n.perch("setup --bootstrap-etcd", 6, "keeps running with its previous settings")
+	n.wantNoManifests()
+	n.perch("setup --bootstrap-etcd --start", 0, "restart perch.service")
+	n.eventually("etcd is installed", func() bool { return n.read("manifests/etcd.yaml") != "" })
+}
+
+func protectsWithoutGit(n *setupNode) {
+	n.addEtcd()
+	n.write("perch.yaml", n.read("perch.yaml")+"source: {url: "+n.url+"}\n")
+	n.sh("mv fleet.git down.git")
+	n.perch("setup --start", 1, "FAIL  git", "set etcd.allowBootstrap to false")
+	n.sh("mv down.git fleet.git")
+	n.perch("once", 4, "etcd.allowBootstrap is false")
+	n.wantNoManifests()
+}
+
+func waitsForJoin(n *setupNode) {
+	n.addEtcd()
+	joined := strings.Split(n.read("perch.yaml"), "\n")[5]
+	const unjoined = `kubelet: {config: /nonexistent/config.yaml, flags: [], healthz: "http://127.0.0.1:0/healthz", kubeconfig: /nonexistent/kubelet.conf}`
+	n.write("perch.yaml", strings.Replace(n.read("perch.yaml"), joined, unjoined, 1))
+	n.perch("setup --start --url "+n.url, 4, "FAIL  kubelet", "kubeadm join")
+	n.perch("setup --start --bootstrap-etcd --dry-run", 1, "The kubelet is not set up")
+	n.wantUnit("inactive", "disabled")
+
+	n.write("perch.yaml", strings.Replace(n.read("perch.yaml"), unjoined, joined, 1))
+	n.perch("once", 4, "etcd.allowBootstrap is false")
+	n.wantNoManifests()
+}
+
+func keepsWorkingSettings(n *setupNode) {
+	n.installPod()
+	n.sh("git -C fleet.git tag v1 main; git -C fleet.git branch same main")
+	n.perch("setup --tag v1 --url "+n.url, 0)
+	n.push("next", "2")
+	before := n.snapshot()
+	n.perch("setup --start --url /nonexistent.git", 1, "FAIL  git", "No changes.")
+	n.perch("setup --ref nonexistent", 1, "Fix: push the branch")
+	n.perch("setup --ref next", 6, "Pod kube-system/a restarts", "No changes.")
+	n.wantUnchanged(before)
+
+	n.perch("setup --ref same", 0, `set source.tag to ""`, "restart perch.service", "No Pod was restarted.")
+	says(n.t, n.read("perch.yaml"), "# Before perch setup: tag: v1\n")
+}
+
+func detectsControlPlane(n *setupNode) {
+	n.sh("mkdir pki; touch pki/client.crt pki/client.key; rm pods-api/pods-api.sock")
+	n.write("age.txt", read(n.t, "internal/sops/testdata/keys/age.txt"))
+	n.write("manifests/kube-apiserver.yaml", n.addPod("kube-apiserver", `  containers:
+  - name: kube-apiserver
+    image: registry.k8s.io/kube-apiserver:v1.36.3
+    command: [kube-apiserver, --kubelet-client-certificate=/pki/client.crt, --kubelet-client-key=/pki/client.key]
+    volumeMounts: [{name: pki, mountPath: /pki}]
+  volumes: [{name: pki, hostPath: {path: `+n.work+"/pki}}]\n"))
+	// Without health checks, nothing connects to the default ports of the kubelet and the API server.
+	n.sh("sed -i 's/soak: 1ms/mode: none/' perch.yaml")
+	n.perch("setup --no-start --coordination none --label zone=a --var rack=007 --url "+n.url, 0, "Fix: add --shutdown-watch-termination-grace-period=2s")
+	says(n.t, n.read("perch.yaml"), `node: {name: cp-1, labels: {zone: a, node-role.kubernetes.io/control-plane: ""}, vars: {rack: "007"}}`,
+		"api: {clientCertificate: "+n.work+"/pki/client.crt, clientKey: "+n.work+"/pki/client.key}", "identities: ["+n.work+"/age.txt]")
+}
+
+func authenticates(n *setupNode) {
+	repository := &gittest.Repo{T: n.t, Dir: n.work + "/fleet"}
+	n.sh("git -C fleet branch -M main")
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != "s3cret" {
+			http.Error(w, "unauthorized", http.StatusUnauthorized)
+			return
+		}
+		repository.Backend(2).ServeHTTP(w, r)
+	}))
+	defer server.Close()
+	n.write("ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	n.write("token", "s3cret\n")
+	command := "setup --no-start --ca-file ca.crt --url " + server.URL + "/fleet/.git"
+	n.perch(command, 1, "FAIL  git")
+	n.perch(command+" --token-file token", 0, "PASS  git", "set source.auth.tokenFile to "+n.work+"/token")
+	n.perch("setup --no-start --username ada --password-file token", 0, "PASS  git", `set source.auth.tokenFile to ""`)
+}
+
+func rejectsInput(n *setupNode) {
+	before := n.snapshot()
+	for flags, want := range map[string]string{
+		"":                                     "--url is required",
+		"--url ''":                             "--url: must not be empty",
+		"--url https://ada:s3cret@localhost/a": "--url (source.url)",
+		"--url /a --ref a --tag b":             "--ref and --tag cannot be combined",
+		"--url /a --ref 'a b'":                 "--ref (source.ref)",
+		"--url /a --token-file s3cret":         "--token-file: must be the path of an existing file",
+		"--url /a --label zone":                "--label: must be key=value",
+		"--url /a --label 'zone=a b'":          "--label: ",
+		"--url /a --coordination off":          "--coordination (kubernetes.coordination)",
+		"--url /a --kubeconfig missing":        "--kubeconfig: missing does not exist",
+	} {
+		if output := n.perch("setup "+flags, 2, want, "nothing was changed"); strings.Contains(output, "s3cret") {
+			n.t.Errorf("the output contains a secret:\n%s", output)
+		}
+	}
+	n.perch("setup --url /a --start --no-start", 2)
+	n.wantUnchanged(before)
+	n.write("perch.yaml", n.read("perch.yaml")+"drift: never\n")
+	n.perch("setup --url /a", 2, "perch.yaml line 10: drift")
+}
+
+func leavesOtherService(n *setupNode) {
+	n.write("unit/config", n.work+"/other.yaml")
+	n.perch("setup --url "+n.url, 6)
+	n.perch("setup --start", 0, "perch run --config "+n.work+"/perch.yaml")
+	n.wantUnit("inactive", "enabled")
+}
+
+func reportsFirstSync(n *setupNode) {
+	server := gittest.StartSSHD(n.t, 2)
+	keys := server.WriteClientFiles(n.t)
+	n.installPod()
+	// Only this shell has the SSH agent.
+	says(n.t, n.sh(fmt.Sprintf(`ssh-agent bash -c 'ssh-add -q %[1]s/key; perch setup --config $PWD/perch.yaml --url %[2]s --known-hosts-file %[1]s/known_hosts || echo "exit code $?"'`,
+		keys, server.URL(n.url))), "PASS  git", "does not inherit this shell's environment", "exit code 1")
+	n.perch("setup --ssh-key-file "+keys+"/key", 0, "No Pod was restarted.")
+}
+
+// checkResults runs perch check, and returns the status and the message of each check.
+func (n *setupNode) checkResults(wantCode int) map[string]string {
+	n.t.Helper()
+	var report struct {
+		Passed bool
+		Checks []struct{ Name, Status, Message, Fix string }
+	}
+	if err := json.Unmarshal([]byte(n.perch("check -o json", wantCode)), &report); err != nil || report.Passed != (wantCode == 0) {
+		n.t.Fatalf("got report %+v and error %v", report, err)
+	}
+	results := map[string]string{}
+	for _, check := range report.Checks {
+		results[check.Name] = check.Status + ": " + check.Message
+		if needsFix := check.Status == "fail" || check.Status == "warn"; needsFix != (check.Fix != "") {
+			n.t.Errorf("check %s has status %s and fix %q", check.Name, check.Status, check.Fix)
+		}
+	}
+	return results
+}
+
+func TestCheck_Scenarios(t *testing.T) {
+	bin := buildSetupTools(t)
+	newNode := func(t *testing.T) *setupNode {
+		n := newSetupNode(t, bin)
+		n.installPod()
+		n.perch("setup --no-start --url "+n.url, 0)
+		return n
+	}
+
+	t.Run("suggests setup on a new node", func(t *testing.T) {
+		newSetupNode(t, bin).perch("check", 2, "Fix: run `perch setup --url URL`")
+	})
+
+	t.Run("changes nothing, with or without an agent", func(t *testing.T) {
+		n := newNode(t)
+		before := n.snapshot()
+		results := n.checkResults(0)
+		n.wantUnchanged(before)
+		says(t, results["agent"], "warn: the agent is not running")
+		for _, name := range []string{"configuration", "git", "manifests", "kubelet", "runtime", "next-sync"} {
+			says(t, results[name], "pass: ")
+		}
+		for name := range results {
+			says(t, read(t, "docs/install.md"), "| `"+name+"` |")
+		}
+
+		n.perch("setup", 0)
+		before = n.snapshot()
+		says(t, n.checkResults(0)["agent"], "pass: running")
+		n.wantUnchanged(before)
+	})
+
+	t.Run("reports independent failures together", func(t *testing.T) {
+		n := newNode(t)
+		n.sh("rm cri.sock; mv fleet.git down.git")
+		results := n.checkResults(1)
+		says(t, results["git"], "fail: ")
+		says(t, results["runtime"], "fail: ")
+		says(t, results["manifests"], "skip: ")
+	})
+
+	t.Run("reports an unsigned commit", func(t *testing.T) {
+		n := newNode(t)
+		n.sh(`ssh-keygen -q -t ed25519 -N '' -f signer; echo "ada@example.com $(cat signer.pub)" > signers
+git -C fleet -c gpg.format=ssh -c user.signingKey=$PWD/signer commit -q -S --allow-empty -m signed; git -C fleet push -q origin HEAD:main`)
+		n.perch("setup --no-start --allowed-signers signers", 0, "signed by ada@example.com")
+		n.push("main", "2")
+		results := n.checkResults(1)
+		says(t, results["git"], "pass: ")
+		says(t, results["signature"], "fail: ")
+	})
+
+	t.Run("reports a Secret that the node cannot decrypt", func(t *testing.T) {
+		n := newNode(t)
+		n.write("fleet/pods/password", read(t, "test/integration/scripts/testdata/secrets/password"))
+		n.sh("echo 'secretGenerator: [{name: s, namespace: kube-system, files: [password]}]' >> fleet/pods/kustomization.yaml")
+		n.addPod("b", "  containers: [{name: b, image: \"example.com/b:1\", volumeMounts: [{name: s, mountPath: /s}]}]\n  volumes: [{name: s, secret: {secretName: s}}]\n")
+		says(t, n.checkResults(1)["keys"], "fail: cannot decrypt a Secret of Pod kube-system/b")
+		n.write("key", read(t, "internal/sops/testdata/keys/age.txt"))
+		n.perch("setup --no-start --identity-file key", 0, "can decrypt the Secrets of kube-system/b")
+	})
+
+	t.Run("reports whether the kubelet rotates the agent's credential", func(t *testing.T) {
+		n := newNode(t)
+		server := httptest.NewTLSServer(http.NotFoundHandler())
+		defer server.Close()
+		n.write("kubelet-client-current.pem", newCertificate(t, "system:node:cp-1", time.Now().AddDate(1, 0, 0)))
+		n.write("kubelet.conf", fmt.Sprintf(`current-context: a
+contexts: [{name: a, context: {cluster: a, user: a}}]
+clusters: [{name: a, cluster: {server: %q, certificate-authority: %[2]q}}]
+users: [{name: a, user: {client-certificate: %[2]q, client-key: %[2]q}}]
+`, server.URL, n.work+"/kubelet-client-current.pem"))
+		n.write("flags.env", "KUBELET_KUBEADM_ARGS=--cert-dir="+n.work+"\n")
+		n.write("perch.yaml", strings.Replace(n.read("perch.yaml"), "restart: []", "flags: ["+n.work+"/flags.env]", 1)+"kubernetes: {identity: kubelet}\n")
+		results := n.checkResults(1)
+		says(t, results["coordination"], "fail: ")
+		says(t, results["credential"], "warn: ", "is not rotated")
+		n.write("flags.env", `KUBELET_KUBEADM_ARGS="--rotate-certificates=true --cert-dir=`+n.work+"\"\n")
+		says(t, n.checkResults(1)["credential"], "pass: the kubelet rotates")
+	})
+
+	t.Run("reports an expired certificate", func(t *testing.T) {
+		n := newNode(t)
+		n.write("tls.crt", newCertificate(t, "b", time.Date(2021, 1, 1, 0, 0, 0, 0, time.UTC)))
+		n.write("manifests/b.yaml", n.addPod("b", "  containers: [{name: b, image: \"example.com/b:1\", volumeMounts: [{name: c, mountPath: /tls.crt}]}]\n"+
+			"  volumes: [{name: c, hostPath: {path: "+n.work+"/tls.crt}}]\n"))
+		says(t, n.checkResults(1)["certificates"], "fail: "+n.work+"/tls.crt (used by kube-system/b) expired on 2021-01-01")
+		n.perch("setup", 1, "Fix the failed checks")
+		n.wantUnit("inactive", "disabled")
+	})
+}
+
+// newCertificate returns a self-signed certificate and its key in PEM format.
+func newCertificate(t *testing.T, name string, notAfter time.Time) string {
+	t.Helper()
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: notAfter.AddDate(-1, 0, -1), NotAfter: notAfter}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := x509.MarshalPKCS8PrivateKey(private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})) + string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+}
+
+func TestSetup_RunsAsInstallDocumentsIt(t *testing.T) {
+	n := newSetupNode(t, buildSetupTools(t))
+	n.installPod()
+	const prelude = `perch() { command perch "$@" --config "$PWD/perch.yaml"; }; sudo() { "$@"; }` + "\n"
+	blocks := section(t, "docs/install.md", "First start", 1)[0] + section(t, "docs/install.md", "Check a node", 1)[0]
+	says(t, n.sh(prelude+strings.ReplaceAll(blocks, "https://git.example.com/fleet.git", n.url)), "would be started", "No Pod was restarted.", "0 failed")
+}
+
+func TestSetup_TrialChangesNothing(t *testing.T) {
+	n := newSetupNode(t, buildSetupTools(t))
+	blocks := section(t, "docs/trust.md", "Try it without any change", 4)
+	run := func(block string) string {
+		const prelude = `perch() { command perch "$@" --config "$PWD/perch.yaml" || echo "[exit code $?]"; }` + "\n"
+		return n.sh(prelude + strings.NewReplacer("https://git.example.com/fleet.git", n.url, "/etc/perch/", n.work+"/").Replace(block))
+	}
+	before := n.snapshot()
+	says(t, run(blocks[0]), "Pod kube-system/a starts", "[exit code 6]")
+	n.wantUnchanged(before)
+
+	run(blocks[1])
+	n.answers("state/perch.sock")
+	n.perch("sync --wait", 4, "evaluating perch")
+	says(t, run(blocks[2]), "evaluating perch", "to start: 1", "would not apply this revision", "[exit code 4]")
+	n.wantNoManifests()
+
+	run(blocks[3])
+	n.perch("sync --wait", 0)
+	n.runs("1")
+}
