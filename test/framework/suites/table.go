@@ -140,6 +140,12 @@ func serverShards() []Shard {
 			smoke: variant{nodes: 2, tests: subtests("TestADebianPackage", "it_is_installed,_and_does_nothing_until_there_is_something_to_follow")},
 			quick: &variant{nodes: 3},
 		},
+		Shard{
+			Name: "package-setup", tag: "package", packages: []string{"e2e/packages"},
+			tests: []string{"TestSetup_ManagesTheSystemdUnit"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2, tests: subtests("TestSetup_ManagesTheSystemdUnit", "the_package_suggests_perch_setup")},
+		},
 	)
 }
 
@@ -161,6 +167,7 @@ func fleetShards() []Shard {
 		shard("fleet-reboots", holder+"/rebooted/changes", holder+"/rebooted", holder+"/deleted"),
 		shard("fleet-restore", disaster+"/a_disk_has_died", disaster),
 		shard("fleet-quorum", disaster+"/a_node_is_removed_for_good", disaster+"/quorum_is_lost", disaster+"/a_node_is_removed_for_good"),
+		shard("fleet-adoption", "TestREADME_AdoptsThreeNodes/adopts_without_a_restart", "TestREADME_AdoptsThreeNodes"),
 		shard("fleet-bootstrap", "TestACrashLeavesNothing",
 			"TestAgentsBringTheNodesUp", "TestByHand", "TestACrashLeavesNothing", "TestADoomedCluster"),
 		shard("fleet-identity", identity+"/the_kubelet_rotates_its_certificate_under_the_running_agent", identity),
