@@ -12,6 +12,9 @@ const versionOutput = "Kubernetes v1.37.2"
 // simulateScheduler returns how a kube-scheduler with the given command exits, or nil if it keeps running. Like the real
 // one, it parses all flags, then handles --version, and only then reads files (cmd/kube-scheduler/app/server.go).
 func simulateScheduler(command []string) *corev1.ContainerStateTerminated {
+	if len(command) == 0 {
+		return nil
+	}
 	printsVersion := false
 	configFile := ""
 	for _, argument := range command[1:] {
