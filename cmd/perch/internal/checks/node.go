@@ -107,7 +107,7 @@ func (n *Node) simulateSync(ctx context.Context) error {
 	assembled, err := assembly.Assemble(c, assembly.Options{Version: n.options.Version, Log: log, ReadOnly: true, OnFetchProgress: n.options.OnFetchProgress})
 	if err != nil {
 		n.stateErr = err
-		return nil
+		return nil //nolint:nilerr // The checks report the error.
 	}
 	n.hasOpenChange = assembled.Agent.Store.State().InProgress != nil
 

@@ -40,7 +40,7 @@ func (r *runner) startAgent(ctx context.Context) error {
 		return nil
 	case r.unitErr != nil:
 		r.finish(Failed, fmt.Sprintf("The agent is not started: %v. Install the perch package, or start `perch run` with your own service manager.", r.unitErr))
-		return nil
+		return nil //nolint:nilerr // The report contains the error.
 	}
 
 	if isService && hasNewSettings {

@@ -146,7 +146,7 @@ func (r *runner) findObstacle() (obstacle Outcome, advice string) {
 // still forbids an etcd bootstrap, so that a failed setup of a replaced node is as safe as a successful one.
 func (r *runner) protectExistingConfig(ctx context.Context) error {
 	if r.BootstrapEtcd || config.CheckSourceSet(r.ConfigPath) != nil {
-		return nil
+		return nil //nolint:nilerr // Without a repository, no agent runs.
 	}
 	d, err := r.file.parse()
 	if err != nil {
