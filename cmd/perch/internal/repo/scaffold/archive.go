@@ -40,7 +40,7 @@ func ExtractArchive(archive io.Reader, dir string) ([]SkippedFile, error) {
 		file, _, isNested := strings.Cut(strings.TrimPrefix(name, prefix), "/")
 		switch {
 		case isNested && file == "manifests":
-			return nil, errors.New("the archive contains more than the manifest directory; create it with: tar -C /etc/kubernetes/manifests -cf - .")
+			return nil, errors.New("the archive contains more than the manifest directory; create it with `tar -C /etc/kubernetes/manifests -cf - .` on the node")
 		case !filepath.IsLocal(file):
 			return nil, fmt.Errorf("the archive has the invalid file name %q", name)
 		case isNested:

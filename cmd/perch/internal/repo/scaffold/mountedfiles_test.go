@@ -35,7 +35,7 @@ spec:
 func TestFilesThatPodsMountBecomeConfigMaps(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"haproxy.cfg": "global\n", "errors/503.http": "HTTP/1.0 503\n", "errors/504.http": "HTTP/1.0 504\n", "errors/505.http": "", "peers.conf": "stats auth admin:hunter2\n", "haproxy.log": "started\n",
+		"haproxy.cfg": "global\n", "errors/503.http": "HTTP/1.0 503\n", "errors/504.http": "HTTP/1.0 504 ${node.name} $${a}\n", "errors/505.http": "", "peers.conf": "stats auth admin:hunter2\n", "haproxy.log": "started\n",
 		"manifests/haproxy.yaml": strings.ReplaceAll(balancer, "DIR", dir),
 	} {
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755); err != nil {
@@ -73,7 +73,7 @@ func TestFilesThatPodsMountBecomeConfigMaps(t *testing.T) {
 	}
 	put(t, folder, baseFile, files[baseFile]+filesComponentEntry+"\n")
 	pod := rendered(t, folder, "cp-1").Of("haproxy.yaml")
-	if found := contents(*pod); !slices.Equal(found, []string{"haproxy.cfg=global\n", "503.http=HTTP/1.0 503\n", "504.http=HTTP/1.0 504\n", "505.http="}) {
+	if found := contents(*pod); !slices.Equal(found, []string{"haproxy.cfg=global\n", "503.http=HTTP/1.0 503\n", "504.http=HTTP/1.0 504 ${node.name} $${a}\n", "505.http="}) {
 		t.Errorf("the Pod mounts %q", found)
 	}
 	if mount := pod.Pod.Spec.Containers[0].VolumeMounts[0]; mount.SubPath != "haproxy.cfg" || mount.MountPath != "/usr/local/etc/haproxy/haproxy.cfg" {

@@ -87,8 +87,9 @@ type Repository struct {
 // generates a new repository. The Pods of other nodes do not change. Import returns one result per node; each has the
 // changes for all nodes, so only one of them must be written.
 func Import(ctx context.Context, existing fs.FS, nodes []Node) ([]Repository, error) {
-	var results []Repository
-	for _, node := range nodes {
+	results := make([]Repository, len(nodes))
+	var last Repository
+	for i, node := range nodes {
 		r, err := importNode(ctx, existing, node)
 		if err != nil && len(nodes) > 1 {
 			err = fmt.Errorf("node %s: %w", node.Name, err)
@@ -96,17 +97,18 @@ func Import(ctx context.Context, existing fs.FS, nodes []Node) ([]Repository, er
 		if err != nil {
 			return nil, err
 		}
-		if len(results) > 0 {
-			r.stackOn(results[len(results)-1])
+		if i > 0 {
+			r.stackOn(last)
 		}
-		results = append(results, r)
+		results[i] = r
+		last = r
 		existing = r.tree
 	}
-	for i := range results {
-		last := results[len(results)-1]
-		results[i].tree = last.tree
-		results[i].newPaths = last.newPaths
-		if err := results[i].describe(nodes[i].Manifests); err != nil {
+	for i, node := range nodes {
+		result := &results[i]
+		result.tree = last.tree
+		result.newPaths = last.newPaths
+		if err := result.describe(node.Manifests); err != nil {
 			return nil, err
 		}
 	}
