@@ -35,7 +35,7 @@ func (u *upgraded) sops(args ...string) {
 	u.Helper()
 	program, err := built.Sops()
 	u.must(err)
-	command := exec.CommandContext(u.Context(), program, args...) //nolint:gosec // The test builds the program.
+	command := exec.CommandContext(u.Context(), program, args...)
 	command.Dir = u.git.Dir
 	command.Env = []string{"HOME=" + u.n.Dir, "SOPS_AGE_KEY_FILE=" + u.keyFile()}
 	if output, err := command.CombinedOutput(); err != nil {

@@ -91,7 +91,7 @@ func (u *upgraded) startBlankNode() *upgraded {
 	u.must(err)
 	go blank.follow(joiningName, filepath.Join(installDir, "perch.log"))
 	u.must(os.Mkdir(blank.stubDir(), 0o700))
-	u.must(os.WriteFile(filepath.Join(blank.stubDir(), "systemctl"), []byte(systemctlStub), 0o700)) //nolint:gosec // It is a program.
+	u.must(os.WriteFile(filepath.Join(blank.stubDir(), "systemctl"), []byte(systemctlStub), 0o700))
 	return blank
 }
 

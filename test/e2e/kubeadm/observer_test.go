@@ -98,7 +98,7 @@ func (u *upgraded) observe(n *node.Node) *observer {
 	u.Cleanup(func() {
 		o.loops.Wait()
 		for _, log := range o.logs {
-			log.Close() //nolint:errcheck,gosec // The file is only read.
+			log.Close() //nolint:errcheck // The file is only read.
 		}
 	})
 	return o
@@ -113,7 +113,7 @@ func (o *observer) inspectProcesses() {
 		}
 		dir := filepath.Dir(name)
 		namespace, _ := os.Readlink(filepath.Join(dir, "ns", "net")) //nolint:errcheck // The process has exited.
-		command, _ := os.ReadFile(filepath.Join(dir, "cmdline"))     //nolint:errcheck,gosec // The process has exited.
+		command, _ := os.ReadFile(filepath.Join(dir, "cmdline"))     //nolint:errcheck // The process has exited.
 		if namespace == o.namespace && len(command) > 0 {
 			o.processes[filepath.Base(dir)] = strings.Split(string(command), "\x00")
 		}
