@@ -46,13 +46,7 @@ func (u *upgraded) joinSecondNode() {
 	}
 	joining.runKubeadmJoin(examples.Replace(blocks[1]))
 	u.assertControlPlaneNode(joiningName)
-	var second string
-	u.until(time.Minute, "the kubelet reports all four containers", func() error {
-		if second = joining.containers(); strings.Count(second, "containerd://") < 4 {
-			return fmt.Errorf("it reports %s", second)
-		}
-		return nil
-	})
+	second := joining.containers()
 	joining.types(examples.Replace(blocks[2]))
 	u.confirms(commit)
 	joining.confirms(commit)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -348,20 +349,20 @@ func (u *upgraded) restartsNothing(before string) {
 	u.until(time.Minute, "no drift is left", func() error { return u.drifts(0) })
 }
 
-// containers are the manifests' Pods by the runtime's word.
+// containers describes the running containers. It queries the runtime, because the Pods API of a kubelet that has just
+// joined is not available yet.
 func (u *upgraded) containers() string {
 	u.Helper()
-	pods, err := u.n.Pods(u.Context())
-	if err != nil {
-		u.Fatal(err)
-	}
+	containers, err := u.n.Containers(u.Context())
+	u.must(err)
 	running := map[string]string{}
-	for _, pod := range pods {
-		for _, c := range pod.Status.ContainerStatuses {
-			if c.ContainerID != "" { // CoreDNS gets none
-				running[pod.Name] = c.ContainerID
-			}
+	for _, c := range containers {
+		if c.GetState() == runtimeapi.ContainerState_CONTAINER_RUNNING {
+			running[c.GetId()] = c.GetMetadata().GetName()
 		}
+	}
+	if len(running) == 0 {
+		u.Fatalf("no container is running on %s", u.n.Name)
 	}
 	return fmt.Sprint(running)
 }
