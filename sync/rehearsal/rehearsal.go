@@ -57,6 +57,8 @@ type Result struct {
 	Message string `json:"message"`
 	// Output is the program's error message if it may contain secrets. Only root on this node may see it.
 	Output string `json:"output,omitempty"`
+	// HasBadArguments is true if a component rejected its arguments, which nothing on the node can have caused.
+	HasBadArguments bool `json:"-"`
 }
 
 // Results holds one result for each Pod that has a verdict.

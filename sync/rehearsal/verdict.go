@@ -72,6 +72,7 @@ func (t *trial) judgeExit(s step, exit kubelet.Exit) Result {
 		result.Message += ", possibly only because it ran in a rehearsal"
 	case s.kind == stepArguments:
 		result.Message = s.program + " rejected its arguments"
+		result.HasBadArguments = true
 	}
 	// With --version, a program reads no files. Otherwise it may quote them: the API server prints a malformed encryption
 	// configuration with its keys.

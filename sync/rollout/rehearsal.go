@@ -46,7 +46,7 @@ func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
 func (r *Rollout) runRehearsal(ctx context.Context, change rehearsal.Change) (rehearsal.Results, error) {
 	results, err := r.Rehearser.Run(ctx, change)
 	failure := results.Failure()
-	if err != nil || failure == nil {
+	if err != nil || failure == nil || failure.HasBadArguments {
 		return results, err
 	}
 	isFailedPod := func(m render.Manifest) bool { return m.String() == failure.Pod }

@@ -179,6 +179,30 @@ func TestRollout_WarnsAboutAnInconclusiveRehearsal(t *testing.T) {
 	}
 }
 
+func TestRollout_BlamesOnlyBadArgumentsIfTheCurrentPodIsUnhealthy(t *testing.T) {
+	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
+		withScheduler := func(next state.Revision, behavior string) state.Revision {
+			text := pod("kube-scheduler", "kube-scheduler:"+next.Commit) + "    command: [kube-scheduler]\n" +
+				fmt.Sprintf("    env: [{name: %s, value: %q}]\n", fakes.BehaviorVariable, behavior)
+			manifest, err := render.Parse("kube-scheduler.yaml", []byte(text))
+			if err != nil {
+				t.Fatal(err)
+			}
+			next.Manifests = append(render.Manifests{manifest}, next.Manifests...)
+			next.Digest = next.Manifests.Digest()
+			return next
+		}
+		m.mustApply(withScheduler(checkedWeb(t, "c2", ""), ""), lifecycle.Confirmed)
+		m.unhealthyImages("web:c2", "kube-scheduler:c2")
+
+		results, err := m.Rehearse(t.Context(), withScheduler(checkedWeb(t, "c3", fakes.BehaviorBadFile), ""))
+		if err != nil || len(results) != 2 || results[0].Verdict != rehearsal.Inconclusive || results[1].Verdict != rehearsal.Passed {
+			t.Errorf("Rehearse() = %+v, %v; want an inconclusive check command and a passed scheduler", results, err)
+		}
+		m.mustApply(withScheduler(checkedWeb(t, "c4", fakes.BehaviorBadFile), fakes.BehaviorBadFlag), lifecycle.Refused)
+	})
+}
+
 func TestRollout_RehearsesOnDemandWithoutRecording(t *testing.T) {
 	for behavior, want := range map[string]rehearsal.Verdict{"": rehearsal.Passed, fakes.BehaviorBadFlag: rehearsal.Failed} {
 		t.Run(string(want), func(t *testing.T) {
