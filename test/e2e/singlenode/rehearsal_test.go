@@ -99,8 +99,7 @@ func (s *stage) testMistakes(r *rig) {
 		if !strings.Contains(status, mistake.message) {
 			r.Errorf("%s: perch status lacks %q:\n%s", mistake.name, mistake.message, status)
 		}
-		inJSON, _ := json.Marshal(mistake.message)
-		isSent := strings.Contains(s.sentNotifications(), strings.Trim(string(inJSON), `"`))
+		isSent := strings.Contains(s.sentNotifications(), strings.ReplaceAll(mistake.message, `"`, `\"`))
 		if isPrinted := strings.Contains(out, mistake.message); isSent == mistake.isPrivate || isPrinted == mistake.isPrivate {
 			r.Errorf("%s: message in notification: %t, in result of sync: %t; want %t", mistake.name, isSent, isPrinted, !mistake.isPrivate)
 		}
