@@ -19,7 +19,8 @@ import (
 // ends when Git specifies the same or a newer version, or after `perch sync --repair-drift`.
 
 // ManualUpgradeAdvice explains how an operator can resolve a manual upgrade.
-const ManualUpgradeAdvice = "to keep it, import the node's manifests with `perch init --into CLONE`, then commit and push; to undo it, run `perch sync --repair-drift`"
+const ManualUpgradeAdvice = "to keep it, push the same version, which also restores your flags and volumes, or import the node's manifests " +
+	"as they are with `perch init --into CLONE`; to undo it, run `perch sync --repair-drift`"
 
 // manualUpgrade describes a control-plane component that runs a version that perch has not installed.
 type manualUpgrade struct {
