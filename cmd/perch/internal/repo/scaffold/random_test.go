@@ -14,15 +14,15 @@ import (
 
 // Whatever the Pods of a further node are, its overlay renders exactly those.
 func TestAnyOtherNodeCanBeAdded(t *testing.T) {
-	t.Run("with node variables", func(t *testing.T) { testAddingRandomNodes(t, grow) })
-	t.Run("in the legacy layout", func(t *testing.T) { testAddingRandomNodes(t, growLegacy) })
+	// An import that edits the base renders all nodes. Seven rounds reach the limit on the number of variables.
+	t.Run("with node variables", func(t *testing.T) { testAddingRandomNodes(t, 7, grow) })
+	t.Run("in the legacy layout", func(t *testing.T) { testAddingRandomNodes(t, 15, growLegacy) })
 }
 
-func testAddingRandomNodes(t *testing.T, grow func(*testing.T, string, string, render.Manifests) Repository) {
+func testAddingRandomNodes(t *testing.T, rounds int, grow func(*testing.T, string, string, render.Manifests) Repository) {
 	random := rand.New(rand.NewPCG(1, 2))
 	folder := filepath.Join(t.TempDir(), "fleet")
 	grow(t, folder, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37-ipv6/cp-1", "cp-1"))
-	rounds := 15
 	if testing.Short() {
 		rounds = 5
 	}
