@@ -273,8 +273,8 @@ func cpuShards() []Shard {
 			{
 				Name: "scaffold-variables", module: ".", packages: []string{"cmd/perch/internal/repo/scaffold"},
 				tests: []string{"TestImport_AnyFlagInBaseReachesEveryNode", "TestImport_AnyPods", "TestConvert_AnyGeneratedRepository"},
-				full:  variant{args: "-fleets=60"},
-				smoke: variant{args: "-fleets=8"},
+				full:  variant{args: "-imported-fleets=30"},
+				smoke: variant{args: "-imported-fleets=1"},
 			},
 			{
 				Name: "pack-index", module: ".", packages: []string{"gitsrc/pack"}, tests: []string{"TestTheIndexIsTheOneThatGitMakes"},

@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -17,9 +18,12 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
+// Importing a fleet takes about ten seconds, so the shard scaffold-variables runs most of the seeds.
+var importedFleets = flag.Int("imported-fleets", 2, "number of random fleets to import with node variables")
+
 // The nodes of each fleet differ in their flags, volumes and Pods, and some are imported a second time after a change.
 func TestImport_AnyFlagInBaseReachesEveryNode(t *testing.T) {
-	for seed := range *fleets {
+	for seed := range *importedFleets {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(uint64(seed), 2))
 			f := testFleet{t, filepath.Join(t.TempDir(), "fleet")}

@@ -169,7 +169,7 @@ func TestImport_KeepsLayoutOfReleasedRepository(t *testing.T) {
 }
 
 func TestConvert_AnyGeneratedRepository(t *testing.T) {
-	for seed := range *fleets {
+	for seed := range *importedFleets {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			dir, inPlace := newRandomFleet(t, rand.New(rand.NewPCG(uint64(seed), 3)), growLegacy)
 			testFleet{t, dir}.convert(slices.Sorted(maps.Keys(inPlace))...)

@@ -102,7 +102,7 @@ func mangle(t *testing.T, random *rand.Rand, text string) string {
 }
 
 func TestImport_AnyPods(t *testing.T) {
-	for seed := range *fleets {
+	for seed := range *importedFleets {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			dir, inPlace := newRandomFleet(t, rand.New(rand.NewPCG(uint64(seed), 4)), grow)
 			for node, manifests := range inPlace {
