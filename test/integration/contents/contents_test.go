@@ -65,10 +65,10 @@ func pages(t *testing.T) map[string]fs.FileMode {
 	}
 	for _, folder := range folders {
 		err := fs.WalkDir(os.DirFS("../../.."), folder, func(name string, entry fs.DirEntry, err error) error {
-			all[documentation+name] = 0o644
-			if err != nil {
+			if err != nil || strings.HasSuffix(name, ".go") { // Go files only embed an example in the binary.
 				return err
 			}
+			all[documentation+name] = 0o644
 			info, err := entry.Info()
 			if entry.IsDir() {
 				all[documentation+name] = 0o755 | fs.ModeDir
