@@ -25,6 +25,8 @@ type Dir struct {
 	// ChangeCount, if not nil, returns the number of changes to the directory, so that Scan can reuse its last result.
 	// Only the simulator can provide it.
 	ChangeCount func() int64
+	// AlwaysRead makes Scan read every file, however old it is. The crash tests need the same system calls in every run.
+	AlwaysRead bool
 
 	path string
 	// cache holds the files from the last scan, so that a poll reads only those that have changed.

@@ -48,7 +48,7 @@ func (d *Dir) readManifest(name string, cached cacheEntry) (render.Manifest, err
 	// Unlike the other timestamps, ctime cannot be set arbitrarily.
 	changed := time.Unix(stat.Ctim.Unix())
 	entry := cacheEntry{stat: stat, settled: d.ChangeCount != nil || time.Since(changed) > settleDelay}
-	if cached.settled && cached.stat == entry.stat {
+	if cached.settled && cached.stat == entry.stat && !d.AlwaysRead {
 		d.cache[name] = cached
 		return cached.manifest, cached.err
 	}

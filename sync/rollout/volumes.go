@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type Volumes struct {
 	InUse func(context.Context) ([]string, error)
 	// ReportDrift keeps edited files until a new revision is applied.
 	ReportDrift bool
+	// CheckInterval replaces volumeCheckInterval if it is not zero. The crash tests need the same system calls in every run.
+	CheckInterval time.Duration
 
 	prunedAt  time.Time
 	checkedAt time.Time // checkedAt is when a blocked change last checked for missing volumes.
@@ -205,11 +208,12 @@ func (v volumeManager) restoreIfDue(changeManifests func() []render.Manifests) t
 	if !v.store.HasVolumes() {
 		return time.Time{}
 	}
-	if time.Since(v.checkedAt) >= volumeCheckInterval {
+	interval := cmp.Or(v.CheckInterval, volumeCheckInterval)
+	if time.Since(v.checkedAt) >= interval {
 		v.checkedAt = time.Now()
 		v.restoreMissing(changeManifests()...)
 	}
-	return v.checkedAt.Add(volumeCheckInterval)
+	return v.checkedAt.Add(interval)
 }
 
 // restoreMissing restores the mode of the volumes directory, and the missing volumes of the active Pods and of any

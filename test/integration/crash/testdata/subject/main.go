@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/sirupsen/logrus"
 
@@ -56,6 +57,9 @@ func sync(url, stateDir, manifests string, times int, rehearses bool) error {
 	log := logrus.New()
 	r := wire(manifestdir.New(manifests), store, log)
 	r.Volumes = rollout.Volumes{Dir: volumes.New(filepath.Join(filepath.Dir(stateDir), "volumes")), InUse: func(context.Context) ([]string, error) { return nil, nil }}
+	// Faults are injected by the number of a system call, so the calls must not depend on how long a run takes.
+	r.Dir.AlwaysRead = true
+	r.Volumes.CheckInterval = time.Hour
 	if rehearses {
 		volumesDir := filepath.Join(filepath.Dir(stateDir), "volumes-rehearsal")
 		r.Rehearser = &rehearsal.Rehearser{Dir: r.Dir, Node: node{}, Host: rehearsal.LocalHost{}, Log: log, MaxPods: 110, VolumesDir: volumesDir, Heartbeat: func() {}}
