@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/checks"
@@ -43,8 +42,7 @@ func (r *runner) enroll(ctx context.Context) error {
 	r.report.Notes = append(r.report.Notes, enrollment.Notes...)
 	for _, object := range enrollment.Objects {
 		if verb, isChange := objectVerbs[object.Action]; isChange {
-			name := strings.TrimPrefix(object.Namespace+"/"+object.Name, "/")
-			r.report.Actions = append(r.report.Actions, Action{Target: targetCluster, Change: verb + " " + object.Kind + " " + name})
+			r.report.Actions = append(r.report.Actions, Action{Target: targetCluster, Change: verb + " " + object.String()})
 		}
 	}
 	if err != nil {
