@@ -64,7 +64,7 @@ e2e-kubeadm: needs-e2e build ## Test kubeadm upgrade and join on Kubernetes 1.36
 	$(shards) 'kubeadm-*'
 
 e2e-package: needs-package ## Test the packages from install to purge on Debian with a real kubelet (requires root, debootstrap and systemd-nspawn)
-	$(shards) package-install
+	$(shards) package-install package-setup
 
 crash: ## Inject a kill, an error and a power loss at every system call that modifies the disk (Linux amd64, ptrace)
 	$(shards) -v 'crash-*'
