@@ -276,9 +276,9 @@ func (n Node) resolvePod(name string) (string, error) {
 
 func formatRevisionCount(n int) string {
 	if n == 1 {
-		return "1 rolled-back revision"
+		return "1 revision"
 	}
-	return fmt.Sprintf("%d rolled-back revisions", n)
+	return fmt.Sprintf("%d revisions", n)
 }
 
 func qualifyPodName(pod string) string {

@@ -31,8 +31,8 @@ func NewPlanCommand(o *cli.Options) *cobra.Command {
 		Use:   "plan",
 		Short: "Preview the changes that the next sync would make",
 		Long: `Fetch, render and validate the latest commit, and compare it with the manifests on
-this node. The output shows which Pods would restart and why. This command changes
-nothing and is safe to run alongside the agent.
+this node. The output shows which Pods would restart and why. Without --rehearse,
+this command changes nothing. It is safe to run alongside the agent.
 
 It also reports anything that would prevent the change from starting, such as a
 hold, a maintenance window or a guard. Blockers that depend on other nodes or on

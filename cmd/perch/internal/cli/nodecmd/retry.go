@@ -19,20 +19,21 @@ func NewRetryCommand(o *cli.Options) *cobra.Command {
 	var fleetOptions fleetcmd.RetryOptions
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "retry [DIGEST]",
-		Short: "Retry rolled-back revisions",
+		Short: "Retry revisions that were rolled back or failed a rehearsal",
 		Long: `Clear the block, backoff or image pull failure of a revision on this node, or of
 all revisions if no digest is given. A running agent syncs immediately and
 retries the desired revision. A change in progress is not interrupted.
 
-A commit that is rolled back on one node is not rolled out to any other node.
-Use --fleet to unblock it across the cluster. This applies to the most recently
-blocked commit, unless --commit selects another. The user, time and reason are
-recorded in the perch/retry annotation of the "fleet" Lease. --fleet requires a
-kubeconfig but no agent; see "perch fleet --help".
+A commit that is rolled back or fails its rehearsal on one node is not rolled
+out to any other node. Use --fleet to unblock it across the cluster. This
+applies to the most recently blocked commit, unless --commit selects another.
+The user, time and reason are recorded in the perch/retry annotation of the
+"fleet" Lease. --fleet requires a kubeconfig but no agent; see
+"perch fleet --help".
 
 Exit codes:
   0  success
-  4  no matching revision was rolled back
+  4  no matching revision was rolled back or failed a rehearsal
 
 With --wait, the exit codes of "perch sync --wait" also apply.`,
 		Example: `  # Retry after fixing the cause, and wait for the outcome
