@@ -62,7 +62,7 @@ func (n *simNode) besides(inProgress state.Transaction, other *simNode, theirs s
 			heard = inProgress.Started.Sub(r.RejectedAt) > time.Minute && w.speaks(n) && w.speaks(other)
 		}
 		isOverridden := r.Rehearsed && w.isOverridden(inProgress.To.Commit)
-		if same && heard && !isOverridden && r.RejectedAt.Before(inProgress.Started) && !w.lifts(other, r) {
+		if same && heard && !isOverridden && !other.wasLostBeforePublishing(r) && r.RejectedAt.Before(inProgress.Started) && !w.lifts(other, r) {
 			w.fault("blocked: node %s begins commit %s, which %s has blocked", n.name, inProgress.To.ShortCommit(), other.name)
 		}
 	}
@@ -176,6 +176,9 @@ func (n *simNode) serve(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodPut || before != n.name || n.world.cluster.Holder(r.URL.Path) == n.name {
 		return
 	}
+	n.mutex.Lock()
+	n.released = time.Now()
+	n.mutex.Unlock()
 	for _, other := range n.world.nodes {
 		if other.patient.Load() {
 			time.AfterFunc(time.Duration(other.chance(4).IntN(5000))*time.Millisecond+aside, other.ask)

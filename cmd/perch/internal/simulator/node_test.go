@@ -43,6 +43,7 @@ type simNode struct {
 	held      time.Time     // since when a file holds it; zero: none does
 	heldUntil time.Time     // when an operator's last hold was released; in the future while there is one
 	unlocked  time.Time     // when its rollout slot was taken away by an operator
+	released  time.Time     // when it last released a rollout slot
 	gone      bool          // its Node was deleted
 	missed    time.Time     // when its Node was last not there, or not Ready
 	refused   time.Time     // when its disk last refused a write

@@ -107,6 +107,17 @@ func (p *process) checkRehearsalStart(ctx context.Context) {
 	n.isNext(state.Transaction{From: run.from, To: run.to, Started: run.started.Truncate(time.Second)})
 }
 
+// wasLostBeforePublishing reports whether a node was lost while it still held the slot of a failed rehearsal. It publishes
+// the failure before it releases the slot, so other nodes may have no way to know of it.
+func (n *simNode) wasLostBeforePublishing(r state.Rejection) bool {
+	if !r.Rehearsed || !n.world.lost(n.name) {
+		return false
+	}
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	return n.released.Before(r.RejectedAt)
+}
+
 // hasOverriddenCommit reports whether an override may have lifted a block, after which a later commit is rehearsed again.
 func (w *world) hasOverriddenCommit() (found bool) {
 	w.overriddenCommits.Range(func(_, _ any) bool {

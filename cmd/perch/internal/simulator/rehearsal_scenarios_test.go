@@ -76,3 +76,36 @@ func TestFleet_ConvergesAfterARefusedRehearsalIsOverridden(t *testing.T) {
 		})
 	}
 }
+
+// A node publishes a failed rehearsal after it has stored it. If its machine is lost in between, the next node finds the
+// mistake with its own rehearsal.
+func TestFleet_RehearsesAgainIfTheRefusingMachineIsLost(t *testing.T) {
+	l := newLab(t)
+	synctest.Test(t, func(t *testing.T) {
+		begin := start{nodes: 3, found: true, runs: "1", groups: canaryFirst, hasRehearsalEvents: true, content: content{"etcd": "1", "kube-apiserver": "1", "web": "1"}}
+		w := newWorld(t, l, begin, true)
+		defer w.end()
+		w.arrive(w.newest)
+		good, canary := w.newest, w.nodes[1]
+		time.Sleep(time.Minute)
+		canary.inject(func(f *faults) {
+			f.awaited = []event{{what: "lose a machine", node: canary.index, turning: slices.Index(turnings, "state/notifications.json"), nth: 1}}
+		})
+		w.content = content{"etcd": "1", "kube-apiserver": "1", "web": falseAlarm}
+		w.push("a false alarm")
+		w.tell(event{})
+		time.Sleep(30 * time.Minute)
+
+		if got := strings.Count(w.told(), "runs a temporary Pod"); got != 2 || !w.lost(canary.name) {
+			t.Errorf("%d rehearsals, want one on the lost machine and one on the next node", got)
+		}
+		for _, n := range w.nodes {
+			if stored, err := n.stores(); err != nil || stored.InProgress != nil || stored.Confirmed.Commit != good {
+				t.Errorf("node %s has left commit %s: %+v, %v", n.name, good, stored.Confirmed, err)
+			}
+		}
+		if t.Failed() || w.broken() != "" {
+			t.Errorf("fault: %s\n%s", w.broken(), w.told())
+		}
+	})
+}
