@@ -265,6 +265,7 @@ func (p *process) watchLeftovers() {
 	const timeout = time.Second
 	n := p.node
 	started := time.Now()
+	n.kubelet.TakeTemporaryPods() // An earlier process has written these, and may have removed their files.
 	if p.leftovers = n.listTemporaryFiles(); len(p.leftovers) == 0 {
 		return
 	}
