@@ -24,7 +24,7 @@ type Fleet interface {
 
 // statusWithDesired returns the node's status with a desired revision that may not be recorded yet.
 func (a *Agent) statusWithDesired(desired state.Revision) status.Node {
-	current := a.Status()
+	current := a.fleetStatus()
 	current.Desired = &desired.Origin
 	current.Place = &desired.Place
 	return current
@@ -60,7 +60,7 @@ func (a *Agent) reportToFleet(ctx context.Context) {
 		return
 	}
 	a.nextFleetReport = time.Time{}
-	if retryAfter := a.Fleet.SyncStatus(ctx, a.Status()); retryAfter > 0 {
+	if retryAfter := a.Fleet.SyncStatus(ctx, a.fleetStatus()); retryAfter > 0 {
 		a.nextFleetReport = time.Now().Add(retryAfter)
 	}
 }
@@ -68,7 +68,7 @@ func (a *Agent) reportToFleet(ctx context.Context) {
 // publishRollback reports a rollback to the fleet in the background, until stop is called. A rollback takes minutes,
 // and other nodes may be about to begin the same revision.
 func (a *Agent) publishRollback(ctx context.Context) (stop func()) {
-	fleet, current := a.Fleet, a.Status()
+	fleet, current := a.Fleet, a.fleetStatus()
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -90,6 +91,8 @@ type Member struct {
 	Message string // Message explains the outcome.
 	Since   time.Time
 	History []Change
+	// Kubernetes is the version of the node's API server. It is nil if the agent has not published one.
+	Kubernetes *guard.Kubernetes
 }
 
 // listNodes returns the Nodes that match a label selector.
@@ -154,6 +157,7 @@ func parseMember(n *corev1.Node) Member {
 	m.Since, _ = time.Parse(time.RFC3339, annotations[AnnotationSince])
 	_ = json.Unmarshal([]byte(annotations[AnnotationPlace]), &m.Place)
 	_ = json.Unmarshal([]byte(annotations[AnnotationHistory]), &m.History)
+	m.Kubernetes = parseKubernetes(annotations[AnnotationKubernetes])
 	m.RolledBack = parseRollbacks(n.ObjectMeta)
 	if n.Labels[LabelBlocked] != "" {
 		m.Blocked = &rule.Block{}

@@ -30,6 +30,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	labels := map[string]string{LabelCommit: running, LabelBlocked: "", LabelRolledBack: ""}
 	maps.Copy(annotations, map[string]string{AnnotationWaitingFor: waitReason(node), AnnotationRunningSince: "", AnnotationBlocked: "", AnnotationRolledBack: "",
 		AnnotationAPIServer: c.apiServerAddress(), AnnotationHistory: toJSON(recentChanges(node.Records))})
+	annotations[AnnotationKubernetes] = encodeOptional(node.Kubernetes)
 	if desired := commitOrEmpty(node.Desired); desired != "" {
 		annotations[AnnotationDesired] = desired
 	}

@@ -78,7 +78,7 @@ func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 // see VersionWarnings.
 func Check(c Change) []Objection {
 	introduced, _ := c.checkPods()
-	return slices.Concat(checkEtcdVersionChanges(c), checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkAPIServerFlags(c))
+	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkAPIServerFlags(c))
 }
 
 // KubeletNotReadyObjection returns the objection to a change that the kubelet would not apply.

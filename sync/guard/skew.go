@@ -28,7 +28,7 @@ func checkVersionSkew(c Change) []Objection {
 			// For new components and for reverted upgrades, only the final state is checked.
 			isFinal := i == len(sequence)-1
 			existedBefore := hasComponent(before, s.client.component) && hasComponent(before, apiServer)
-			isChecked := isFinal || (existedBefore && !c.RevertsUpgrade)
+			isChecked := isFinal || (existedBefore && !c.RevertsUpgrade && !c.restoresEmulation())
 			if isChecked && s.isWorseThan(existing) {
 				objections = appendUnique(objections, s.toObjection(skipsMinor))
 			}
@@ -51,10 +51,9 @@ func checkAPIServerVersion(steps []transition) []Objection {
 		reason := "the API server must change by at most one minor version at a time, because it may be unable to read data " +
 			"stored by a more distant version"
 		if m.from.version.Major() == m.to.version.Major() {
-			reason += fmt.Sprintf("; move to %s first, in a separate commit", formatMinor(m.from.version, min(max(delta, -1), 1)))
+			reason += fmt.Sprintf("; move to %s first, in a separate commit", formatMinor(m.from.effectiveVersion(), min(max(delta, -1), 1)))
 		}
-		// The Of text is a released identifier. Do not change it.
-		objections = append(objections, Objection{Guard: nodeselect.VersionSkew, Of: m.String(), Reason: reason})
+		objections = append(objections, m.newVersionObjection(reason))
 	}
 	return objections
 }
@@ -87,7 +86,7 @@ func findSkews(state []instance) []skew {
 			if !isClient || client.version == nil {
 				continue
 			}
-			if delta := minorDelta(client.version, server.version); delta > 0 || delta < -lag {
+			if delta := minorDelta(client.effectiveVersion(), server.effectiveVersion()); delta > 0 || delta < -lag {
 				found = append(found, skew{client, server, delta})
 			}
 		}
@@ -107,11 +106,15 @@ func (s skew) isWorseThan(others []skew) bool {
 
 func (s skew) toObjection(skipsMinor bool) Objection {
 	// The Of text is a released identifier. Do not change it.
-	return Objection{
+	objection := Objection{
 		Guard:  nodeselect.VersionSkew,
-		Of:     s.client.String() + " with " + s.server.String(),
+		Of:     s.client.String() + s.client.emulationSuffix() + " with " + s.server.String() + s.server.emulationSuffix(),
 		Reason: s.describeRule() + "; " + s.advice(skipsMinor),
 	}
+	if s.client.isEmulating() || s.server.isEmulating() {
+		objection.FormerOf = s.client.String() + " with " + s.server.String()
+	}
+	return objection
 }
 
 func (s skew) describeRule() string {
@@ -137,8 +140,10 @@ func (s skew) advice(skipsMinor bool) string {
 		return "change one minor version at a time"
 	case s.client.component == kubelet:
 		return verb + " the kubelet first"
+	case s.client.isUpdated == s.server.isUpdated && s.server.isEmulating() && s.minorDelta > 0:
+		return "give it the API server's --emulated-version=" + formatMinor(s.server.effectiveVersion(), 0)
 	case s.client.isUpdated == s.server.isUpdated:
-		return fmt.Sprintf("%s it to %s", verb, formatMinor(s.server.version, 0))
+		return fmt.Sprintf("%s it to %s", verb, formatMinor(s.server.effectiveVersion(), 0))
 	case s.client.isUpdated:
 		return "it would be updated before the API server; update it in a later commit, or give it a higher perch/wave"
 	}

@@ -76,8 +76,10 @@ func findVersionChanges(steps []transition, component string) []versionChange {
 // versionChange is the replacement of one instance with another, where both versions are known.
 type versionChange struct{ from, to instance }
 
-// minorDelta returns the number of minor versions gained. It is negative for a downgrade.
-func (m versionChange) minorDelta() int { return minorDelta(m.to.version, m.from.version) }
+// minorDelta returns the number of minor versions that the effective version gains. It is negative for a downgrade.
+func (m versionChange) minorDelta() int {
+	return minorDelta(m.to.effectiveVersion(), m.from.effectiveVersion())
+}
 
 // String formats the change, such as "kube-system/etcd 3.7.3 -> 3.6.16". The format is a released identifier in
 // overrides. Do not change it.

@@ -84,6 +84,11 @@ func isEarly(m render.Manifest) bool { return m.Stamp.Digest != "" && m.Stamp.At
 // so adopting a Pod does not restart it. The exception is a file whose stamp does not match its content, because a
 // health check could never verify it.
 func (s Scan) Plan(desired, owned render.Manifests) []Change {
+	return s.orderChanges(s.findChanges(desired, owned))
+}
+
+// findChanges returns one change for each file that differs, sorted by wave.
+func (s Scan) findChanges(desired, owned render.Manifests) []Change {
 	var changes []Change
 	for _, manifest := range desired {
 		found, isPod := s.manifests[manifest.File]
@@ -108,6 +113,11 @@ func (s Scan) Plan(desired, owned render.Manifests) []Change {
 	slices.SortStableFunc(changes, func(a, b Change) int {
 		return cmp.Or(a.ownWave()-b.ownWave(), strings.Compare(a.File, b.File))
 	})
+	return changes
+}
+
+// orderChanges moves each change behind its prerequisites, and assigns the waves.
+func (s Scan) orderChanges(changes []Change) []Change {
 	return assignWaves(avoidEmptyDirectory(s.manifests, newChangeGraph(changes).sortChanges()))
 }
 

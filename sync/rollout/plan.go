@@ -111,7 +111,7 @@ func (r *Rollout) computeChanges(p *plan) error {
 	p.highestAttempt = scan.HighestAttempt()
 	p.inPlace = scan.Pods()
 	p.set = union(p.next.Manifests, selectFiles(p.from.Manifests, p.adopted))
-	p.changes = scan.Plan(activeManifests(scan, p.set, false), withoutFiles(union(managed), p.adopted))
+	p.changes = scan.PlanClientsFirst(activeManifests(scan, p.set, false), withoutFiles(union(managed), p.adopted))
 	found := scan.Installed(withoutFilesOf(p.next.Manifests, managed))
 	if p.from.Digest != "" && len(found) == 0 {
 		return nil

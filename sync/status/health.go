@@ -31,6 +31,7 @@ func (n *Node) ObservePods(ctx context.Context, staticPodPath string, report Rep
 	if err == nil {
 		pods = scan.Pods()
 		n.UpgradeAdvice = guard.UpgradeAdvice(pods)
+		n.Kubernetes = guard.DescribeKubernetes(pods)
 	}
 	if report == nil {
 		return pods

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/certificates"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -52,6 +53,9 @@ type Node struct {
 	LiveError string `json:"unseen,omitempty"`
 	// UpgradeAdvice is the action to take before an upgrade by another tool, such as kubeadm.
 	UpgradeAdvice string `json:"beforeUpgrade,omitempty"`
+
+	// Kubernetes is the version of the API server in the manifest directory. It is nil if that is unknown.
+	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
 
 	// Certificates lists the certificates that this node depends on, ordered by renewal urgency.
 	Certificates []certificates.Certificate `json:"certificates,omitempty"`

@@ -132,6 +132,9 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		summaryColor = colors.Green
 	}
 	printField("Fleet", s.Summary, summaryColor)
+	if s.Kubernetes != nil {
+		printField("Kubernetes", s.Kubernetes.String(), terminal.NoColor)
+	}
 	if s.Paused != nil {
 		printField("Paused", "all groups, "+s.Paused.String(), colors.Yellow)
 	}

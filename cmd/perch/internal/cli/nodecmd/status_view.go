@@ -51,6 +51,9 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 	v.printPhase()
 	v.PrintColoredField("Health", v.describeHealth(), v.healthColor())
 	v.printRevisions()
+	if v.Kubernetes != nil {
+		v.PrintField("Kubernetes", v.Kubernetes.String())
+	}
 	v.printHolds()
 	v.printWaitReason()
 	v.printChange()

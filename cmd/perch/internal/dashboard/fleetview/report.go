@@ -25,6 +25,7 @@ func NewReport(f fleet.Fleet) Report {
 		r.Running += g.Running
 		r.Groups = append(r.Groups, g)
 	}
+	r.Kubernetes = findNewestKubernetes(f.Members)
 	r.Blocked = v.listBlockedCommits()
 	allUpdated := r.Nodes > 0 && r.Running == r.Nodes
 	r.Done = allUpdated && len(v.listHeldSlots()) == 0 && !slices.ContainsFunc(v.Members, isRefusing)
@@ -85,6 +86,7 @@ func (v *view) buildNode(m fleet.Member) Node {
 		WaitingFor:   m.WaitingFor,
 		Blocked:      m.Blocked,
 		APIServer:    m.APIServer,
+		Kubernetes:   m.Kubernetes,
 		History:      m.History,
 	}
 	if slot != nil {

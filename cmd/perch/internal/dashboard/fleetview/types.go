@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -26,6 +27,8 @@ type Report struct {
 	Running int `json:"running"`
 	// Done is true if all nodes run Commit, no slot is held, and no node refuses the latest commit in Git.
 	Done bool `json:"done"`
+	// Kubernetes is the version of the API server that has advanced furthest, and whether its upgrade is reversible.
+	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
 	// Paused is set if an operator has paused all groups.
 	Paused *rule.OperatorAction `json:"paused,omitempty"`
 	// Retry is the most recent fleet-wide retry.
@@ -106,6 +109,8 @@ type Node struct {
 	Blocked *rule.Block `json:"condemned,omitempty"`
 	// APIServer is the host and port of the API server that the node's agent uses.
 	APIServer string `json:"apiServer,omitempty"`
+	// Kubernetes is the version of the node's own API server, if it has published one.
+	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
 	// History lists the node's recent changes, oldest first.
 	History []fleet.Change `json:"history,omitempty"`
 }

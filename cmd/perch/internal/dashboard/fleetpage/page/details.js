@@ -1,7 +1,7 @@
 // This module renders the side panel with the state, wait reason and history of one node.
 
 import { el, renderIfChanged, renderCommit, renderTime, formatAgeSuffix, formatDuration, isTime } from './dom.js';
-import { classifyNode, getDisplayName, getKind } from './model.js';
+import { classifyNode, describeKubernetes, getDisplayName, getKind } from './model.js';
 
 // showNode renders the panel. match is the result of findNode, and is undefined if the node does not exist.
 export function showNode(panel, match, name, onClose) {
@@ -34,6 +34,7 @@ function renderFields(group, node) {
     ['Group', group.name],
     ['Running', [renderCommit(node.running), formatAgeSuffix(node.runningSince)]],
     ['Target', renderCommit(node.wanted)],
+    ['Kubernetes', describeKubernetes(node.kubernetes)],
     ['Outcome', node.outcome && [getDisplayName(node.outcome), formatAgeSuffix(node.since)]],
     ['Waiting for', getDisplayName(node.waits)],
     ['Rollout slot', node.turn && renderSlot(node.turn)],

@@ -2,7 +2,7 @@
 // only when their node changes, so an idle fleet of a thousand nodes is cheap to display.
 
 import { el, renderIfChanged, formatAge, formatAgeSuffix, formatDuration, parseDuration, now } from './dom.js';
-import { classifyNode, countNodesByKind, describeNode, describePause, getKind, getStage, kinds } from './model.js';
+import { classifyNode, countNodesByKind, describeKubernetes, describeNode, describePause, getKind, getStage, kinds } from './model.js';
 
 // Groups with more than maxNamedNodes nodes show marks without names.
 const maxNamedNodes = 24;
@@ -166,7 +166,9 @@ const progressOrder = ['done', 'turn', 'waits', 'behind', 'gone', 'refused', 'co
 // showSummary renders the headline, the progress bar and the legend.
 export function showSummary(elements, report) {
   const counts = countNodesByKind(report.groups);
-  renderIfChanged(elements.headline, report.summary, () => el('p', { class: 'headline' }, report.summary));
+  const kubernetes = describeKubernetes(report.kubernetes);
+  renderIfChanged(elements.headline, `${report.summary} ${kubernetes}`, () => [el('p', { class: 'headline' }, report.summary),
+    ...(kubernetes ? [el('p', { class: 'faint' }, `Kubernetes ${kubernetes}`)] : [])]);
   const key = JSON.stringify([...counts]);
   renderIfChanged(elements.progress, key, () => progressOrder.filter((name) => counts.get(name) > 0).map((name) => {
     const segment = el('span', { 'data-kind': name });

@@ -35,6 +35,13 @@ export function describeNode(node) {
   return parts.join(', ');
 }
 
+// describeKubernetes returns the version of an API server and whether its upgrade is reversible, or '' if it is unknown.
+export function describeKubernetes(kubernetes) {
+  if (!kubernetes) return '';
+  const emulation = kubernetes.emulatedVersion ? ` emulating ${kubernetes.emulatedVersion}` : '';
+  return `${kubernetes.version}${emulation} (${kubernetes.upgrade})`;
+}
+
 // describePause returns who paused a rollout, when and why.
 export function describePause(mark) {
   const time = isTime(mark.time) ? ` at ${formatTime(mark.time)}` : '';

@@ -1,0 +1,131 @@
+package guard
+
+import (
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+)
+
+// These are the values of Kubernetes.Upgrade.
+const (
+	// UpgradeReversible means that the API server emulates an older minor version, and can return to its binaries.
+	UpgradeReversible = "reversible"
+	// UpgradeFinal means that the API server uses the APIs and storage formats of its own version.
+	UpgradeFinal = "final"
+)
+
+// Kubernetes describes the version of an API server.
+type Kubernetes struct {
+	// Version is the version of the binary, such as "1.37.2".
+	Version string `json:"version"`
+	// EmulatedVersion is the older minor version that the binary emulates, such as "1.36". It is empty if there is none.
+	EmulatedVersion string `json:"emulatedVersion,omitempty"`
+	// Upgrade is UpgradeReversible or UpgradeFinal.
+	Upgrade string `json:"upgrade"`
+}
+
+// DescribeKubernetes returns the version of the API server in a set of manifests, or nil if it is unknown.
+func DescribeKubernetes(set render.Manifests) *Kubernetes {
+	for _, server := range findInstances(set, apiServer) {
+		switch {
+		case server.isEmulating():
+			return &Kubernetes{Version: server.version.String(), EmulatedVersion: formatMinor(server.effectiveVersion(), 0), Upgrade: UpgradeReversible}
+		case server.version != nil:
+			return &Kubernetes{Version: server.version.String(), Upgrade: UpgradeFinal}
+		}
+	}
+	return nil
+}
+
+// String returns a description such as "1.37.2 emulating 1.36 (reversible)".
+func (k Kubernetes) String() string {
+	if k.EmulatedVersion == "" {
+		return fmt.Sprintf("%s (%s)", k.Version, k.Upgrade)
+	}
+	return fmt.Sprintf("%s emulating %s (%s)", k.Version, k.EmulatedVersion, k.Upgrade)
+}
+
+// EffectiveVersion returns the minor version that the API server presents, or nil if k is nil or malformed.
+func (k *Kubernetes) EffectiveVersion() *version.Version {
+	switch {
+	case k == nil:
+		return nil
+	case k.EmulatedVersion != "":
+		return parseMinor(k.EmulatedVersion)
+	default:
+		return parseMinor(k.Version)
+	}
+}
+
+// parseMinor returns the major and minor version in text, or nil if text is not a version.
+func parseMinor(text string) *version.Version {
+	parsed, err := version.ParseMajorMinor(text)
+	if err != nil {
+		return nil
+	}
+	return parsed
+}
+
+// effectiveVersion returns the version to which the skew policy applies (KEP-4330). It is nil if p.version is nil.
+func (p instance) effectiveVersion() *version.Version {
+	if p.isEmulating() {
+		return p.settings.EmulatedVersion()
+	}
+	return p.version
+}
+
+func (p instance) isEmulating() bool {
+	emulated := p.settings.EmulatedVersion()
+	return p.version != nil && emulated != nil && minorDelta(emulated, p.version) < 0
+}
+
+// emulationSuffix returns the text that follows an instance's version in the subject of an objection. Users copy it into
+// their overrides. Do not change it.
+func (p instance) emulationSuffix() string {
+	if !p.isEmulating() {
+		return ""
+	}
+	return " emulating " + formatMinor(p.effectiveVersion(), 0)
+}
+
+// newVersionObjection returns an objection to the replacement of an API server. Earlier releases printed the subject
+// without the emulated versions.
+func (m versionChange) newVersionObjection(reason string) Objection {
+	to := m.to.String()
+	if m.from.name == m.to.name {
+		to = m.to.version.String()
+	}
+	objection := Objection{Guard: nodeselect.VersionSkew, Of: m.from.String() + m.from.emulationSuffix() + " -> " + to + m.to.emulationSuffix(), Reason: reason}
+	if objection.Of != m.String() {
+		objection.FormerOf = m.String()
+	}
+	return objection
+}
+
+// checkFinalUpgrade objects to resuming the emulation of an older version. The API server may have stored fields and
+// objects that the emulated version does not serve.
+func checkFinalUpgrade(c Change) []Objection {
+	if c.IsDriftRepair || c.RevertsUpgrade {
+		return nil
+	}
+	var objections []Objection
+	steps := planTransitions(c.findVersionedInstances(c.establishedPods(), apiServer), c.findVersionedInstances(c.After, apiServer))
+	for _, m := range findVersionChanges(steps, apiServer) {
+		if m.to.isEmulating() && m.minorDelta() == -1 {
+			objections = append(objections, m.newVersionObjection(fmt.Sprintf("the upgrade to %s is final: the API server may have stored "+
+				"objects and fields that %s does not support; keep --emulated-version as it is, or override this guard to downgrade anyway",
+				formatMinor(m.from.effectiveVersion(), 0), formatMinor(m.to.effectiveVersion(), 0))))
+		}
+	}
+	return objections
+}
+
+// restoresEmulation reports whether a change repairs drift on a node whose API server should emulate a version. Tools
+// such as kubeadm drop the flag from all manifests at once, and the repair cannot be split into several commits.
+func (c Change) restoresEmulation() bool {
+	return c.IsDriftRepair && slices.ContainsFunc(c.findVersionedInstances(c.After, apiServer), instance.isEmulating)
+}
