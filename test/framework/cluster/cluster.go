@@ -26,6 +26,8 @@ type Options struct {
 	// Kubernetes is the tag of the control plane's images in Manifests: node.FormerKubernetes, which is the default, or
 	// node.KubernetesVersion. They are the same programs.
 	Kubernetes string
+	// Kubelet is the minor version of the kubelets: node.NewestKubelet, which is the default, or node.OldKubelet.
+	Kubelet string
 	// Grace is after what silence of its kubelet a node is not ready any more. The default is 20 s; a kubelet speaks every 2 s.
 	Grace time.Duration
 	// Images are imported on each node besides those every node has.
@@ -129,7 +131,7 @@ func (c *Cluster) address(i int) string { return c.Switch.Address(11 + i) }
 
 func (c *Cluster) join(ctx context.Context, i int, m node.Membership) error {
 	m.IP = c.address(i)
-	n, err := node.New(ctx, node.Options{Name: Names[i], Member: &m, Images: c.options.Images, Kubeadm: c.options.Kubeadm})
+	n, err := node.New(ctx, node.Options{Name: Names[i], Member: &m, Kubelet: c.options.Kubelet, Images: c.options.Images, Kubeadm: c.options.Kubeadm})
 	if err != nil {
 		return fmt.Errorf("node %s: %w", Names[i], err)
 	}
