@@ -2,10 +2,11 @@
 // member to rejoin its cluster.
 //
 // Requests use etcd's own API, with the endpoint and certificates from the member's Pod, so a kubeadm node needs no
-// configuration. Only the MemberList, Status and Snapshot calls are used. Each is sent once, to a single member, with a
-// timeout. A client that retries or switches endpoints could return another member's response.
+// configuration. Each request is sent once, to a single member, with a timeout. A client that retries or switches
+// endpoints could return another member's response.
 //
-// This package never restores data. Snapshots are for manual disaster recovery.
+// This package changes only the leadership and the leases of the restart lock. It never writes a key, and never restores
+// data. Snapshots are for manual disaster recovery.
 package etcd
 
 import (

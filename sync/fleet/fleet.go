@@ -43,6 +43,8 @@ type Config struct {
 	// Version is the version of perch.
 	Version string
 	Log     logrus.FieldLogger
+	// EtcdRank, if not nil, returns the value for rule.Node.EtcdRank. It must be safe for concurrent use.
+	EtcdRank func() int
 
 	// Transport, if set, is used to reach the API server instead of the kubeconfig.
 	Transport http.RoundTripper
@@ -91,6 +93,8 @@ type Cluster struct {
 	connection         connection
 	// lease is the Lease that this process acquired last. It is nil if the held Lease is unknown.
 	lease *coordinationv1.Lease
+	// commitWithoutEtcd is the commit of the last request for a slot, unless that commit changes the etcd member.
+	commitWithoutEtcd string
 	// retryCheckedAt is the last time the control Lease was checked for a retry request.
 	retryCheckedAt time.Time
 	// inFlightTimeout is how long a request may remain in flight.

@@ -160,6 +160,7 @@ func parseMember(n *corev1.Node) Member {
 	_ = json.Unmarshal([]byte(annotations[AnnotationHistory]), &m.History)
 	m.Kubernetes = parseKubernetes(annotations[AnnotationKubernetes])
 	m.RolledBack = parseRollbacks(n.ObjectMeta)
+	m.EtcdRank = parseEtcdRank(annotations)
 	if n.Labels[LabelBlocked] != "" {
 		m.Blocked = &rule.Block{}
 		_ = json.Unmarshal([]byte(annotations[AnnotationBlocked]), m.Blocked)

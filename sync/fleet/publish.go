@@ -34,6 +34,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	if desired := commitOrEmpty(node.Desired); desired != "" {
 		annotations[AnnotationDesired] = desired
 	}
+	annotations[AnnotationEtcdRank] = c.encodeEtcdRank(node)
 	if running != "" {
 		annotations[AnnotationRunningSince] = c.trackRunningSince(running, node.Facts.LastConfirmed, time.Now()).Format(time.RFC3339)
 	}

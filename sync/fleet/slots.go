@@ -84,6 +84,10 @@ func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd boo
 	if err != nil {
 		return err
 	}
+	c.commitWithoutEtcd = ""
+	if !changesEtcd {
+		c.commitWithoutEtcd = node.Desired.Commit
+	}
 	block := c.currentBlock(node)
 	want := rule.Request{Node: c.config.Node, Commit: node.Desired.Commit, Place: *node.Place, ChangesEtcd: changesEtcd, IsRetry: isDesiredBlocked(node, block)}
 	// A node that requests a rolled-back commit again was only backing off from it.

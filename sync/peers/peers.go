@@ -5,6 +5,8 @@
 // same port. A node stops its API server or etcd only at the start of its member's time slice, and only while every
 // peer's API server is ready. The slices are far enough apart for the next node to observe the restart. A peer that has
 // been unready for UnreadyTimeout is ignored, so that a dead node does not block the others indefinitely.
+//
+// Every stop also takes the restart lock in etcd. Among agents that all do so, the lock can replace the time slices.
 package peers
 
 import (
@@ -13,6 +15,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -68,6 +71,9 @@ type Tracker struct {
 
 	localUnreadySince time.Time
 	localCheckedAt    time.Time
+
+	registration registration
+	etcdRank     atomic.Int32
 }
 
 // New returns a Tracker that continues from the observations in its file.
@@ -94,6 +100,7 @@ type Verdict struct {
 // so it may always proceed.
 func (t *Tracker) Check(ctx context.Context, installed, next render.Manifests) Verdict {
 	if findPod(installed, controlplane.APIServer) == nil {
+		t.observeEtcdOnly(ctx, installed)
 		return Verdict{}
 	}
 	// The time slice is evaluated before the requests. Otherwise, timeouts could make this node miss its slice every
@@ -132,13 +139,23 @@ func (t *Tracker) Check(ctx context.Context, installed, next render.Manifests) V
 }
 
 // Observe probes the peers unless they were probed within observeInterval. Calling it regularly lets a change skip the
-// wait for a peer that has been down for a long time.
+// wait for a peer that has been down for a long time, and keeps this agent registered for the restart lock.
 func (t *Tracker) Observe(ctx context.Context, installed render.Manifests) {
-	if findPod(installed, controlplane.APIServer) == nil || time.Since(t.observedAt).Abs() < observeInterval {
+	if time.Since(t.observedAt).Abs() < observeInterval {
+		return
+	}
+	if findPod(installed, controlplane.APIServer) == nil {
+		t.observeEtcdOnly(ctx, installed)
 		return
 	}
 	t.observe(ctx, installed, nil)
 	t.save()
+}
+
+// observeEtcdOnly updates the membership on a node without an API server.
+func (t *Tracker) observeEtcdOnly(ctx context.Context, installed render.Manifests) {
+	t.observedAt = time.Now()
+	_ = t.updateMembership(ctx, findPod(installed, controlplane.Etcd)) // There are no peers to report the error about.
 }
 
 // observe updates the list of peers and probes each. It returns the URL of the local API server.
@@ -181,21 +198,26 @@ var (
 	errEtcdDown           = errors.New("the etcd member on this node has not responded yet")
 )
 
-// updateMembership requests the member list from the local member. While that member is down, the last known list
-// remains in use, because an API server that is configured with all members keeps serving.
+// updateMembership requests the member list and the rank of the local member, and renews the registration. While that
+// member is down, the last known list remains in use, because an API server that is configured with all members keeps serving.
 func (t *Tracker) updateMembership(ctx context.Context, member *corev1.Pod) error {
+	rank := 0
+	defer func() { t.etcdRank.Store(int32(rank)) }()
 	if t.config.Etcd == nil {
 		return errEtcdChecksDisabled
 	}
 	if member == nil {
 		return errNoLocalEtcd
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	timeoutCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	membership, err := t.config.Etcd.Membership(ctx, member)
+	membership, err := t.config.Etcd.Membership(timeoutCtx, member)
 	switch {
 	case err == nil:
 		t.record.Membership = membership
+		if rank = t.config.Etcd.RolloutRank(timeoutCtx, member, membership); rank > 0 {
+			t.register(ctx, member)
+		}
 	case len(t.record.Membership.Members) > 0:
 	case errors.Is(err, etcd.ErrNoEndpoint):
 		return err

@@ -42,6 +42,8 @@ type EtcdHooks struct {
 	Snapshot func(ctx context.Context, old render.Manifest) error
 	// TimeSliceDelay returns the time until the member's next time slice, during which no other member is stopped.
 	TimeSliceDelay func(ctx context.Context, old render.Manifest) time.Duration
+	// TransferLeadership, if not nil, makes another member the leader; see etcd.Client.TransferLeadership.
+	TransferLeadership func(ctx context.Context, old, next *corev1.Pod) (successor string, err error)
 	// RunningVersion, if not nil, returns the version that the member reports.
 	RunningVersion func(ctx context.Context, member render.Manifest) (string, error)
 	// WouldBootstrapCluster, if not nil, reports whether a new member would start a second cluster although this node
@@ -124,15 +126,14 @@ func (r *Rollout) queryQuorum(ctx context.Context, member manifestdir.Change) ([
 // transaction began, for example in a power failure. After quorumTimeout it gives up, and the change is retried once etcd
 // allows it.
 //
-// The quorum check is always the last step before the write, so it is repeated after a snapshot and after the wait for
-// the member's time slice. The holder of a rollout slot also waits for its time slice, because nodes without a slot may
-// stop their members at the same moment.
-func (r *Rollout) waitForQuorum(ctx context.Context, t *transaction, change manifestdir.Change) error {
+// The quorum check is always the last step, so it is repeated after a snapshot, after a transfer of the leadership, and
+// after the wait for the member's time slice, which applies if usesTimeSlice is true.
+func (r *Rollout) waitForQuorum(ctx context.Context, t *transaction, change manifestdir.Change, usesTimeSlice bool) error {
 	needsQuorum := isEtcdStop(change) && t.policy().waitsBeforeWrite
 	if r.Etcd == nil || !needsQuorum {
 		return nil
 	}
-	var isInTimeSlice, hasSnapshot bool
+	var isInTimeSlice, hasSnapshot, hasTriedTransfer bool
 	for {
 		waited, err := r.pollQuorum(ctx, t, change)
 		if err != nil {
@@ -145,7 +146,10 @@ func (r *Rollout) waitForQuorum(ctx context.Context, t *transaction, change mani
 		switch {
 		case !hasSnapshot && r.takeMissingSnapshot(ctx, t, *change.Old):
 			hasSnapshot = true
-		case !isInTimeSlice && r.waitForTimeSlice(ctx, *change.Old):
+		case !hasTriedTransfer && r.transferLeadership(ctx, change):
+			hasTriedTransfer = true
+			hasSnapshot = true
+		case usesTimeSlice && !isInTimeSlice && r.waitForTimeSlice(ctx, *change.Old):
 			isInTimeSlice = true
 			hasSnapshot = true
 		default:
@@ -172,6 +176,27 @@ func (r *Rollout) pollQuorum(ctx context.Context, t *transaction, change manifes
 		}
 		r.sleep(ctx, quorumPollInterval)
 	}
+}
+
+// transferLeadership moves the leadership away from the member that a change stops, and reports whether it made an
+// attempt. A failure does not stop the change, because the remaining members can still elect a leader.
+func (r *Rollout) transferLeadership(ctx context.Context, change manifestdir.Change) bool {
+	if r.Etcd == nil || r.Etcd.TransferLeadership == nil || !isEtcdStop(change) {
+		return false
+	}
+	var next *corev1.Pod
+	if change.New != nil {
+		next = change.New.Pod
+	}
+	successor, err := r.Etcd.TransferLeadership(ctx, change.Old.Pod, next)
+	log := r.Log.WithField("pod", change.Pod())
+	switch {
+	case err != nil && ctx.Err() == nil:
+		log.WithError(err).Warn("failed to transfer the etcd leadership; the members will elect a new leader")
+	case successor != "":
+		log.Info("transferred the etcd leadership to " + successor)
+	}
+	return err != nil || successor != ""
 }
 
 // waitForFirstTimeSlice calls waitForTimeSlice for the first member that a plan stops, if there is one.

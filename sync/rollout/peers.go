@@ -53,37 +53,18 @@ func (r *Rollout) checkPeers(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// waitToWrite waits until a change may stop the Pod that it replaces or removes. That requires this node's time slice,
-// ready API servers on all peers, and an etcd that can spare the member. The holder of a rollout slot also waits, because
-// drift repairs and operator rollbacks take no slot.
-func (r *Rollout) waitToWrite(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	needsPeers := isAPIServerStop(change) && t.policy().waitsBeforeWrite
-	if r.Peers == nil || !needsPeers {
-		return r.waitForQuorum(ctx, t, change)
-	}
-	for {
-		if err := r.waitForPeers(ctx, t, change); err != nil || !isEtcdStop(change) {
-			return err
-		}
-		if err := r.waitForQuorum(ctx, t, change); err != nil || t.options.shouldSkipPeers() {
-			return err
-		}
-		// The wait for etcd ends within a time slice, but possibly a later one, so the peers are probed again.
-		verdict, err := r.probePeers(ctx, t.to)
-		if err != nil || len(verdict.Unready) == 0 {
-			return err
-		}
-	}
-}
-
-// waitForPeers waits until every peer is ready or gone, and returns within this node's time slice.
-func (r *Rollout) waitForPeers(ctx context.Context, t *transaction, change manifestdir.Change) error {
+// waitForPeers waits until every peer is ready or gone. If usesTimeSlice is true, it returns within this node's time
+// slice.
+func (r *Rollout) waitForPeers(ctx context.Context, t *transaction, change manifestdir.Change, usesTimeSlice bool) error {
 	log := r.Log.WithField("pod", change.Pod())
 	logged := false
 	for ctx.Err() == nil && !t.options.shouldSkipPeers() {
 		verdict, err := r.probePeers(ctx, t.to)
 		if err != nil {
 			return err
+		}
+		if !usesTimeSlice {
+			verdict.Wait = 0
 		}
 		if len(verdict.Unready) == 0 && verdict.Wait == 0 {
 			if verdict.OverlapRisk != "" {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 )
 
@@ -24,6 +25,10 @@ type Etcd struct {
 	members []*member
 	// removed is the member that has been removed from the cluster, or nil.
 	removed atomic.Pointer[member]
+	// preferredLeader is the member to which the leadership was last transferred, or nil. It leads whenever it serves.
+	preferredLeader atomic.Pointer[member]
+	transfers       atomic.Int32
+	leases          *leaseStore
 }
 
 type member struct {
@@ -42,6 +47,9 @@ type member struct {
 
 // Add adds the member of the next node. The member runs as the Pod in the given file.
 func (e *Etcd) Add(k *Kubelet, file string) {
+	if e.leases == nil {
+		e.leases = &leaseStore{etcd: e, leases: map[int64]lease{}}
+	}
 	e.members = append(e.members, &member{etcd: e, id: len(e.members) + 1, kubelet: k, file: file})
 }
 
@@ -105,7 +113,7 @@ func (e *Etcd) findLeader() uint64 {
 	for _, m := range voters {
 		if m.checkServing() == nil {
 			running++
-			if first == 0 {
+			if first == 0 || m == e.preferredLeader.Load() {
 				first = m.id
 			}
 		}
@@ -116,6 +124,12 @@ func (e *Etcd) findLeader() uint64 {
 	return uint64(first)
 }
 
+// Leader returns the node whose member is the leader, or -1.
+func (e *Etcd) Leader() int { return int(e.findLeader()) - 1 }
+
+// CountTransfers returns how often the leadership has been transferred on request.
+func (e *Etcd) CountTransfers() int { return int(e.transfers.Load()) }
+
 // RefuseConnection is a dial function that refuses every connection, because the fake members have no sockets.
 func RefuseConnection(_ context.Context, network, _ string) (net.Conn, error) {
 	return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
@@ -123,6 +137,16 @@ func RefuseConnection(_ context.Context, network, _ string) (net.Conn, error) {
 
 // Connect returns the function with which a node connects to members. A loopback address reaches the node's own member.
 func (e *Etcd) Connect(node int) func(address string) (grpc.ClientConnInterface, error) {
+	return e.connect(node, true)
+}
+
+// ConnectWithoutLeases is like Connect, but all requests for leases fail. The node's agent then neither registers nor
+// takes the restart lock, like a released agent.
+func (e *Etcd) ConnectWithoutLeases(node int) func(address string) (grpc.ClientConnInterface, error) {
+	return e.connect(node, false)
+}
+
+func (e *Etcd) connect(node int, hasLeases bool) func(address string) (grpc.ClientConnInterface, error) {
 	return func(address string) (grpc.ClientConnInterface, error) {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil {
@@ -138,10 +162,14 @@ func (e *Etcd) Connect(node int) func(address string) (grpc.ClientConnInterface,
 		if e.members[index].checkServing() != nil || port != "2379" {
 			return nil, syscall.ECONNREFUSED
 		}
-		return connection{
+		services := connection{
 			{&etcdserverpb.Maintenance_ServiceDesc, e.members[index]},
 			{&etcdserverpb.Cluster_ServiceDesc, e.members[index]},
-		}, nil
+		}
+		if hasLeases {
+			services = append(services, connection{{&etcdserverpb.Lease_ServiceDesc, e.leases}}...)
+		}
+		return services, nil
 	}
 }
 
@@ -165,6 +193,17 @@ func (m *member) MemberList(_ context.Context, r *etcdserverpb.MemberListRequest
 			ClientURLs: []string{fmt.Sprintf("http://192.0.2.%d:2379", other.id)}, PeerURLs: []string{fmt.Sprintf("http://192.0.2.%d:2380", other.id)}})
 	}
 	return response, nil
+}
+
+// MoveLeader implements etcdserverpb.MaintenanceServer.
+func (m *member) MoveLeader(_ context.Context, r *etcdserverpb.MoveLeaderRequest) (*etcdserverpb.MoveLeaderResponse, error) {
+	if m.etcd.findLeader() != uint64(m.id) {
+		return nil, rpctypes.ErrGRPCNotLeader
+	}
+	m.etcd.preferredLeader.Store(m.etcd.members[r.TargetID-1])
+	m.etcd.transfers.Add(1)
+	m.etcd.leases.renewAll()
+	return &etcdserverpb.MoveLeaderResponse{}, nil
 }
 
 const databaseSizeBytes = 4096

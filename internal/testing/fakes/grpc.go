@@ -23,6 +23,9 @@ func (c connection) Invoke(ctx context.Context, method string, request, response
 		for _, handler := range service.desc.Methods {
 			if method == "/"+service.desc.ServiceName+"/"+handler.MethodName {
 				result, err := handler.Handler(service.impl, ctx, func(target any) error { return copyMessage(target, request) }, nil)
+				if _, isStatus := status.FromError(err); err != nil && isStatus {
+					return err
+				}
 				if err != nil {
 					return status.FromContextError(err).Err()
 				}

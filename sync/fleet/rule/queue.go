@@ -15,9 +15,9 @@ type slotQueue struct {
 	queueKey
 	Group
 	fleet            *Fleet
-	apiClients       map[string]int // apiClients is the result of countAPIClients.
-	nodes            []Node         // nodes is sorted in queue order.
-	names            []string
+	apiClients       map[string]int            // apiClients is the result of countAPIClients.
+	nodes            []Node                    // nodes is sorted in queue order.
+	names            []string                  // names is in the same order, except for the nodes with an etcd rank.
 	unavailableCache map[bool]unavailableNodes // unavailableCache is keyed by the readiness of the requesting node.
 	free             []Slot
 }
@@ -26,6 +26,7 @@ type slotQueue struct {
 type queueKey struct {
 	group, commit  string
 	maxUnavailable int
+	isRanked       bool // isRanked is true if the requesting node has an etcd rank.
 }
 
 func (f *Fleet) getQueue(q queueKey) *slotQueue {
@@ -40,9 +41,7 @@ func (f *Fleet) getQueue(q queueKey) *slotQueue {
 		}
 	}
 	slices.SortFunc(l.nodes, func(a, b Node) int { return compareQueueOrder(a, b, l.apiClients) })
-	for _, node := range l.nodes {
-		l.names = append(l.names, node.Name)
-	}
+	l.names = orderByEtcdRank(l.nodes)
 	if f.queues != nil {
 		f.queues[q] = l
 	}
@@ -52,11 +51,12 @@ func (f *Fleet) getQueue(q queueKey) *slotQueue {
 // isEligible reports whether a node may request a slot for the commit, now or after it has evaluated the commit.
 func (l *slotQueue) isEligible(node Node) bool {
 	hasOtherWait := node.DesiredCommit == l.commit && node.WaitingFor != "" && node.WaitingFor != WaitingForSlot
+	keepsPlace := l.isRanked && isWaitingForRestart(node)
 	isBlocked := node.Blocked != nil && node.Blocked.Commit == l.commit
 	since, wasEligible := l.fleet.EligibleSince[node.Name]
 	hasTimedOut := wasEligible && l.fleet.Now.Sub(since) > PriorityTimeout
 	needsCommit := node.Ready && node.Commit != l.commit
-	isSkipped := hasOtherWait || isBlocked || hasTimedOut
+	isSkipped := (hasOtherWait && !keepsPlace) || isBlocked || hasTimedOut
 	return needsCommit && !isSkipped && FindHeldSlot(node.Name, l.Slots) == nil
 }
 
@@ -65,6 +65,11 @@ func (l *slotQueue) isEligible(node Node) bool {
 func (l *slotQueue) nodesAhead(self *Node) []string {
 	if self.IsBackingOff(l.commit) {
 		return nil
+	}
+	if l.isRanked {
+		if i := slices.Index(l.names, self.Name); i >= 0 {
+			return l.names[:i]
+		}
 	}
 	return l.names[:sort.Search(len(l.nodes), func(i int) bool { return compareQueueOrder(l.nodes[i], *self, l.apiClients) >= 0 })]
 }

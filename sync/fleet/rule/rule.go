@@ -57,6 +57,9 @@ type Node struct {
 	Outcome lifecycle.Outcome
 	// APIServer is the host:port of the API server that the agent uses.
 	APIServer string
+	// EtcdRank is the position of the node's etcd member in a rollout, in which the leader is last. It is 0 if the node has
+	// no healthy member, runs a released agent, or wants a slot for a change that leaves etcd alone.
+	EtcdRank int
 	// Blocked is the node's current block, if any.
 	Blocked *Block
 	// RolledBack lists the node's earlier rollbacks.

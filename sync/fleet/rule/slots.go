@@ -18,7 +18,7 @@ func checkOwnGroup(w Request, f *Fleet, d *Decision) error {
 	if self == nil {
 		return newRetryAfterError(minRetryDelay, "commit %.12s is waiting for a rollout slot: Node %s was deleted or re-registered, and does not have this agent's status yet", w.Commit, w.Node)
 	}
-	q := queueKey{group, w.Commit, w.Place.Group.Most(len(members))}
+	q := queueKey{group, w.Commit, w.Place.Group.Most(len(members)), isRanked(*self)}
 	held := FindHeldSlot(w.Node, slots)
 	if held == nil {
 		return f.getQueue(q).assignSlot(self, d)

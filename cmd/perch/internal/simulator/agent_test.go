@@ -129,6 +129,9 @@ func (p *process) newOptions(source *fakes.Source) assembly.Options {
 		Caches: assembly.Caches{Render: source.Render, ParseManifest: fakes.Parse, EncodeManifest: fakes.Encode},
 		Limits: w.begin.limits,
 	}
+	if w.begin.lacksRestartLock[n.index] {
+		options.Dependencies.ConnectEtcd = w.etcd.ConnectWithoutLeases(n.index)
+	}
 	if w.inodes {
 		options.Caches.CountManifestChanges = n.kubelet.CountChanges
 	}

@@ -90,6 +90,8 @@ type start struct {
 	hasRehearsalEvents bool
 	skipsRehearsals    [3]bool // This is true for the nodes on which health.rehearse is false at first.
 
+	lacksRestartLock [3]bool // This is true for the nodes whose agents know only time slices, like released ones.
+
 	isTraced          bool
 	ignoresInvariants bool
 }
@@ -147,6 +149,7 @@ func startOf(seed uint64) start {
 		// A rehearsal of good Pods takes time and tests little, so most of the other worlds have none.
 		s.skipsRehearsals[i] = (r.IntN(5) == 0) == s.hasRehearsalEvents
 	}
+	s.lacksRestartLock = drawAgentsWithoutLock(seed)
 	return s
 }
 

@@ -153,6 +153,9 @@ func (n *Node) Run(ctx context.Context, syncRequests <-chan struct{}) {
 	n.Agent.RollbackPollInterval = rollbackPollInterval
 	schedule := agent.PollSchedule{Schedule: n.schedule, Jitter: n.config.Source.Jitter.Duration, Random: n.options.Dependencies.PollRandom}
 	n.Agent.Run(ctx, schedule, syncRequests)
+	if tracker := n.Agent.Rollout.Peers; tracker != nil {
+		tracker.Unregister(ctx)
+	}
 }
 
 // Subscribe adds a function that receives the node's status whenever it may have changed. The argument synced is true
@@ -271,6 +274,7 @@ func (n *Node) wireCluster(r *rollout.Rollout) {
 			return etcd.WouldBootstrapCluster(next.Pod) && fleet.IsReachable(ctx, fleetConfig)
 		}
 	}
+	fleetConfig.EtcdRank = r.Peers.EtcdRank
 	n.cluster = fleet.New(fleetConfig, c.State.Dir)
 	n.Agent.Fleet = n.cluster
 }

@@ -45,6 +45,10 @@ func (n *Node) wireEtcd(r *rollout.Rollout) {
 			}
 			return members.CheckRestart(ctx, old.Pod, pod)
 		},
+		TransferLeadership: func(ctx context.Context, old, next *corev1.Pod) (string, error) {
+			n.heartbeat()
+			return members.TransferLeadership(ctx, old, next)
+		},
 		RunningVersion: func(ctx context.Context, member render.Manifest) (string, error) {
 			n.heartbeat()
 			return members.RunningVersion(ctx, member.Pod)

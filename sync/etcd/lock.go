@@ -1,0 +1,161 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	corev1 "k8s.io/api/core/v1"
+)
+
+// The restart lock is a time slice on demand: a node that acquires it may stop its member or API server at once, and no
+// other node can acquire it until that stop is observable. The lock is an etcd lease with a fixed ID, because granting
+// an ID that exists fails (server/lease/lessor.go, Grant). It is never released; it expires.
+//
+// Released agents know only the wall-clock slices, so the lock replaces those only if every member's agent is registered.
+// A registration is a lease whose ID is that of the member. No lease has keys, so etcd's key space and revision are
+// unaffected. A new leader restarts the time of all leases (lessor.go, Promote), which only delays the next holder.
+const (
+	lockLeaseID = 0x7065726368 // This is "perch" in ASCII.
+
+	// LockDuration is how long the restart lock is held.
+	LockDuration = timeSliceDuration
+	// RegistrationTTL is how long a registration lasts unless it is renewed.
+	RegistrationTTL = 3 * time.Minute
+)
+
+// These errors explain why TryLock has not acquired the lock. Any other error means that etcd refuses to grant leases,
+// for example because its database is full.
+var (
+	// ErrLocked means that the lock is held.
+	ErrLocked = errors.New("a node has just stopped its etcd member or API server")
+	// ErrLockUnknown means that the cluster has a leader but did not respond, so the lock may be held.
+	ErrLockUnknown = errors.New("etcd did not respond to the request for the restart lock")
+	// ErrNoLeader means that none of the queried members has a leader.
+	ErrNoLeader = errors.New("etcd has no leader")
+)
+
+// TryLock acquires the restart lock through the member of a Pod. If that member has no leader, it uses the first of the
+// fallback members that has one.
+func (e *Client) TryLock(ctx context.Context, pod *corev1.Pod, fallbacks []Member) error {
+	a, err := e.locateMember(pod)
+	if err != nil {
+		return err
+	}
+	endpoints := []string{a.endpoint}
+	for _, m := range fallbacks {
+		endpoints = append(endpoints, m.ClientURLs...)
+	}
+	for _, endpoint := range endpoints {
+		remote := a
+		remote.endpoint = endpoint
+		if e.statusAt(ctx, remote).GetLeader() == 0 {
+			continue
+		}
+		err := e.grantLease(ctx, remote, lockLeaseID, LockDuration)
+		switch {
+		case errors.Is(err, errLeaseExists):
+			return ErrLocked
+		case errors.Is(err, errNoResponse), errors.Is(err, errNotListening), errors.Is(err, errUnreachable):
+			return fmt.Errorf("%w: %w", ErrLockUnknown, err)
+		}
+		return err
+	}
+	return ErrNoLeader
+}
+
+// Register announces, for RegistrationTTL, that the agent of a member acquires the restart lock before every stop.
+func (e *Client) Register(ctx context.Context, pod *corev1.Pod, memberID uint64) error {
+	a, err := e.locateMember(pod)
+	if err != nil {
+		return err
+	}
+	id := registrationID(memberID)
+	var renewed *etcdserverpb.LeaseKeepAliveResponse
+	err = e.callLeases(ctx, a, func(ctx context.Context, leases etcdserverpb.LeaseClient) error {
+		stream, err := leases.LeaseKeepAlive(ctx)
+		if err != nil {
+			return err
+		}
+		// If sending fails, Recv returns the reason (grpc.ClientStream).
+		_ = stream.Send(&etcdserverpb.LeaseKeepAliveRequest{ID: id})
+		_ = stream.CloseSend()
+		renewed, err = stream.Recv()
+		return err
+	})
+	if err != nil || renewed.TTL > 0 {
+		return err
+	}
+	return e.grantLease(ctx, a, id, RegistrationTTL)
+}
+
+// Unregister removes the registration of a member.
+func (e *Client) Unregister(ctx context.Context, pod *corev1.Pod, memberID uint64) error {
+	a, err := e.locateMember(pod)
+	if err != nil {
+		return err
+	}
+	return e.callLeases(ctx, a, func(ctx context.Context, leases etcdserverpb.LeaseClient) error {
+		_, err := leases.LeaseRevoke(ctx, &etcdserverpb.LeaseRevokeRequest{ID: registrationID(memberID)})
+		return err
+	})
+}
+
+// AreOthersRegistered reports whether the agents of all members, other than the member of a Pod, are registered for
+// longer than the lock is held.
+func (e *Client) AreOthersRegistered(ctx context.Context, pod *corev1.Pod) bool {
+	a, err := e.locateMember(pod)
+	if err != nil {
+		return false
+	}
+	status, members, quorumErr, err := e.queryLocalMember(ctx, a)
+	if err != nil || quorumErr != nil {
+		return false
+	}
+	areRegistered := true
+	err = e.callLeases(ctx, a, func(ctx context.Context, leases etcdserverpb.LeaseClient) error {
+		for _, m := range members {
+			if m.ID == status.Header.GetMemberId() {
+				continue
+			}
+			lease, err := leases.LeaseTimeToLive(ctx, &etcdserverpb.LeaseTimeToLiveRequest{ID: registrationID(m.ID)})
+			if err != nil {
+				return err
+			}
+			areRegistered = areRegistered && time.Duration(lease.TTL)*time.Second > LockDuration
+		}
+		return nil
+	})
+	return err == nil && areRegistered
+}
+
+// registrationID returns a member's ID as a lease ID, which etcd keeps positive.
+func registrationID(memberID uint64) int64 { return int64(memberID & math.MaxInt64) }
+
+var errLeaseExists = errors.New("the lease exists")
+
+func (e *Client) grantLease(ctx context.Context, a localMember, id int64, ttl time.Duration) error {
+	exists := false
+	err := e.callLeases(ctx, a, func(ctx context.Context, leases etcdserverpb.LeaseClient) error {
+		_, err := leases.LeaseGrant(ctx, &etcdserverpb.LeaseGrantRequest{ID: id, TTL: int64(ttl / time.Second)})
+		exists = errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist)
+		return err
+	})
+	if exists {
+		return errLeaseExists
+	}
+	return err
+}
+
+func (e *Client) callLeases(ctx context.Context, a localMember, request func(context.Context, etcdserverpb.LeaseClient) error) error {
+	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
+	defer cancel()
+	return a.dialer.call(ctx, a.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return request(ctx, etcdserverpb.NewLeaseClient(conn))
+	})
+}

@@ -1,0 +1,89 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
+)
+
+// unregisterTimeout limits how long an unresponsive etcd delays the agent's exit.
+const unregisterTimeout = time.Second
+
+// registration records that this agent has promised the others to use the restart lock.
+type registration struct {
+	// member is the Pod through which the agent has registered. It is nil if the agent has never tried.
+	member   *corev1.Pod
+	memberID uint64
+	// renewedAt is the time of the last attempt to register.
+	renewedAt time.Time
+}
+
+// Lock acquires the restart lock before this node stops its etcd member or, if stopsEtcd is false, its API server. It
+// returns the errors of etcd.Client.TryLock, or ErrLockNotNeeded.
+func (t *Tracker) Lock(ctx context.Context, installed render.Manifests, stopsEtcd bool) error {
+	member := findPod(installed, controlplane.Etcd)
+	isOnlyMember := len(t.record.Membership.Members) == 1
+	if t.config.Etcd == nil || member == nil || isOnlyMember {
+		return ErrLockNotNeeded
+	}
+	t.config.Heartbeat()
+	if stopsEtcd { // No quorum depends on a member without a leader, so there are no fallbacks.
+		return t.config.Etcd.TryLock(ctx, member, nil)
+	}
+	// An API server that lists all members keeps serving while the local one is down.
+	err := t.config.Etcd.TryLock(ctx, member, t.record.Membership.RemoteMembers())
+	if errors.Is(err, etcd.ErrLocked) || errors.Is(err, etcd.ErrLockUnknown) {
+		if url, locateErr := t.locateAPIServer(installed); locateErr == nil && t.isLocalDown(ctx, url) {
+			return ErrLockNotNeeded
+		}
+	}
+	return err
+}
+
+// ErrLockNotNeeded means that a stop cannot be coordinated with other nodes, or cannot reduce availability.
+var ErrLockNotNeeded = errors.New("the restart lock is not needed")
+
+// AllUseLock reports whether the agents of all other etcd members acquire the restart lock before every stop. The holder
+// of the lock then does not need to wait for its time slice.
+func (t *Tracker) AllUseLock(ctx context.Context, installed render.Manifests) bool {
+	member := findPod(installed, controlplane.Etcd)
+	if t.config.Etcd == nil || member == nil || len(t.record.Membership.Members) < 2 {
+		return false
+	}
+	t.config.Heartbeat()
+	return t.config.Etcd.AreOthersRegistered(ctx, member)
+}
+
+// register promises the other agents that this one uses the restart lock. A failure only makes them wait for their time
+// slices.
+func (t *Tracker) register(ctx context.Context, member *corev1.Pod) {
+	isDue := time.Since(t.registration.renewedAt).Abs() >= observeInterval
+	if t.config.ReadOnly || !isDue {
+		return
+	}
+	t.registration = registration{member: member, memberID: t.record.Membership.Local, renewedAt: time.Now()}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_ = t.config.Etcd.Register(ctx, member, t.registration.memberID)
+}
+
+// Unregister withdraws the promise to use the restart lock. Call it before the agent exits, because its successor may be
+// an older release. If that fails, the promise expires.
+func (t *Tracker) Unregister(ctx context.Context) {
+	if t.registration.member == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unregisterTimeout)
+	defer cancel()
+	_ = t.config.Etcd.Unregister(ctx, t.registration.member, t.registration.memberID)
+	t.registration = registration{}
+}
+
+// EtcdRank returns the last observed result of etcd.Client.RolloutRank. It is safe for concurrent use.
+func (t *Tracker) EtcdRank() int { return int(t.etcdRank.Load()) }
