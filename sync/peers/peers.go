@@ -73,7 +73,7 @@ type Tracker struct {
 	localCheckedAt    time.Time
 
 	registration registration
-	etcdRank     atomic.Int32
+	etcdRank     atomic.Int64
 }
 
 // New returns a Tracker that continues from the observations in its file.
@@ -202,7 +202,7 @@ var (
 // member is down, the last known list remains in use, because an API server that is configured with all members keeps serving.
 func (t *Tracker) updateMembership(ctx context.Context, member *corev1.Pod) error {
 	rank := 0
-	defer func() { t.etcdRank.Store(int32(rank)) }()
+	defer func() { t.etcdRank.Store(int64(rank)) }()
 	if t.config.Etcd == nil {
 		return errEtcdChecksDisabled
 	}

@@ -135,44 +135,51 @@ func sleepUntilPhase(phase time.Duration) {
 	time.Sleep((phase - currentPhase() + timeSliceCycle) % timeSliceCycle)
 }
 
-// TestFleet_SlotHolderAndSlotlessNodeNeverStopTogether starts a rollout around the moment at which another node, which
-// holds no slot, begins an operator's rollback in its time slice.
+// TestFleet_SlotHolderAndSlotlessNodeNeverStopTogether lets a slot holder reach its write just before another node, which
+// holds no slot, begins an operator's rollback in its time slice. A member that is being stopped still responds briefly, so
+// both would pass the quorum check.
 func TestFleet_SlotHolderAndSlotlessNodeNeverStopTogether(t *testing.T) {
+	const (
+		sliceStart = 15 * time.Second // This is the slice of the second node.
+		// syncDuration is the time that a simulated node needs from a sync request to its request for a slot.
+		syncDuration = 12 * time.Second
+	)
 	lab := newLab(t)
-	for _, pod := range []string{"etcd", "kube-apiserver"} {
-		for _, lacksLock := range []bool{false, true} {
-			for offset := -1500 * time.Millisecond; offset <= time.Second; offset += 500 * time.Millisecond {
-				t.Run(fmt.Sprintf("%s, released agent %t, offset %s", pod, lacksLock, offset), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) {
-						w := newControlPlaneWorld(t, lab, [3]bool{2: lacksLock})
-						defer w.end()
-						next := func(version string) content {
-							c := content{"etcd": "1", "kube-apiserver": "1"}
-							c[pod] = version
-							return c
-						}
-						w.pushAndSync(next("2"), w.nodes...)
-						w.arrive(w.newest)
-						time.Sleep(15 * time.Minute)
+	for _, lacksLock := range []bool{false, true} {
+		for lead := 200 * time.Millisecond; lead <= 1800*time.Millisecond; lead += 400 * time.Millisecond {
+			t.Run(fmt.Sprintf("released agent %t, lead %s", lacksLock, lead), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newControlPlaneWorld(t, lab, [3]bool{1: lacksLock})
+					defer w.end()
+					w.pushAndSync(content{"etcd": "2", "kube-apiserver": "1"}, w.nodes...)
+					w.arrive(w.newest)
+					time.Sleep(15 * time.Minute)
 
-						// The slice of the third node begins 30 seconds into the cycle.
-						slotless := w.nodes[2]
-						sleepUntilPhase(20 * time.Second)
-						slotless.operate(slotless.steer().Rollback("", "", nil))
-						sleepUntilPhase(30*time.Second + offset)
-						w.pushAndSync(next("3"), w.nodes[:2]...)
-						for range 10 * 60 * 2 {
-							time.Sleep(500*time.Millisecond + aside)
-							if down := slices.DeleteFunc(slices.Clone(w.nodes), func(n *simNode) bool { return n.kubelet.CheckHealth(pod+".yaml") == nil }); len(down) > 1 {
-								t.Fatalf("%s is down on %d nodes\n%s", pod, len(down), w.told())
-							}
+					// The second node now leads, so the third one is next in the queue.
+					slotless := w.nodes[1]
+					holder := w.nodes[2]
+					sleepUntilPhase(sliceStart - syncDuration - lead)
+					w.pushAndSync(content{"etcd": "3", "kube-apiserver": "1"}, holder, w.nodes[0])
+					slotless.operate(slotless.steer().Rollback("", "", nil))
+					sleepUntilPhase(sliceStart - 2*time.Second)
+					hadSlotEarly := w.cluster.HoldsLease(holder.name)
+					sleepUntilPhase(sliceStart + 500*time.Millisecond)
+					if hadSlotEarly || !w.cluster.HoldsLease(holder.name) {
+						t.Fatalf("node %s did not acquire its slot just before the time slice, so nothing races\n%s", holder.name, w.told())
+					}
+
+					for range 10 * 60 * 2 {
+						time.Sleep(500*time.Millisecond + aside)
+						down := slices.DeleteFunc(slices.Clone(w.nodes), func(n *simNode) bool { return n.kubelet.CheckHealth("etcd.yaml") == nil })
+						if len(down) > 1 {
+							t.Fatalf("etcd is down on %d nodes\n%s", len(down), w.told())
 						}
-						if !slotless.runsVersion(pod+".yaml", "1") || !w.nodes[0].runsVersion(pod+".yaml", "3") {
-							t.Errorf("the rollback or the rollout has not finished\n%s", w.told())
-						}
-					})
+					}
+					if !slotless.runsVersion("etcd.yaml", "1") || !holder.runsVersion("etcd.yaml", "3") {
+						t.Errorf("the rollback or the rollout has not finished\n%s", w.told())
+					}
 				})
-			}
+			})
 		}
 	}
 }
