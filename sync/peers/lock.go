@@ -73,13 +73,13 @@ func (t *Tracker) register(ctx context.Context, member *corev1.Pod) {
 	_ = t.config.Etcd.Register(ctx, member, t.registration.memberID)
 }
 
-// Unregister withdraws the promise to use the restart lock. Call it before the agent exits, because its successor may be
+// Unregister withdraws the promise to use the restart lock. Call it before the process exits, because its successor may be
 // an older release. If that fails, the promise expires.
-func (t *Tracker) Unregister(ctx context.Context) {
+func (t *Tracker) Unregister() {
 	if t.registration.member == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unregisterTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), unregisterTimeout) // The process's context is already canceled.
 	defer cancel()
 	_ = t.config.Etcd.Unregister(ctx, t.registration.member, t.registration.memberID)
 	t.registration = registration{}

@@ -199,7 +199,8 @@ var (
 )
 
 // updateMembership requests the member list and the rank of the local member, and renews the registration. While that
-// member is down, the last known list remains in use, because an API server that is configured with all members keeps serving.
+// member is down, the last known list remains in use, because an API server that is configured with all members keeps
+// serving.
 func (t *Tracker) updateMembership(ctx context.Context, member *corev1.Pod) error {
 	rank := 0
 	defer func() { t.etcdRank.Store(int64(rank)) }()

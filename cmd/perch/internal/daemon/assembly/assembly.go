@@ -143,6 +143,12 @@ func (n *Node) assemble() (err error) {
 		n.progress.recordStep(step)
 		n.Agent.PublishProgress()
 	}
+	if r.Peers != nil {
+		n.closers = append(n.closers, func() error {
+			r.Peers.Unregister()
+			return nil
+		})
+	}
 	n.wireEtcd(r)
 	n.wireCluster(r)
 	return nil
@@ -153,9 +159,6 @@ func (n *Node) Run(ctx context.Context, syncRequests <-chan struct{}) {
 	n.Agent.RollbackPollInterval = rollbackPollInterval
 	schedule := agent.PollSchedule{Schedule: n.schedule, Jitter: n.config.Source.Jitter.Duration, Random: n.options.Dependencies.PollRandom}
 	n.Agent.Run(ctx, schedule, syncRequests)
-	if tracker := n.Agent.Rollout.Peers; tracker != nil {
-		tracker.Unregister(ctx)
-	}
 }
 
 // Subscribe adds a function that receives the node's status whenever it may have changed. The argument synced is true
