@@ -21,7 +21,7 @@ import (
 // A registration is a lease whose ID is that of the member. No lease has keys, so etcd's key space and revision are
 // unaffected. A new leader restarts the time of all leases (lessor.go, Promote), which only delays the next holder.
 const (
-	lockLeaseID = 0x7065726368 // This is "perch" in ASCII.
+	lockLeaseID = 0x7065726368 // This is "perch" in ASCII. etcdctl also prints lease IDs in hexadecimal.
 
 	// LockDuration is how long the restart lock is held.
 	LockDuration = timeSliceDuration

@@ -66,6 +66,8 @@ func TestLeaderTransfer_DropsProposals(t *testing.T) {
 	const (
 		writeInterval = 5 * time.Millisecond // Each member receives 200 writes per second.
 		writeTimeout  = 8 * time.Second
+		// transferInterval only spaces the samples. Each transfer has finished when its call returns.
+		transferInterval = 500 * time.Millisecond
 	)
 	c := newCluster(t, "3.7", "3.7", "3.7")
 	var sent, failed atomic.Int64
@@ -97,7 +99,7 @@ func TestLeaderTransfer_DropsProposals(t *testing.T) {
 	}
 	started := time.Now()
 	for range *transfers {
-		time.Sleep(500 * time.Millisecond)
+		time.Sleep(transferInterval)
 		leader := c.findLeader(t)
 		if successor, err := c.perch().TransferLeadership(t.Context(), leader.pod(), nil); err != nil || successor == "" {
 			t.Errorf("the transfer from %s went to %q: %v", leader.name, successor, err)
