@@ -83,6 +83,7 @@ var checklist = []check{
 	{"credential", checkCredential},
 	{"certificates", checkCertificates},
 	{"downtime", checkDowntime},
+	{"graceful", checkGraceful},
 	{"next-sync", checkNextSync},
 	{NameAgent, checkAgent},
 }

@@ -52,6 +52,8 @@ type Node struct {
 	// commit is nil if fetchErr or stateErr is set.
 	commit   *gitsrc.Commit
 	fetchErr error
+	// controlPlaneNodes is the number of control plane nodes in the fleet file of that commit.
+	controlPlaneNodes int
 	// revision is nil unless the commit was rendered for this node.
 	revision  *state.Revision
 	renderErr error
@@ -116,6 +118,7 @@ func (n *Node) simulateSync(ctx context.Context) error {
 	switch polled := poller.Poll(ctx); {
 	case polled.Err == nil:
 		n.revision = &polled.Revision
+		n.controlPlaneNodes = countControlPlaneNodes(n.commit.FS())
 	case n.commit != nil:
 		n.renderErr = polled.Err
 	case n.fetchErr == nil:

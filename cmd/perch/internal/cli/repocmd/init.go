@@ -56,6 +56,8 @@ func NewInit(o *cli.Options, findPod PodFinder) *cobra.Command {
 directories of several nodes. The repository consists of a base with one manifest per Pod, and the fleet file, perch.yaml,
 with the variables of each node, such as its address. The result is rendered and compared with the current manifests, and
 is written only if the first perch run would restart no Pod. The command writes nothing outside DIR and does not run Git.
+A new repository also gets a Renovate configuration, and components with the settings for graceful upgrades, which are not
+enabled.
 
 With --into, the nodes are added to an existing repository without affecting the others. A node that is already there is
 updated to match its current manifests; use this to import the manifests written by kubeadm upgrade. Your own files,

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -40,7 +41,10 @@ func (results initResults) printText(out io.Writer) error {
 		w.Printf("\nThe rendered manifests match %s, so the first perch run restarts no Pod.\n", strings.Join(sources, ", "))
 	}
 	first.printNextSteps(w, added, updated)
-	if len(first.Downtimes) > 0 && !first.isExistingRepository {
+	if first.suggestsGraceful {
+		w.Printf("\nOnce all nodes run perch, you can hide future restarts from clients. Review %s, and add this line to\n"+
+			"base/kustomization.yaml in a separate commit, which restarts each API server:\n\n  components: [../%[1]s]\n", scaffold.GracefulDir)
+	} else if len(first.Downtimes) > 0 && !first.isExistingRepository {
 		w.Printf("\nOnce all nodes run perch, you can reduce the downtime of future restarts in a separate commit, which restarts these Pods:\n\n")
 		for _, d := range first.Downtimes {
 			w.Printf("  %s: %s\n", first.manifestPath(d.Pod), d)

@@ -176,6 +176,7 @@ func validateTree(ctx context.Context, tree fs.FS, before revisionTree, node str
 	var warnings findingSet
 	(&unmatchedChecker{tree: tree}).collectWarnings(fleet, sets, &warnings)
 	v.Warnings = append(warnings.list(), collectGuardWarningsByOverlay(fleet, sets)...)
+	v.Warnings = append(v.Warnings, collectGracefulWarningsByOverlay(fleet, sets)...)
 	var old map[string]render.Manifests
 	if before.tree != nil {
 		var uncheckedOverlays []finding

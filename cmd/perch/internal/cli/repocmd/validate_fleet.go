@@ -81,6 +81,7 @@ func validateFleet(ctx context.Context, tree fs.FS, before revisionTree, flags i
 		return v, err
 	}
 	v.Skipped = selected.skipped
+	v.Warnings = append(v.Warnings, collectGracefulWarningsByNode(nodes, s.sets)...)
 	v.Warnings = append(v.Warnings, selected.warnings...)
 	v.Refusals = []finding{}
 	if before.tree != nil {

@@ -167,6 +167,7 @@ func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
 				return identity.isNodeSpecific(m, "", value) || hasPathUnder(mountPaths, value)
 			}
 			found := kubeadmComponent{ExtraArgs: findExtraArgs(c.Container, defaults, certificatesDir, isExcluded)}
+			found.ExtraArgs = append(found.ExtraArgs, findEtcdServersArg(set, c)...)
 			// kubeadm copies the proxy variables from its own environment.
 			found.ExtraEnvs = slices.DeleteFunc(slices.Clone(c.Container.Env), func(e corev1.EnvVar) bool {
 				return strings.HasSuffix(strings.ToLower(e.Name), "_proxy")
@@ -193,6 +194,17 @@ func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
 		return nil, nil
 	}
 	return yaml.Marshal(fields)
+}
+
+// findEtcdServersArg returns the --etcd-servers flag of an API server that uses other members besides the local one. With a
+// local etcd, kubeadm would list only the loopback address.
+func findEtcdServersArg(set render.Manifests, c controlplane.Component) []kubeadmArg {
+	endpoints := c.EtcdServers()
+	isShared := len(endpoints) > 1 && !slices.ContainsFunc(endpoints, func(endpoint string) bool { return !controlplane.IsRemoteEtcdURL(endpoint) })
+	if _, _, isLocal := controlplane.FindLocalEtcd(RunningPods(set), c); !isLocal || !isShared {
+		return nil
+	}
+	return []kubeadmArg{{"etcd-servers", strings.Join(endpoints, ",")}}
 }
 
 // configMapMountPaths returns the paths at which a container mounts ConfigMaps.

@@ -52,6 +52,8 @@ func TestConvert_YieldsLayoutOfNewRepository(t *testing.T) {
 				t.Errorf("needed %v, stale README %v, nodes %v", c.IsNeeded, c.HasStaleReadme, c.Nodes)
 			}
 			want := filesOf(t, filepath.Join("testdata/golden", path.Base(fixture)))
+			// The conversion adds no optional files.
+			maps.DeleteFunc(want, func(name, _ string) bool { return name == renovateFile || strings.HasPrefix(name, "components/") })
 			_, fleet, _ := strings.Cut(want["perch.yaml"], "\n")
 			want["perch.yaml"] = comment + "\n" + fleet
 			wantSameFiles(t, f.files(), want)

@@ -28,6 +28,7 @@ const (
 	baseDir           = "base"
 	overlaysDir       = "overlays"
 	readmeFile        = "README.md"
+	renovateFile      = "renovate.json"
 	kustomizationFile = "kustomization.yaml"
 	baseFile          = baseDir + "/" + kustomizationFile
 	kustomizeHeader   = "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\n"
@@ -35,6 +36,9 @@ const (
 
 //go:embed readme.md
 var readme string
+
+//go:embed renovate.json
+var renovateConfig string
 
 // Node is a node to import. The embedded node has the labels and variables of its agent configuration.
 type Node struct {
@@ -89,8 +93,9 @@ type Repository struct {
 func Import(ctx context.Context, existing fs.FS, nodes []Node) ([]Repository, error) {
 	results := make([]Repository, len(nodes))
 	var last Repository
+	current := existing
 	for i, node := range nodes {
-		r, err := importNode(ctx, existing, node)
+		r, err := importNode(ctx, current, node)
 		if err != nil && len(nodes) > 1 {
 			err = fmt.Errorf("node %s: %w", node.Name, err)
 		}
@@ -102,7 +107,10 @@ func Import(ctx context.Context, existing fs.FS, nodes []Node) ([]Repository, er
 		}
 		results[i] = r
 		last = r
-		existing = r.tree
+		current = r.tree
+	}
+	if err := last.addExtras(ctx, existing); err != nil {
+		return nil, err
 	}
 	for i, node := range nodes {
 		result := &results[i]
@@ -129,6 +137,19 @@ func importNode(ctx context.Context, existing fs.FS, node Node) (Repository, err
 	}
 	err := newImporter(&r, node).run(ctx)
 	return r, err
+}
+
+// addExtras adds or updates the files that change no Pod. existing is nil for a new repository.
+func (r *Repository) addExtras(ctx context.Context, existing fs.FS) error {
+	switch {
+	case existing == nil:
+		r.putFile(renovateFile, []byte(renovateConfig))
+		r.newPaths = append(r.newPaths, renovateFile, path.Dir(GracefulDir))
+		return r.addComponents(ctx)
+	case IsLegacy(existing):
+		return nil
+	}
+	return r.updateComponents(ctx, existing)
 }
 
 // CheckGenerated returns an error unless nodes can be imported into tree. It must have a layout that perch init
