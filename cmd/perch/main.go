@@ -116,6 +116,7 @@ Exit codes:
 		nodecmd.NewStatusCommand(o),
 		nodecmd.NewHistoryCommand(o),
 		nodecmd.NewRollbackCommand(o),
+		nodecmd.NewRestartCommand(o),
 		nodecmd.NewHoldCommand(o),
 		nodecmd.NewReleaseCommand(o),
 		nodecmd.NewRetryCommand(o),

@@ -92,7 +92,7 @@ groups:
       description: >-
         {{ $labels.used_by }} uses {{ $labels.file }}. Run `perch status` on the node for renewal instructions and other
         certificates that are due. Renew kubeadm certificates with `kubeadm certs renew all`. Pods read most
-        certificates only at startup, so restart them afterward by changing one of their annotations in the repository.
+        certificates only at startup, so this alert continues until you have run `perch restart`.
   - alert: PerchCertificateEnded
     expr: time() - (perch_certificate_expiry_timestamp_seconds > 0) > 0
     for: 0m
@@ -101,9 +101,8 @@ groups:
       summary: A certificate on {{ $labels.instance }} expired {{ $value | humanizeDuration }} ago
       description: >-
         {{ $labels.used_by }} uses {{ $labels.file }}, which peers now reject. Run `perch status` on the node for
-        renewal instructions. Renew kubeadm certificates with `kubeadm certs renew all`. If the API server is down,
-        restart the Pods manually: run `perch hold`, move the manifests out of staticPodPath for 20 seconds, and run
-        `perch release`.
+        renewal instructions. Renew kubeadm certificates with `kubeadm certs renew all`. Then run `perch restart`, with
+        `--alone` if the API server is down.
 - name: perch-source
   rules:
   - alert: PerchRefusedBySignature

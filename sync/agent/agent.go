@@ -11,6 +11,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -25,6 +26,9 @@ type Agent struct {
 	Log     logrus.FieldLogger
 	// Fleet coordinates this node with the others. If it is nil, the node changes without a rollout slot.
 	Fleet Fleet
+	// PodStartTimes returns when Pods started; see health.Node.StartTimes. If it is nil, Pods with outdated certificates
+	// are not detected.
+	PodStartTimes func(context.Context, render.Manifests) (map[string]time.Time, error)
 
 	Settings
 	Hooks
@@ -37,6 +41,9 @@ type Agent struct {
 	drift     driftState
 	fix       fixAttempt
 	logged    logState
+
+	restart      restartState
+	certificates certificateState
 
 	ignoredFailure   ignoredFailure
 	handledRetries   []string  // handledRetries are retried digests that could not be removed from retries.json.
@@ -52,6 +59,8 @@ type Settings struct {
 	MaxPollDuration time.Duration
 	// ReportDrift leaves drift in place until there is a new revision.
 	ReportDrift bool
+	// RestartAfterRenewal restarts the Pods that started before their certificates were replaced.
+	RestartAfterRenewal bool
 	// ChecksHealth is false if health.mode is none.
 	ChecksHealth bool
 	// Alarms are the limits beyond which the newest commit counts as stale.

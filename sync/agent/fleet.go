@@ -17,6 +17,7 @@ import (
 // Fleet grants rollout slots and publishes the node's status to other nodes. It is implemented by fleet.Cluster.
 type Fleet interface {
 	Acquire(ctx context.Context, current status.Node, changesEtcd bool) error
+	AcquireForRestart(ctx context.Context, current status.Node, restartsEtcd, honorsPause bool) error
 	CheckFix(ctx context.Context, current status.Node) error
 	SyncStatus(ctx context.Context, current status.Node) (retryAfter time.Duration)
 	MayHoldSlot() bool

@@ -30,6 +30,8 @@ type others struct {
 	holds  bool // this node has a slot that it could not release
 }
 
+func (o *others) AcquireForRestart(context.Context, status.Node, bool, bool) error { return nil }
+
 func (o *others) MayHoldSlot() bool { return o.holds }
 
 func (s *site) others() *others {

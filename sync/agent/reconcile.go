@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -30,6 +31,7 @@ func (a *Agent) Reconcile(ctx context.Context, trigger Trigger) Result {
 		result = a.reconcileDrift(ctx)
 	} else {
 		a.startRecord()
+		a.restart.retryAt = time.Now().Add(restartRetryInterval) // This applies if the sync ends before it gets to restarts.
 		req := request{trigger: trigger}
 		result = a.reconcileOnce(ctx, &req)
 		for result.isSuperseded() && ctx.Err() == nil {
@@ -41,8 +43,8 @@ func (a *Agent) Reconcile(ctx context.Context, trigger Trigger) Result {
 	return result
 }
 
-// reconcileOnce makes one attempt: it finishes or replaces the change in progress, and then applies the desired target.
-// It fails with errSuperseded if the target becomes outdated meanwhile.
+// reconcileOnce makes one attempt: it finishes or replaces the change in progress, applies the desired target, and then
+// restarts Pods if that is needed. It fails with errSuperseded if the target becomes outdated meanwhile.
 func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result) {
 	a.startAttempt(req)
 	a.Rollout.RemoveRehearsalLeftovers()
@@ -61,7 +63,7 @@ func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result)
 	if !canContinueAfter(ctx, resumed) {
 		return resumed
 	}
-	return a.applyDesiredTarget(ctx, req, resumed)
+	return a.restartPods(ctx, req, a.applyDesiredTarget(ctx, req, resumed))
 }
 
 // applyDesiredTarget applies the pinned revision, the newest commit or the confirmed revision. resumed is the result of

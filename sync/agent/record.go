@@ -52,6 +52,7 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 	if commit.Err == nil {
 		last.Desired = new(commit.Revision.Origin)
 		a.record.place = new(commit.Revision.Place)
+		a.restart.windows = commit.Revision.Windows
 	}
 
 	stored := a.Store.LastSync()

@@ -107,7 +107,7 @@ func (a *Agent) nextTrigger(ctx context.Context, events *eventQueue) (Trigger, b
 			}
 		case <-dirChanges:
 			return TriggerDrift, true
-		case <-time.After(min(untilPoll, timeUntilFirst(events.requeueAt, a.nextFleetReport, a.nextStandInCheck))):
+		case <-time.After(min(untilPoll, timeUntilFirst(events.requeueAt, a.restart.retryAt, a.nextFleetReport, a.nextStandInCheck))):
 			if trigger, ok := a.runHousekeeping(ctx, events); ok {
 				return trigger, true
 			}
@@ -122,7 +122,7 @@ func (a *Agent) runHousekeeping(ctx context.Context, events *eventQueue) (Trigge
 		return TriggerPoll, true // These must not wait for the schedule, which may poll only once a day.
 	}
 	a.Rollout.ObservePeers(ctx)
-	if isDue(events.requeueAt) || a.hasWaitExpired() {
+	if isDue(events.requeueAt) || a.hasWaitExpired() || a.isRestartDue(ctx) {
 		return TriggerRequeue, true
 	}
 	if isDue(a.nextFleetReport) {

@@ -1,4 +1,5 @@
-// Package certificates reports the expiration of the certificates that this node's Pods depend on.
+// Package certificates reports the expiration of the certificates that this node's Pods depend on, and detects Pods that
+// started before a renewal.
 //
 // A certificate is included only if its file is referenced explicitly: by a container's flag or environment variable,
 // or by a single-file mount. Directories are not searched, because /etc/kubernetes/pki and /etc/ssl/certs also contain
@@ -30,6 +31,9 @@ type Certificate struct {
 	RenewBy time.Time `json:"renewBy,omitzero"`
 	// IsCA is true for the certificate of a certificate authority.
 	IsCA bool `json:"authority,omitempty"`
+	// NeedsRestart is true if the file was replaced after the Pod in UsedBy started. NotAfter and RenewBy then describe the
+	// version that expires first, as far as perch has seen it.
+	NeedsRestart bool `json:"needsRestart,omitempty"`
 	// Problem explains why the expiration time could not be determined.
 	Problem string `json:"problem,omitempty"`
 }
@@ -50,10 +54,14 @@ func Find(manifests render.Manifests, extraFiles ...ExtraFile) []Certificate {
 	for _, manifest := range manifests {
 		c.collectFromMounts(manifest)
 	}
-	slices.SortStableFunc(c.found, func(a, b Certificate) int {
+	sortByUrgency(c.found)
+	return c.found
+}
+
+func sortByUrgency(all []Certificate) {
+	slices.SortStableFunc(all, func(a, b Certificate) int {
 		return cmp.Or(strings.Compare(a.Problem, b.Problem), a.RenewBy.Compare(b.RenewBy))
 	})
-	return c.found
 }
 
 // certificateFlagPattern matches the names of flags whose files are or contain certificates. Flags that refer only to a

@@ -32,6 +32,8 @@ const (
 	Replaced Outcome = "Replaced"
 	// Healed means that drift was repaired.
 	Healed Outcome = "Healed"
+	// Restarted means that Pods were restarted without a change to their manifests.
+	Restarted Outcome = "Restarted"
 	// Adopted means that the manifests of the revision were already in place.
 	Adopted Outcome = "Adopted"
 )

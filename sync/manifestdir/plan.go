@@ -94,7 +94,7 @@ func (s Scan) findChanges(desired, owned render.Manifests) []Change {
 		found, isPod := s.manifests[manifest.File]
 		_, isInvalid := s.invalid[manifest.File]
 		switch {
-		case isPod && isUpToDate(found, manifest):
+		case isPod && isUpToDate(found, manifest) && !slices.Contains(s.outdated, manifest.File):
 		case isPod:
 			changes = append(changes, Change{Action: Replace, File: manifest.File, Old: &found, New: &manifest})
 		case isInvalid:

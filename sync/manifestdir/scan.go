@@ -24,6 +24,15 @@ type Scan struct {
 	invalid map[string]error
 	// hasRehearsal is true if the directory contains the manifest of a temporary Pod.
 	hasRehearsal bool
+	// outdated lists the files that Plan rewrites even if their content is up to date.
+	outdated []string
+}
+
+// WithOutdated returns a copy of the scan in which the given files are replaced regardless of their content. That restarts
+// their Pods.
+func (s Scan) WithOutdated(files []string) Scan {
+	s.outdated = files
+	return s
 }
 
 // Scan reads the same files as the kubelet: all entries whose names do not start with a dot, following symbolic links.

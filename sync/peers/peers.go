@@ -90,6 +90,8 @@ type Verdict struct {
 	Unready []string
 	// Wait is the time until this node's next time slice. It is zero during the slice.
 	Wait time.Duration
+	// Gone names the peers that have been unready for UnreadyTimeout.
+	Gone []string
 	// OverlapRisk explains why the restart may overlap with that of another API server. It is empty if all peers are
 	// accounted for.
 	OverlapRisk string
@@ -118,16 +120,15 @@ func (t *Tracker) Check(ctx context.Context, installed, next render.Manifests) V
 	if wait := t.record.Membership.TimeSliceDelay(start); wait > 0 {
 		verdict.Wait = max(wait-time.Since(start), time.Millisecond)
 	}
-	var gone []string
 	for _, p := range t.record.Peers {
 		if p.isGone() {
-			gone = append(gone, p.Name)
+			verdict.Gone = append(verdict.Gone, p.Name)
 		} else if !p.isReady() {
 			verdict.Unready = append(verdict.Unready, fmt.Sprintf("the API server of %s is not ready (%s)", p.Name, p.Problem))
 		}
 	}
-	if len(gone) > 0 {
-		verdict.OverlapRisk = describeGone(gone...)
+	if len(verdict.Gone) > 0 {
+		verdict.OverlapRisk = describeGone(verdict.Gone...)
 	}
 	mustWait := len(verdict.Unready) > 0 || verdict.Wait > 0
 	if mustWait && t.isLocalDown(ctx, localURL) {

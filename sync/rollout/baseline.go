@@ -50,19 +50,22 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 // unhealthy and the change does not modify them. If etcd or the API server is exempt, so are the Pods that depend on it,
 // even if they were still healthy when the change began.
 func (t *transaction) findExemptFiles() []string {
-	if !t.hasRollbackTarget() {
+	if !t.hasRollbackTarget() && t.Kind != state.KindRestart {
 		return nil
+	}
+	isUntouched := func(m render.Manifest) bool {
+		return containsManifest(t.from, m) && !slices.Contains(t.RestartFiles, m.File)
 	}
 	changedLayer := 0
 	for _, manifest := range t.to {
-		if !containsManifest(t.from, manifest) {
+		if !isUntouched(manifest) {
 			changedLayer = max(changedLayer, maxLayer(providedLayers, manifest))
 		}
 	}
 	var files []string
 	unhealthyLayer := 0
 	for _, manifest := range t.to {
-		if t.Baseline[manifest.File] == "" || !containsManifest(t.from, manifest) {
+		if t.Baseline[manifest.File] == "" || !isUntouched(manifest) {
 			continue
 		}
 		if required := maxLayer(requiredLayers, manifest); required > 0 && required <= changedLayer {
@@ -74,7 +77,7 @@ func (t *transaction) findExemptFiles() []string {
 	for _, manifest := range t.to {
 		required := maxLayer(requiredLayers, manifest)
 		hasExemptDependency := required > changedLayer && required <= unhealthyLayer
-		if hasExemptDependency && containsManifest(t.from, manifest) && !slices.Contains(files, manifest.File) {
+		if hasExemptDependency && isUntouched(manifest) && !slices.Contains(files, manifest.File) {
 			files = append(files, manifest.File)
 		}
 	}

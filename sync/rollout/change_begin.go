@@ -53,6 +53,13 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 	if p.replaces != nil {
 		r.replaceChange(&stored, *p.replaces, t)
 	}
+	if p.restart != nil {
+		t.RestartFiles = p.restart.files
+		t.Trigger = p.restart.trigger
+		if p.replaces != nil { // A Pod that the failed restart has broken must not count as unhealthy from before.
+			t.Baseline = p.replaces.Baseline
+		}
+	}
 	stored.Facts.MarkFound(r.unownedFiles(p))
 	stored.InProgress = new(t.Clone())
 	if err := r.Store.Save(stored); err != nil {
@@ -114,6 +121,10 @@ func (r *Rollout) logChangeStart(p *plan) {
 	}
 	for _, objection := range p.preexisting {
 		log.WithFields(logrus.Fields{"guard": objection.Guard, "of": objection.Of}).Warn("ignoring a preexisting problem: " + objection.Reason)
+	}
+	if p.restart != nil {
+		log.WithField("files", p.restart.files).Info("restarting Pods")
+		return
 	}
 	log.WithField("subject", p.next.Subject).Info("changing this node")
 }

@@ -141,6 +141,10 @@ func (r *Rollout) markStuck(t *transaction, healthErr error) (lifecycle.Outcome,
 	t.Downtime = t.measureDowntime()
 	degradedErr := fmt.Errorf("degraded: revision %s is unhealthy and there is no revision to roll back to, so it stays in place and perch keeps checking it; "+
 		"inspect the node or push a fix. Cause: %w", t.To.Short(), healthErr)
+	if t.Kind == state.KindRestart {
+		degradedErr = fmt.Errorf("degraded: the node is unhealthy after a restart, and perch keeps checking it; inspect the files that the Pod reads, "+
+			"then run `perch restart` again unless it recovers. Cause: %w", healthErr)
+	}
 	return lifecycle.Degraded, errors.Join(degradedErr, r.saveChange(t))
 }
 
@@ -195,7 +199,10 @@ func (t *transaction) newRecord(outcome lifecycle.Outcome) state.Record {
 	if t.Rollback != nil {
 		record.Reason = t.Rollback.Reason
 	}
-	if outcome == lifecycle.Confirmed && t.Kind.IsRestore() {
+	switch {
+	case outcome == lifecycle.Confirmed && t.Kind == state.KindRestart:
+		record.Outcome = lifecycle.Restarted
+	case outcome == lifecycle.Confirmed && t.Kind.IsRestore():
 		record.Outcome = lifecycle.Healed
 	}
 	return record

@@ -91,8 +91,8 @@ func (r *Rollout) checkQuorum(ctx context.Context, p *plan) error {
 			err = p.checkObjections(objections...)
 		}
 		if err != nil {
-			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because it changes Pod %s, and continues automatically once etcd can spare it: %v",
-				p.next.Short(), member.Old, err))
+			return newEtcdWaitError(fmt.Sprintf("%s is waiting because it changes Pod %s, and continues automatically once etcd can spare it: %v",
+				p.subject(), member.Old, err))
 		}
 	}
 	return nil

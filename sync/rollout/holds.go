@@ -18,13 +18,13 @@ func (r *Rollout) checkHolds(_ context.Context, p *plan) error {
 		confirmed := r.Store.State().Confirmed
 		isConfirmed := confirmed != nil && confirmed.Digest == p.next.Digest
 		undoesManualEdits := p.kind == state.KindDriftRepair && isConfirmed // A held node keeps its manual edits.
-		if !isAllowedByHold(*hold, p.next.Digest) || undoesManualEdits {
-			return newWaitError(CheckHold, fmt.Sprintf("revision %s is waiting: this node is %s; %s", p.next.Short(), hold, releaseHint(*hold)))
+		if !isAllowedByHold(*hold, p.next.Digest) || undoesManualEdits || p.kind == state.KindRestart {
+			return newWaitError(CheckHold, fmt.Sprintf("%s is waiting: this node is %s; %s", p.subject(), hold, releaseHint(*hold)))
 		}
 	}
 	if held := holds.FilterHeld(affectedPods(p.changes)); len(held) > 0 {
 		description, hint := describePodHolds(holds, held)
-		return newWaitError(CheckPodHold, fmt.Sprintf("revision %s is waiting because it changes Pod %s; %s", p.next.Short(), description, hint))
+		return newWaitError(CheckPodHold, fmt.Sprintf("%s is waiting because it changes Pod %s; %s", p.subject(), description, hint))
 	}
 	return nil
 }

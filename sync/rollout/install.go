@@ -60,7 +60,7 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 		in.set = withoutFilesOf(in.set, edited)
 		in.leftover = withoutFilesOf(in.leftover, edited)
 	}
-	changes := in.planWrites(scan)
+	changes := in.planWrites(scan.WithOutdated(findPendingRestarts(scan, in.Transaction)))
 	attempt, err := r.newAttempt(scan, len(changes))
 	if err != nil && !in.IsRollingBack() {
 		return err

@@ -44,7 +44,7 @@ func (r *Rollout) checkPeers(ctx context.Context, p *plan) error {
 			return err
 		case len(verdict.Unready) > 0:
 			return &PreflightError{Wait: state.Wait{Check: CheckPeers, RetryAt: time.Now().Add(peersRetryInterval),
-				Reason: fmt.Sprintf("revision %s is waiting because it interrupts this node's API server and %s", p.next.Short(), describeUnready(verdict))}}
+				Reason: fmt.Sprintf("%s is waiting because it interrupts this node's API server and %s", p.subject(), describeUnready(verdict))}}
 		case verdict.Wait == 0 || r.needsSlot(p):
 			return nil
 		}

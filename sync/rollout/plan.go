@@ -30,6 +30,9 @@ type plan struct {
 	// highestAttempt is the highest perch/attempt in the manifest directory.
 	highestAttempt int
 
+	// restart is set if the kind is KindRestart.
+	restart *restartPlan
+
 	manualUpgrades []manualUpgrade
 	// isTargetConfirmed is true if next equals the owned part of the confirmed revision and no change is in progress.
 	isTargetConfirmed bool

@@ -31,8 +31,8 @@ const (
 	snapshotRequired                         // The change waits until the snapshot succeeds.
 )
 
-// policies holds the policy of each kind of change. Only an update waits for a rollout slot or a maintenance window, and
-// only an update is rehearsed.
+// policies holds the policy of each kind of change. Only an update or a restart waits for a rollout slot or a maintenance
+// window, and only an update is rehearsed.
 var policies = map[state.ChangeKind]policy{
 	state.KindUpdate: {
 		needsSlot:        true,
@@ -72,6 +72,14 @@ var policies = map[state.ChangeKind]policy{
 		waitsBeforeWrite: true,
 		canUpdateInPlace: true,
 		canRollBack:      true,
+	},
+	// A restart changes neither a manifest nor etcd's version, so there is nothing to rehearse, save or roll back.
+	state.KindRestart: {
+		needsSlot:        true,
+		needsWindow:      true,
+		snapshot:         snapshotNever,
+		needsBaseline:    true,
+		waitsBeforeWrite: true,
 	},
 	// A revert completes a rollback, and a rollback does not wait for other nodes.
 	state.KindRevert: {

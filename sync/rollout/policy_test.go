@@ -66,6 +66,10 @@ func TestPolicy_DependsOnKindOfChange(t *testing.T) {
 			},
 			want: []string{"snapshot", "baseline"},
 		},
+		state.KindRestart: {
+			prepare: func(*machine) state.Revision { return state.Revision{Source: state.SourceConfirmed} },
+			want:    []string{"slot", "baseline"},
+		},
 		state.KindRevert: {
 			prepare: func(m *machine) state.Revision {
 				ctx, interrupt := context.WithCancel(m.t.Context())
@@ -113,7 +117,11 @@ func TestPolicy_DependsOnKindOfChange(t *testing.T) {
 				}
 				return nil
 			}
-			m.apply(next, lifecycle.Confirmed) //nolint:errcheck // The outcome is checked.
+			if kind == state.KindRestart {
+				m.restartPods(rollout.Restart{}, lifecycle.Confirmed) //nolint:errcheck // The outcome is checked.
+			} else {
+				m.apply(next, lifecycle.Confirmed) //nolint:errcheck // The outcome is checked.
+			}
 
 			if !slices.Equal(steps, tests[kind].want) {
 				t.Errorf("steps = %q, want %q", steps, tests[kind].want)

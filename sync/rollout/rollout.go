@@ -246,6 +246,7 @@ func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (
 		installErr := r.installTarget(ctx, t)
 		upgrades := r.findConcurrentUpgrades(t)
 		isDriftRepair := t.Kind == state.KindDriftRepair && t.StuckReason == ""
+		isRestart := t.Kind == state.KindRestart && t.StuckReason == ""
 		switch {
 		case installErr == nil:
 			return r.confirmChange(t)
@@ -257,6 +258,10 @@ func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (
 			return r.abandonChange(t, newEtcdWaitError(installErr.Error()))
 		case isDriftRepair && errors.As(installErr, new(*missingImageError)):
 			return r.abandonChange(t, newWaitError(CheckImages, installErr.Error()))
+		case isRestart && errors.As(installErr, new(*blamelessError)):
+			return r.abandonRestart(t, newEtcdWaitError(installErr.Error()))
+		case isRestart && errors.As(installErr, new(*missingImageError)):
+			return r.abandonRestart(t, newWaitError(CheckImages, installErr.Error()))
 		case !r.canRollBack(t):
 			return r.markStuck(t, installErr)
 		case len(upgrades) > 0: // The upgrade is the cause, regardless of the result of the health check.

@@ -152,6 +152,9 @@ func (r *Rollout) checkReplaceable(next state.Revision) (lifecycle.Outcome, erro
 	if err := r.checkDegradedHolds(*change); err != nil { // The hold would also delay a fix, so it is reported first.
 		return lifecycle.Degraded, err
 	}
+	if isTarget && change.Kind == state.KindRestart {
+		return lifecycle.Degraded, fmt.Errorf("the node is still unhealthy after a restart. Cause: %s", change.Problem())
+	}
 	if isTarget {
 		return lifecycle.Degraded, fmt.Errorf("revision %s was tried and the node is still unhealthy; push a fix. Cause: %s",
 			change.To.Short(), change.Problem())
@@ -173,5 +176,5 @@ func (r *Rollout) pendingChanges(change state.Transaction) ([]manifestdir.Change
 	if t.IsRollingBack() {
 		return scan.Plan(activeManifests(scan, t.from, true), t.removableManifests(t.to, t.replaced)), nil
 	}
-	return scan.Plan(activeManifests(scan, t.target(), false), t.removableManifests(t.from, t.replaced)), nil
+	return scan.WithOutdated(findPendingRestarts(scan, change)).Plan(activeManifests(scan, t.target(), false), t.removableManifests(t.from, t.replaced)), nil
 }

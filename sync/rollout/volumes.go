@@ -133,7 +133,7 @@ func (v volumeManager) writeVolumesOfChange(t *transaction) {
 		installed = t.from
 	}
 	policy := driftPolicy{holds: v.store.Holds(), reportOnly: v.ReportDrift}
-	if t.Kind != state.KindDriftRepair && t.Problem() == "" {
+	if t.Kind != state.KindDriftRepair && t.Kind != state.KindRestart && t.Problem() == "" {
 		policy.reportOnly = false
 		if hold := policy.holds.Node; hold != nil && isRevisionHold(*hold) {
 			policy.holds.Node = nil

@@ -14,7 +14,10 @@ func (r *Rollout) checkWindow(_ context.Context, p *plan) error {
 		return nil
 	}
 	opensAt := p.next.Windows.NextOpening(time.Now())
-	reason := fmt.Sprintf("revision %s of commit %s is waiting for a maintenance window, which opens at %s",
-		p.next.Short(), p.next.ShortCommit(), opensAt.Format("2006-01-02 15:04 MST"))
+	subject := p.subject()
+	if p.kind != state.KindRestart {
+		subject += " of commit " + p.next.ShortCommit()
+	}
+	reason := fmt.Sprintf("%s is waiting for a maintenance window, which opens at %s", subject, opensAt.Format("2006-01-02 15:04 MST"))
 	return &PreflightError{Wait: state.Wait{Check: CheckWindow, Until: opensAt.UTC(), Reason: reason}}
 }

@@ -26,13 +26,17 @@ const (
 	KindFix ChangeKind = "Fix"
 	// KindRevert replaces an unfinished change with a return to the revision from which that change started.
 	KindRevert ChangeKind = "Revert"
+	// KindRestart replaces Pods with identical ones.
+	KindRestart ChangeKind = "Restart"
 )
 
 // ChangeKinds lists all kinds of changes.
-var ChangeKinds = []ChangeKind{KindUpdate, KindBootstrap, KindDriftRepair, KindRollback, KindFix, KindRevert}
+var ChangeKinds = []ChangeKind{KindUpdate, KindBootstrap, KindDriftRepair, KindRollback, KindFix, KindRevert, KindRestart}
 
 // IsRestore reports whether a change of this kind ends at the revision from which it starts.
-func (k ChangeKind) IsRestore() bool { return k == KindDriftRepair || k == KindRevert }
+func (k ChangeKind) IsRestore() bool {
+	return k == KindDriftRepair || k == KindRevert || k == KindRestart
+}
 
 // Source identifies where the target revision of a change comes from.
 type Source string

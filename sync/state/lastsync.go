@@ -27,6 +27,8 @@ type LastSync struct {
 	Desired *Origin `json:"wanted,omitempty"`
 	// Wait explains why the desired revision is waiting.
 	Wait *Wait `json:"waits,omitempty"`
+	// Restart describes the restart that is waiting.
+	Restart *PendingRestart `json:"restart,omitempty"`
 	// Drift describes the manual edits that were left in place.
 	Drift []string `json:"drift,omitempty"`
 	// PollResult is "unchanged", "new", "refused" or "failed". It is empty if Git was not polled.

@@ -18,7 +18,7 @@ type Record struct {
 	From    string    `json:"from,omitempty"`
 	Started time.Time `json:"started"`
 	Ended   time.Time `json:"ended"`
-	// Outcome is Confirmed, RolledBack, Replaced, Healed or Adopted, or Refused after a failed rehearsal.
+	// Outcome is Confirmed, RolledBack, Replaced, Healed, Restarted or Adopted, or Refused after a failed rehearsal.
 	Outcome lifecycle.Outcome `json:"outcome"`
 	// Reason explains why the change was rolled back or refused.
 	Reason string `json:"reason,omitempty"`
@@ -60,11 +60,19 @@ type TriggerKind string
 const (
 	TriggerRollback TriggerKind = "Rollback" // An operator requested a rollback.
 	TriggerRetry    TriggerKind = "Retry"    // The revision had been rolled back before.
+
+	TriggerRestart      TriggerKind = "Restart"      // An operator requested a restart.
+	TriggerCertificates TriggerKind = "Certificates" // Pods had started before their certificates were renewed.
 )
 
 // Describe returns a description of the trigger for display. It is empty for the zero value.
 func (t Trigger) Describe() string {
-	text := map[TriggerKind]string{TriggerRollback: "rollback", TriggerRetry: "retry"}[t.Kind]
+	text := map[TriggerKind]string{
+		TriggerRollback:     "rollback",
+		TriggerRetry:        "retry",
+		TriggerRestart:      "restart",
+		TriggerCertificates: "renewed certificates",
+	}[t.Kind]
 	if t.Operator != "" {
 		text += " by " + t.Operator
 	}

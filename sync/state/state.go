@@ -124,6 +124,8 @@ type Transaction struct {
 	// PendingBlocks lists the replaced revisions whose rollback an operator interrupted. They are blocked once the node
 	// is healthy.
 	PendingBlocks []string `json:"blames,omitempty"`
+	// RestartFiles lists the files whose Pods the change restarts although their content is the same.
+	RestartFiles []string `json:"restartFiles,omitempty"`
 	// StuckReason explains why the node is unhealthy if there is no revision to roll back to.
 	StuckReason string `json:"stuck,omitempty"`
 	// PinnedRevision is the revision that a rollback confirms instead of the old one, because etcd cannot be downgraded.
@@ -174,6 +176,7 @@ func (t Transaction) Clone() Transaction {
 	t.Adopted = slices.Clone(t.Adopted)
 	t.ReplacedDigests = slices.Clone(t.ReplacedDigests)
 	t.PendingBlocks = slices.Clone(t.PendingBlocks)
+	t.RestartFiles = slices.Clone(t.RestartFiles)
 	t.Overrides = slices.Clone(t.Overrides)
 	t.Baseline = maps.Clone(t.Baseline)
 	t.Rollback = clonePointer(t.Rollback)

@@ -93,6 +93,9 @@ func removeTempFiles(dir string) {
 	}
 }
 
+// Dir returns the state directory.
+func (s *Store) Dir() string { return s.dir }
+
 // Close releases the lock.
 func (s *Store) Close() error { return s.lock.Unlock() }
 

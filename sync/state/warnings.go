@@ -22,7 +22,8 @@ const (
 	WarningVolumes      WarningKind = "volumes"      // Files that a Pod mounts cannot be restored.
 	WarningImages       WarningKind = "images"       // A stand-in or a rollback depends on a registry.
 	WarningRehearsal    WarningKind = "rehearsal"    // A recent rehearsal was inconclusive.
+	WarningCertificates WarningKind = "certificates" // A Pod started before its certificates were renewed.
 )
 
 // WarningKinds lists all kinds of warnings.
-var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages, WarningRehearsal}
+var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages, WarningRehearsal, WarningCertificates}

@@ -22,6 +22,7 @@ type world struct {
 	*cluster.Cluster
 	git    *cluster.Repository
 	commit string // that all of them ran last
+	health string // health is the agents' health configuration. If it is empty, the default of package cluster applies.
 }
 
 // newWorld starts three nodes, gives each agent an identity of its own under the manifests of examples/cluster, and has them take over what runs, which
@@ -51,7 +52,7 @@ func (w *world) startAgent(ctx context.Context, m *cluster.Member, through clust
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	config, err := m.Configure(cluster.AgentConfiguration{Source: w.git.URL, Kubernetes: fmt.Sprintf("kubeconfig: %q", kubeconfig), More: more})
+	config, err := m.Configure(cluster.AgentConfiguration{Source: w.git.URL, Health: w.health, Kubernetes: fmt.Sprintf("kubeconfig: %q", kubeconfig), More: more})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -34,6 +34,8 @@ type Options struct {
 	Images []node.Image
 	// Kubeadm gives each node its own /etc, with kubeadm's files in /etc/kubernetes.
 	Kubeadm bool
+	// HAProxy, if not empty, is the configuration of an haproxy that replaces Balancer; see startHAProxy.
+	HAProxy string
 }
 
 // Cluster is three nodes, wired together. Their manifest folders are empty until Boot, or until an agent fills them.
@@ -104,7 +106,12 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		backends = append(backends, c.address(i)+":6443")
 		etcds = append(etcds, fmt.Sprintf("%s=https://%s:2380", name, c.address(i)))
 	}
-	if c.Balancer, err = startBalancer(c.Switch.IP+":6443", backends); err != nil {
+	if c.options.HAProxy != "" {
+		err = c.startHAProxy(ctx, c.options.HAProxy)
+	} else {
+		c.Balancer, err = startBalancer(c.Switch.IP+":6443", backends)
+	}
+	if err != nil {
 		return err
 	}
 	c.URL = "https://" + c.Switch.IP + ":6443"

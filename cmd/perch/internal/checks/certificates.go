@@ -39,6 +39,8 @@ func checkCertificates(ctx context.Context, n *Node) Result {
 
 func suggestRenewal(c certificates.Certificate) string {
 	switch {
+	case c.NeedsRestart:
+		return "the file has been replaced since the Pod started; run `perch restart --pod " + c.UsedBy + "`"
 	case c.UsedBy == "kubelet":
 		return "find out why the kubelet has not rotated its certificate: `journalctl -u kubelet`"
 	case c.UsedBy == "perch":
@@ -46,5 +48,5 @@ func suggestRenewal(c certificates.Certificate) string {
 	case c.IsCA:
 		return "rotate the CA manually, because kubeadm does not renew it"
 	}
-	return "run `kubeadm certs renew all`, then restart the affected Pods by changing one of their annotations in the repository"
+	return "run `kubeadm certs renew all`, then `perch restart`"
 }

@@ -49,6 +49,8 @@ type AgentConfiguration struct {
 	Drift string `json:"drift,omitempty"`
 	Etcd  Etcd   `json:"etcd,omitempty"`
 	State State  `json:"state,omitempty"`
+	// Certificates configures what happens after certificates are renewed.
+	Certificates Certificates `json:"certificates,omitempty"`
 	// Secrets lists the keys that decrypt files in the repository.
 	Secrets Secrets `json:"secrets,omitempty"`
 	// Webhook configures the endpoint that a Git server calls to trigger a poll.
@@ -69,6 +71,12 @@ type AgentConfiguration struct {
 	RunningKubelet kubelet.Instance `json:"-"`
 	// Raw is the unparsed content of the file.
 	Raw []byte `json:"-"`
+}
+
+// Certificates configures the handling of renewed certificates.
+type Certificates struct {
+	// Restart makes the agent restart the Pods that started before their certificates or kubeconfigs were replaced.
+	Restart bool `json:"restart,omitempty"`
 }
 
 // Kubelet locates the kubelet's settings and optionally overrides them.

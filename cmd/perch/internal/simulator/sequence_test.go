@@ -31,6 +31,9 @@ func sequence(seed uint64) []event {
 	if begin.hasRehearsalEvents {
 		events = slices.Insert(events, r.IntN(len(events)+1), drawRehearsalEvents(r, begin.nodes)...)
 	}
+	if r.IntN(6) == 0 {
+		insert(restartEvents)
+	}
 	return events
 }
 

@@ -45,6 +45,7 @@ var schemaSources = map[string]schemaSource{
 		sections: map[string]string{
 			"state":                 "Where the agent stores its data.",
 			"secrets":               "Keys that decrypt the Secrets in the repository.",
+			"certificates":          "What the agent does after certificates are renewed.",
 			"source.alarms":         "Alarms for a repository that stops delivering commits.",
 			"source.auth.githubApp": "Authentication as a GitHub App.",
 			"kubelet.api":           "Access to the API of kubelets before 1.37.",

@@ -22,10 +22,16 @@ func (v statusView) describePhase() string {
 	case lifecycle.PhaseWaiting:
 		return "no revision from Git has been applied yet"
 	case lifecycle.PhaseChanging:
+		if len(v.InProgress.RestartFiles) > 0 {
+			return "a restart has been in progress for " + v.formatAge(v.InProgress.Started)
+		}
 		return "a change has been in progress for " + v.formatAge(v.InProgress.Started)
 	case lifecycle.PhaseRollingBack:
 		return "rollback to the last good revision started " + v.formatAge(v.InProgress.Rollback.Time) + " ago"
 	case lifecycle.PhaseDegraded:
+		if len(v.InProgress.RestartFiles) > 0 {
+			return "the node is unhealthy after a restart"
+		}
 		if v.Confirmed == nil && v.InProgress.Rollback == nil {
 			return "the node is unhealthy on its first revision, and has no revision to roll back to"
 		}

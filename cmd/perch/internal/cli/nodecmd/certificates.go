@@ -8,7 +8,7 @@ import (
 )
 
 // defaultRenewalAdvice explains how to renew a certificate that needs no special handling.
-const defaultRenewalAdvice = "Renew it with the tool that issued it, for example kubeadm certs renew all. Then restart the affected Pods by changing one of their annotations in the repository"
+const defaultRenewalAdvice = "Renew it with the tool that issued it, for example kubeadm certs renew all. Then run perch restart"
 
 // printCertificates prints the certificate that is due for renewal first, and any certificates that could not be read.
 func (v statusView) printCertificates() {
@@ -41,8 +41,8 @@ func (v statusView) printNextRenewal(c certificates.Certificate, due int) {
 	if v.now.After(c.NotAfter) {
 		text = name + " expired " + v.formatTime(c.NotAfter)
 		color = v.colors.Red
-		if advice == defaultRenewalAdvice {
-			advice += ". If the API server is down, run perch hold, move their manifests away for 20 s, and run perch release"
+		if advice == defaultRenewalAdvice || c.NeedsRestart {
+			advice += ". If the API server is down, add --alone"
 		}
 	}
 	if due > 1 {
@@ -58,6 +58,8 @@ func describeCertificate(c certificates.Certificate) string {
 // suggestRenewal returns advice on how to renew c.
 func suggestRenewal(c certificates.Certificate) string {
 	switch {
+	case c.NeedsRestart:
+		return "The file has been replaced since the Pod started; run perch restart --pod " + c.UsedBy
 	case c.UsedBy == "kubelet":
 		return "The kubelet should have rotated it automatically; check journalctl -u kubelet"
 	case c.UsedBy == "perch" && strings.HasPrefix(c.File, "/run/credentials/"):

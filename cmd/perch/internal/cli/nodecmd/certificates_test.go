@@ -23,6 +23,8 @@ func TestTheScreenSaysWhenACertificateEnds(t *testing.T) {
 	}
 	authority := ending("/pki/ca.crt", "kube-system/kube-apiserver", 29*day)
 	authority.IsCA = true
+	renewed := apiServer(19 * day)
+	renewed.NeedsRestart = true
 	for name, tt := range map[string]struct {
 		all   []certificates.Certificate
 		wants string
@@ -37,7 +39,10 @@ func TestTheScreenSaysWhenACertificateEnds(t *testing.T) {
 			"Certificate: /pki/apiserver.crt (used by kube-system/kube-apiserver) expires 2026-03-20T03:00:00Z (in 19d). " + defaultRenewalAdvice + "\n"},
 		"several, of which one has ended": {[]certificates.Certificate{apiServer(-time.Hour), authority},
 			"Certificate: /pki/apiserver.crt (used by kube-system/kube-apiserver) expired 2026-03-01T02:00:00Z (60m ago); 2 certificates are due for renewal. " + defaultRenewalAdvice +
-				". If the API server is down, run perch hold, move their manifests away for 20 s, and run perch release\n"},
+				". If the API server is down, add --alone\n"},
+		"a renewed one that a Pod has not loaded": {[]certificates.Certificate{renewed},
+			"Certificate: /pki/apiserver.crt (used by kube-system/kube-apiserver) expires 2026-03-20T03:00:00Z (in 19d). " +
+				"The file has been replaced since the Pod started; run perch restart --pod kube-system/kube-apiserver\n"},
 		"the kubelet's": {[]certificates.Certificate{ending("/kubelet.pem", "kubelet", 10*day)},
 			"Certificate: /kubelet.pem (used by kubelet) expires 2026-03-11T03:00:00Z (in 10d). The kubelet should have rotated it automatically; check journalctl -u kubelet\n"},
 		"perch's, of systemd": {[]certificates.Certificate{ending("/run/credentials/perch.service/kubeconfig", "perch", 10*day)},

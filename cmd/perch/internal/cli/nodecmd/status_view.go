@@ -56,6 +56,7 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 	}
 	v.printHolds()
 	v.printWaitReason()
+	v.printPendingRestart()
 	v.printChange()
 	v.printRejections()
 	v.printLastSync()

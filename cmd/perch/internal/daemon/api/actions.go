@@ -19,6 +19,7 @@ type Request struct {
 	Digest    string                `json:"digest,omitempty"`
 	To        string                `json:"to,omitempty"`
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
+	Alone     bool                  `json:"alone,omitempty"`
 }
 
 // operatorHeader carries the operator's name. It is a header rather than a Request field because older agents reject
@@ -43,6 +44,10 @@ func (h handler) commands() map[string]commandFunc {
 		"/v1/rollback": func(n control.Node, req Request) (control.CommandResult, error) {
 			return n.Rollback(req.To, req.Reason, req.Overrides)
 		},
+		"/v1/restart": func(n control.Node, req Request) (control.CommandResult, error) {
+			return n.Restart(req.Pod, req.Reason, req.Alone)
+		},
+		"/v1/cancel-restart": func(n control.Node, _ Request) (control.CommandResult, error) { return n.CancelRestart() },
 		"/v1/retry": func(n control.Node, req Request) (control.CommandResult, error) {
 			result, err := n.Retry(req.Digest)
 			if err == nil {

@@ -78,6 +78,9 @@ type Node struct {
 	progress *progressReporter
 	cluster  *fleet.Cluster // This is nil if the agent has no identity in the cluster.
 	closers  []func() error
+
+	// podStartTimes is nil unless a real kubelet is checked.
+	podStartTimes func(context.Context, render.Manifests) (map[string]time.Time, error)
 }
 
 // Assemble builds the agent of this node. The caller must close the result.
@@ -129,10 +132,11 @@ func (n *Node) assemble() (err error) {
 		Store:   store,
 		Log:     o.Log,
 		Settings: agent.Settings{
-			MaxPollDuration: fetchTimeout + renderTimeout,
-			ReportDrift:     c.Drift == config.DriftReport,
-			ChecksHealth:    c.Health.Mode != config.HealthNone,
-			Alarms:          agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
+			MaxPollDuration:     fetchTimeout + renderTimeout,
+			ReportDrift:         c.Drift == config.DriftReport,
+			RestartAfterRenewal: c.Certificates.Restart,
+			ChecksHealth:        c.Health.Mode != config.HealthNone,
+			Alarms:              agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
 		},
 		Hooks: agent.Hooks{Heartbeat: o.OnHeartbeat, Watch: o.Dependencies.WatchManifests},
 	}
@@ -149,6 +153,7 @@ func (n *Node) assemble() (err error) {
 			return nil
 		})
 	}
+	n.Agent.PodStartTimes = n.podStartTimes
 	n.wireEtcd(r)
 	n.wireCluster(r)
 	return nil

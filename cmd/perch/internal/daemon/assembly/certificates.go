@@ -16,7 +16,8 @@ import (
 // certificateCheckInterval is how often certificates are read, and so how long an alert may outlast a renewal.
 const certificateCheckInterval = 10 * time.Minute
 
-// listCertificates returns the certificates that this node's Pods, its kubelet and perch use.
+// listCertificates returns the certificates that this node's Pods, its kubelet and perch use. For a Pod that started
+// before a renewal, that is the older certificate.
 func listCertificates(c config.AgentConfiguration, pods render.Manifests) []certificates.Certificate {
 	kubeconfig, _ := secretfile.ResolvePath(c.Kubernetes.Kubeconfig) // An error means that there is no kubeconfig.
 	// Without rotation, the agent depends on the certificate in the kubelet's kubeconfig.
@@ -24,10 +25,11 @@ func listCertificates(c config.AgentConfiguration, pods render.Manifests) []cert
 	if c.Kubernetes.Identity == config.IdentityKubelet && !c.Kubelet.RotatesCertificates {
 		kubeletKubeconfig = c.Kubelet.KubeconfigPath
 	}
-	return certificates.Find(pods,
+	onDisk := certificates.Find(pods,
 		certificates.ExtraFile{UsedBy: "kubelet", File: c.Kubelet.ClientCertificatePath()},
 		certificates.ExtraFile{UsedBy: "kubelet", File: kubeletKubeconfig},
 		certificates.ExtraFile{UsedBy: "perch", File: kubeconfig})
+	return certificates.ReadUsage(c.State.Dir).ReportLoaded(onDisk)
 }
 
 // watchCertificates updates the metrics of the certificate that must be renewed first, until the context is canceled.

@@ -76,7 +76,7 @@ func isSameRecord(a, b state.Record) bool {
 
 // changeOutcome maps a history record to one of ChangeOutcomes.
 func changeOutcome(r state.Record) string {
-	if r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Healed {
+	if r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Healed || r.Outcome == lifecycle.Restarted {
 		return string(lifecycle.Confirmed)
 	}
 	// This includes changes that a newer commit replaced during the rollback.

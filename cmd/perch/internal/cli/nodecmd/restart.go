@@ -1,0 +1,172 @@
+package nodecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/control"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// restartPollInterval is how often --wait reads the node's state.
+const restartPollInterval = 250 * time.Millisecond
+
+// NewRestartCommand returns the restart command.
+func NewRestartCommand(o *cli.Options) *cobra.Command {
+	var request api.Request
+	var shouldWait, shouldCancel bool
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
+		Use:   "restart",
+		Short: "Restart Pods on this node without a commit",
+		Long: `Restart the Pods that perch manages on this node, one at a time and with the
+safeguards of an update: a rollout slot, etcd's quorum, the other API servers and
+a health check. You can run the command on all nodes at once.
+
+A restart needs only a free slot. It ignores the order of groups, pauses and
+maintenance windows, and waits for holds and for drift to be resolved.
+
+If a Pod does not become healthy, the node is degraded and keeps its slot, and
+other nodes do not restart. No commit is blocked. Fix the cause; if the Pod does
+not recover by itself, run the command again.
+
+Exit codes:
+  0  requested or, with --wait, restarted
+  4  the node is held, or perch does not manage the Pod
+  5  with --wait: a Pod did not become healthy`,
+		Example: `  # After kubeadm certs renew all
+  perch restart --wait
+
+  perch restart --pod kube-scheduler --reason "stuck cache"`,
+		Args: rejectEmptyArgs(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if shouldCancel {
+				return runAndPrintOperation(o, cmd, operation{route: "cancel-restart", runLocally: control.Node.CancelRestart})
+			}
+			return runRestart(o, cmd, request, shouldWait)
+		},
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&request.Pod, "pod", "", "restart only this `pod`, given as namespace/name or as a name in kube-system")
+	flags.StringVar(&request.Reason, "reason", "", "`reason` for the restart, shown in the node's history")
+	flags.BoolVar(&request.Alone, "alone", false, "do not wait for a rollout slot or other API servers; etcd's quorum is still checked")
+	flags.BoolVar(&shouldWait, "wait", false, "wait until the Pods have restarted")
+	flags.BoolVar(&shouldCancel, "cancel", false, "withdraw a request that is still waiting")
+	for _, other := range []string{"pod", "reason", "alone", "wait"} {
+		cmd.MarkFlagsMutuallyExclusive("cancel", other)
+	}
+	return cmd
+}
+
+func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldWait bool) error {
+	c, err := o.LoadPartialConfig(cmd)
+	if err != nil {
+		return err
+	}
+	before, err := state.Read(c.State.Dir)
+	if err != nil {
+		return cli.WrapFailure(err)
+	}
+	result, err := runOperation(cmd, c, operation{
+		route:   "restart",
+		request: request,
+		runLocally: func(n control.Node) (control.CommandResult, error) {
+			return n.Restart(request.Pod, request.Reason, request.Alone)
+		},
+	})
+	if err != nil {
+		return err
+	}
+	var waitErr error
+	switch {
+	case shouldWait && result.Agent:
+		if waitErr = waitForRestart(cmd.Context(), c, before.Attempt, cmd.ErrOrStderr()); waitErr != nil {
+			return waitErr
+		}
+		result.Message = "restarted: the node is healthy"
+	case shouldWait:
+		waitErr = cli.WrapFailure(errors.New("the request was saved, but cannot wait for it because no agent is running; run `perch once` to carry it out"))
+	}
+	if err := o.Print(cmd.OutOrStdout(), result, result.printText); err != nil {
+		return cli.WrapFailure(err)
+	}
+	return waitErr
+}
+
+// waitForRestart returns once the pending request has been carried out, and prints each new step or wait reason.
+// lastAttempt is the highest attempt number from before the request.
+func waitForRestart(ctx context.Context, c config.AgentConfiguration, lastAttempt int, progress io.Writer) error {
+	printed := ""
+	for wait.Sleep(ctx, restartPollInterval) {
+		// The agent removes the request after it has recorded the restart, so the request must be read first.
+		isPending := state.ReadRestartRequest(c.State.Dir) != nil
+		node, err := status.Read(c.State.Dir, c.HoldFile)
+		if err != nil {
+			return cli.WrapFailure(err)
+		}
+		if !isPending && !node.IsChanging() {
+			// A restart that etcd has stopped halfway renews its request before it ends.
+			if state.ReadRestartRequest(c.State.Dir) == nil {
+				return judgeRestart(c, node, lastAttempt)
+			}
+		}
+		if step := describeRestartStep(node); step != "" && step != printed {
+			printed = step
+			fmt.Fprintln(progress, sanitize.OneLine(step)) //nolint:errcheck // Progress output is best effort.
+		}
+	}
+	return cli.WrapFailure(errors.New("stopped waiting; the restart continues, and `perch status` shows its progress"))
+}
+
+func judgeRestart(c config.AgentConfiguration, node status.Node, lastAttempt int) error {
+	if node.InProgress != nil {
+		return cli.WithExitCode(cli.ExitDegraded, errors.New("the node is degraded: "+node.InProgress.Problem()))
+	}
+	stored, err := state.Read(c.State.Dir)
+	if err != nil {
+		return cli.WrapFailure(err)
+	}
+	for i := len(stored.Records) - 1; i >= 0 && stored.Attempt > lastAttempt; i-- {
+		if record := stored.Records[i]; record.Kind == state.KindRestart {
+			if record.Outcome == lifecycle.Restarted {
+				return nil
+			}
+			break
+		}
+	}
+	return cli.WithExitCode(cli.ExitRefused, errors.New("the restart was canceled or replaced by another change, or perch manages none of these Pods; see `perch history`"))
+}
+
+func describeRestartStep(node status.Node) string {
+	switch {
+	case node.IsChanging() && node.Progress != nil:
+		return node.Progress.Step
+	case !node.IsChanging() && node.LastSync != nil && node.LastSync.Restart != nil:
+		return node.LastSync.Restart.Reason
+	}
+	return ""
+}
+
+// printPendingRestart prints the restart that is waiting, if there is one.
+func (v statusView) printPendingRestart() {
+	if v.LastSync == nil || v.LastSync.Restart == nil || v.IsChanging() {
+		return
+	}
+	pods := "all Pods"
+	if restart := v.LastSync.Restart; len(restart.Pods) > 0 {
+		pods = strings.Join(restart.Pods, ", ")
+	}
+	v.PrintColoredField("Restart", pods+": "+v.LastSync.Restart.Reason, v.colors.Yellow)
+}

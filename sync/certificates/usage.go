@@ -1,0 +1,175 @@
+package certificates
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/render"
+)
+
+const usageFile = "certificates.json"
+
+// settleDuration is how long a file must be unchanged before it causes a restart. A renewal replaces a dozen files, and
+// may restore them if it fails.
+const settleDuration = 30 * time.Second
+
+// Usage records, by namespace/name, with which certificates the Pods have started. Programs read many of these files only
+// at startup (https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs/#manual-certificate-renewal).
+// Whether one reloads a file is not observable, so all are assumed not to.
+type Usage map[string]podUsage
+
+type podUsage struct {
+	// StartedAt is when the oldest running container of the Pod started.
+	StartedAt time.Time `json:"startedAt"`
+	// Files is keyed by host path.
+	Files map[string]fileUsage `json:"files"`
+}
+
+type fileUsage struct {
+	// Loaded is the version with which the Pod started. It is empty if that version was replaced before it was seen.
+	Loaded fileVersion `json:"loaded,omitzero"`
+	// Observed is the version that was on disk at the last observation.
+	Observed fileVersion `json:"observed"`
+}
+
+type fileVersion struct {
+	// SHA256 covers the whole file, so a kubeconfig also counts as changed if only its server or CA does.
+	SHA256   string    `json:"sha256"`
+	NotAfter time.Time `json:"notAfter,omitzero"`
+	RenewBy  time.Time `json:"renewBy,omitzero"`
+}
+
+// OutdatedPod is a running Pod that started before some of its certificates were replaced.
+type OutdatedPod struct {
+	Pod   string
+	Files []string
+	// Obstacle explains why a restart would not help or is premature. It is empty if the Pod can be restarted.
+	Obstacle string
+}
+
+// ReadUsage reads the usage from a state directory. A missing or corrupt file yields an empty result, and modification
+// times then show which files are newer than their Pods.
+func ReadUsage(dir string) Usage {
+	var usage Usage
+	data, err := os.ReadFile(filepath.Join(dir, usageFile))
+	if err != nil || json.Unmarshal(data, &usage) != nil {
+		return nil
+	}
+	return usage
+}
+
+// Save writes the usage to a state directory if it differs from the stored one.
+func (u Usage) Save(dir string) error {
+	stored := ReadUsage(dir)
+	if len(u) == 0 && len(stored) == 0 || reflect.DeepEqual(u, stored) {
+		return nil
+	}
+	return durable.WriteJSON(filepath.Join(dir, usageFile), u)
+}
+
+// Observe returns the usage after another look at the files, and the Pods that are outdated. startTimes holds, by file
+// name, when the oldest running container of each Pod started. A Pod without an entry is not running.
+func (u Usage) Observe(manifests render.Manifests, startTimes map[string]time.Time, now time.Time) (Usage, []OutdatedPod) {
+	next := Usage{}
+	var outdated []OutdatedPod
+	for _, manifest := range manifests {
+		startedAt, isRunning := startTimes[manifest.File]
+		if !isRunning {
+			continue
+		}
+		usage, pod := u[manifest.String()].observe(manifest, startedAt.UTC(), now)
+		if len(usage.Files) > 0 {
+			next[manifest.String()] = usage
+		}
+		if len(pod.Files) > 0 {
+			outdated = append(outdated, pod)
+		}
+	}
+	return next, outdated
+}
+
+func (previous podUsage) observe(manifest render.Manifest, startedAt, now time.Time) (podUsage, OutdatedPod) {
+	usage := podUsage{StartedAt: startedAt, Files: map[string]fileUsage{}}
+	pod := OutdatedPod{Pod: manifest.String()}
+	for _, certificate := range Find(render.Manifests{manifest}) {
+		before, isKnown := previous.Files[certificate.File]
+		current, modifiedAt := readVersion(certificate)
+		file := fileUsage{Loaded: current, Observed: current}
+		switch {
+		case isKnown && previous.StartedAt.Equal(startedAt):
+			file.Loaded = before.Loaded
+		case isKnown && before.Observed == current:
+			// The Pod has restarted since this version was first seen. No clock is involved, so a modification time in
+			// the future cannot cause restarts forever.
+		case modifiedAt.After(startedAt):
+			file.Loaded = before.Observed
+		}
+		usage.Files[certificate.File] = file
+		if file.Loaded.SHA256 != current.SHA256 {
+			pod.Files = append(pod.Files, certificate.File)
+		}
+		switch {
+		case certificate.Problem != "":
+			pod.Obstacle = certificate.File + " is unusable: " + certificate.Problem
+		case now.After(certificate.NotAfter):
+			pod.Obstacle = certificate.File + " has expired"
+		case pod.Obstacle == "" && now.Sub(modifiedAt).Abs() < settleDuration:
+			pod.Obstacle = "its files have only just changed"
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(previous.Files)) {
+		if _, exists := usage.Files[path]; !exists && previous.StartedAt.Equal(startedAt) {
+			usage.Files[path] = previous.Files[path] // The file may be in the middle of being replaced.
+			pod.Obstacle = path + " is missing"
+		}
+	}
+	slices.Sort(pod.Files)
+	return usage, pod
+}
+
+func readVersion(certificate Certificate) (version fileVersion, modifiedAt time.Time) {
+	data, _ := readRegularFile(certificate.File) // The certificate already has the error as its problem.
+	sum := sha256.Sum256(data)
+	if info, err := os.Stat(certificate.File); err == nil {
+		modifiedAt = info.ModTime()
+	}
+	return fileVersion{SHA256: hex.EncodeToString(sum[:]), NotAfter: certificate.NotAfter.UTC(), RenewBy: certificate.RenewBy.UTC()}, modifiedAt
+}
+
+// ReportLoaded returns the certificates with the expiration of the versions that running Pods still use, sorted like the
+// result of Find.
+func (u Usage) ReportLoaded(onDisk []Certificate) []Certificate {
+	reported := slices.Clone(onDisk)
+	for i := range reported {
+		certificate := &reported[i]
+		if len(u) == 0 || certificate.Problem != "" {
+			continue
+		}
+		current, _ := readVersion(*certificate)
+		for _, pod := range slices.Sorted(maps.Keys(u)) {
+			file, isUsed := u[pod].Files[certificate.File]
+			if !isUsed || file.Loaded.SHA256 == current.SHA256 {
+				continue
+			}
+			expiresEarlier := !file.Loaded.NotAfter.IsZero() && file.Loaded.NotAfter.Before(certificate.NotAfter)
+			if expiresEarlier || !certificate.NeedsRestart {
+				certificate.UsedBy = pod
+			}
+			if expiresEarlier {
+				certificate.NotAfter = file.Loaded.NotAfter
+				certificate.RenewBy = file.Loaded.RenewBy
+			}
+			certificate.NeedsRestart = true
+		}
+	}
+	sortByUrgency(reported)
+	return reported
+}

@@ -1,0 +1,50 @@
+package control
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// Restart requests a restart of one Pod or, if pod is empty, of all Pods that perch owns. The request is durable when
+// Restart returns, and the agent then carries it out.
+func (n Node) Restart(pod, reason string, alone bool) (CommandResult, error) {
+	stored, err := state.Read(n.Dir)
+	if err != nil {
+		return CommandResult{}, err
+	}
+	if stored.Confirmed == nil {
+		return CommandResult{}, &ConflictError{"nothing was changed: perch does not manage any Pod on this node yet"}
+	}
+	holds := state.ReadHolds(n.Dir, n.HoldFile)
+	if holds.Node != nil {
+		return CommandResult{}, &ConflictError{fmt.Sprintf("nothing was changed: this node is %s; release it first", holds.Node)}
+	}
+	request := state.RestartRequest{Alone: alone, Operator: n.Operator, Reason: sanitize.Text(reason, maxReasonBytes), Since: time.Now().UTC()}
+	subject := "all Pods that perch manages"
+	if pod != "" {
+		if pod, err = n.resolvePod(pod); err != nil {
+			return CommandResult{}, err
+		}
+		request.Pods = []string{pod}
+		subject = "Pod " + pod
+	}
+	if err := state.RequestRestart(n.Dir, request); err != nil {
+		return CommandResult{}, fmt.Errorf("%w; nothing was changed", err)
+	}
+	return CommandResult{Message: "requested a restart of " + subject + "; run `perch status` to follow it", Holds: holds}, nil
+}
+
+// CancelRestart withdraws a restart request that has not started.
+func (n Node) CancelRestart() (CommandResult, error) {
+	request := state.ReadRestartRequest(n.Dir)
+	if request == nil {
+		return CommandResult{}, &ConflictError{"no restart request is pending; a restart that has started cannot be canceled"}
+	}
+	if err := state.RemoveRestartRequest(n.Dir, *request); err != nil {
+		return CommandResult{}, fmt.Errorf("%w; nothing was changed", err)
+	}
+	return CommandResult{Message: "canceled the pending restart", Holds: state.ReadHolds(n.Dir, n.HoldFile)}, nil
+}

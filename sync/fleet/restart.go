@@ -1,0 +1,115 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// AcquireForRestart acquires a rollout slot for a restart of the node's Pods. An operator's pause applies only if
+// honorsPause is true. If no slot is acquired, it returns a *rule.RetryAfterError, or the cause of ctx.
+func (c *Cluster) AcquireForRestart(ctx context.Context, node status.Node, restartsEtcd, honorsPause bool) error {
+	timeoutCtx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if err := c.lock(timeoutCtx); err != nil {
+		return newRestartUnreachableError(initialBackoff, err)
+	}
+	defer c.unlock()
+	if wait := c.connection.remainingBackoff(time.Now()); wait > 0 {
+		return newRestartUnreachableError(wait, c.connection.lastErr)
+	}
+	want := rule.Request{Node: c.config.Node, Place: *node.Place, ChangesEtcd: restartsEtcd}
+	err := c.acquireForRestart(timeoutCtx, node, want, honorsPause)
+	wait, isWaiting := errors.AsType[*rule.RetryAfterError](err)
+	switch {
+	case err == nil:
+		c.connection.recordSuccess(0)
+		return nil
+	case isWaiting:
+		c.connection.recordSuccess(0)
+		return &rule.RetryAfterError{Reason: wait.Reason, After: wait.After + c.connection.jitter(wait.After)}
+	case ctx.Err() != nil:
+		c.connection.close()
+		return context.Cause(ctx)
+	}
+	return newRestartUnreachableError(c.connection.recordFailure(err, time.Now()), err)
+}
+
+func newRestartUnreachableError(after time.Duration, err error) error {
+	return &rule.RetryAfterError{After: after, Reason: fmt.Sprintf("the restart is waiting: failed to request a rollout slot from the cluster: %v; "+
+		"run `perch restart --alone` to proceed anyway", err)}
+}
+
+func (c *Cluster) acquireForRestart(ctx context.Context, node status.Node, want rule.Request, honorsPause bool) error {
+	client, err := c.connection.getClient(c.config, c.timeouts.request)
+	if err != nil {
+		return err
+	}
+	// The rule reports a missing Node.
+	if err := c.patchNode(ctx, client, c.buildMetadata(node, c.currentBlock(node))); err != nil && !hasStatusCode(err, http.StatusNotFound) {
+		return err
+	}
+	slot, err := c.decideRestart(ctx, client, want, honorsPause)
+	if err != nil {
+		return err
+	}
+	if err := c.claimSlot(ctx, client, slot, want); err != nil {
+		if errors.As(err, new(*rule.RetryAfterError)) {
+			return &rule.RetryAfterError{After: time.Second, Reason: "the restart is waiting for a rollout slot: another node acquired it first"}
+		}
+		return err
+	}
+	if want.ChangesEtcd {
+		// If two nodes acquired slots concurrently, at least one of them now sees the other and releases its slot.
+		if _, err := c.decideRestart(ctx, client, want, honorsPause); err != nil {
+			return err
+		}
+	}
+	c.config.Log.WithField("group", want.Place.Group.Name).Info("acquired rollout slot for a restart")
+	return nil
+}
+
+// decideRestart reads what rule.DecideRestart needs, and calls it. Restarts are rare, so nothing is cached.
+func (c *Cluster) decideRestart(ctx context.Context, client *apiClient, want rule.Request, honorsPause bool) (slot rule.Slot, err error) {
+	f := rule.Fleet{Now: time.Now(), DeletedHolders: map[string]bool{}}
+	if honorsPause {
+		if f.Control, err = client.getControl(ctx); err != nil {
+			return slot, err
+		}
+	}
+	if f.Slots, err = client.listSlots(ctx); err != nil {
+		return slot, err
+	}
+	members, err := client.listNodes(ctx, setSelector(LabelGroup, want.Place.Group.Name))
+	if err != nil {
+		return slot, err
+	}
+	nodes := toRuleNodes(members)
+	f.Groups = rule.IndexByGroup(nodes, f.Slots)
+	if !slices.ContainsFunc(nodes, func(n rule.Node) bool { return n.Name == want.Node }) {
+		c.published = nil // The Node was recreated.
+	}
+	for _, held := range f.Slots {
+		if held.Holder == "" || slices.ContainsFunc(nodes, func(n rule.Node) bool { return n.Name == held.Holder }) {
+			continue
+		}
+		var holder corev1.Node
+		switch err := client.get(ctx, nodePath(held.Holder), &holder); {
+		case hasStatusCode(err, http.StatusNotFound):
+			f.DeletedHolders[held.Holder] = true
+		case err != nil:
+			return slot, err
+		default:
+			nodes = append(nodes, parseMember(&holder).Node)
+		}
+	}
+	return rule.DecideRestart(want, &f, nodes)
+}

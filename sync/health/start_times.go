@@ -1,0 +1,36 @@
+package health
+
+import (
+	"context"
+	"time"
+
+	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/perch-gitops/perch/render"
+)
+
+// StartTimes returns, by file name, when the oldest running container of each Pod was created. It omits Pods without a
+// running container.
+func (n *Node) StartTimes(ctx context.Context, manifests render.Manifests) (map[string]time.Time, error) {
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	startTimes := map[string]time.Time{}
+	for _, manifest := range manifests {
+		for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
+			containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
+			if err != nil {
+				return nil, err
+			}
+			for _, container := range containers {
+				createdAt := time.Unix(0, container.CreatedAt)
+				oldest, isKnown := startTimes[manifest.File]
+				if container.State == criv1.ContainerState_CONTAINER_RUNNING && (!isKnown || createdAt.Before(oldest)) {
+					startTimes[manifest.File] = createdAt
+				}
+			}
+		}
+	}
+	return startTimes, nil
+}

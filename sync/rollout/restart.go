@@ -1,0 +1,209 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/nodeselect/window"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// CheckRestartable is the name of the check that delays a restart while the node differs from its confirmed revision.
+const CheckRestartable = "restart"
+
+// ErrNothingToRestart means that perch owns none of the Pods of a restart.
+var ErrNothingToRestart = errors.New("perch manages none of these Pods, or they are stand-ins that are not running")
+
+// Restart describes a restart of Pods whose manifests do not change.
+type Restart struct {
+	// Pods lists the Pods by namespace/name. If it is empty, all Pods that perch owns are restarted.
+	Pods    []string
+	Trigger state.Trigger
+	// Windows lists the maintenance windows in which the restart may start. If it is empty, it may start at any time.
+	Windows window.Windows
+	// OnStart, if not nil, is called once the restart is recorded and would therefore survive a crash.
+	OnStart func()
+}
+
+// Restart replaces Pods with identical ones, in wave order and with the safeguards of an update. There is nothing to roll
+// back to, so a Pod that does not become healthy leaves the node degraded. No revision is blocked.
+func (r *Rollout) Restart(ctx context.Context, restart Restart, o Options) (lifecycle.Outcome, error) {
+	defer r.useStandInCheck(o)()
+	p, err := r.planRestart(restart, o)
+	if err != nil {
+		return lifecycle.Failed, err
+	}
+	var t *transaction
+	if err = runChecks(ctx, p, r.restartChecks(p)); err == nil {
+		t, err = r.beginChange(ctx, p)
+	}
+	if preflightErr, ok := errors.AsType[*PreflightError](err); ok {
+		return preflightErr.outcome(), err
+	}
+	if err != nil {
+		return lifecycle.Failed, err
+	}
+	if restart.OnStart != nil {
+		restart.OnStart()
+	}
+	return r.finishChange(ctx, t, o)
+}
+
+// planRestart returns a plan for the confirmed revision in which the selected Pods count as outdated.
+func (r *Rollout) planRestart(restart Restart, o Options) (*plan, error) {
+	owned, err := r.ownedRevision()
+	if err != nil {
+		return nil, err
+	}
+	scan, err := r.Dir.Scan()
+	if err != nil {
+		return nil, err
+	}
+	active := activeManifests(scan, owned.Manifests, false)
+	selected := slices.DeleteFunc(slices.Clone(active), func(m render.Manifest) bool {
+		return len(restart.Pods) > 0 && !slices.Contains(restart.Pods, m.String())
+	})
+	if len(selected) == 0 {
+		return nil, ErrNothingToRestart
+	}
+	owned.Windows = restart.Windows
+	p := r.planChange(owned, o)
+	hasDrift := len(p.changes) > 0 || len(p.manualUpgrades) > 0
+	p.kind = state.KindRestart
+	p.restart = &restartPlan{files: fileNames(selected), trigger: restart.Trigger, hasDrift: hasDrift}
+	if p.replaces != nil { // A restart that is repeated also repeats the Pods that the first attempt did not reach.
+		for _, file := range findPendingRestarts(scan, *p.replaces) {
+			if !slices.Contains(p.restart.files, file) {
+				p.restart.files = append(p.restart.files, file)
+			}
+		}
+	}
+	p.changes = scan.WithOutdated(p.restart.files).Plan(active, nil)
+	return p, nil
+}
+
+// restartPlan holds the part of a plan that only a restart has.
+type restartPlan struct {
+	files    []string
+	trigger  state.Trigger
+	hasDrift bool
+}
+
+// restartChecks returns the preflight checks of a restart. The guards and the rehearsal do not apply, because no manifest
+// changes.
+func (r *Rollout) restartChecks(p *plan) []preflightCheck {
+	checks := slices.Concat(
+		[]preflightCheck{{run: r.checkPlan}, {run: r.checkRestartable}},
+		r.operatorChecks(),
+		[]preflightCheck{
+			{run: r.checkKubelet, hasSideEffects: true},
+			{run: r.checkSecrets},
+			{run: r.ensureRestartImages, hasSideEffects: true},
+			{run: r.checkQuorum, hasSideEffects: true},
+			{run: r.checkPeers, hasSideEffects: true},
+		},
+	)
+	if p.replaces == nil { // A node whose restart has failed keeps its slot, and may be the reason why none is available.
+		checks = append(checks,
+			preflightCheck{run: r.checkNoPeerIsGone, hasSideEffects: true},
+			preflightCheck{run: r.acquireRestartSlot, hasSideEffects: true},
+		)
+	}
+	return append(checks, preflightCheck{run: r.recheckDirectory, hasSideEffects: true})
+}
+
+// checkRestartable delays a restart during any other change, and while there is drift, which the restart would undo.
+func (r *Rollout) checkRestartable(_ context.Context, p *plan) error {
+	switch {
+	case p.replaces != nil && (p.replaces.Kind != state.KindRestart || p.replaces.Problem() == ""):
+		return newWaitError(CheckRestartable, "the restart is waiting until the change to revision "+p.replaces.To.Short()+" has finished")
+	case p.restart.hasDrift:
+		return newWaitError(CheckRestartable, "the restart is waiting because it would undo manual edits; commit them, or run `perch sync --repair-drift`")
+	}
+	return nil
+}
+
+// ensureRestartImages pulls the images of the Pods, because the kubelet may have to. It leaves the backoff of the desired
+// revision alone.
+func (r *Rollout) ensureRestartImages(ctx context.Context, p *plan) (err error) {
+	r.runBlocking(ctx, func() { err = r.Node.Pull(ctx, p.writtenManifests()) })
+	if err != nil {
+		return &PreflightError{Wait: state.Wait{Check: CheckImages, RetryAt: time.Now().Add(maxPullBackoff), Reason: "the restart is waiting for an image: " + err.Error()}}
+	}
+	return nil
+}
+
+// checkNoPeerIsGone keeps a failed restart from spreading, even among nodes without rollout slots. Unlike a commit, a
+// restart cannot be the fix for another node, so it does not stop waiting for a peer.
+func (r *Rollout) checkNoPeerIsGone(ctx context.Context, p *plan) error {
+	if r.Peers == nil || p.shouldSkipPeers() || !slices.ContainsFunc(p.changes, isAPIServerStop) {
+		return nil
+	}
+	verdict, err := r.probePeers(ctx, p.next.Manifests)
+	if err != nil || len(verdict.Gone) == 0 {
+		return err
+	}
+	return newWaitError(CheckPeers, fmt.Sprintf("the restart is waiting because the API server of %s is down; repair it, or run `perch restart --alone`",
+		strings.Join(verdict.Gone, " and ")))
+}
+
+// acquireRestartSlot is like acquireSlot, but ignores whether other nodes have refused a commit.
+func (r *Rollout) acquireRestartSlot(ctx context.Context, p *plan) error {
+	if !r.needsSlot(p) {
+		return nil
+	}
+	return p.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange))
+}
+
+// findPendingRestarts returns the files of the Pods that a change has yet to restart. Every write gets a new attempt
+// number, so the manifest directory shows how far the change has come.
+func findPendingRestarts(scan manifestdir.Scan, change state.Transaction) []string {
+	if len(change.RestartFiles) == 0 {
+		return nil
+	}
+	installed := scan.Pods()
+	return slices.DeleteFunc(slices.Clone(change.RestartFiles), func(file string) bool {
+		m := installed.Of(file)
+		return m == nil || m.Stamp.Attempt > change.Attempt
+	})
+}
+
+// abandonRestart ends a restart that etcd or a missing image has stopped halfway. An operator's request is renewed for
+// the remaining Pods. Outdated certificates are detected again anyway.
+func (r *Rollout) abandonRestart(t *transaction, cause error) (lifecycle.Outcome, error) {
+	scan, err := r.Dir.Scan()
+	if err != nil {
+		return lifecycle.Interrupted, errors.Join(cause, err)
+	}
+	request := state.RestartRequest{Operator: t.Trigger.Operator, Reason: t.Trigger.OperatorReason, Since: now()}
+	for _, m := range selectFiles(t.to, findPendingRestarts(scan, t.Transaction)) {
+		request.Pods = append(request.Pods, m.String())
+	}
+	if t.Trigger.Kind == state.TriggerRestart && len(request.Pods) > 0 {
+		if err := state.RequestRestart(r.Store.Dir(), request); err != nil {
+			return lifecycle.Interrupted, errors.Join(cause, err)
+		}
+	}
+	return r.abandonChange(t, cause)
+}
+
+// OwnsPod reports whether perch owns the Pod with the given namespace/name, and can therefore restart it.
+func (r *Rollout) OwnsPod(pod string) bool {
+	owned, err := r.ownedRevision()
+	return err == nil && slices.ContainsFunc(owned.Manifests, func(m render.Manifest) bool { return m.String() == pod })
+}
+
+// subject names the change in a message.
+func (p *plan) subject() string {
+	if p.kind == state.KindRestart {
+		return "the restart"
+	}
+	return "revision " + p.next.Short()
+}

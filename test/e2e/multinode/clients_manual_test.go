@@ -1,0 +1,120 @@
+//go:build e2efleet
+
+package multinode
+
+import (
+	"context"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/test/framework/cluster"
+)
+
+// TestClients_DuringManualUpgrade measures the baselines for TestClients_DuringRollout.
+func TestClients_DuringManualUpgrade(t *testing.T) {
+	for _, test := range []struct {
+		name        string
+		settings    settings
+		upgradeNode func(*world, context.Context, *cluster.Member)
+	}{
+		{"kubeadm", kubeadmSettings, (*world).replaceManifests},
+		{"graceful", gracefulSettings, (*world).replaceManifests},
+		{"drained", localEtcdSettings, (*world).drainAndReplaceManifests},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			ctx := limit(t, 18*time.Minute)
+			w := newImportedWorld(ctx, t, test.settings)
+			w.upgradeImages()
+			result := w.observeClients(ctx, func() {
+				for _, m := range w.Nodes {
+					test.upgradeNode(w, ctx, m)
+					w.Say("%s is upgraded", m.Name)
+				}
+			})
+			// An API server that stays in the load balancer without its etcd must be visible to the clients.
+			if test.settings == kubeadmSettings && len(result.Slow) == 0 {
+				t.Error("the clients noticed no stall, so they cannot detect one during a rollout")
+			}
+		})
+	}
+}
+
+// replaceManifests renames the manifests of the work tree into place, and waits for each Pod.
+func (w *world) replaceManifests(ctx context.Context, m *cluster.Member) {
+	manifests := w.render(m)
+	for _, component := range cluster.Components {
+		replace(ctx, w.t, m, component, manifests[component+".yaml"])
+	}
+}
+
+// drainAndReplaceManifests stops each Pod before the one on which it depends, so that the API server is out of the load
+// balancer for as long as its etcd member is down.
+func (w *world) drainAndReplaceManifests(ctx context.Context, m *cluster.Member) {
+	manifests := w.render(m)
+	for _, component := range slices.Backward(cluster.Components) {
+		if err := m.RemoveManifest(component + ".yaml"); err != nil {
+			w.t.Fatal(err)
+		}
+		w.await(2*time.Minute, component+" has stopped", func() bool {
+			pods, err := m.ControlPlane(ctx)
+			_, exists := pods[component]
+			return err == nil && !exists
+		})
+	}
+	for _, component := range cluster.Components {
+		if err := m.WriteManifest(component+".yaml", []byte(manifests[component+".yaml"])); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	if err := m.AwaitWell(ctx); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// TestClients_DuringNodeFailure measures what the settings cost when a node fails without warning.
+func TestClients_DuringNodeFailure(t *testing.T) {
+	const outage = time.Minute
+	for name, s := range map[string]settings{"kubeadm": kubeadmSettings, "graceful": gracefulSettings} {
+		t.Run(name, func(t *testing.T) {
+			ctx := limit(t, 10*time.Minute)
+			w := newImportedWorld(ctx, t, s)
+			w.run("a follower hangs", func(t *testing.T) {
+				leader := w.findEtcdLeader(ctx)
+				follower := w.Nodes[(slices.Index(w.Nodes[:], leader)+1)%len(w.Nodes)]
+				w.observeClients(ctx, func() {
+					if err := follower.SignalProgram("etcd", syscall.SIGSTOP); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(outage)
+				})
+				if err := follower.SignalProgram("etcd", syscall.SIGCONT); err != nil {
+					t.Fatal(err)
+				}
+				if err := w.AwaitWell(ctx); err != nil {
+					t.Fatal(err)
+				}
+			})
+			w.run("the leader loses power", func(t *testing.T) {
+				leader := w.findEtcdLeader(ctx)
+				w.observeClients(ctx, func() {
+					if err := leader.Down(ctx); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(outage)
+				})
+				w.await(2*time.Minute, "the other nodes serve", func() bool { return w.Do(ctx, "GET", "/api/v1/namespaces/default", nil, nil) == nil })
+			})
+		})
+	}
+}
+
+func (w *world) findEtcdLeader(ctx context.Context) *cluster.Member {
+	w.t.Helper()
+	leader, _, err := w.EtcdLeader(ctx)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return leader
+}

@@ -1,0 +1,187 @@
+//go:build e2efleet
+
+package multinode
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/test/framework/clients"
+	"github.com/perch-gitops/perch/test/framework/cluster"
+	"github.com/perch-gitops/perch/test/framework/node"
+)
+
+var latencyDir = flag.String("latencies", "", "directory for the latency of each request, as one CSV file per test")
+
+// settings selects how a cluster's control plane and load balancer are configured.
+type settings int
+
+const (
+	// kubeadmSettings are kubeadm's flags and haproxy's default timings.
+	kubeadmSettings settings = iota
+	// gracefulSettings are the components that perch init writes, and the example's haproxy.
+	gracefulSettings
+	// localEtcdSettings are like gracefulSettings, but each API server uses only the etcd member on its node.
+	localEtcdSettings
+)
+
+var haproxyTimingPattern = regexp.MustCompile(`(?m)^\s*(default-server|option redispatch|retries|timeout check)\b.*\n`)
+
+// newImportedWorld starts a cluster behind haproxy from a repository that perch init has generated. It starts no agents.
+func newImportedWorld(ctx context.Context, t *testing.T, s settings) *world {
+	t.Helper()
+	example, err := os.ReadFile("../../../examples/configmaps/load-balancer/haproxy.cfg")
+	if err != nil {
+		t.Fatal(err)
+	}
+	haproxy := string(example)
+	if s == kubeadmSettings {
+		haproxy = haproxyTimingPattern.ReplaceAllString(haproxy, "")
+	}
+	w := &world{t: t, Cluster: cluster.Start(t, cluster.Options{HAProxy: haproxy, Kubeadm: true})}
+	w.git = &cluster.Repository{Repo: gittest.New(t)}
+	w.git.URL, _ = w.git.Serve(w.Switch.IP)
+	w.importManifests(ctx)
+	if s != kubeadmSettings {
+		w.enableComponents(s)
+	}
+	w.commit = w.git.CommitAll("Adopt the control plane")
+	for _, m := range w.Nodes {
+		for file, content := range w.render(m) {
+			if err := m.WriteManifest(file, []byte(content)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := w.AwaitWell(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.MarkControlPlanes(ctx); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+// importManifests runs perch init on kubeadm's manifests of all nodes.
+func (w *world) importManifests(ctx context.Context) {
+	w.t.Helper()
+	args := []string{"init", w.git.Dir}
+	for _, m := range w.Nodes {
+		manifests, err := m.Manifests(ctx)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		dir := filepath.Join(w.t.TempDir(), m.Name)
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			w.t.Fatal(err)
+		}
+		for file, content := range manifests {
+			if err := os.WriteFile(filepath.Join(dir, file), content, 0o600); err != nil {
+				w.t.Fatal(err)
+			}
+		}
+		args = append(args, "--from", m.Name+"="+dir)
+	}
+	if output, err := exec.CommandContext(ctx, perch, args...).CombinedOutput(); err != nil {
+		w.t.Fatalf("perch init: %v\n%s", err, output)
+	}
+}
+
+// enableComponents adds the line to the base that the components' headers suggest.
+func (w *world) enableComponents(s settings) {
+	w.git.Repo.Edit("base/kustomization.yaml", "\nresources:", "\ncomponents: [../components/graceful, ../components/release-lease]\nresources:")
+	if s == localEtcdSettings {
+		allMembers := fmt.Sprintf("https://%s:2379,https://%s:2379,https://%s:2379", w.Nodes[0].IP, w.Nodes[1].IP, w.Nodes[2].IP)
+		w.git.Repo.Edit("components/graceful/kustomization.yaml", allMembers, "https://127.0.0.1:2379")
+	}
+}
+
+// render returns the manifests of a node in the work tree, by file name.
+func (w *world) render(m *cluster.Member) map[string]string {
+	w.t.Helper()
+	command := exec.Command(perch, "render", w.git.Dir, "--node", m.Name, "-o", "json")
+	command.Stderr = os.Stderr
+	output, err := command.Output()
+	if err != nil {
+		w.t.Fatalf("perch render: %v", err)
+	}
+	var rendered struct {
+		Manifests []struct {
+			File    string
+			Content json.RawMessage
+		}
+	}
+	if err := json.Unmarshal(output, &rendered); err != nil {
+		w.t.Fatal(err)
+	}
+	manifests := map[string]string{}
+	for _, manifest := range rendered.Manifests {
+		manifests[manifest.File] = string(manifest.Content)
+	}
+	return manifests
+}
+
+// adoptWithSlots starts agents that use rollout slots, and waits until they run the current commit.
+func (w *world) adoptWithSlots(ctx context.Context, moreConfig string) {
+	w.t.Helper()
+	w.apply(ctx, "../../../examples/cluster")
+	for _, m := range w.Nodes {
+		w.startAgent(ctx, m, cluster.Balanced, moreConfig)
+	}
+	w.awaitAll(w.commit, 5*time.Minute)
+}
+
+// upgradeImages changes the images of etcd and of all Kubernetes components in the work tree.
+func (w *world) upgradeImages() {
+	w.t.Helper()
+	w.git.Repo.Edit("base/etcd.yaml", node.Etcd36, node.Etcd37)
+	for _, component := range cluster.Components[1:] {
+		w.git.Repo.Edit("base/"+component+".yaml", node.FormerKubernetes, node.KubernetesVersion)
+	}
+}
+
+// observeClients runs the clients during an operation, and for a few seconds before and after it.
+func (w *world) observeClients(ctx context.Context, operation func()) clients.Result {
+	w.t.Helper()
+	const margin = 5 * time.Second
+	recorder, err := clients.Start(ctx, w.Kubeconfig)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	defer recorder.Stop()
+	w.Say("the clients have started")
+	time.Sleep(margin)
+	started := time.Now()
+	operation()
+	elapsed := time.Since(started)
+	time.Sleep(margin)
+	result := recorder.Stop()
+	w.Say("%s took %.0f s: %s", w.t.Name(), elapsed.Seconds(), result)
+	w.saveLatencies(result)
+	return result
+}
+
+func (w *world) saveLatencies(result clients.Result) {
+	w.t.Helper()
+	if *latencyDir == "" {
+		return
+	}
+	var csv strings.Builder
+	for _, request := range result.Requests {
+		fmt.Fprintf(&csv, "%.3f,%.4f,%t,%s\n", request.Sent.Seconds(), request.Latency.Seconds(), request.Err != nil, request.Client)
+	}
+	file := filepath.Join(*latencyDir, strings.ReplaceAll(w.t.Name(), "/", "-")+".csv")
+	if err := os.WriteFile(file, []byte(csv.String()), 0o644); err != nil {
+		w.t.Error(err)
+	}
+}

@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"path/filepath"
+)
+
+// EtcdStatus is an etcd member's view of the leadership.
+type EtcdStatus struct {
+	Header struct {
+		MemberID uint64 `json:"member_id,string"`
+	} `json:"header"`
+	Leader uint64 `json:"leader,string"`
+	// RaftTerm increases with every election.
+	RaftTerm uint64 `json:"raftTerm,string"`
+}
+
+// EtcdLeader returns the node whose member leads the etcd cluster, and its status.
+func (c *Cluster) EtcdLeader(ctx context.Context) (*Member, EtcdStatus, error) {
+	for _, m := range c.Nodes {
+		var status EtcdStatus
+		if err := m.callEtcd(ctx, "/v3/maintenance/status", &status); err != nil {
+			return nil, status, err
+		}
+		if status.Leader == status.Header.MemberID {
+			return m, status, nil
+		}
+	}
+	return nil, EtcdStatus{}, fmt.Errorf("none of the %d etcd members is the leader", len(c.Nodes))
+}
+
+// callEtcd sends an empty request to the JSON gateway of the node's etcd member.
+func (m *Member) callEtcd(ctx context.Context, path string, response any) error {
+	pair := filepath.Join(m.PKI, "etcd", "healthcheck-client")
+	certificate, err := tls.LoadX509KeyPair(pair+".crt", pair+".key")
+	if err != nil {
+		return err
+	}
+	gateway := admin{url: "https://" + m.IP + ":2379", client: patientClient(certificate)}
+	defer gateway.client.CloseIdleConnections()
+	return gateway.do(ctx, http.MethodPost, path, struct{}{}, response)
+}
