@@ -86,6 +86,8 @@ source:
 #   soak: 30s                              # How long a Pod must stay healthy.
 #   rehearse: true                         # Tests new Pods in temporary ones before a change.
 #   apiServer: https://127.0.0.1:6443      # Defaults to the API server among this node's Pods.
+# certificates:
+#   restart: false                         # Set to true to restart Pods, one node at a time, after their certificates are renewed.
 # drift: heal                              # Set to "report" to report manual edits in staticPodPath without repairing them. Neither mode reverts a control plane version.
 # state:
 #   dir: /var/lib/perch

@@ -57,11 +57,8 @@ func (w *world) drainAndReplaceManifests(ctx context.Context, m *cluster.Member)
 		if err := m.RemoveManifest(component + ".yaml"); err != nil {
 			w.t.Fatal(err)
 		}
-		w.await(2*time.Minute, component+" has stopped", func() bool {
-			pods, err := m.ControlPlane(ctx)
-			_, exists := pods[component]
-			return err == nil && !exists
-		})
+		// The kubelet stops listing a Pod before it has terminated, so this looks for the process.
+		w.await(2*time.Minute, component+" has stopped", func() bool { return m.SignalProgram(component, 0) != nil })
 	}
 	for _, component := range cluster.Components {
 		if err := m.WriteManifest(component+".yaml", []byte(manifests[component+".yaml"])); err != nil {

@@ -33,6 +33,8 @@ const (
 	gracefulSettings
 	// localEtcdSettings are like gracefulSettings, but each API server uses only the etcd member on its node.
 	localEtcdSettings
+	// balancedSettings are like gracefulSettings, but the controller manager and the scheduler use the load balancer.
+	balancedSettings
 )
 
 var haproxyTimingPattern = regexp.MustCompile(`(?m)^\s*(default-server|option redispatch|retries|timeout check)\b.*\n`)
@@ -103,6 +105,12 @@ func (w *world) enableComponents(s settings) {
 	if s == localEtcdSettings {
 		allMembers := fmt.Sprintf("https://%s:2379,https://%s:2379,https://%s:2379", w.Nodes[0].IP, w.Nodes[1].IP, w.Nodes[2].IP)
 		w.git.Repo.Edit("components/graceful/kustomization.yaml", allMembers, "https://127.0.0.1:2379")
+	}
+	if s == balancedSettings {
+		for _, component := range clients.LeaderElected {
+			command := "    - " + component + "\n"
+			w.git.Repo.Edit("base/"+component+".yaml", command, command+"    - --master=https://"+w.Switch.IP+":6443\n")
+		}
 	}
 }
 

@@ -3,17 +3,29 @@
 package multinode
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/perch-gitops/perch/test/framework/clients"
+	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
 // TestClients_DuringRollout upgrades etcd and Kubernetes on three nodes with one push.
 func TestClients_DuringRollout(t *testing.T) {
+	testRollout(t, gracefulSettings)
+}
+
+// TestClients_DuringBalancedRollout measures the gaps between leaders that do not depend on their local API server.
+func TestClients_DuringBalancedRollout(t *testing.T) {
+	testRollout(t, balancedSettings)
+}
+
+func testRollout(t *testing.T, s settings) {
 	ctx := limit(t, 15*time.Minute)
-	w := newImportedWorld(ctx, t, gracefulSettings)
+	w := newImportedWorld(ctx, t, s)
 	w.adoptWithSlots(ctx, "")
 	leader, before, err := w.EtcdLeader(ctx)
 	if err != nil {
@@ -25,7 +37,7 @@ func TestClients_DuringRollout(t *testing.T) {
 		w.commit = w.git.CommitAll("Upgrade etcd and Kubernetes")
 		w.await(10*time.Minute, "all nodes run the upgrade", func() bool {
 			for _, m := range w.Nodes {
-				if m.Runs(w.commit) && !strings.Contains(strings.Join(order, " "), m.Name) {
+				if m.Runs(w.commit) && !slices.Contains(order, m.Name) {
 					order = append(order, m.Name)
 				}
 			}
@@ -70,15 +82,18 @@ func TestClients_DuringRollback(t *testing.T) {
 	w.health = "deadline: 45s, soak: 3s"
 	w.adoptWithSlots(ctx, "")
 	good := w.commit
-	// A rehearsal replaces the flags for etcd, so it cannot find that this certificate is rejected.
-	w.git.Repo.Edit("base/kube-apiserver.yaml", "/apiserver-etcd-client.crt", "/front-proxy-client.crt")
-	w.git.Repo.Edit("base/kube-apiserver.yaml", "/apiserver-etcd-client.key", "/front-proxy-client.key")
+	// A rehearsal replaces the flags for etcd, so it cannot find that etcd rejects a client without a certificate.
+	const appendFlag = "    - {op: add, path: /spec/containers/0/command/-, value: %q}\n"
+	w.git.Repo.Edit("components/graceful/kustomization.yaml", "replacements:\n",
+		fmt.Sprintf(appendFlag+appendFlag+"replacements:\n", "--etcd-certfile=", "--etcd-keyfile="))
 	result := w.observeClients(ctx, func() {
-		bad := w.git.CommitAll("Use the wrong client certificate for etcd")
-		w.await(10*time.Minute, "the first node has rolled back", func() bool {
-			stored, err := w.Nodes[0].Remembers()
-			isBlocked := err == nil && len(stored.Rejected) == 1 && stored.Rejected[0].Commit == bad && !stored.Rejected[0].Rehearsed
-			return isBlocked && stored.InFlight == nil
+		bad := w.git.CommitAll("Drop the client certificate for etcd")
+		w.await(5*time.Minute, "the first node has rolled back", func() bool {
+			return slices.ContainsFunc(w.Nodes[:], func(m *cluster.Member) bool {
+				stored, err := m.Remembers()
+				isBlocked := err == nil && len(stored.Rejected) == 1 && stored.Rejected[0].Commit == bad && !stored.Rejected[0].Rehearsed
+				return isBlocked && stored.InFlight == nil
+			})
 		})
 	})
 	for _, m := range w.Nodes {

@@ -17,10 +17,12 @@ func (n *Node) SignalProgram(name string, signal syscall.Signal) error {
 	if err != nil {
 		return err
 	}
+	const maxCommBytes = 15 // See proc_pid_comm(5).
+	comm := name[:min(len(name), maxCommBytes)]
 	found := false
 	for _, pid := range pids {
 		command, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "comm"))
-		if err != nil || strings.TrimSpace(string(command)) != name { // The process may have exited.
+		if err != nil || strings.TrimSpace(string(command)) != comm { // The process may have exited.
 			continue
 		}
 		found = true
