@@ -38,6 +38,8 @@ func (s *Source) accept(ctx context.Context, from *endpoint, ref remote.Ref, las
 		return nil, s.cache.markDamaged(err)
 	}
 	c := newCommit(s.target.name, o, s.cache, s.cfg.Limits)
+	c.source = s
+	c.from = from
 	c.Signer, c.Warning = signer, sanitize.Message(warning, maxErrorBytes)
 	c.Accepted = Accepted{Commit: c.Hash, Follows: s.target.name, Versions: last.Versions}
 	if s.target.semverRange != nil {

@@ -42,6 +42,11 @@ type Commit struct {
 
 	targetName string
 	files      *treeFS
+	cache      *cache
+	limits     Limits
+	// source and from fetch more of the history. They are nil for a commit of a Repository.
+	source *Source
+	from   *endpoint
 }
 
 func newCommit(follows string, o *object.Commit, c *cache, limits Limits) *Commit {
@@ -54,6 +59,8 @@ func newCommit(follows string, o *object.Commit, c *cache, limits Limits) *Commi
 		Urgent:     isUrgent(o.Message),
 		targetName: follows,
 		files:      newTreeFS(c, o, limits),
+		cache:      c,
+		limits:     limits,
 	}
 }
 

@@ -62,9 +62,21 @@ func (o fetchOptions) requestLines() (lines []string) {
 	return lines
 }
 
-// deepen fetches more of the history of tip for an ancestry check. The check needs only commits, so deepen first tries
-// to omit trees and blobs. Most hosting services support that, and so does Git if uploadpack.allowFilter is set.
+// deepen fetches more of the history of tip for an ancestry check.
 func (s *Source) deepen(ctx context.Context, from *endpoint, tip plumbing.Hash, depth int) error {
+	err := s.downloadHistory(ctx, from, tip, depth)
+	if err == nil || !isContentError(err) {
+		return err
+	}
+	err = fmt.Errorf("cannot fetch enough history to verify that the commit descends from the last accepted commit or source.minimumCommit; "+
+		"set a newer minimum commit, or set source.history to warn until the commit is accepted: %w", err)
+	from.backoff.recordFailure(tip, err)
+	return err
+}
+
+// downloadHistory fetches the history of tip to the given depth. Only commits are needed, so it first tries to omit trees
+// and blobs. Most hosting services support that, and so does Git if uploadpack.allowFilter is set.
+func (s *Source) downloadHistory(ctx context.Context, from *endpoint, tip plumbing.Hash, depth int) error {
 	haves, err := s.cache.selectHaves(ctx, tip)
 	switch {
 	case err != nil:
@@ -79,12 +91,6 @@ func (s *Source) deepen(ctx context.Context, from *endpoint, tip plumbing.Hash, 
 			err = s.downloadPack(ctx, from, s.cache, tip, haves, fetchOptions{depth: depth})
 		}
 	}
-	if err == nil || !isContentError(err) {
-		return err
-	}
-	err = fmt.Errorf("cannot fetch enough history to verify that the commit descends from the last accepted commit or source.minimumCommit; "+
-		"set a newer minimum commit, or set source.history to warn until the commit is accepted: %w", err)
-	from.backoff.recordFailure(tip, err)
 	return err
 }
 

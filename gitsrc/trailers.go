@@ -10,14 +10,22 @@ import (
 // always shorter.
 const maxTrailerMessageBytes = 64 << 10
 
-// isUrgent reports whether a commit message has the trailer "Priority: now", ignoring case. It finds trailers in the
-// same way as `git log --format='%(trailers)'`. They must be in the last paragraph, which must not be the first. That
-// paragraph must either consist only of trailers, or contain a Git-generated line and at least 25% trailers.
-func isUrgent(message string) bool {
+// isUrgent reports whether a commit message has the trailer "Priority: now".
+func isUrgent(message string) bool { return hasTrailer(message, "Priority", "now") }
+
+// hasTrailer reports whether a commit message has a trailer, ignoring case.
+func hasTrailer(message, key, value string) bool {
+	return slices.ContainsFunc(findTrailerValues(message, key), func(found string) bool { return strings.EqualFold(found, value) })
+}
+
+// findTrailerValues returns the values of the trailers with a key, ignoring its case. It finds trailers in the same way as
+// `git log --format='%(trailers)'`. They must be in the last paragraph, which must not be the first. That paragraph must
+// either consist only of trailers, or contain a Git-generated line and at least 25% trailers.
+func findTrailerValues(message, wantedKey string) (values []string) {
 	// Git truncates the message at the first NUL byte.
 	message, _, _ = strings.Cut(message, "\x00")
 	if len(message) > maxTrailerMessageBytes {
-		return false
+		return nil
 	}
 	var key, value string
 	for _, line := range append(findTrailerBlock(message), "end") {
@@ -26,12 +34,12 @@ func isUrgent(message string) bool {
 			value += " " + line
 			continue
 		}
-		if strings.EqualFold(key, "priority") && strings.EqualFold(strings.Trim(value, whitespace), "now") {
-			return true
+		if strings.EqualFold(key, wantedKey) {
+			values = append(values, strings.Trim(value, whitespace))
 		}
 		key, value = parseTrailer(line)
 	}
-	return false
+	return values
 }
 
 // findTrailerBlock returns the lines of the last paragraph if it is a trailer block. It mirrors

@@ -41,11 +41,13 @@ type Agent struct {
 	drift     driftState
 	fix       fixAttempt
 	logged    logState
+	barrier   barrierState
 
 	restart      restartState
 	certificates certificateState
 
 	ignoredFailure   ignoredFailure
+	hasNextStep      bool      // hasNextStep is true if the last sync has reached a barrier's parent.
 	handledRetries   []string  // handledRetries are retried digests that could not be removed from retries.json.
 	nextFleetReport  time.Time // nextFleetReport is zero if the fleet has the current status.
 	nextStandInCheck time.Time // nextStandInCheck is zero if the node has no stand-ins.

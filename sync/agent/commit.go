@@ -14,8 +14,8 @@ const maxPollAge = 30 * time.Second
 // pollCommit returns the newest commit, and records it as seen and accepted. A requeue reuses the previous poll.
 func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 	commit, isAccepted := a.Poller.latest()
-	if req.trigger != TriggerRequeue || !isAccepted {
-		a.pollWithStandIns(ctx, func() { commit = a.Poller.Poll(ctx) })
+	if at := a.currentPosition(req); req.trigger != TriggerRequeue || !isAccepted || commit.isOutdated(at) {
+		a.pollWithStandIns(ctx, func() { commit = a.Poller.pollFrom(ctx, at) })
 		a.record.fetch = commit.fetch
 	}
 	if commit.Revision.Commit != "" {
@@ -34,9 +34,12 @@ func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 
 // verifyCommitIsCurrent polls once more before a revision begins that has waited for a slot or for images. The commit
 // may have been fixed or removed meanwhile. If Git is unreachable, the change proceeds.
-func (a *Agent) verifyCommitIsCurrent(ctx context.Context, revision state.Revision) error {
+func (a *Agent) verifyCommitIsCurrent(ctx context.Context, req *request, commit PollResult, revision state.Revision) error {
 	if revision.Source != state.SourceGit { // This is a drift repair while the commit is waiting.
 		return nil
+	}
+	if err := a.checkStep(ctx, req, commit, minBarrierInterval); err != nil { // Another node may have been rolled back.
+		return err
 	}
 	if last := a.record.fetch; last.commit != nil && time.Since(last.fetchedAt) < maxPollAge {
 		return nil
@@ -46,7 +49,7 @@ func (a *Agent) verifyCommitIsCurrent(ctx context.Context, revision state.Revisi
 	fetch, err := a.Poller.fetchHead(ctx)
 	a.record.fetch = fetch
 	switch {
-	case err == nil && fetch.commit.hash == revision.Commit:
+	case err == nil && fetch.commit.hash == commit.newest.Commit:
 		return a.Poller.accept(fetch)
 	case err != nil && !isRefusedBySource(err):
 		return nil

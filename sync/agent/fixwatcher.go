@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -85,7 +86,10 @@ func (w *fixWatcher) loadCandidate(ctx context.Context, failing *rollout.Rollbac
 	if digest := pinnedDigest(w.store.Holds()); digest != "" && !failing.State.IsRollbackTarget(digest) {
 		return loadPinnedRevision(w.store, digest)
 	}
-	commit := w.poller.Poll(ctx)
+	commit := w.poller.pollFrom(ctx, newPosition(failing.State))
+	if commit.step.entry != nil || commit.step.undecided != nil {
+		return state.Revision{}, errors.New("a barrier may delay the commit")
+	}
 	return commit.Revision, commit.Err
 }
 

@@ -16,6 +16,7 @@ import (
 
 // Fleet grants rollout slots and publishes the node's status to other nodes. It is implemented by fleet.Cluster.
 type Fleet interface {
+	Neighbors
 	Acquire(ctx context.Context, current status.Node, changesEtcd bool) error
 	AcquireForRestart(ctx context.Context, current status.Node, restartsEtcd, honorsPause bool) error
 	CheckFix(ctx context.Context, current status.Node) error
@@ -28,6 +29,7 @@ func (a *Agent) statusWithDesired(desired state.Revision) status.Node {
 	current := a.fleetStatus()
 	current.Desired = &desired.Origin
 	current.Place = &desired.Place
+	current.LaterCommits = desired.LaterCommits
 	return current
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -21,6 +22,8 @@ import (
 
 // others are the other nodes of a fleet: what they answer, and what they are told.
 type others struct {
+	agent.Neighbors // Only commits with barriers or new minor versions call these methods.
+
 	mutex  sync.Mutex
 	answer error
 	asked  int

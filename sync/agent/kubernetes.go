@@ -11,6 +11,8 @@ func (a *Agent) fleetStatus() status.Node {
 	current := a.Status()
 	if scan, err := a.Rollout.Dir.Scan(); err == nil {
 		current.Kubernetes = guard.DescribeKubernetes(scan.Pods())
+		commit, _ := a.Poller.latest()
+		current.Versions = a.Rollout.PublishedVersions(scan.Pods(), commit.Revision.Manifests)
 	}
 	return current
 }

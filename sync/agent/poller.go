@@ -44,9 +44,14 @@ type Poller struct {
 	mutex     sync.Mutex
 	fleetFile fleetFile
 	cache     renderCache
+	// stepCache holds the barrier's parent that was rendered last.
+	stepCache renderCache
+	lineage   lineageCache
+	// selected is the result of the last poll in which the newest commit could be rendered.
+	selected PollResult
 }
 
-// PollResult is the newest commit, rendered for this node.
+// PollResult is the newest commit, or the next step towards it, rendered for this node.
 type PollResult struct {
 	// Revision identifies the commit even if Err is set, provided that one was fetched.
 	Revision state.Revision
@@ -54,6 +59,11 @@ type PollResult struct {
 	Err error
 
 	fetch fetchResult
+	// newest identifies the newest commit, which differs from Revision while a barrier is ahead.
+	newest state.Origin
+	step   step
+	// selectedAt is the running commit for which the step was selected.
+	selectedAt string
 }
 
 // fetchResult describes one request to the Git server.
@@ -92,11 +102,16 @@ func (c renderCache) isValidFor(commit string) bool {
 // Poll fetches the newest commit, and selects, renders and validates this node's manifests. It writes only to the
 // cache of the repository.
 func (p *Poller) Poll(ctx context.Context) PollResult {
+	return p.pollFrom(ctx, newPosition(p.Store.State()))
+}
+
+// pollFrom is like Poll, but does not read the state, so it may run while the node is changing.
+func (p *Poller) pollFrom(ctx context.Context, at position) PollResult {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	result := p.fetchAndRender(ctx)
+	result := p.fetchAndRender(ctx, at)
 	if errors.Is(result.Err, gitsrc.ErrDamagedCache) { // go-git notices only when it reads. The next fetch clones again.
-		result = p.fetchAndRender(ctx)
+		result = p.fetchAndRender(ctx, at)
 	}
 	return result
 }
@@ -109,13 +124,20 @@ func (p *Poller) Invalidate() {
 	if !p.cache.expiresAt.IsZero() {
 		p.cache = renderCache{}
 	}
+	if !p.stepCache.expiresAt.IsZero() {
+		p.stepCache = renderCache{}
+	}
+	p.lineage = lineageCache{}
 }
 
 // latest returns the commit that was rendered last, and reports whether it is recorded as accepted.
 func (p *Poller) latest() (result PollResult, isAccepted bool) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	return PollResult{Revision: p.cache.revision, Err: p.cache.err}, p.cache.isAccepted
+	if p.cache.err != nil || p.cache.revision.Commit != p.selected.newest.Commit {
+		return PollResult{Revision: p.cache.revision, Err: p.cache.err}, p.cache.isAccepted
+	}
+	return p.selected, p.cache.isAccepted
 }
 
 // fetchHead fetches the newest commit without rendering it.
@@ -150,22 +172,39 @@ func (p *Poller) accept(fetch fetchResult) error {
 	return nil
 }
 
-func (p *Poller) fetchAndRender(ctx context.Context) PollResult {
+func (p *Poller) fetchAndRender(ctx context.Context, at position) PollResult {
 	commit, fetch, err := p.fetch(ctx)
 	if err != nil {
 		return PollResult{Err: err, fetch: fetch}
 	}
-	if p.cache.isValidFor(commit.Hash) {
-		return PollResult{Revision: p.cache.revision, Err: p.cache.err, fetch: fetch}
+	revision, err := p.renderCached(ctx, commit, &p.cache)
+	result := PollResult{Revision: revision, Err: err, fetch: fetch}
+	if err != nil {
+		return result
+	}
+	result = p.renderStep(ctx, commit, result, at)
+	result.newest = revision.Origin
+	result.selectedAt = at.running
+	if p.cache.revision.Commit == commit.Hash { // A canceled render is not cached.
+		p.selected = result
+		p.selected.fetch = fetchResult{}
+	}
+	return result
+}
+
+// renderCached renders a commit, unless the cache holds its result.
+func (p *Poller) renderCached(ctx context.Context, commit *gitsrc.Commit, cache *renderCache) (state.Revision, error) {
+	if cache.isValidFor(commit.Hash) {
+		return cache.revision, cache.err
 	}
 	revision, err := p.renderCommit(ctx, commit)
 	if ctx.Err() == nil && !errors.Is(err, gitsrc.ErrDamagedCache) {
-		p.cache = renderCache{revision: revision, err: err}
+		*cache = renderCache{revision: revision, err: err}
 		if err != nil && !isContentError(err) {
-			p.cache.expiresAt = time.Now().Add(renderRetryInterval)
+			cache.expiresAt = time.Now().Add(renderRetryInterval)
 		}
 	}
-	return PollResult{Revision: revision, Err: err, fetch: fetch}
+	return revision, err
 }
 
 // fetch requests the newest commit, and verifies that it may follow the one that was accepted last.

@@ -32,6 +32,7 @@ func (a *Agent) Reconcile(ctx context.Context, trigger Trigger) Result {
 	} else {
 		a.startRecord()
 		a.restart.retryAt = time.Now().Add(restartRetryInterval) // This applies if the sync ends before it gets to restarts.
+		a.hasNextStep = false
 		req := request{trigger: trigger}
 		result = a.reconcileOnce(ctx, &req)
 		for result.isSuperseded() && ctx.Err() == nil {
@@ -86,7 +87,7 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 		}
 		return pinned
 	case targetCommit:
-		result = a.applyCommit(ctx, req, commit.Revision)
+		result = a.applyStep(ctx, req, commit)
 	case targetConfirmed:
 		result = Result{Outcome: OutcomeOf(commit.Err), Err: commit.Err}
 	}
@@ -97,9 +98,14 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 	return combineResults(resumed, result, ctx.Err() != nil)
 }
 
-// Sync reconciles the node once with a poll of Git, as `perch once` does.
+// Sync reconciles the node once with a poll of Git, as `perch once` does. It continues through the barriers that are open.
 func (a *Agent) Sync(ctx context.Context) (lifecycle.Outcome, error) {
 	result := a.Reconcile(ctx, TriggerPoll)
+	for a.hasNextStep && ctx.Err() == nil {
+		if next := a.Reconcile(ctx, TriggerPoll); next.Outcome != lifecycle.Unchanged {
+			result = next
+		}
+	}
 	a.maintainImages(ctx)
 	return result.Outcome, result.Err
 }
@@ -135,9 +141,12 @@ func (a *Agent) finishAttempt(ctx context.Context, req *request, result Result) 
 
 // applyCommit applies the revision of the newest commit. Drift is repaired in the same change, so an operator who
 // edits a manifest and then pushes the same fix does not see the edit reverted first.
-func (a *Agent) applyCommit(ctx context.Context, req *request, revision state.Revision) Result {
+func (a *Agent) applyCommit(ctx context.Context, req *request, commit PollResult) Result {
+	revision := commit.Revision
 	options := a.rolloutOptions(req)
-	options.CheckCurrent = a.verifyCommitIsCurrent
+	options.CheckCurrent = func(ctx context.Context, next state.Revision) error {
+		return a.verifyCommitIsCurrent(ctx, req, commit, next)
+	}
 	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Apply(ctx, revision, options) })
 	a.recordRepairAttempt(ctx, result)
 	return result
@@ -164,6 +173,7 @@ func (a *Agent) rolloutOptions(req *request) rollout.Options {
 		if !req.skipSlot {
 			options.AcquireSlot = a.acquireSlot
 			options.CheckFix = a.checkBlockedByFleet
+			options.ReadVersions = a.Fleet.ReadVersions
 		}
 	}
 	return options

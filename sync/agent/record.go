@@ -43,6 +43,9 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 	last := &a.record.last
 	last.Commit = commit.Revision.Commit
 	newest := state.NewestCommit{Commit: commit.Revision.Commit, Subject: commit.Revision.Subject, UnusableReason: errorText(commit.Err)}
+	if commit.Err == nil && commit.step.next != "" {
+		newest = state.NewestCommit{Commit: commit.newest.Commit, Subject: commit.newest.Subject, Barrier: commit.step.next}
+	}
 	if refusal, ok := errors.AsType[*gitsrc.Refusal](primaryError(commit.Err)); ok {
 		newest.Commit = refusal.Commit
 	}

@@ -134,7 +134,7 @@ func (a *Agent) runHousekeeping(ctx context.Context, events *eventQueue) (Trigge
 
 // requeueAfter returns the delay until the target should be retried, or zero.
 func (a *Agent) requeueAfter() time.Duration {
-	if a.fix.isPending {
+	if a.fix.isPending || a.hasNextStep {
 		return minRequeueDelay
 	}
 	if waits := a.record.last.Wait; waits != nil && !waits.RetryAt.IsZero() {

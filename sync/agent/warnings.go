@@ -17,7 +17,7 @@ func (a *Agent) updateWarnings(ctx context.Context) bool {
 	if commit, _ := a.Poller.latest(); commit.Err == nil {
 		desired = commit.Revision
 	}
-	warnings := append(a.Rollout.Warnings(ctx, desired), a.certificateWarnings()...)
+	warnings := slices.Concat(a.Rollout.Warnings(ctx, desired), a.certificateWarnings(), a.barrierWarnings())
 	for i, warning := range warnings {
 		// An error within a message may name another temporary file each time. The first message is kept, so that
 		// the warning is reported only once.

@@ -89,6 +89,7 @@ type Cluster struct {
 	unconfirmedWriteAt time.Time
 	view               view
 	connection         connection
+	versions           versionsCache
 	// lease is the Lease that this process acquired last. It is nil if the held Lease is unknown.
 	lease *coordinationv1.Lease
 	// commitWithoutEtcd is the commit of the last request for a slot, unless that commit changes the etcd member.

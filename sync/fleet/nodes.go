@@ -93,6 +93,11 @@ type Member struct {
 	History []Change
 	// Kubernetes is the version of the node's API server. It is nil if the agent has not published one.
 	Kubernetes *guard.Kubernetes
+	// Versions is nil if the agent has published none.
+	Versions       *guard.NodeVersions
+	KubeletVersion string
+	// Newest is the newest commit in Git if a barrier separates it from DesiredCommit, and otherwise empty.
+	Newest string
 }
 
 // listNodes returns the Nodes that match a label selector.
@@ -158,6 +163,14 @@ func parseMember(n *corev1.Node) Member {
 	_ = json.Unmarshal([]byte(annotations[AnnotationPlace]), &m.Place)
 	_ = json.Unmarshal([]byte(annotations[AnnotationHistory]), &m.History)
 	m.Kubernetes = parseKubernetes(annotations[AnnotationKubernetes])
+	m.Versions = parseVersions(annotations[AnnotationVersions])
+	m.KubeletVersion = n.Status.NodeInfo.KubeletVersion
+	_, hasRole := n.Labels[labelControlPlane]
+	m.IsControlPlane = hasRole || m.Kubernetes != nil
+	m.KnowsBarriers = m.DesiredCommit != "" && n.Labels[LabelStep] == m.DesiredCommit
+	if m.KnowsBarriers {
+		m.Newest = annotations[AnnotationNewest]
+	}
 	m.RolledBack = parseRollbacks(n.ObjectMeta)
 	m.EtcdRank = parseEtcdRank(annotations)
 	if n.Labels[LabelBlocked] != "" {
@@ -174,14 +187,6 @@ func parseMember(n *corev1.Node) Member {
 		m.Addresses = append(m.Addresses, address.Address)
 	}
 	return m
-}
-
-func toRuleNodes(members []Member) []rule.Node {
-	nodes := make([]rule.Node, len(members))
-	for i := range members {
-		nodes[i] = members[i].Node
-	}
-	return nodes
 }
 
 // setSelector returns a label selector that matches any of the values.

@@ -31,6 +31,8 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	maps.Copy(annotations, map[string]string{AnnotationWaitingFor: waitReason(node), AnnotationRunningSince: "", AnnotationBlocked: "", AnnotationRolledBack: "",
 		AnnotationAPIServer: c.apiServerAddress(), AnnotationHistory: toJSON(recentChanges(node.Records))})
 	annotations[AnnotationKubernetes] = encodeOptional(node.Kubernetes)
+	annotations[AnnotationVersions] = encodeOptional(node.Versions)
+	addStep(node, labels, annotations)
 	if desired := commitOrEmpty(node.Desired); desired != "" {
 		annotations[AnnotationDesired] = desired
 	}

@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 
@@ -19,7 +18,7 @@ func (c *Cluster) readPart(ctx context.Context, client *apiClient, want rule.Req
 	case rule.PartControl:
 		v.Control, err = client.getControl(ctx)
 	case rule.PartBlocked:
-		err = v.readBlocked(ctx, client)
+		err = v.readBlocked(ctx, client, want)
 	case rule.PartRollbacks:
 		v.RolledBack, err = client.listRolledBackNodes(ctx)
 	case rule.PartLagging:
@@ -30,7 +29,7 @@ func (c *Cluster) readPart(ctx context.Context, client *apiClient, want rule.Req
 	case rule.PartSlots:
 		err = v.readSlots(ctx, client, want)
 	case rule.PartMembers:
-		err = c.readMembers(ctx, client)
+		err = c.readMembers(ctx, client, want)
 	case rule.PartOtherGroups:
 		err = v.readEarlierGroups(ctx, client, want, groupNames(want.Place.Before))
 	case rule.PartRecheck:
@@ -49,9 +48,12 @@ func (c *Cluster) readPart(ctx context.Context, client *apiClient, want rule.Req
 // isRequested reports whether commit is the one that the node is requesting a slot for.
 func (v *view) isRequested(commit string) bool { return commit == v.commit }
 
-func (v *view) readBlocked(ctx context.Context, c *apiClient) error {
+func (v *view) readBlocked(ctx context.Context, c *apiClient, want rule.Request) error {
 	members, err := c.listNodes(ctx, LabelBlocked)
-	v.Blocked = toRuleNodes(members)
+	v.Blocked = nodesAtStep(want, members)
+	for i := range members {
+		v.Blocked[i].Commit = members[i].Commit // A block ends only when its own commit has run on the node.
+	}
 	// The commit may have succeeded in the meantime on another node that had rolled it back.
 	if slices.ContainsFunc(v.Blocked, func(n rule.Node) bool { return n.IsBackingOff(v.commit) }) {
 		v.Loaded &^= rule.PartRollbacks
@@ -69,12 +71,17 @@ const (
 
 // listLaggingNodes returns a sample of the nodes in earlier groups that do not run the commit.
 func (c *apiClient) listLaggingNodes(ctx context.Context, want rule.Request) ([]rule.Node, error) {
-	query := url.Values{"labelSelector": {setSelector(LabelGroup, groupNames(want.Place.Before)...) + "," + LabelCommit + " notin (" + want.Commit + ")"}, "limit": {strconv.Itoa(laggingSampleSize)}}
+	selector := setSelector(LabelGroup, groupNames(want.Place.Before)...) + "," + excludeCommits(append([]string{want.Commit}, want.LaterCommits...))
+	if len(want.LaterCommits) > 0 {
+		selector += "," + LabelStep
+	}
+	query := newPageQuery(selector, laggingSampleSize)
 	var lagging []rule.Node
 	for {
 		members, continueToken, err := c.listNodesPage(ctx, query)
-		lagging = append(lagging, toRuleNodes(members)...)
-		hasEnough := !want.IsRetry && slices.ContainsFunc(members, func(m Member) bool { return m.Ready })
+		page := slices.DeleteFunc(nodesAtStep(want, members), func(n rule.Node) bool { return n.Commit == want.Commit })
+		lagging = append(lagging, page...)
+		hasEnough := !want.IsRetry && slices.ContainsFunc(page, func(n rule.Node) bool { return n.Ready })
 		if err != nil || continueToken == "" || hasEnough {
 			return lagging, err
 		}
@@ -107,7 +114,7 @@ func (v *view) readEarlierGroups(ctx context.Context, c *apiClient, want rule.Re
 	if v.Slots, err = c.listSlots(ctx, slotGroups...); err != nil {
 		return err
 	}
-	earlier := rule.IndexByGroup(toRuleNodes(members), v.Slots)
+	earlier := rule.IndexByGroup(nodesAtStep(want, members), v.Slots)
 	maps.DeleteFunc(v.Groups, func(name string, _ rule.Group) bool { return name != v.group })
 	for _, name := range names {
 		v.Groups[name] = earlier[name]
@@ -140,7 +147,7 @@ func (v *view) readSlots(ctx context.Context, c *apiClient, want rule.Request) e
 }
 
 // readMembers reads the nodes of the node's own group.
-func (c *Cluster) readMembers(ctx context.Context, client *apiClient) error {
+func (c *Cluster) readMembers(ctx context.Context, client *apiClient, want rule.Request) error {
 	v := &c.view
 	members, err := client.listNodes(ctx, setSelector(LabelGroup, v.group))
 	if err != nil {
@@ -150,7 +157,7 @@ func (c *Cluster) readMembers(ctx context.Context, client *apiClient) error {
 		c.published = nil // The Node was recreated.
 	}
 	own := v.Groups[v.group]
-	own.Members = toRuleNodes(members)
+	own.Members = nodesAtStep(want, members)
 	v.Groups[v.group] = own
 	v.membersReadAt = v.Now
 	return v.readDeletedHolders(ctx, client, own.Slots, members)

@@ -92,7 +92,7 @@ func (c *Cluster) decideRestart(ctx context.Context, client *apiClient, want rul
 	if err != nil {
 		return slot, err
 	}
-	nodes := toRuleNodes(members)
+	nodes := nodesAtStep(want, members)
 	f.Groups = rule.IndexByGroup(nodes, f.Slots)
 	if !slices.ContainsFunc(nodes, func(n rule.Node) bool { return n.Name == want.Node }) {
 		c.published = nil // The Node was recreated.

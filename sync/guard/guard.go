@@ -4,8 +4,7 @@
 // Because the match is exact, a leftover override does not cover the next change. The subject of an objection never
 // includes a node name, so one override applies to all nodes.
 //
-// Guards check a single node. The operator is responsible for the version skew between the API servers of different
-// nodes.
+// Check considers a single node, and CheckCluster the version skew between nodes.
 package guard
 
 import (
@@ -25,6 +24,8 @@ type Change struct {
 	After render.Manifests
 	// KubeletVersion is the kubelet's version, such as "v1.37.2". If it is empty, the kubelet is not checked.
 	KubeletVersion string
+	// HighestVersion is the highest effective minor version that an API server has had on the node, or empty.
+	HighestVersion string
 	// Node holds the other node properties that the guards check.
 	Node Node
 	// IsDriftRepair is true if the change reverts manual edits, so the existing data already matches After.
@@ -78,7 +79,8 @@ func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 // see VersionWarnings.
 func Check(c Change) []Objection {
 	introduced, _ := c.checkPods()
-	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkAPIServerFlags(c))
+	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkDowngradeLimit(c),
+		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkAPIServerFlags(c))
 }
 
 // KubeletNotReadyObjection returns the objection to a change that the kubelet would not apply.

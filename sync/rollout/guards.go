@@ -55,6 +55,7 @@ func (r *Rollout) checkGuards(ctx context.Context, p *plan) error {
 		Before:          union(p.inPlace, filterStandIns(p.from.Manifests)),
 		After:           p.resultingManifests(),
 		KubeletVersion:  kubeletVersion,
+		HighestVersion:  r.highestKubernetes(p),
 		Node:            r.KubeletConfig,
 		IsDriftRepair:   p.kind == state.KindDriftRepair || p.isPutBack(),
 		RevertsUpgrade:  p.ForceRepair,

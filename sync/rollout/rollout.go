@@ -86,6 +86,7 @@ type Rollout struct {
 	imageState   imageState
 	mirrorState  mirrorState
 	standInState standInState
+	skewState    skewState
 
 	// writeLock serializes a blocking step with the maintenance that runs alongside it; see runBlocking.
 	writeLock writeLock
@@ -103,6 +104,8 @@ type Options struct {
 	AcquireSlot func(ctx context.Context, next state.Revision, changesEtcd bool) error
 	// CheckFix returns an error if other nodes object to a fix, which needs no rollout slot.
 	CheckFix func(ctx context.Context, next state.Revision) error
+	// ReadVersions returns the versions on the other nodes, as they were at most maxAge ago.
+	ReadVersions func(ctx context.Context, maxAge time.Duration) ([]guard.ClusterNode, error)
 	// CheckCurrent returns an error if a revision was superseded while it was waiting.
 	CheckCurrent func(ctx context.Context, next state.Revision) error
 	// OnRollback is called when a rollback starts. The function that it returns is called when the rollback ends.

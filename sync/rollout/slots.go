@@ -55,9 +55,9 @@ func (r *Rollout) needsSlot(p *plan) bool {
 	return hasSlots && p.policy().needsSlot && !r.isHeldAtTarget(p)
 }
 
-// DependsOnOtherNodes reports whether a revision is waiting for a rollout slot, for etcd or for a peer.
+// DependsOnOtherNodes reports whether a revision is waiting for a rollout slot, for etcd or for other nodes.
 func DependsOnOtherNodes(w state.Wait) bool {
-	return slices.Contains([]string{CheckSlot, CheckEtcd, CheckPeers}, w.Check)
+	return slices.Contains([]string{CheckSlot, CheckEtcd, CheckPeers, CheckBarrier, CheckSkew}, w.Check)
 }
 
 // queryFleet calls query, unless other nodes have recently refused the same commit.

@@ -16,5 +16,6 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, guardWarnings(next)...)
 	warnings = append(warnings, r.ImageWarnings()...)
 	warnings = append(warnings, r.rehearsalWarnings()...)
+	warnings = append(warnings, r.skewWarnings()...)
 	return warnings
 }

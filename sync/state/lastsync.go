@@ -76,11 +76,13 @@ type NewestCommit struct {
 	// UnusableReason explains why the commit is refused or cannot be rendered for this node. It is empty for a usable
 	// commit.
 	UnusableReason string `json:"unusable,omitempty"`
+	// Barrier is the commit that separates this one from the desired revision. It is empty if there is none.
+	Barrier string `json:"barrier,omitempty"`
 }
 
 // Wait explains why an acceptable revision is waiting.
 type Wait struct {
-	// Check is the name of the preflight check: hold, podHold, window, turn, etcd, peers, version or standIn.
+	// Check is the name of the preflight check: hold, podHold, window, turn, etcd, peers, version, standIn, barrier or skew.
 	Check  string `json:"for"`
 	Reason string `json:"reason"`
 	// RetryAt, if set, is when the check is repeated ahead of the next sync.

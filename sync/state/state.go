@@ -35,6 +35,8 @@ type Revision struct {
 	Windows window.Windows
 	// Place is this node's position in the rollout order.
 	Place nodeselect.Place
+	// LaterCommits lists the commits from the next barrier to the newest commit. It is empty if Commit is the newest.
+	LaterCommits []string
 }
 
 // Origin identifies a revision and the commit that it was rendered from. The digest covers only this node's rendered
@@ -79,6 +81,8 @@ type State struct {
 	Attempt int `json:"attempt"`
 	// Rehearsal is the last rehearsal that did not fail. It is replaced and never modified.
 	Rehearsal *Rehearsal `json:"rehearsal,omitempty"`
+	// HighestKubernetes is the highest effective minor version of an API server from which a change has started.
+	HighestKubernetes string `json:"highestKubernetes,omitempty"`
 	// Records is the history, oldest first. It is only used for display.
 	Records []Record `json:"records,omitempty"`
 	// Facts holds the information about past changes that decisions depend on.

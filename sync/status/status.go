@@ -66,6 +66,10 @@ type Node struct {
 	Facts state.Facts `json:"-"`
 	// Place is the node's position in the fleet file's rollout, or nil if it is unknown.
 	Place *nodeselect.Place `json:"-"`
+	// LaterCommits is set only in a request for a rollout slot; see state.Revision.
+	LaterCommits []string `json:"-"`
+	// Versions is set only in the status for other nodes. It is nil if the node has no control-plane components.
+	Versions *guard.NodeVersions `json:"-"`
 }
 
 // Summary is the result of the last sync that affected the node's status. It is shown in notifications and annotations.
@@ -173,8 +177,11 @@ func (n Node) IsDesiredConfirmed() bool {
 
 // IsUpToDate reports whether the node runs the newest commit that it has fetched and has no unfinished change.
 func (n Node) IsUpToDate() bool {
-	return n.IsDesiredConfirmed() && n.UnusableReason() == "" && n.InProgress == nil
+	return n.IsDesiredConfirmed() && n.UnusableReason() == "" && n.InProgress == nil && !n.IsBehindBarrier()
 }
+
+// IsBehindBarrier reports whether the desired revision is only a step on the way to the newest commit.
+func (n Node) IsBehindBarrier() bool { return n.Newest != nil && n.Newest.Barrier != "" }
 
 // UnusableReason returns the reason this node cannot use the newest commit in Git, or "" if it can.
 func (n Node) UnusableReason() string {

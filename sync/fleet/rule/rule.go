@@ -32,6 +32,9 @@ type Request struct {
 	// Since is the time of the first request for this commit. The zero value means long ago or unknown.
 	Since time.Time
 
+	// LaterCommits lists the commits from the next barrier to the newest commit. It is empty if Commit is the newest.
+	LaterCommits []string
+
 	// IsFix is true if the commit replaces a failed change. A fix ignores slots, pauses and earlier groups, and is
 	// subject only to other nodes' blocks.
 	IsFix bool
@@ -42,6 +45,10 @@ type Node struct {
 	Name string
 	// Ready is the value of the Node's Ready condition.
 	Ready bool
+	// IsControlPlane is true if the Node has the control-plane role, or its agent has published an API server.
+	IsControlPlane bool
+	// KnowsBarriers is false for a released agent.
+	KnowsBarriers bool
 	// Addresses holds the addresses from status.addresses.
 	Addresses []string
 	Group     string

@@ -144,7 +144,7 @@ spec:
     command: [%s]
     ports: [%s]
     env: [{name: BEHAVES, value: "%s"}, {name: VERSION, value: "%s"}]
-%s`, name, name, waves[name], annotations, name, registry+podImages[name], command, ports, behaves, version, mounts)
+%s`, name, name, waves[name], annotations, name, registry+imageOf(name, version), command, ports, behaves, version, mounts)
 }
 
 // versionOf is what a commit would say of a Pod; empty if there is none.

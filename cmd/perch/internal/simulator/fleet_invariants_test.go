@@ -18,6 +18,7 @@ func (n *simNode) isNext(inProgress state.Transaction) {
 	if n.world.begin.noKubeconfig {
 		return
 	}
+	n.checkUpgradeStep(inProgress)
 	n.holdsSlot(inProgress)
 	n.comes(inProgress)
 	n.soaks(inProgress)

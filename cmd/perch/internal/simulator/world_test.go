@@ -38,6 +38,7 @@ type world struct {
 	running sync.WaitGroup
 
 	restarts restartLog
+	upgrade  atomic.Pointer[upgrade] // This is nil unless the world goes through minor versions.
 
 	commitNumbers sync.Map // These name the commits in the trace.
 	commitCount   atomic.Int64

@@ -43,6 +43,8 @@ func (v statusView) describePhase() string {
 		text = "the node is running its last good revision because it cannot use the latest commit"
 	case v.Desired == nil:
 		text = "the node is running its last good revision"
+	case v.isWaitingFor(rollout.CheckBarrier), v.IsBehindBarrier() && v.IsDesiredConfirmed():
+		text = "the node is running its last good revision, and has not passed a barrier yet"
 	case v.IsDesiredConfirmed():
 		text = "the node is up to date with Git"
 	default:
@@ -136,6 +138,8 @@ func (v statusView) suggestNextStep() string {
 		return "follow the advice in the last error, or push a fix; the node stays unchanged until then"
 	case v.isWaitingFor(rollout.CheckSlot):
 		return "the change starts when a rollout slot is free; `perch fleet status` shows the current holders. If the API server is unreachable without this change, run `perch sync --alone`"
+	case v.isWaitingFor(rollout.CheckBarrier), v.isWaitingFor(rollout.CheckSkew):
+		return "the change starts when the other nodes have caught up; `perch fleet status` shows their progress"
 	case v.isWaitingFor(rollout.CheckPeers):
 		return "the change starts when the other API servers are ready; to start it now, run `perch sync --alone`"
 	case v.isWaitingFor(rollout.CheckEtcd):

@@ -84,7 +84,7 @@ func (v statusView) isUsingMirror() bool {
 }
 
 func (v statusView) phaseColor() terminal.ColorFunc {
-	isUpToDate := v.UnusableReason() == "" && (v.Desired == nil || v.IsDesiredConfirmed())
+	isUpToDate := v.UnusableReason() == "" && !v.IsBehindBarrier() && !v.isWaitingFor(rollout.CheckBarrier) && (v.Desired == nil || v.IsDesiredConfirmed())
 	isLive := v.AgentRunning && !v.isUsingMirror()
 	switch {
 	case v.State == lifecycle.PhaseDegraded, v.State == lifecycle.PhaseRollingBack:
@@ -119,6 +119,9 @@ func (v statusView) printRevisions() {
 		v.PrintField("Target", "same revision, from commit "+v.Desired.ShortCommit()+"  "+v.Desired.Subject)
 	default:
 		v.PrintField("Target", formatRevision(*v.Desired))
+	}
+	if v.IsBehindBarrier() {
+		v.PrintField("Newest", "commit "+sanitize.ShortHash(v.Newest.Commit)+"  "+v.Newest.Subject+" (behind the barrier "+sanitize.ShortHash(v.Newest.Barrier)+")")
 	}
 	change := v.InProgress
 	if change == nil {

@@ -12,6 +12,9 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
+// waitingForBarrier is rollout.CheckBarrier.
+const waitingForBarrier = "barrier"
+
 // explainWait returns the reason why a member is not running the target commit of the fleet. It returns an empty string
 // if the member is about to run it.
 func (v *view) explainWait(m fleet.Member) string {
@@ -22,6 +25,14 @@ func (v *view) explainWait(m fleet.Member) string {
 		return "cannot apply the latest commit it has fetched: " + m.Message
 	case m.DesiredCommit == "":
 		return "the agent has not fetched any commit yet; check that it is running"
+	case m.DesiredCommit != v.commit && m.Newest != "":
+		text := "a barrier requires it to apply commit " + sanitize.ShortHash(m.DesiredCommit) + " first"
+		if hasErrorMessage {
+			return text + ": " + m.Message
+		}
+		return text
+	case m.WaitingFor == waitingForBarrier && hasTargetCommit:
+		return "waiting at a barrier until all nodes run commit " + sanitize.ShortHash(m.Commit) + "; run `perch status` on the node for details"
 	case m.DesiredCommit != v.commit:
 		text := "the agent has not fetched commit " + sanitize.ShortHash(v.commit) + " yet"
 		if m.WaitingFor == rule.WaitingForFix {
@@ -79,6 +90,7 @@ func (v *view) explainNextInLine(m fleet.Member) string {
 var defaultWaitReasons = map[string]string{
 	"etcd":             "waiting until it is safe to change this etcd member; run `perch status` on the node for details",
 	"peers":            "waiting for the API servers of the other control plane nodes to be ready; run `perch status` on the node for details",
+	"skew":             "waiting until the versions on the other nodes allow this one; run `perch status` on the node for details",
 	"window":           "waiting for its maintenance window",
 	"hold":             "held by an operator; run `perch release` on the node to continue",
 	"podHold":          "a Pod is held by an operator; run `perch release` on the node to continue",

@@ -27,7 +27,8 @@ func NewReport(f fleet.Fleet) Report {
 	}
 	r.Kubernetes = findNewestKubernetes(f.Members)
 	r.Blocked = v.listBlockedCommits()
-	allUpdated := r.Nodes > 0 && r.Running == r.Nodes
+	r.Newest = v.findCommitBehindBarrier()
+	allUpdated := r.Nodes > 0 && r.Running == r.Nodes && r.Newest == ""
 	r.Done = allUpdated && len(v.listHeldSlots()) == 0 && !slices.ContainsFunc(v.Members, isRefusing)
 	r.Problems = v.listProblems(r)
 	r.Summary = v.summarize(r)
@@ -78,6 +79,7 @@ func (v *view) buildNode(m fleet.Member) Node {
 		Name:         m.Name,
 		Ready:        m.Ready,
 		Target:       m.DesiredCommit,
+		Newest:       m.Newest,
 		Running:      m.Commit,
 		RunningSince: m.RunningSince,
 		Outcome:      m.Outcome,
@@ -111,7 +113,7 @@ func (v *view) computeState(n Node, refusing bool) string {
 		return StateDone
 	case n.Blocked != nil && n.Blocked.Commit == v.commit:
 		return StateBlocked
-	case n.Target != v.commit:
+	case n.Target != v.commit && n.Newest == "":
 		return StateBehind
 	}
 	return StateWaiting

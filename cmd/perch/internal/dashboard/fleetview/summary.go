@@ -29,6 +29,9 @@ func (v *view) summarize(r Report) string {
 		return fmt.Sprintf("no commit fetched yet on %s", formatCount(r.Nodes, "node"))
 	}
 	parts := []string{fmt.Sprintf("commit %s: %d of %s updated", sanitize.ShortHash(r.Commit), r.Running, formatCount(r.Nodes, "node"))}
+	if r.Newest != "" {
+		parts = append(parts, "commit "+sanitize.ShortHash(r.Newest)+" follows after a barrier")
+	}
 	if refusals != "" {
 		parts = append(parts, refusals)
 	}

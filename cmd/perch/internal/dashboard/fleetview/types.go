@@ -21,6 +21,8 @@ type Report struct {
 	// Commit is the newest target commit of any node. If two commits cannot be ordered, the one that more nodes target
 	// is used.
 	Commit string `json:"commit,omitempty"`
+	// Newest is the newest commit in Git if a barrier separates it from Commit, and otherwise empty.
+	Newest string `json:"newest,omitempty"`
 	// Nodes is the number of nodes in all groups.
 	Nodes int `json:"nodes"`
 	// Running is the number of nodes that run Commit.
@@ -92,6 +94,8 @@ type Node struct {
 	Ready bool   `json:"ready"`
 	// Target is the newest commit that the node has fetched.
 	Target string `json:"wanted,omitempty"`
+	// Newest is set if Target is only a step, and a barrier separates it from this newer commit.
+	Newest string `json:"newest,omitempty"`
 	// Running is the commit of the node's confirmed revision.
 	Running      string            `json:"running,omitempty"`
 	RunningSince time.Time         `json:"runningSince,omitzero"`

@@ -109,6 +109,16 @@ func findTargetCommit(members []fleet.Member) string {
 	return best
 }
 
+// findCommitBehindBarrier returns the newest commit in Git if the target commit is only a step towards it.
+func (v *view) findCommitBehindBarrier() string {
+	for _, m := range v.Members {
+		if m.DesiredCommit == v.commit && m.Newest != "" {
+			return m.Newest
+		}
+	}
+	return ""
+}
+
 // isUpdated reports whether a member runs the target commit of the fleet.
 func (v *view) isUpdated(m fleet.Member) bool { return m.Commit != "" && m.Commit == v.commit }
 

@@ -1,0 +1,174 @@
+package fleet
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+const (
+	// LabelStep repeats AnnotationDesired on the nodes whose agents observe barriers. A released agent leaves the label
+	// outdated after a downgrade, which is how that is detected.
+	LabelStep = "perch/step"
+	// AnnotationNewest holds the newest commit in Git while a barrier separates it from the desired commit.
+	AnnotationNewest = "perch/newest"
+)
+
+const (
+	// maxSelectedCommits limits the commits in a label selector, which is part of the URL.
+	maxSelectedCommits = 40
+	// commitSampleSize is the number of nodes from which a new node learns the step that its cluster has reached.
+	commitSampleSize = 100
+)
+
+// addStep adds the labels and annotations that describe the node's progress through barriers.
+func addStep(node status.Node, labels, annotations map[string]string) {
+	if node.Desired == nil {
+		return
+	}
+	labels[LabelStep] = node.Desired.Commit
+	annotations[AnnotationNewest] = ""
+	if node.IsBehindBarrier() {
+		annotations[AnnotationNewest] = node.Newest.Commit
+	}
+}
+
+// CheckBarrier returns another node that holds a barrier, or nil if there is none. In that case, it also returns the names
+// of some released agents that have not reached the barrier. It usually takes one small request to find a holder.
+func (c *Cluster) CheckBarrier(ctx context.Context, barrier rule.Barrier) (holder *rule.Node, ignored []string, err error) {
+	lagging := LabelGroup + "," + excludeCommits(barrier.Reached)
+	collectIgnored := func(m Member) {
+		if m.Name != c.config.Node && !m.KnowsBarriers && !slices.Contains(barrier.Reached, m.Commit) {
+			ignored = append(ignored, m.Name)
+		}
+	}
+	err = c.query(ctx, func(ctx context.Context, client *apiClient) error {
+		err := client.visitNodes(ctx, lagging+","+LabelStep, laggingSampleSize, func(m Member) bool {
+			collectIgnored(m)
+			if m.Name != c.config.Node && barrier.IsHeldBy(m.Node) {
+				holder = &m.Node
+			}
+			return holder == nil
+		})
+		if err != nil || holder != nil {
+			return err
+		}
+		released, _, err := client.listNodesPage(ctx, newPageQuery(lagging+",!"+LabelStep, laggingSampleSize))
+		for _, m := range released {
+			collectIgnored(m)
+		}
+		return err
+	})
+	return holder, ignored, err
+}
+
+// IsAnyRunning reports whether an agent that observes barriers runs one of the commits.
+func (c *Cluster) IsAnyRunning(ctx context.Context, commits []string) (isRunning bool, err error) {
+	err = c.query(ctx, func(ctx context.Context, client *apiClient) error {
+		for batch := range slices.Chunk(commits, maxSelectedCommits) {
+			selector := LabelGroup + "," + LabelStep + "," + setSelector(LabelCommit, batch...)
+			err := client.visitNodes(ctx, selector, laggingSampleSize, func(m Member) bool {
+				isRunning = m.KnowsBarriers
+				return !isRunning
+			})
+			if err != nil || isRunning {
+				return err
+			}
+		}
+		return nil
+	})
+	return isRunning, err
+}
+
+// SampleCommits returns the commits that a sample of the other nodes run. It uses released agents only if there are no
+// others, because they do not stop at barriers.
+func (c *Cluster) SampleCommits(ctx context.Context) (commits []string, err error) {
+	err = c.query(ctx, func(ctx context.Context, client *apiClient) error {
+		for _, filter := range []string{LabelStep, "!" + LabelStep} {
+			members, _, err := client.listNodesPage(ctx, newPageQuery(LabelGroup+","+LabelCommit+","+filter, commitSampleSize))
+			for _, m := range members {
+				if m.Name != c.config.Node && !slices.Contains(commits, m.Commit) {
+					commits = append(commits, m.Commit)
+				}
+			}
+			if err != nil || len(commits) > 0 {
+				return err
+			}
+		}
+		return nil
+	})
+	return commits, err
+}
+
+// excludeCommits returns a label selector for the nodes that run none of the commits. If the list is long, only its ends
+// are excluded, so the caller must filter the result.
+func excludeCommits(commits []string) string {
+	if len(commits) > maxSelectedCommits {
+		commits = slices.Concat(commits[:maxSelectedCommits/2], commits[len(commits)-maxSelectedCommits/2:])
+	}
+	return LabelCommit + " notin (" + strings.Join(commits, ",") + ")"
+}
+
+// nodesAtStep returns the members as they count for a request; see rule.Request.AtStep.
+func nodesAtStep(want rule.Request, members []Member) []rule.Node {
+	nodes := make([]rule.Node, len(members))
+	for i := range members {
+		nodes[i] = want.AtStep(members[i].Node)
+	}
+	return nodes
+}
+
+// query calls read with the shared client. It does not send requests while the connection is backing off.
+func (c *Cluster) query(ctx context.Context, read func(context.Context, *apiClient) error) error {
+	timeoutCtx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if err := c.lock(timeoutCtx); err != nil {
+		return err
+	}
+	defer c.unlock()
+	if c.connection.remainingBackoff(time.Now()) > 0 {
+		return c.connection.lastErr
+	}
+	client, err := c.connection.getClient(c.config, c.timeouts.request)
+	if err == nil {
+		err = read(timeoutCtx, client)
+	}
+	switch {
+	case err == nil:
+		// The connection stays open for the request for a slot, or the status report, that follows.
+		c.connection.recordSuccess(idleTimeout)
+	case ctx.Err() != nil:
+		c.connection.close()
+	default:
+		c.connection.recordFailure(err, time.Now())
+	}
+	return err
+}
+
+func newPageQuery(selector string, limit int) url.Values {
+	return url.Values{"labelSelector": {selector}, "limit": {strconv.Itoa(limit)}}
+}
+
+// visitNodes calls visit for the Nodes that match a selector, one page at a time, until visit returns false.
+func (c *apiClient) visitNodes(ctx context.Context, selector string, firstPageSize int, visit func(Member) bool) error {
+	query := newPageQuery(selector, firstPageSize)
+	for {
+		members, continueToken, err := c.listNodesPage(ctx, query)
+		for _, m := range members {
+			if !visit(m) {
+				return nil
+			}
+		}
+		if err != nil || continueToken == "" {
+			return err
+		}
+		query.Set("limit", strconv.Itoa(laggingPageSize))
+		query.Set("continue", continueToken)
+	}
+}
