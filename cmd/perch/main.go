@@ -127,6 +127,7 @@ Exit codes:
 		repocmd.NewPrepareJoin(o),
 		repocmd.NewValidate(o),
 		repocmd.NewDiff(o),
+		repocmd.NewUpgrade(o),
 	)
 	addCommandGroup(root, "fleet", "Fleet Commands:", fleetcmd.NewFleetCommand(o))
 	addCommandGroup(root, "configuration", "Configuration Commands:", configcmd.NewConfig(o))

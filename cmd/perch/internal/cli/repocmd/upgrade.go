@@ -1,0 +1,186 @@
+package repocmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
+	"github.com/perch-gitops/perch/gitsrc"
+)
+
+type upgradeFlags struct {
+	to, etcd        string
+	via             []string
+	noEmulation     bool
+	apiServersFirst bool
+	dryRun          bool
+	inventory       inventoryFlags
+}
+
+// NewUpgrade returns the upgrade command.
+func NewUpgrade(o *cli.Options) *cobra.Command {
+	var flags upgradeFlags
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
+		Use:   "upgrade [DIR] --to VERSION",
+		Short: "Plan an upgrade of Kubernetes and etcd, and edit a fleet repository for its next step",
+		Long: `Print the remaining steps of an upgrade, edit the files in DIR for the first of them, and print the command that
+commits it. Run the command again after each commit. DIR is a clone of the fleet repository, and defaults to the current
+directory. The command needs no node or network access, so it does not check that the images exist.
+
+etcd is upgraded first, and both etcd and Kubernetes move one minor version at a time. A minor upgrade of Kubernetes has
+two steps. The first runs the new binaries with --emulated-version, and git revert undoes it. The second removes that
+flag, and is final.
+
+Every edit is verified by rendering the repository before and after it. If a step cannot be made safely, the command
+changes nothing, explains why, and exits with code 4.`,
+		Example: `  perch upgrade --to v1.37.2 --etcd 3.7.3
+
+  # Show the plan and the edits without changing a file
+  perch upgrade --to v1.37.2 --dry-run
+
+  # Choose the patch release of a minor version on the way
+  perch upgrade --to v1.37.2 --via v1.36.3`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			options, err := flags.toOptions()
+			if err != nil {
+				return err // An error without an exit code is a usage error.
+			}
+			if cmd.Flags().Changed("api-servers-first") {
+				options.APIServersFirst = &flags.apiServersFirst
+			}
+			dir := "."
+			if len(args) > 0 {
+				dir = args[0]
+			}
+			result, err := runUpgrade(cmd.Context(), dir, options, flags)
+			if err != nil {
+				return upgradeExitError(err)
+			}
+			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, result.printText)), result.exitError())
+		},
+	})
+	cmd.Flags().StringVar(&flags.to, "to", "", "Kubernetes `version` to upgrade to, such as v1.37.2")
+	cmd.Flags().StringVar(&flags.etcd, "etcd", "", "etcd `version` to upgrade to, such as 3.7.3 (default: etcd is not changed)")
+	cmd.Flags().StringSliceVar(&flags.via, "via", nil, "Kubernetes or etcd `version` to use for a minor version on the way; may be repeated")
+	cmd.Flags().BoolVar(&flags.noEmulation, "no-emulation", false, "make each minor upgrade of Kubernetes final at once")
+	cmd.Flags().BoolVar(&flags.apiServersFirst, "api-servers-first", false,
+		"upgrade the API servers in steps of their own (default: if a controller manager or scheduler may use a load balancer)")
+	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "print the plan and the edits without changing any file")
+	cmd.Flags().StringVar(&flags.inventory.path, "nodes", "", "inventory `file` that lists the nodes (default: the nodes in the fleet file)")
+	flags.inventory.samples.addFlag(cmd)
+	return cmd
+}
+
+func (f upgradeFlags) toOptions() (o upgrade.Options, err error) {
+	if f.to == "" && f.etcd == "" {
+		return o, errors.New("--to or --etcd is required")
+	}
+	o.NoEmulation = f.noEmulation
+	if o.Kubernetes, err = parseReleaseFlag("to", f.to, upgrade.KubernetesMajor); err != nil {
+		return o, err
+	}
+	if o.Etcd, err = parseReleaseFlag("etcd", f.etcd, upgrade.EtcdMajor); err != nil {
+		return o, err
+	}
+	for _, text := range f.via {
+		via, err := upgrade.ParseRelease(text)
+		if err != nil {
+			return o, fmt.Errorf("invalid --via %q: %w", text, err)
+		}
+		isOnTheWayTo := func(target upgrade.Release) bool { return via.Major == target.Major && via.Minor < target.Minor }
+		if !isOnTheWayTo(o.Kubernetes) && !isOnTheWayTo(o.Etcd) {
+			return o, fmt.Errorf("invalid --via %q: must belong to an earlier minor version than --to or --etcd", text)
+		}
+		if slices.ContainsFunc(o.Via, func(r upgrade.Release) bool { return r.Major == via.Major && r.Minor == via.Minor }) {
+			return o, fmt.Errorf("invalid --via %q: its minor version is given twice", text)
+		}
+		o.Via = append(o.Via, via)
+	}
+	return o, nil
+}
+
+// parseReleaseFlag parses the value of a flag. It returns the zero value if the flag is empty.
+func parseReleaseFlag(name, text string, major uint) (upgrade.Release, error) {
+	if text == "" {
+		return upgrade.Release{}, nil
+	}
+	release, err := upgrade.ParseRelease(text)
+	if err == nil && release.Major != major {
+		err = fmt.Errorf("must be a %d.x release", major)
+	}
+	if err != nil {
+		return release, fmt.Errorf("invalid --%s %q: %w", name, text, err)
+	}
+	return release, nil
+}
+
+func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags upgradeFlags) (UpgradeResult, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return UpgradeResult{}, err
+	}
+	defer root.Close() //nolint:errcheck // Each file is closed when it has been written.
+	tree := newCheckout(root)
+	renderFleet := newUpgradeRenderer(tree, flags.inventory)
+	current, err := renderFleet(ctx, tree)
+	if err != nil {
+		return UpgradeResult{}, err
+	}
+
+	// Two steps in one commit would bypass the barrier between them, and could make a reversible upgrade final.
+	var warnings []string
+	if committed, err := renderHead(ctx, dir, renderFleet); err != nil {
+		warnings = append(warnings, fmt.Sprintf("cannot check that the previous step is committed: %v", err))
+	} else if component := upgrade.FindVersionChange(committed, current); component != "" {
+		reason := fmt.Sprintf("the version of %s has an uncommitted change, and each step needs a commit of its own; "+
+			"commit it with the trailer %q, or discard it with git restore", component, barrierTrailer)
+		if !flags.dryRun {
+			return UpgradeResult{}, &upgrade.RefusalError{Reason: reason}
+		}
+		warnings = append(warnings, reason)
+	}
+
+	plan, err := upgrade.Prepare(ctx, tree, renderFleet, options)
+	if err != nil {
+		return UpgradeResult{}, err
+	}
+	if !flags.dryRun {
+		if err := plan.Edits.Write(root); err != nil {
+			return UpgradeResult{}, err
+		}
+	}
+	plan.Warnings = append(warnings, plan.Warnings...)
+	return newUpgradeResult(dir, plan, options, flags.dryRun), nil
+}
+
+// renderHead renders the commit that is checked out in dir.
+func renderHead(ctx context.Context, dir string, renderFleet upgrade.Renderer) (upgrade.Fleet, error) {
+	repository, err := gitsrc.OpenRepository(dir, fleetLimits)
+	if err != nil {
+		return upgrade.Fleet{}, err
+	}
+	head, err := repository.Commit("HEAD")
+	if err != nil {
+		return upgrade.Fleet{}, err
+	}
+	fleet, err := renderFleet(ctx, head.FS())
+	if err != nil {
+		return fleet, errors.New("HEAD is invalid")
+	}
+	return fleet, nil
+}
+
+func upgradeExitError(err error) error {
+	if errors.As(err, new(*upgrade.RefusalError)) {
+		return cli.WithExitCode(cli.ExitRefused, fmt.Errorf("no file was changed: %w", err))
+	}
+	return cli.WrapFailure(err)
+}

@@ -1,0 +1,163 @@
+package repocmd
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/strictyaml"
+)
+
+// barrierTrailer keeps nodes from starting a commit until all of them run its parent.
+const barrierTrailer = "Barrier: true"
+
+// UpgradeResult is the output of perch upgrade.
+type UpgradeResult struct {
+	// Steps lists the remaining steps, starting with the one that Files and Commit belong to.
+	Steps []upgrade.Step `json:"steps"`
+	Files []editedFile   `json:"files"`
+	// Commit is the shell command that commits the step. It is empty unless files were changed.
+	Commit   string   `json:"commit,omitempty"`
+	DryRun   bool     `json:"dryRun"`
+	Warnings []string `json:"warnings"`
+
+	options upgrade.Options
+}
+
+type editedFile struct {
+	Path string `json:"path"`
+	Diff string `json:"diff"`
+}
+
+func newUpgradeResult(dir string, plan upgrade.Plan, options upgrade.Options, isDryRun bool) UpgradeResult {
+	// Empty lists must be encoded as [] in JSON.
+	r := UpgradeResult{
+		Steps:    append([]upgrade.Step{}, plan.Steps...),
+		Files:    []editedFile{},
+		Warnings: append([]string{}, plan.Warnings...),
+		DryRun:   isDryRun,
+		options:  options,
+	}
+	normalize := func(text string) []byte { return []byte(strings.ReplaceAll(text, "\r\n", "\n")) }
+	for _, edit := range plan.Edits {
+		r.Files = append(r.Files, editedFile{Path: edit.File, Diff: explain.DiffFile(edit.File, normalize(edit.Before), normalize(edit.After))})
+	}
+	if len(plan.Edits) > 0 && !isDryRun {
+		git := "git"
+		if dir != "." {
+			git += " -C " + quoteShellWord(dir)
+		}
+		// The whole working tree was verified, so the commit includes other modified files.
+		r.Commit = fmt.Sprintf("%s commit -a -m %s -m %s", git, quoteShellWord(plan.Steps[0].Subject), quoteShellWord(barrierTrailer))
+	}
+	return r
+}
+
+var plainShellWordPattern = regexp.MustCompile(`^[\w./-]+$`)
+
+func quoteShellWord(word string) string {
+	if plainShellWordPattern.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+func (r UpgradeResult) exitError() error {
+	if len(r.Steps) == 0 || r.Steps[0].Problem == "" {
+		return nil
+	}
+	return cli.WithExitCode(cli.ExitRefused, fmt.Errorf("no file was changed: %s", sanitizeLine(r.Steps[0].Problem)))
+}
+
+func (r UpgradeResult) printText(out io.Writer) error {
+	w := &terminal.Writer{Out: out}
+	if len(r.Steps) == 0 {
+		w.Printf("No steps remain: the repository has the requested versions.\n")
+		if !r.options.Kubernetes.IsZero() {
+			w.Printf("If you have not done so yet, upgrade the rest of the cluster once all nodes run the last step:\n")
+			printKubeadmCommands(w, "  ", r.options.Kubernetes.String())
+		}
+	} else {
+		r.printSteps(w)
+	}
+	if len(r.Warnings) > 0 {
+		w.Printf("\n")
+	}
+	for _, warning := range r.Warnings {
+		w.Printf("warning: %s\n", sanitizeLine(warning))
+	}
+	if len(r.Files) > 0 {
+		r.printEdits(w)
+	}
+	return w.Err
+}
+
+func (r UpgradeResult) printSteps(w *terminal.Writer) {
+	w.Printf("Remaining steps, one commit each:\n\n")
+	for i, step := range r.Steps {
+		kind := "final"
+		if step.Reversible {
+			kind = "reversible"
+		}
+		w.Printf("%2d. %s (%s)\n", i+1, step.Subject, kind)
+		for _, note := range step.Notes {
+			w.Printf("    %s\n", sanitizeLine(note))
+		}
+		// The problem of the first step is the error of the command.
+		if step.Problem != "" && i > 0 {
+			w.Printf("    This step would be refused: %s.\n", sanitizeLine(step.Problem))
+		}
+		if step.Kubeadm != "" {
+			w.Printf("    Once all nodes run it, upgrade the add-ons and kubelets. With kubeadm:\n")
+			printKubeadmCommands(w, "      ", step.Kubeadm)
+		}
+	}
+	changesKubernetes := slices.ContainsFunc(r.Steps, func(s upgrade.Step) bool { return s.Kubeadm != "" })
+	if changesKubernetes && r.options.Etcd.IsZero() {
+		w.Printf("\netcd is not changed. To upgrade it first, pass --etcd with the version from: kubeadm config images list --kubernetes-version %s\n", r.options.Kubernetes)
+	}
+}
+
+func printKubeadmCommands(w *terminal.Writer, indent, version string) {
+	w.Printf("%skubeadm upgrade apply %s --skip-phases=control-plane    # on one control-plane node\n", indent, version)
+	w.Printf("%skubeadm upgrade node --skip-phases=control-plane    # on each node, with its new kubelet\n", indent)
+}
+
+func (r UpgradeResult) printEdits(w *terminal.Writer) {
+	verb := "changed"
+	if r.DryRun {
+		verb = "would change"
+	}
+	w.Printf("\nStep 1 %s %s:\n\n", verb, terminal.FormatCount(len(r.Files), "file"))
+	for _, file := range r.Files {
+		w.Printf("%s", terminal.NewColorizer(w.Out).ColorizeDiff(file.Diff))
+	}
+	if r.DryRun {
+		w.Printf("\nNo file was changed, because of --dry-run.\n")
+		return
+	}
+	w.Printf("\nCommit and push it:\n\n  %s\n\n", r.Commit)
+	switch {
+	case !r.Steps[0].Reversible:
+		w.Printf("This step is final: do not revert it once a node has applied it.\n")
+	case len(r.Steps) > 1 && !r.Steps[1].Reversible:
+		w.Printf("git revert undoes this step. The next one is final, so wait until you are satisfied with the cluster.\n")
+	default:
+		w.Printf("git revert undoes this step.\n")
+	}
+	if len(r.Steps) > 1 {
+		w.Printf("Run this command again for the next step.\n")
+	}
+}
+
+// sanitizeLine makes a message that quotes the repository safe to print on a terminal.
+func sanitizeLine(text string) string {
+	return sanitize.Message(sanitize.OneLine(text), strictyaml.MaxLineBytes)
+}

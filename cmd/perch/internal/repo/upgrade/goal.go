@@ -1,0 +1,210 @@
+package upgrade
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+)
+
+// goal is the change that a step makes to one instance.
+type goal struct {
+	instance
+	from, to state
+	// image is the image after the step.
+	image string
+}
+
+type goals []goal
+
+// newGoals returns the goals of a step, or a refusal if a new image cannot be derived from the old one.
+func newGoals(fleet Fleet, step Step) (all goals, err error) {
+	for _, i := range findInstances(fleet, append([]string{controlplane.Etcd}, kubernetesComponents...)...) {
+		desired, isChanged := step.desired[i.id()]
+		if !isChanged {
+			continue
+		}
+		g := goal{instance: i, to: desired, image: i.Container.Image}
+		if g.from, err = i.readState(); err != nil {
+			return nil, err
+		}
+		if err := g.chooseImage(); err != nil {
+			return nil, err
+		}
+		all = append(all, g)
+	}
+	return all, nil
+}
+
+// chooseImage sets the new image, which has the registry and the tag style of the old one.
+func (g *goal) chooseImage() error {
+	if !g.from.release.isOlderThan(g.to.release) {
+		g.to.release = g.from.release
+		return nil
+	}
+	release, isPredictable := g.to.release.inStyleOf(g.from.release)
+	if !isPredictable {
+		return refuse("the tag of %s ends in %q, and the suffix for %s is unknown; pass the complete tag instead of %[3]s, "+
+			"with --via if it is not the target", g.instance, g.from.release.Suffix, g.to.release)
+	}
+	g.to.release = release
+	tagged, _, isPinned := strings.Cut(g.image, "@")
+	g.image = strings.TrimSuffix(tagged, g.from.release.number()+g.from.release.Suffix) + release.number() + release.Suffix
+	if isPinned {
+		return refuse("the image of %s is pinned to a digest, which would keep the old release under the new tag; remove the digest "+
+			"and run the command again, or make this step by hand: %s, and look up the new digest", g.instance, g.describe())
+	}
+	return nil
+}
+
+// describe returns the instructions for reaching the goal by hand.
+func (g goal) describe() string {
+	var actions []string
+	if g.image != g.Container.Image {
+		actions = append(actions, "set the image to "+g.image)
+	}
+	switch g.to.emulated {
+	case g.from.emulated:
+	case 0:
+		actions = append(actions, "remove --"+emulationFlagName)
+	default:
+		actions = append(actions, "set "+formatEmulationFlag(g.to.emulated))
+	}
+	return strings.Join(actions, " and ")
+}
+
+func formatEmulationFlag(minor uint) string {
+	return "--" + emulationFlagName + "=" + formatMinor(KubernetesMajor, minor)
+}
+
+// imageReplacements maps the old images to the new ones.
+func (all goals) imageReplacements() map[string]string {
+	replacements := map[string]string{}
+	for _, g := range all {
+		if g.image != g.Container.Image {
+			replacements[g.Container.Image] = g.image
+		}
+	}
+	return replacements
+}
+
+// findIn returns the component of the goal in a rendering.
+func (g goal) findIn(fleet Fleet) (controlplane.Component, bool) {
+	manifest := fleet.Sets[g.recipient].Of(g.manifest.File)
+	if manifest == nil {
+		return controlplane.Component{}, false
+	}
+	return controlplane.Find(manifest.Pod, g.Name)
+}
+
+func (g goal) hasImageIn(fleet Fleet) bool {
+	c, exists := g.findIn(fleet)
+	return exists && c.Container.Image == g.image
+}
+
+func (g goal) hasFlagIn(fleet Fleet) bool {
+	c, exists := g.findIn(fleet)
+	return exists && emulatedMinor(c) == g.to.emulated
+}
+
+// findSideEffect describes a difference between two renderings that no goal calls for. It returns "" if there is none.
+func (all goals) findSideEffect(before, after Fleet) string {
+	if len(before.Sets) != len(after.Sets) || !slices.Equal(before.Overrides, after.Overrides) {
+		return "the nodes, overlays or overrides of the fleet file"
+	}
+	for _, recipient := range slices.Sorted(maps.Keys(before.Sets)) {
+		if len(before.Sets[recipient]) != len(after.Sets[recipient]) {
+			return "the list of Pods of " + recipient
+		}
+		for _, old := range before.Sets[recipient] {
+			edited := after.Sets[recipient].Of(old.File)
+			if edited == nil || (edited.Digest != old.Digest && !all.allowChange(recipient, old, *edited)) {
+				return fmt.Sprintf("Pod %s of %s", old, recipient)
+			}
+		}
+	}
+	return ""
+}
+
+// allowChange reports whether the goals account for all differences between two versions of a manifest.
+func (all goals) allowChange(recipient string, old, edited render.Manifest) bool {
+	// The intended changes are undone in a copy of the edited Pod, which must then equal the old one.
+	pod := edited.Pod.DeepCopy()
+	containers := listContainers(pod)
+	oldContainers := listContainers(old.Pod)
+	if len(containers) != len(oldContainers) {
+		return false
+	}
+	components := controlplane.Detect(old.Pod)
+	for n, container := range containers {
+		oldContainer := oldContainers[n]
+		isComponent := slices.ContainsFunc(components, func(c controlplane.Component) bool { return c.Container.Name == oldContainer.Name })
+		// An entry in the images of a kustomization also applies to the other containers that use a component's image.
+		if !isComponent && all.imageReplacements()[oldContainer.Image] == container.Image {
+			container.Image = oldContainer.Image
+		}
+		i := slices.IndexFunc(all, func(g goal) bool {
+			return g.recipient == recipient && g.manifest.File == old.File && g.Container.Name == oldContainer.Name
+		})
+		if i < 0 {
+			continue
+		}
+		if container.Image == all[i].image {
+			container.Image = oldContainer.Image
+		}
+		if all[i].changesOnlyFlag(*oldContainer, *container) {
+			container.Command = oldContainer.Command
+			container.Args = oldContainer.Args
+		}
+	}
+	return equality.Semantic.DeepEqual(old.Pod, pod)
+}
+
+// changesOnlyFlag reports whether edited has the intended --emulated-version, and otherwise the command line of old.
+func (g goal) changesOnlyFlag(old, edited corev1.Container) bool {
+	settings := controlplane.ParseSettings(edited)
+	hasFlag := emulatedMinor(controlplane.Component{Settings: settings}) == g.to.emulated && len(settings.Values(emulationFlagName)) <= 1
+	// The words alone do not reveal a flag that was inserted between another flag and its value.
+	oldValues := controlplane.ParseSettings(old).All()
+	values := settings.All()
+	delete(oldValues, emulationFlagName)
+	delete(values, emulationFlagName)
+	hasSameWords := slices.Equal(omitEmulationFlag(old.Command), omitEmulationFlag(edited.Command)) &&
+		slices.Equal(omitEmulationFlag(old.Args), omitEmulationFlag(edited.Args))
+	return hasFlag && hasSameWords && maps.Equal(oldValues, values)
+}
+
+// emulationFlagExpression matches the flag in the forms that this package can edit.
+const emulationFlagExpression = `--emulated[-_]version=(?:kube=)?1\.\d+`
+
+var (
+	emulationWordPattern     = regexp.MustCompile(`^` + emulationFlagExpression + `$`)
+	emulationInScriptPattern = regexp.MustCompile(`[ \t]*(?:\\\r?\n[ \t]*)?` + emulationFlagExpression)
+)
+
+// omitEmulationFlag returns a command line without the flag, whether it is a word or part of a shell script.
+func omitEmulationFlag(words []string) (rest []string) {
+	for _, word := range words {
+		if !emulationWordPattern.MatchString(word) {
+			rest = append(rest, emulationInScriptPattern.ReplaceAllString(word, ""))
+		}
+	}
+	return rest
+}
+
+// listContainers returns pointers to all containers of a Pod.
+func listContainers(pod *corev1.Pod) (all []*corev1.Container) {
+	for _, list := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
+		for i := range list {
+			all = append(all, &list[i])
+		}
+	}
+	return all
+}

@@ -1,0 +1,115 @@
+package upgrade
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/sync/standin"
+)
+
+// Step is one commit of an upgrade.
+type Step struct {
+	// Subject is the subject line of the commit.
+	Subject string `json:"subject"`
+	// Reversible is true if reverting the commit undoes the step.
+	Reversible bool `json:"reversible"`
+	// Notes holds prerequisites and reasons.
+	Notes []string `json:"notes,omitempty"`
+	// Kubeadm is the version to pass to kubeadm upgrade once all nodes run the commit. It is empty if kubeadm and the
+	// kubelets must wait for a later step.
+	Kubeadm string `json:"kubeadm,omitempty"`
+	// Problem explains why the files cannot be edited for this step. Later steps are not checked.
+	Problem string `json:"problem,omitempty"`
+
+	// desired holds the state after the step for each instance that changes. The releases lack the suffix of the registry.
+	desired states
+}
+
+// planner collects the steps of an upgrade.
+type planner struct {
+	Options
+	fleet Fleet
+	plan  Plan
+}
+
+// planSteps returns the steps that take a fleet to the target releases. etcd comes first, as in kubeadm upgrade.
+func planSteps(fleet Fleet, o Options) (Plan, error) {
+	p := &planner{Options: o, fleet: fleet}
+	if !o.Etcd.IsZero() {
+		if err := p.planEtcd(); err != nil {
+			return Plan{}, err
+		}
+	}
+	if !o.Kubernetes.IsZero() {
+		if err := p.planKubernetes(); err != nil {
+			return Plan{}, err
+		}
+	}
+	return p.plan, nil
+}
+
+// readCurrent returns the states of the named components, after checking that they can reach the target.
+func (p *planner) readCurrent(target Release, names ...string) (states, error) {
+	instances := findInstances(p.fleet, names...)
+	if len(instances) == 0 {
+		return nil, refuse("no Pod in the repository runs %s, so there is nothing to upgrade to %s", names[0], target)
+	}
+	current, err := readStates(instances)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range instances {
+		s := current[i.id()]
+		switch {
+		case s.release.Major != target.Major:
+			return nil, refuse("%s has the tag %s, which is not a %d.x release", i, i.Release(), target.Major)
+		case target.isOlderThan(s.release):
+			return nil, refuse("%s is at %s, which is newer than %s; %s", i, s.release, target, adviseOnDowngrade(i, s, target))
+		}
+		if _, isStandIn := standin.RuleFor(i.manifest.Pod); isStandIn {
+			p.warn("Pod %s is a stand-in: upgrade the workload that it stands in for separately", i.manifest)
+		}
+	}
+	return current, nil
+}
+
+func adviseOnDowngrade(i instance, s state, target Release) string {
+	switch {
+	case s.effectiveMinor() <= target.Minor:
+		return "to go back, use git revert on the commit of the upgrade"
+	case i.Name == controlplane.Etcd:
+		return "this command only upgrades, and a downgrade of etcd must first be enabled with etcdctl"
+	}
+	return "this command only upgrades, and the upgrade to " + s.release.minorString() + " is final"
+}
+
+// addStep appends a step and applies it to current.
+func (p *planner) addStep(current states, step Step) {
+	maps.Copy(current, step.desired)
+	p.plan.Steps = append(p.plan.Steps, step)
+}
+
+func (p *planner) warn(format string, args ...any) {
+	p.plan.Warnings = appendUnique(p.plan.Warnings, fmt.Sprintf(format, args...))
+}
+
+// findVia returns the release that the user has chosen for a minor version.
+func (p *planner) findVia(major, minor uint) (Release, bool) {
+	i := slices.IndexFunc(p.Via, func(r Release) bool { return r.Major == major && r.Minor == minor })
+	if i < 0 {
+		return Release{}, false
+	}
+	return p.Via[i], true
+}
+
+// raiseTo returns a change that moves older instances to a release, and leaves their flags as they are.
+func raiseTo(release Release) func(state) state {
+	return func(s state) state {
+		if s.release.isOlderThan(release) {
+			s.release = release
+		}
+		return s
+	}
+}

@@ -1,0 +1,159 @@
+// Package upgrade plans an upgrade of etcd and Kubernetes as a series of commits, and edits a fleet repository for the
+// first of them.
+//
+// The plan is derived from the rendered manifests alone, so it needs no stored state: once a step is committed, the next
+// plan starts with the following step.
+//
+// The package does not interpret kustomize. It proposes small text edits, renders the repository with each, and keeps
+// only those that make an intended change and no other. This preserves comments and formatting, and works wherever a
+// value comes from: a manifest, a patch, an images entry or a node variable.
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
+)
+
+// Options describes the requested upgrade.
+type Options struct {
+	// Kubernetes and Etcd are the target releases. A zero value leaves those components unchanged.
+	Kubernetes, Etcd Release
+	// Via holds the releases to use for the minor versions on the way to the targets.
+	Via []Release
+	// NoEmulation makes each minor upgrade of Kubernetes final at once.
+	NoEmulation bool
+	// APIServersFirst determines whether API servers change in steps of their own. If it is nil, they do unless all
+	// their clients are known to use the API server of their own node.
+	APIServersFirst *bool
+}
+
+// Fleet is a rendered repository.
+type Fleet struct {
+	// Sets holds the manifests by a description of their recipient, such as "node cp-1" or "overlay base".
+	Sets      map[string]render.Manifests
+	Overrides []nodeselect.Override
+}
+
+// Renderer renders a repository. It must read all files of the repository through tree.
+type Renderer func(ctx context.Context, tree fs.FS) (Fleet, error)
+
+// Plan holds the remaining steps of an upgrade, and the edits for the first of them.
+type Plan struct {
+	Steps []Step
+	// Edits is empty if there are no steps, or if the first step has a problem.
+	Edits    Edits
+	Warnings []string
+}
+
+// Prepare plans the upgrade of the repository in tree. It carries out all steps in memory, so that the problem of a
+// later step is known before the first is pushed. It writes nothing.
+func Prepare(ctx context.Context, tree fs.FS, renderFleet Renderer, o Options) (Plan, error) {
+	work := &workspace{tree: newEditedTree(tree), render: renderFleet}
+	var err error
+	if work.fleet, err = renderFleet(ctx, work.tree); err != nil {
+		return Plan{}, err
+	}
+	plan, err := planSteps(work.fleet, o)
+	if err != nil {
+		return Plan{}, err
+	}
+	for i := range plan.Steps {
+		warnings, err := work.applyStep(ctx, plan.Steps[i])
+		if refusal, isRefusal := errors.AsType[*RefusalError](err); isRefusal {
+			plan.Steps[i].Problem = refusal.Reason
+			break
+		}
+		if err != nil {
+			return Plan{}, err
+		}
+		for _, warning := range warnings {
+			plan.Warnings = appendUnique(plan.Warnings, warning)
+		}
+		if i == 0 {
+			plan.Edits = work.tree.edits()
+		}
+	}
+	return plan, nil
+}
+
+// RefusalError explains why an upgrade or one of its steps is not safe, and how to proceed.
+type RefusalError struct{ Reason string }
+
+func (e *RefusalError) Error() string { return e.Reason }
+
+func refuse(format string, args ...any) error {
+	return &RefusalError{Reason: fmt.Sprintf(format, args...)}
+}
+
+// workspace is a repository with edits in memory.
+type workspace struct {
+	tree   editedTree
+	render Renderer
+	// fleet is the result of rendering tree.
+	fleet Fleet
+}
+
+// applyStep edits the workspace for a step, and checks the result with the guards that nodes apply.
+func (w *workspace) applyStep(ctx context.Context, step Step) (warnings []string, err error) {
+	before := w.fleet
+	goals, err := newGoals(before, step)
+	if err != nil {
+		return nil, err
+	}
+	if warnings, err = checkEmulationSupport(w.tree, goals); err != nil {
+		return nil, err
+	}
+	if err := w.reachGoals(ctx, goals); err != nil {
+		return nil, err
+	}
+	if err := checkGuards(before, w.fleet); err != nil {
+		return nil, err
+	}
+	return append(warnings, warnAboutOldImages(w.fleet, goals)...), nil
+}
+
+func checkGuards(before, after Fleet) error {
+	var reasons []string
+	for _, recipient := range slices.Sorted(maps.Keys(after.Sets)) {
+		objections := guard.Check(guard.Change{Before: before.Sets[recipient], After: after.Sets[recipient]})
+		for _, objection := range guard.RemoveOverridden(objections, after.Overrides) {
+			reasons = appendUnique(reasons, objection.String())
+		}
+	}
+	if len(reasons) == 0 {
+		return nil
+	}
+	return refuse("nodes would refuse this step: %s; correct this in the working tree, and run the command again", strings.Join(reasons, "; "))
+}
+
+// warnAboutOldImages reports the containers, such as backup jobs, that keep an image that the components have left.
+func warnAboutOldImages(fleet Fleet, goals goals) (warnings []string) {
+	replacements := goals.imageReplacements()
+	for _, recipient := range slices.Sorted(maps.Keys(fleet.Sets)) {
+		for _, manifest := range fleet.Sets[recipient] {
+			for _, container := range listContainers(manifest.Pod) {
+				if _, isOld := replacements[container.Image]; isOld {
+					warnings = appendUnique(warnings, fmt.Sprintf("container %s of Pod %s is not a control-plane component, and keeps the image %s",
+						container.Name, manifest, container.Image))
+				}
+			}
+		}
+	}
+	return warnings
+}
+
+func appendUnique(list []string, item string) []string {
+	if slices.Contains(list, item) {
+		return list
+	}
+	return append(list, item)
+}
