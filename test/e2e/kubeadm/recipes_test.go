@@ -21,7 +21,7 @@ import (
 )
 
 // A kubeadm cluster with encryption at rest and an audit policy from Git is upgraded from 1.36 to 1.37, and then gets a second
-// control-plane node, both by the commands in docs/operations.md. No API server ever serves without encryption and audit.
+// control-plane node, both by the commands in the manual. No API server ever serves without encryption and audit.
 // Each subtest can also run alone.
 func TestAnUpgradeAndAJoinAsTheyAreWritten(t *testing.T) {
 	u := newUpgraded(t, "cp-1")
@@ -29,7 +29,7 @@ func TestAnUpgradeAndAJoinAsTheyAreWritten(t *testing.T) {
 	u.git.Edit("base/kube-controller-manager.yaml", "--controllers=*,", "--controllers=*,-daemonset-controller,")
 	u.enableEncryptionAndAudit()
 	u.protectAgainstPlainKubeadm()
-	blocks := u.blocks("sh", "operations.md", "Upgrade Kubernetes by a minor version", 5)
+	blocks := u.blocks("sh", "upgrade.md", "Upgrade a kubeadm cluster", 6)
 	if testing.Short() {
 		return // The smoke size ends before the upgrade.
 	}
@@ -37,9 +37,9 @@ func TestAnUpgradeAndAJoinAsTheyAreWritten(t *testing.T) {
 		u.installsAddons()
 		observer := u.observe(u.n)
 		u.upgradesEtcd(u.types(blocks[0]))
-		u.upgradesControlPlane(blocks[1], blocks[2])
-		u.upgradesAddons(blocks[3])
-		u.upgradesKubelet(blocks[4])
+		u.upgradesControlPlane(blocks[1], blocks[2], blocks[3])
+		u.upgradesAddons(blocks[4])
+		u.upgradesKubelet(blocks[5])
 		u.assertProtected(observer, 2)
 	})
 	u.step("Join", (*upgraded).joinSecondNode)
@@ -69,7 +69,7 @@ func (u *upgraded) upgradesEtcd(images string) {
 }
 
 // upgradesControlPlane renews the certificates and pushes the new images. The new API server must present its new certificate.
-func (u *upgraded) upgradesControlPlane(renew, push string) {
+func (u *upgraded) upgradesControlPlane(renew string, steps ...string) {
 	u.Helper()
 	certificateFile := filepath.Join(u.n.PKI, "apiserver.crt")
 	old := u.readFile(certificateFile)
@@ -77,8 +77,10 @@ func (u *upgraded) upgradesControlPlane(renew, push string) {
 	clone := filepath.Join(u.n.Dir, "fleet")
 	u.git.Git("config", "receive.denyCurrentBranch", "updateInstead")
 	u.git.Git("clone", "-q", ".", clone)
-	u.types("cd " + clone + "\n" + push)
-	u.confirms(u.git.Head())
+	for _, step := range steps {
+		u.types("cd " + clone + "\n" + step)
+		u.confirms(u.git.Head())
+	}
 	u.runs(node.KubernetesVersion)
 	authorities := x509.NewCertPool()
 	authorities.AppendCertsFromPEM([]byte(u.readFile(filepath.Join(u.n.PKI, "ca.crt"))))

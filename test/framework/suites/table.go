@@ -155,6 +155,7 @@ func fleetShards() []Shard {
 		holder   = "TestAFleet/the_holder_of_the_slot_fails"
 		disaster = "TestDisasterRecoveryAsItIsWritten"
 		identity = "TestKubeletIdentity_WorksWithoutTheLocalAPIServer"
+		upgrade  = "TestUpgrade_IsReversibleUntilFinalized"
 	)
 	shard := func(name, smoke string, tests ...string) Shard {
 		return Shard{Name: name, tests: tests, full: variant{nodes: maxNodes}, smoke: variant{nodes: maxNodes, tests: []string{smoke}}}
@@ -175,6 +176,11 @@ func fleetShards() []Shard {
 		shard("fleet-clients-manual", "TestClients_DuringManualUpgrade/graceful", "TestClients_DuringManualUpgrade"),
 		shard("fleet-clients-failure", "TestClients_DuringNodeFailure/graceful/a_follower_hangs", "TestClients_DuringNodeFailure"),
 		shard("fleet-restart", "TestRestart_OnThreeNodes/perch_restart", "TestRestart_OnThreeNodes"),
+		Shard{
+			Name: "fleet-upgrade", setup: []string{buildComponents + " kubernetes-1.36"}, tests: []string{upgrade},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, tests: subtests(upgrade, "the_new_binaries_emulate_the_old_version")},
+		},
 	)
 }
 

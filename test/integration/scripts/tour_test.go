@@ -34,9 +34,9 @@ var toured = map[string]map[string]string{
 		"Retry a revision":                 "TestOperationsAsTheyAreWritten",
 		"Change the agent's configuration": "TestOperationsAsTheyAreWritten",
 
-		"Upgrade Kubernetes by a minor version": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
-		"Join a control-plane node":             "TestAnUpgradeAndAJoinAsTheyAreWritten",
+		"Join a control-plane node": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
 	},
+	"docs/upgrade.md": {"Upgrade a kubeadm cluster": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
 	"docs/rollouts.md": {"Set up": "TestEnroll_RunsAsDocumented", "Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
 	"docs/disaster.md": { // which needs three nodes, and so is in test/e2e/multinode
 		"Quorum is lost":     "TestDisasterRecoveryAsItIsWritten",

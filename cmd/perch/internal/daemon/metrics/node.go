@@ -21,7 +21,10 @@ var (
 	Phases = []string{string(lifecycle.PhaseWaiting), string(lifecycle.PhaseConfirmed), string(lifecycle.PhaseChanging),
 		string(lifecycle.PhaseRollingBack), string(lifecycle.PhaseDegraded)}
 	// WaitReasons lists the reasons why a valid revision can be waiting.
-	WaitReasons = []string{rollout.CheckWindow, rollout.CheckHold, rollout.CheckPodHold, rollout.CheckSlot, rollout.CheckEtcd, rollout.CheckPeers, rollout.CheckVersion, rollout.CheckStandIn, "deferral"}
+	WaitReasons = []string{
+		rollout.CheckWindow, rollout.CheckHold, rollout.CheckPodHold, rollout.CheckSlot, rollout.CheckEtcd, rollout.CheckPeers,
+		rollout.CheckVersion, rollout.CheckStandIn, rollout.CheckBarrier, rollout.CheckSkew, "deferral",
+	}
 )
 
 // snapshotCollector exports the node's status. Each scrape reads a single snapshot, so it always contains exactly one
