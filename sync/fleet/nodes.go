@@ -87,6 +87,7 @@ type Change struct {
 // Member is a Node on which an agent has published its status.
 type Member struct {
 	rule.Node
+	Refused []Refusal
 	Place   Place
 	Message string // Message explains the outcome.
 	Since   time.Time
@@ -178,6 +179,7 @@ func parseMember(n *corev1.Node) Member {
 		_ = json.Unmarshal([]byte(annotations[AnnotationBlocked]), m.Blocked)
 		m.Blocked.Commit = n.Labels[LabelBlocked]
 	}
+	m.Refused = parseRefusals(annotations[AnnotationRefused])
 	for _, condition := range n.Status.Conditions {
 		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
 			m.Ready = true

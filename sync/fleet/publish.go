@@ -56,6 +56,8 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 		labels[LabelRolledBack] = rollbacks[0].Commit
 		annotations[AnnotationRolledBack] = toJSON(rollbacks)
 	}
+	annotations[AnnotationRefused] = c.trackRefusals(node, block)
+	labels[LabelReporter] = c.config.ReporterID
 	if node.Place != nil {
 		group := node.Place.Group
 		place := Place{Index: node.Place.Index, MaxUnavailable: group.Unavailable(), Pause: group.Pause}

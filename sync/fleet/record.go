@@ -25,6 +25,8 @@ type record struct {
 
 	// RolledBack lists the rollbacks on this node, newest first.
 	RolledBack []rule.Rollback `json:"rolledBack,omitempty"`
+	// Refused lists the commits that this node has refused, newest first.
+	Refused []Refusal `json:"refused,omitempty"`
 }
 
 const recordFile = "turn.json"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of the test node from their own Go modules, each once on a machine: the cache lies outside the checkout, keyed by the module's version.
-# Usage: build.sh [kubernetes-1.36|stack-1.31|runc|sops|haproxy]   each of them only where it is named: few proofs need it. Prints the cache folder.
+# Usage: build.sh [kubernetes-1.36|stack-1.31|runc|sops|haproxy|gitea]   each of them only where it is named: few proofs need it. Prints the cache folder.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${PERCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/perch-test}
@@ -46,6 +46,22 @@ if [ "${1:-}" = runc ]; then
     micromamba create -y -q -r "$cache/.runc" -p "$cache/runc" -c conda-forge --override-channels 'runc>=1.2' >&2
     rm -rf "$cache/.runc"
   fi
+  exit
+fi
+
+# Gitea comes from conda-forge, with its own Git. Debian does not package it.
+if [ "${1:-}" = gitea ]; then
+  version=1.25.5
+  out=$cache/gitea-v$version
+  exec 9>"$cache/.gitea.lock" && flock 9
+  if [ ! -e "$out/.complete" ]; then
+    command -v micromamba >/dev/null || { echo "micromamba is required to download Gitea $version from conda-forge" >&2; exit 1; }
+    rm -rf "$out" "$cache/.gitea"
+    micromamba create -y -q -r "$cache/.gitea" -p "$out" -c conda-forge --override-channels "gitea=$version" >&2
+    rm -rf "$cache/.gitea"
+    touch "$out/.complete"
+  fi
+  ln -sfn "gitea-v$version" "$cache/gitea"
   exit
 fi
 

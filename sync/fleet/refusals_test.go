@@ -1,0 +1,80 @@
+package fleet
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+func newRefusingNode(commit, code, message string) status.Node {
+	last := &state.LastSync{Outcome: lifecycle.Refused, Commit: commit, Error: message, Refusal: &state.Refusal{Commit: commit, Reason: code}}
+	return status.Node{Confirmed: &state.Origin{Commit: "good"}, Desired: &state.Origin{Commit: commit}, LastSync: last}
+}
+
+func TestRefusals_Lifetime(t *testing.T) {
+	now := time.Now()
+	refusing := newRefusingNode("bad", state.ReasonImage, "first")
+	reverted := status.Node{Confirmed: &state.Origin{Commit: "revert"}, LastSync: &state.LastSync{Outcome: lifecycle.Confirmed}}
+	waiting := refusing
+	waiting.Wait = &state.Wait{Check: rule.WaitingForSlot}
+	for name, test := range map[string]struct {
+		nodes []status.Node
+		block *rule.Block
+		step  time.Duration
+		want  []string
+	}{
+		"a refusal outlasts a revert":                {nodes: []status.Node{refusing, reverted}, want: []string{"bad first"}},
+		"a varying error causes no write":            {nodes: []status.Node{refusing, newRefusingNode("bad", state.ReasonImage, "second")}, want: []string{"bad first"}},
+		"another kind of refusal replaces it":        {nodes: []status.Node{refusing, newRefusingNode("bad", state.ReasonSecret, "second")}, want: []string{"bad second"}},
+		"it ends when the node requests a slot":      {nodes: []status.Node{refusing, waiting}},
+		"it ends when the node runs the commit":      {nodes: []status.Node{refusing, {Confirmed: &state.Origin{Commit: "bad"}}, reverted}},
+		"it expires after the node has moved on":     {nodes: []status.Node{refusing, reverted}, step: maxRollbackAge + time.Hour},
+		"it does not expire while it is current":     {nodes: []status.Node{refusing, refusing}, step: maxRollbackAge + time.Hour, want: []string{"bad first"}},
+		"a rewind is forgotten with the next commit": {nodes: []status.Node{newRefusingNode("old", gitsrc.ReasonRewind, "reset"), reverted}},
+		"another node's block is not repeated":       {nodes: []status.Node{newRefusingNode("bad", state.ReasonBlockedElsewhere, "x")}},
+		"the node's own block is not repeated":       {nodes: []status.Node{refusing}, block: &rule.Block{Commit: "bad"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var refusals []Refusal
+			for i, node := range test.nodes {
+				refusals = updateRefusals(refusals, node, test.block, now.Add(time.Duration(i)*test.step))
+			}
+			var got []string
+			for _, r := range refusals {
+				got = append(got, r.Commit+" "+r.Reason)
+			}
+			if !slices.Equal(got, test.want) {
+				t.Errorf("refusals = %q, want %q", got, test.want)
+			}
+		})
+	}
+	t.Run("only the newest refusals are kept", func(t *testing.T) {
+		var refusals []Refusal
+		for i := range 20 {
+			refusals = updateRefusals(refusals, newRefusingNode(fmt.Sprint(i), state.ReasonContent, "x"), nil, now)
+		}
+		if len(refusals) != maxRefusals || refusals[0].Commit != "19" {
+			t.Errorf("refusals = %+v", refusals)
+		}
+	})
+}
+
+func TestRefusals_ReasonIsTheCause(t *testing.T) {
+	for message, want := range map[string]string{
+		"commit main@sha1:0123456789ab: etcd.yaml:3: unknown field\nnothing was changed on this node; push a fix":         "etcd.yaml:3: unknown field",
+		"commit 0123456789ab was rejected: it is not signed; nothing was changed on this node":                            "it is not signed",
+		"revision 0a of commit 0123456789ab was not started: image x is unavailable; nothing was changed on this node; …": "image x is unavailable",
+		"change refused, nothing was changed; 1 objection:\n- it removes etcd\nto force this change, add":                 "it removes etcd",
+	} {
+		if got := extractCause(message); got != want {
+			t.Errorf("extractCause(%q) = %q, want %q", message, got, want)
+		}
+	}
+}

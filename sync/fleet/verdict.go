@@ -1,0 +1,175 @@
+package fleet
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+// Verdict is the state of one commit in a fleet.
+type Verdict struct {
+	Commit string `json:"commit"`
+	// Outcome is Confirmed if every node runs the commit or a descendant, and Refused, RolledBack or Degraded if the
+	// commit has failed on a node. Otherwise it is Held.
+	Outcome lifecycle.Outcome `json:"outcome"`
+	Nodes   int               `json:"nodes"`
+	// Running counts the nodes that run the commit or a descendant.
+	Running int `json:"running"`
+	// Ahead counts those of them that run a descendant.
+	Ahead int `json:"ahead"`
+	// Failure is the first failure of the commit, or nil.
+	Failure *Failure `json:"failure,omitempty"`
+	// Remaining lists the nodes that run neither the commit nor a descendant, sorted by name.
+	Remaining []Member `json:"-"`
+}
+
+// Failure describes how a commit has failed on a node.
+type Failure struct {
+	Node string `json:"node"`
+	// Reason is text that the node has published. It never contains output that may quote a Secret or a host file.
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time,omitzero"`
+	// RetryAfter is set if the commit is not known to be the cause, and the node retries it after this time.
+	RetryAfter time.Time `json:"retryAfter,omitzero"`
+
+	outcome lifecycle.Outcome
+}
+
+// JudgeCommit determines the state of a commit in a fleet. isDescendant reports whether another commit descends from it.
+//
+// A failure takes precedence over the commits that the nodes run by now, because a revert is a descendant too. A fleet
+// without members has confirmed nothing.
+func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) Verdict {
+	v := Verdict{Commit: commit, Outcome: lifecycle.Held, Nodes: len(f.Members)}
+	for _, m := range f.Members {
+		switch {
+		case m.Commit == commit:
+			v.Running++
+		case m.Commit != "" && isDescendant(m.Commit):
+			v.Running++
+			v.Ahead++
+		default:
+			v.Remaining = append(v.Remaining, m)
+		}
+	}
+	slices.SortFunc(v.Remaining, func(a, b Member) int { return rule.CompareNames(a.Name, b.Name) })
+	if failures := listFailures(f, commit); len(failures) > 0 {
+		first := slices.MinFunc(failures, compareFailures)
+		first.Reason = sanitize.Message(first.Reason, maxMessageBytes)
+		v.Failure = &first
+		v.Outcome = first.outcome
+	} else if v.Nodes > 0 && v.Running == v.Nodes {
+		v.Outcome = lifecycle.Confirmed
+	}
+	return v
+}
+
+// compareFailures puts degraded nodes first, and then the earliest failure, so that all readers name the same node.
+func compareFailures(a, b Failure) int {
+	rank := func(f Failure) int {
+		if f.outcome == lifecycle.Degraded {
+			return 0
+		}
+		return 1
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), a.Time.Compare(b.Time), rule.CompareNames(a.Node, b.Node))
+}
+
+func listFailures(f Fleet, commit string) []Failure {
+	var failures []Failure
+	isBlockKnown := false
+	for _, m := range f.Members {
+		isBlockKnown = isBlockKnown || m.hasEverBlocked(commit)
+		if block := m.findBlock(commit); block != nil && !m.isRetrying(*block, f.Control) {
+			failures = append(failures, m.newBlockFailure(*block))
+		} else if refusal := m.findRefusal(commit); refusal != nil {
+			failures = append(failures, Failure{Node: m.Name, Reason: refusal.Reason, Time: refusal.Time, outcome: lifecycle.Refused})
+		}
+	}
+	for _, node := range f.Departed {
+		m := Member{Node: node}
+		isBlockKnown = isBlockKnown || m.hasEverBlocked(commit)
+		if block := m.findBlock(commit); block != nil && !f.Control.IsLifted(m.Name, *block) {
+			failures = append(failures, m.newBlockFailure(*block))
+		}
+	}
+	// The messages of other nodes repeat a block, and lag behind when it is lifted.
+	if len(failures) > 0 || isBlockKnown {
+		return failures
+	}
+	for _, m := range f.Members {
+		if m.hasRefusalMessage(commit) {
+			failures = append(failures, Failure{Node: m.Name, Reason: m.Message, Time: m.Since, outcome: lifecycle.Refused})
+		}
+	}
+	return failures
+}
+
+func (m Member) findBlock(commit string) *rule.Block {
+	for _, block := range m.ActiveBlocks() {
+		if block.Commit == commit {
+			return &block
+		}
+	}
+	return nil
+}
+
+func (m Member) findRefusal(commit string) *Refusal {
+	for _, refusal := range m.Refused {
+		// The list is outdated after a downgrade to a release that does not maintain it.
+		if refusal.Commit == commit && m.Commit != commit {
+			return &refusal
+		}
+	}
+	return nil
+}
+
+func (m Member) hasEverBlocked(commit string) bool {
+	return m.findBlock(commit) != nil || slices.ContainsFunc(m.RolledBack, func(r rule.Rollback) bool { return r.Commit == commit })
+}
+
+// isRetrying reports whether an operator has unblocked a commit that the node still desires. After `perch retry` on the
+// node, the commit remains only in its list of earlier rollbacks.
+func (m Member) isRetrying(block rule.Block, control rule.Control) bool {
+	isCurrentBlock := m.Blocked != nil && m.Blocked.Commit == block.Commit
+	return m.DesiredCommit == block.Commit && (!isCurrentBlock || control.IsLifted(m.Name, block))
+}
+
+func (m Member) newBlockFailure(block rule.Block) Failure {
+	failure := Failure{Node: m.Name, Reason: block.Reason, Time: block.Time, RetryAfter: block.Until, outcome: lifecycle.RolledBack}
+	switch {
+	case block.Rehearsed:
+		failure.outcome = lifecycle.Refused
+	case m.Outcome == lifecycle.Degraded && !block.Replaced:
+		failure.outcome = lifecycle.Degraded
+	}
+	// The reason of an earlier rollback is truncated more than the same reason in the history.
+	for _, change := range m.History {
+		if change.Commit == block.Commit && block.Replaced && len(change.Reason) > len(block.Reason) {
+			failure.Reason = change.Reason
+		}
+	}
+	return failure
+}
+
+// firstCommitPattern matches the first commit that a message names, as "commit HASH" or "commit main@sha1:HASH".
+var firstCommitPattern = regexp.MustCompile(`\bcommit (?:\S+:)?([0-9a-f]{12})`)
+
+// hasRefusalMessage reports whether the node's message refuses a commit. Released agents publish no list of refusals.
+// Their message names a commit that they cannot use, and otherwise concerns the desired commit.
+func (m Member) hasRefusalMessage(commit string) bool {
+	isRefusing := m.Outcome == lifecycle.Refused && m.WaitingFor == rule.WaitingForFix
+	if !isRefusing || len(m.Refused) > 0 || m.Commit == commit {
+		return false
+	}
+	if match := firstCommitPattern.FindStringSubmatch(m.Message); match != nil {
+		return strings.HasPrefix(commit, match[1])
+	}
+	return m.DesiredCommit == commit && strings.HasPrefix(m.Message, "change refused")
+}

@@ -1,0 +1,83 @@
+package fleet
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+func TestJudgeCommit_Outcome(t *testing.T) {
+	earlier, commit, later := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
+	failedAt := time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC)
+	block := rule.Block{Commit: commit, Reason: "etcd does not start", Time: failedAt}
+	member := func(name, running, desired string, edits ...func(*Member)) Member {
+		m := Member{Node: rule.Node{Name: name, Commit: running, DesiredCommit: desired}}
+		for _, edit := range edits {
+			edit(&m)
+		}
+		return m
+	}
+	blocked := func(m *Member) { m.Blocked = new(block) }
+	rehearsed := func(m *Member) { m.Blocked.Rehearsed = true }
+	degraded := func(m *Member) { m.Outcome = lifecycle.Degraded }
+	oneSecondLater := func(m *Member) { m.Blocked.Time = failedAt.Add(time.Second) }
+	rolledBack := func(m *Member) { m.RolledBack = []rule.Rollback{{Block: block}} }
+	succeeded := func(m *Member) { m.RolledBack[0].SucceededAt = failedAt.Add(time.Hour) }
+	refused := func(m *Member) { m.Refused = []Refusal{{Commit: commit, Reason: "not signed"}} }
+	refusing := func(message string) func(*Member) {
+		return func(m *Member) {
+			m.Outcome = lifecycle.Refused
+			m.WaitingFor = rule.WaitingForFix
+			m.Message = message
+		}
+	}
+	lifted := rule.Control{Retry: &rule.Retry{Commit: commit, OperatorAction: rule.OperatorAction{Time: failedAt.Add(time.Minute)}}}
+	members := func(list ...Member) Fleet { return Fleet{Members: list} }
+
+	for name, test := range map[string]struct {
+		fleet   Fleet
+		outcome lifecycle.Outcome
+		running int
+		node    string
+	}{
+		"a fleet without nodes has confirmed nothing": {Fleet{}, lifecycle.Held, 0, ""},
+		"a node that lags keeps the commit waiting":   {members(member("a", commit, commit), member("b", earlier, commit), member("c", "", commit)), lifecycle.Held, 1, ""},
+		"a descendant counts":                         {members(member("a", commit, commit), member("b", later, later)), lifecycle.Confirmed, 2, ""},
+		"a rollback is a failure":                     {members(member("a", commit, commit), member("b", earlier, commit, blocked)), lifecycle.RolledBack, 1, "b"},
+		"a failed rehearsal is a refusal":             {members(member("a", earlier, commit, blocked, rehearsed)), lifecycle.Refused, 0, "a"},
+		"a revert does not hide a rollback":           {members(member("a", later, later, rolledBack)), lifecycle.RolledBack, 1, "a"},
+		"a revert does not hide a refusal":            {members(member("a", later, later, refused)), lifecycle.Refused, 1, "a"},
+		"a rollback that later succeeded is ignored":  {members(member("a", later, later, rolledBack, succeeded)), lifecycle.Confirmed, 1, ""},
+		"the first failure is named":                  {members(member("a", earlier, commit, blocked, oneSecondLater), member("b", earlier, commit, blocked)), lifecycle.RolledBack, 0, "b"},
+		"a degraded node is named first": {
+			members(member("a", earlier, commit, blocked), member("b", earlier, commit, blocked, oneSecondLater, degraded)), lifecycle.Degraded, 0, "b"},
+		"a node that a later commit has degraded does not blame this one": {members(member("a", commit, later, degraded)), lifecycle.Confirmed, 1, ""},
+		"a retry on the node reopens the commit":                          {members(member("a", earlier, commit, rolledBack)), lifecycle.Held, 0, ""},
+		"a retry for the fleet reopens the commit, although another node still refuses it": {
+			Fleet{Control: lifted, Members: []Member{member("a", earlier, commit, blocked), member("b", earlier, commit, refusing("commit bbbbbbbbbbbb was rolled back on node a"))}},
+			lifecycle.Held, 0, ""},
+		"a retry that a revert overtook leaves the failure": {Fleet{Control: lifted, Members: []Member{member("a", later, later, rolledBack)}}, lifecycle.RolledBack, 1, "a"},
+		"a deleted node's rollback counts": {
+			Fleet{Members: []Member{member("a", earlier, commit)}, Departed: []rule.Node{{Name: "gone", Blocked: &block}}}, lifecycle.RolledBack, 0, "gone"},
+		"a released agent names the commit that does not render": {
+			members(member("a", earlier, earlier, refusing("commit main@sha1:bbbbbbbbbbbb: etcd.yaml:3: invalid"))), lifecycle.Refused, 0, "a"},
+		"a released agent's guard concerns its desired commit": {
+			members(member("a", earlier, commit, refusing("change refused, nothing was changed"))), lifecycle.Refused, 0, "a"},
+		"a released agent's refusal of a later commit is no failure": {
+			members(member("a", earlier, commit, refusing("commit cccccccccccc was rejected: it does not descend from commit "+commit))), lifecycle.Held, 0, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := JudgeCommit(test.fleet, commit, func(other string) bool { return other == later })
+			node := ""
+			if v.Failure != nil {
+				node = v.Failure.Node
+			}
+			if v.Outcome != test.outcome || v.Running != test.running || node != test.node || v.Running+len(v.Remaining) != v.Nodes {
+				t.Errorf("verdict = %+v with a failure on %q, want %s on %d nodes with a failure on %q", v, node, test.outcome, test.running, test.node)
+			}
+		})
+	}
+}
