@@ -32,6 +32,9 @@ func Sops() (string, error) {
 // Haproxy is the folder with Debian's, and the libraries that it needs.
 func Haproxy() (string, error) { return onDemand("haproxy") }
 
+// Gitea is the directory of conda-forge's Gitea, which has the program and Git in bin.
+func Gitea() (string, error) { return onDemand("gitea") }
+
 func onDemand(component string) (string, error) {
 	build := exec.Command("../../framework/components/build.sh", component)
 	if out, err := build.CombinedOutput(); err != nil {

@@ -82,6 +82,7 @@ var checklist = []check{
 	{"coordination", checkCoordination},
 	{"credential", checkCredential},
 	{"certificates", checkCertificates},
+	{"commit-status", checkCommitStatus},
 	{"downtime", checkDowntime},
 	{"graceful", checkGraceful},
 	{"next-sync", checkNextSync},

@@ -32,6 +32,7 @@ func (c AgentConfiguration) validate() strictyaml.Problems {
 	report.addAll("webhook.", c.Webhook.Validate())
 	report.addAll("metrics.", c.Metrics.Validate())
 	report.addAll("notifications", notify.Validate(c.Notifications))
+	c.validateCommitStatuses(report)
 	c.Kubernetes.validate(report)
 	report.requireOneOf("health.mode", c.Health.Mode, HealthFull, HealthNone)
 	report.requireOneOf("etcd.mode", c.Etcd.Mode, HealthFull, HealthNone)

@@ -61,7 +61,7 @@ var schemaSources = map[string]schemaSource{
 			"source.history":           {gitsrc.FastForwardOnly, gitsrc.Warn, gitsrc.Allow},
 			"source.verify.mode":       {signature.ModeRequired, signature.ModeNone},
 			"webhook.provider":         {"bitbucket", "gitea", "github", "gitlab", "plain"},
-			"notifications[].format":   {"json", "slack"},
+			"notifications[].format":   {"json", "slack", notify.GitHub, notify.GitLab, notify.Gitea, notify.Forgejo},
 			"notifications[].events[]": toAnySlice(notify.Kinds),
 		},
 	},

@@ -75,6 +75,7 @@ Exit codes:
 	cluster.addFlags(parent.PersistentFlags())
 	parent.AddCommand(
 		newStatusCommand(o, cluster),
+		newWaitCommand(o, cluster),
 		newPauseCommand(o, cluster),
 		newResumeCommand(o, cluster),
 		newUnlockCommand(o, cluster),

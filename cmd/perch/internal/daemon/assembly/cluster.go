@@ -2,6 +2,7 @@ package assembly
 
 import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/commitstatus"
 	"github.com/perch-gitops/perch/sync/fleet"
 )
 
@@ -13,6 +14,7 @@ func ClusterConfig(c config.AgentConfiguration, version string) fleet.Config {
 		Namespace:  c.Kubernetes.Namespace,
 		Node:       c.Node.Name,
 		Version:    version,
+		ReporterID: commitstatus.ReporterID(c.Notifications),
 	}
 	if c.Kubernetes.Identity != config.IdentityKubelet {
 		return cluster

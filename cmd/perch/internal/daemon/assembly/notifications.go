@@ -18,13 +18,17 @@ import (
 // Canceling the context does not stop the reports, because a canceled sync may still produce a result. Call the
 // returned function after the agent has stopped; it waits for the last reports.
 func (n *Node) StartNotifications(ctx context.Context, onResult func(result string)) (stop func()) {
-	report, stop := n.startNotifier(ctx, n.Agent.Status(), onResult)
+	report, stopNotifier := n.startNotifier(ctx, n.Agent.Status(), onResult)
+	stopCommitStatuses := n.startCommitStatuses(ctx, onResult)
 	n.Subscribe(func(now status.Node, synced bool) {
 		if synced {
 			report(now)
 		}
 	})
-	return stop
+	return func() {
+		stopNotifier()
+		stopCommitStatuses()
+	}
 }
 
 // startNotifier starts delivering the events that follow the initial status. Call report after each sync.

@@ -19,11 +19,14 @@ import (
 // Config configures one notification target, an entry of `notifications` in the agent configuration.
 type Config struct {
 	// URL is the endpoint that notifications are posted to. It must use https, or http with a loopback address.
+	// For a commit status, it is the URL of the repository.
 	URL string `json:"url,omitempty"`
 	// URLFile is the path of a file that contains the URL. Use it instead of URL if the URL is a secret, as with Slack.
 	URLFile string `json:"urlFile,omitempty"`
-	// Format is the payload format, json (the default) or slack.
+	// Format is the payload format, json (the default) or slack, or the Git host that receives commit statuses.
 	Format string `json:"format,omitempty"`
+	// Cluster distinguishes this cluster's commit status from those of other clusters.
+	Cluster string `json:"cluster,omitempty"`
 	// Events lists the event kinds to send. The default is every kind except Confirmed.
 	Events []Kind `json:"events,omitempty"`
 
@@ -55,10 +58,12 @@ func Validate(targets []Config) (problems strictyaml.Problems) {
 		c.validate(func(field, format string, args ...any) {
 			addProblem(strings.TrimSuffix(fmt.Sprintf("[%d].%s", i, field), "."), format, args...)
 		})
-		if first, isDuplicate := indexByID[c.targetID()]; isDuplicate {
+		if first, isDuplicate := indexByID[c.TargetID()]; isDuplicate && c.IsCommitStatus() {
+			addProblem(fmt.Sprintf("[%d]", i), "duplicates target [%d]; remove it", first)
+		} else if isDuplicate {
 			addProblem(fmt.Sprintf("[%d]", i), "duplicates target [%d]; merge their events into one entry", first)
 		} else {
-			indexByID[c.targetID()] = i
+			indexByID[c.TargetID()] = i
 		}
 	}
 	return problems
@@ -66,6 +71,8 @@ func Validate(targets []Config) (problems strictyaml.Problems) {
 
 func (c Config) validate(addProblem func(field, format string, args ...any)) {
 	switch {
+	case c.IsCommitStatus():
+		c.validateCommitStatus(addProblem)
 	case c.URL != "" && c.URLFile != "":
 		addProblem("urlFile", "must not be set together with url")
 	case c.URL == "" && c.URLFile == "":
@@ -75,8 +82,10 @@ func (c Config) validate(addProblem func(field, format string, args ...any)) {
 			addProblem("url", "%v", err)
 		}
 	}
-	if _, known := formatters[c.formatOrDefault()]; !known {
-		addProblem("format", "is %q, must be json or slack", c.Format)
+	if _, known := formatters[c.formatOrDefault()]; !known && !c.IsCommitStatus() {
+		addProblem("format", "is %q, must be json or slack, or for commit statuses one of %s", c.Format, strings.Join(GitHosts, ", "))
+	} else if known && c.Cluster != "" {
+		addProblem("cluster", "applies only to commit statuses; remove it, or set format to one of %s", strings.Join(GitHosts, ", "))
 	}
 	for i, kind := range c.Events {
 		if !slices.Contains(Kinds, kind) {

@@ -180,7 +180,7 @@ func TestRejectedAndExpiredEventsAreDropped(t *testing.T) {
 	old.Time = old.Time.Add(-maxEventAge - time.Minute)
 	dir := t.TempDir()
 	c := Config{URL: server.URL}
-	before := storedState{APIVersion: APIVersion, Kind: fileKind, Memory: &Memory{}, Waiting: map[string][]Event{c.targetID(): {old, event(Degraded, "new")}}}
+	before := storedState{APIVersion: APIVersion, Kind: fileKind, Memory: &Memory{}, Waiting: map[string][]Event{c.TargetID(): {old, event(Degraded, "new")}}}
 	if err := durable.WriteJSON(filepath.Join(dir, fileName), before); err != nil {
 		t.Fatal(err)
 	}
@@ -317,7 +317,7 @@ func TestAnEndlessAnswerIsNotRead(t *testing.T) {
 func TestRetryAfter(t *testing.T) {
 	for header, want := range map[string]time.Duration{"": 0, "5": 5 * time.Second, "-5": 0, "999999999": time.Hour, "99999999999999999999": 0, "soon": 0,
 		start.Add(time.Minute).Format(http.TimeFormat): time.Minute, start.Add(-time.Minute).Format(http.TimeFormat): 0, start.Add(9000 * time.Hour).Format(http.TimeFormat): time.Hour} {
-		if got := parseRetryAfter(header, start); got != want {
+		if got := ParseRetryAfter(header, start); got != want {
 			t.Errorf("%q: %s, want %s", header, got, want)
 		}
 	}

@@ -74,7 +74,7 @@ type target struct {
 }
 
 // New returns a Notifier that resumes from the state file in o.Dir. If the file cannot be read, New logs a warning and
-// starts with empty state. The targets must be valid.
+// starts with empty state. The targets must be valid. Those for commit statuses are ignored.
 func New(targets []Config, o Options) *Notifier {
 	n := &Notifier{options: o, timing: defaultTiming, dirty: make(chan struct{}, 1)}
 	stored, err := loadState(o.Dir)
@@ -82,16 +82,19 @@ func New(targets []Config, o Options) *Notifier {
 		o.Log.WithError(err).Warn("failed to load notification state; events may be duplicated or lost")
 	}
 	n.memory = stored.Memory
-	pending := stored.pendingEvents(targets)
+	pending := stored.pendingEvents(slices.DeleteFunc(slices.Clone(targets), Config.IsCommitStatus))
 	for i, c := range targets {
+		if c.IsCommitStatus() {
+			continue
+		}
 		t := &target{Config: c, wake: make(chan struct{}, 1), log: o.Log.WithField("notification", i)}
-		t.queue = slices.Clone(pending[c.targetID()])
+		t.queue = slices.Clone(pending[c.TargetID()])
 		t.queue = t.queue[max(0, len(t.queue)-cmp.Or(o.Limits.QueuedEvents, maxQueuedEvents)):]
 		if _, err := c.newRequest(context.Background(), o.Node, o.Version, Event{}); err != nil {
 			t.log.WithError(err).Warn("notification target is misconfigured")
 		}
 		n.targets = append(n.targets, t)
-		delete(pending, c.targetID())
+		delete(pending, c.TargetID())
 	}
 	for _, events := range pending {
 		o.Log.Warnf("dropping %d queued notifications for a target that is no longer configured", len(events))

@@ -41,7 +41,7 @@ func (c Config) sendEvent(ctx context.Context, o Options, e Event) deliveryResul
 	if err != nil {
 		return deliveryResult{err: err}
 	}
-	client, err := c.newClient()
+	client, err := c.NewClient()
 	if err != nil {
 		return deliveryResult{err: err}
 	}
@@ -51,7 +51,7 @@ func (c Config) sendEvent(ctx context.Context, o Options, e Event) deliveryResul
 	defer client.CloseIdleConnections()
 	response, err := client.Do(request)
 	if err != nil {
-		return deliveryResult{err: redactURL(err)}
+		return deliveryResult{err: RedactURL(err)}
 	}
 	_ = response.Body.Close() // The connection is not reused, so the body need not be drained.
 	result := classifyResponse(response)
@@ -69,7 +69,7 @@ func (c Config) newRequest(ctx context.Context, node, version string, e Event) (
 	content := encodeBody(c.formatOrDefault(), node, e)
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, targetURL.String(), bytes.NewReader(content))
 	if err != nil {
-		return nil, redactURL(err)
+		return nil, RedactURL(err)
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "perch/"+version)
@@ -117,7 +117,8 @@ func ReadURL(file string) ([]byte, error) {
 	return rawURL, nil
 }
 
-func (c Config) newClient() (*http.Client, error) {
+// NewClient returns an HTTP client for the target that follows no redirects and keeps no connections.
+func (c Config) NewClient() (*http.Client, error) {
 	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.CAFile != "" {
 		pem, err := secretfile.ReadPublic(c.CAFile)
@@ -147,8 +148,8 @@ func (c Config) newClient() (*http.Client, error) {
 	}, nil
 }
 
-// redactURL strips the URL that net/http includes in its errors.
-func redactURL(err error) error {
+// RedactURL strips the URL that net/http includes in its errors.
+func RedactURL(err error) error {
 	if urlErr, ok := errors.AsType[*url.Error](err); ok {
 		err = urlErr.Err
 	}
@@ -173,13 +174,14 @@ func classifyResponse(response *http.Response) deliveryResult {
 	case code == http.StatusBadRequest || code == http.StatusRequestEntityTooLarge || code == http.StatusUnprocessableEntity:
 		return deliveryResult{err: fmt.Errorf("%w: check that the receiver supports the configured format", failure), permanent: true}
 	}
-	return deliveryResult{err: failure, retryAfter: parseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
+	return deliveryResult{err: failure, retryAfter: ParseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
 }
 
 // maxRetryAfter caps the delay that a server can request with Retry-After.
 const maxRetryAfter = time.Hour
 
-func parseRetryAfter(header string, now time.Time) time.Duration {
+// ParseRetryAfter returns the delay that a Retry-After header requests, or 0.
+func ParseRetryAfter(header string, now time.Time) time.Duration {
 	delay := time.Duration(0)
 	if seconds, err := strconv.Atoi(header); err == nil {
 		delay = time.Duration(min(max(seconds, 0), int(maxRetryAfter/time.Second))) * time.Second

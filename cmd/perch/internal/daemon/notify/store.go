@@ -44,8 +44,8 @@ func (r storedState) pendingEvents(targets []Config) map[string][]Event {
 		if i >= len(targets) || len(pending[oldID]) == 0 {
 			continue
 		}
-		newID := targets[i].targetID()
-		isRemoved := !slices.ContainsFunc(targets, func(c Config) bool { return c.targetID() == oldID })
+		newID := targets[i].TargetID()
+		isRemoved := !slices.ContainsFunc(targets, func(c Config) bool { return c.TargetID() == oldID })
 		if isRemoved && !slices.Contains(r.Targets, newID) {
 			pending[newID] = pending[oldID]
 			delete(pending, oldID)
@@ -81,9 +81,9 @@ func loadState(dir string) (r storedState, err error) {
 	return r, nil
 }
 
-// targetID identifies a target in the state file without revealing its URL, which may be a secret.
-func (c Config) targetID() string {
-	sum := sha256.Sum256([]byte(c.formatOrDefault() + "\x00" + c.URL + "\x00" + c.URLFile))
+// TargetID identifies a target in the state file without revealing its URL, which may be a secret.
+func (c Config) TargetID() string {
+	sum := sha256.Sum256([]byte(c.formatOrDefault() + "\x00" + c.URL + "\x00" + c.URLFile + c.Cluster))
 	return hex.EncodeToString(sum[:8])
 }
 
@@ -117,9 +117,9 @@ func (n *Notifier) saveState() error {
 	n.mutex.Lock()
 	stored := storedState{APIVersion: APIVersion, Kind: fileKind, Memory: n.memory, Waiting: map[string][]Event{}}
 	for _, t := range n.targets {
-		stored.Targets = append(stored.Targets, t.targetID())
+		stored.Targets = append(stored.Targets, t.TargetID())
 		if len(t.queue) > 0 {
-			stored.Waiting[t.targetID()] = slices.Clone(t.queue)
+			stored.Waiting[t.TargetID()] = slices.Clone(t.queue)
 		}
 	}
 	n.mutex.Unlock()

@@ -1,0 +1,245 @@
+package fleetcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+const defaultWaitTimeout = 30 * time.Minute
+
+func newWaitCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
+	w := &waiter{}
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
+		Use:   "wait [COMMIT]",
+		Short: "Wait until every node runs a commit",
+		Long: `Wait until every node of the fleet runs COMMIT or one of its descendants, and show
+the progress on standard error. COMMIT is a hash, a branch or a tag, and defaults to
+HEAD. If a node has refused the commit or rolled it back, the command exits at once
+with the node and the reason, even if the nodes run a revert by then.
+
+Descendants are looked up in the Git repository that contains the working directory.
+Without one, COMMIT must be a hash, and the nodes must run exactly that commit.
+
+The command keeps waiting while the API server is unavailable. It only reads Nodes
+and Leases.
+
+With --status-host, --status-url and --status-cluster, it also posts the progress and
+the result as a commit status, using the token in $PERCH_STATUS_TOKEN.
+
+Exit codes:
+  0  every node runs the commit or a descendant
+  1  the fleet has no nodes or cannot be read, the status of a successful commit was
+     not posted, or the command was interrupted
+  2  invalid usage
+  3  the commit was rolled back
+  4  the commit was refused, or is still waiting at the timeout
+  5  the commit has left a node degraded`,
+		Example: `  git push && perch fleet wait
+
+  # In a pipeline, where a later push may overtake this one
+  perch fleet wait "$CI_COMMIT_SHA" --fetch --timeout 1h
+
+  # Show the result on the commit
+  perch fleet wait --status-host gitea --status-cluster production \
+    --status-url https://git.example.com/platform/fleet`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			w.stderr = cmd.ErrOrStderr()
+			if err := w.complete(cmd.Flags(), args); err != nil {
+				return cli.WithExitCode(cli.ExitUsage, fmt.Errorf("fleet wait: %w", err))
+			}
+			if w.config, err = cluster.ToReadConfig(o); err != nil {
+				return err
+			}
+			return w.run(cmd.Context(), o, cmd.OutOrStdout())
+		},
+	})
+	cmd.Flags().DurationVar(&w.timeout, "timeout", defaultWaitTimeout, "give up after this `duration`; 0 waits indefinitely")
+	cmd.Flags().BoolVar(&w.shouldFetch, "fetch", false, "run git fetch origin for commits that nodes run and this clone lacks")
+	w.status.addFlags(cmd.Flags())
+	return cmd
+}
+
+// waiter holds the flags and the state of `perch fleet wait`.
+type waiter struct {
+	timeout     time.Duration
+	shouldFetch bool
+	status      statusPoster
+
+	config fleet.Config
+	stderr io.Writer
+	clone  *clone
+	// commit stays abbreviated until the clone or the fleet contains it.
+	commit string
+	// lastLine and lastWarning are not printed again.
+	lastLine, lastWarning string
+}
+
+// complete validates the flags and resolves the commit.
+func (w *waiter) complete(flags *pflag.FlagSet, args []string) (err error) {
+	if w.timeout < 0 {
+		return fmt.Errorf("--timeout is %s, must not be negative", w.timeout)
+	}
+	revision := "HEAD"
+	if len(args) > 0 {
+		revision = args[0]
+	}
+	// An unset variable in a pipeline must not select another commit.
+	if revision == "" {
+		return errors.New("COMMIT is empty; omit it to wait for HEAD")
+	}
+	w.clone = findClone()
+	if w.shouldFetch && w.clone.dir == "" {
+		return errors.New("--fetch requires the working directory to be in a Git repository")
+	}
+	if w.commit, err = w.clone.resolveCommit(revision); err != nil {
+		return err
+	}
+	return w.status.complete(flags, w.commit)
+}
+
+// run waits, prints the result and returns the exit code.
+func (w *waiter) run(ctx context.Context, o *cli.Options, stdout io.Writer) error {
+	result, err := w.waitForVerdict(ctx)
+	if result == nil {
+		return err
+	}
+	reportErr := errors.Join(o.Print(stdout, result, result.printText), w.status.postResult(ctx, result))
+	switch code := cli.ExitCode(result.Outcome); {
+	case err != nil:
+		return cli.WrapFailure(errors.Join(err, reportErr))
+	case code != cli.ExitOK:
+		return &cli.ExitError{Code: code, Err: reportErr}
+	}
+	return cli.WrapFailure(reportErr)
+}
+
+// waitForVerdict polls the fleet until the commit has succeeded or failed, or the wait ends. It returns the last result,
+// if there is one, even with an error.
+func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err error) {
+	ctx := parent
+	if w.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(parent, w.timeout)
+		defer cancel()
+	}
+	var readErr error
+	for interval := time.Duration(0); wait.Sleep(ctx, interval); {
+		f, err := fleet.Inspect(ctx, w.config)
+		interval = f.PollInterval()
+		switch {
+		case err != nil && ctx.Err() != nil:
+			continue
+		// An API server that is starting rejects all clients for a few seconds, so only the first response is conclusive.
+		case err != nil && result == nil && readErr == nil && !fleet.IsTemporary(err):
+			return nil, wrapClusterError(w.config, err)
+		case err != nil:
+			readErr = err
+			w.printProgress(fmt.Sprintf("cannot read the fleet; retrying: %v", err))
+			continue
+		case len(f.Members) == 0:
+			return result, cli.WrapFailure(errors.New("the fleet has no nodes: no agent in this cluster has joined a rollout group; " +
+				"check the kubeconfig, or enroll the nodes with `perch fleet enroll`"))
+		}
+		readErr = nil
+		if err := w.expandCommit(f); err != nil {
+			return nil, cli.WithExitCode(cli.ExitUsage, err)
+		}
+		result = w.judgeFleet(ctx, f)
+		if result.Outcome != lifecycle.Held {
+			return result, nil
+		}
+		w.printProgress(result.describeProgress())
+		if err := w.status.postProgress(ctx, result); err != nil && ctx.Err() == nil {
+			w.printWarning(fmt.Errorf("%w; retrying", err))
+		}
+	}
+	switch {
+	case parent.Err() != nil:
+		return result, cli.WrapFailure(errors.New("interrupted; the rollout continues"))
+	case result == nil && readErr == nil:
+		return nil, wrapClusterError(w.config, fmt.Errorf("no response within %s", w.timeout))
+	case result != nil:
+		result.TimedOut = true
+	}
+	if readErr != nil {
+		return result, wrapClusterError(w.config, fmt.Errorf("timed out after %s: %w", w.timeout, readErr))
+	}
+	return result, nil
+}
+
+// judgeFleet returns the state of the commit in a fleet.
+func (w *waiter) judgeFleet(ctx context.Context, f fleet.Fleet) *WaitResult {
+	unknown := map[string]bool{}
+	verdict := fleet.JudgeCommit(f, w.commit, func(other string) bool {
+		if unknown[other] {
+			return false
+		}
+		isDescendant, isKnown := w.clone.isDescendant(ctx, other, w.commit)
+		if !isKnown && w.shouldFetch {
+			if err := w.clone.fetchCommit(ctx, other); err != nil && ctx.Err() == nil {
+				w.printWarning(err)
+			}
+			isDescendant, isKnown = w.clone.isDescendant(ctx, other, w.commit)
+		}
+		unknown[other] = !isKnown
+		return isDescendant
+	})
+	return newWaitResult(f, verdict, func(commit string) bool { return w.clone.dir != "" && unknown[commit] })
+}
+
+// expandCommit completes an abbreviated hash as soon as a node has published the commit.
+func (w *waiter) expandCommit(f fleet.Fleet) error {
+	matches := map[string]bool{}
+	for _, m := range f.Members {
+		commits := []string{m.Commit, m.DesiredCommit}
+		for _, block := range m.ActiveBlocks() {
+			commits = append(commits, block.Commit)
+		}
+		for _, refusal := range m.Refused {
+			commits = append(commits, refusal.Commit)
+		}
+		for _, commit := range commits {
+			if strings.HasPrefix(commit, w.commit) && fullHashPattern.MatchString(commit) {
+				matches[commit] = true
+			}
+		}
+	}
+	commits := slices.Sorted(maps.Keys(matches))
+	if len(commits) > 1 {
+		return fmt.Errorf("commit prefix %s is ambiguous: it matches %s", w.commit, strings.Join(commits, ", "))
+	}
+	if len(commits) == 1 {
+		w.commit = commits[0]
+	}
+	return nil
+}
+
+func (w *waiter) printProgress(line string) {
+	if line != w.lastLine {
+		w.lastLine = line
+		fmt.Fprintln(w.stderr, sanitize.Text(line, maxMessageBytes)) //nolint:errcheck // A failed write to stderr cannot be reported.
+	}
+}
+
+func (w *waiter) printWarning(err error) {
+	if err.Error() != w.lastWarning {
+		w.lastWarning = err.Error()
+		fmt.Fprintln(w.stderr, "perch:", sanitize.Text(w.lastWarning, maxMessageBytes)) //nolint:errcheck // A failed write to stderr cannot be reported.
+	}
+}

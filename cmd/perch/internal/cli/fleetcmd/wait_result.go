@@ -1,0 +1,138 @@
+package fleetcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+const (
+	// maxReasonBytes limits the length of one node's reason.
+	maxReasonBytes = 500
+	// maxWaitingNodes limits the number of nodes that the text output lists after a timeout.
+	maxWaitingNodes = 10
+)
+
+// WaitResult is the output of `perch fleet wait`.
+type WaitResult struct {
+	fleet.Verdict
+	TimedOut bool `json:"timedOut"`
+	// Waiting lists the nodes that run neither the commit nor a descendant. Changing nodes come first, and the others
+	// follow in rollout order.
+	Waiting []WaitingNode `json:"waiting"`
+}
+
+// WaitingNode is a node that does not run the awaited commit yet.
+type WaitingNode struct {
+	Node string `json:"node"`
+	// Running is the commit that the node runs.
+	Running string `json:"running,omitempty"`
+	Reason  string `json:"reason"`
+}
+
+// newWaitResult adds the reasons of the remaining nodes to a verdict. isMissing reports whether the clone lacks a commit.
+func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit string) bool) *WaitResult {
+	remaining := map[string]bool{}
+	for _, m := range verdict.Remaining {
+		remaining[m.Name] = true
+	}
+	var changing, others []WaitingNode
+	for _, group := range fleetview.NewReport(f).Groups {
+		for _, node := range group.Nodes {
+			if !remaining[node.Name] {
+				continue
+			}
+			reason := sanitize.Message(explainRemainingNode(node, verdict.Commit, isMissing), maxReasonBytes)
+			waiting := WaitingNode{Node: node.Name, Running: node.Running, Reason: reason}
+			if node.Slot != nil {
+				changing = append(changing, waiting)
+			} else {
+				others = append(others, waiting)
+			}
+		}
+	}
+	return &WaitResult{Verdict: verdict, Waiting: append([]WaitingNode{}, slices.Concat(changing, others)...)}
+}
+
+// explainRemainingNode returns the reason why a node does not count as running a commit.
+func explainRemainingNode(node fleetview.Node, commit string, isMissing func(string) bool) string {
+	switch {
+	case node.Slot != nil && node.Outcome != lifecycle.Degraded:
+		return "applying commit " + sanitize.ShortHash(node.Slot.Commit)
+	case node.State == fleetview.StateRefused || node.State == fleetview.StateDegraded:
+		return cmp.Or(node.Reason, node.Message, string(node.Outcome))
+	case node.Target == commit || node.Target != node.Running:
+		return cmp.Or(node.Reason, "about to apply commit "+sanitize.ShortHash(node.Target))
+	}
+	reason := "runs commit " + sanitize.ShortHash(node.Running)
+	if isMissing(node.Running) {
+		reason += ", which is not in this clone; if it is a later commit, run `git fetch` or pass --fetch"
+	} else {
+		reason += " and has not fetched commit " + sanitize.ShortHash(commit)
+	}
+	if !node.Ready {
+		reason += "; the node is not ready"
+	}
+	return reason
+}
+
+func (r *WaitResult) describeCount() string {
+	return fmt.Sprintf("%d of %s", r.Running, terminal.FormatCount(r.Nodes, "node"))
+}
+
+// describeProgress returns one line with the count and the first node that remains.
+func (r *WaitResult) describeProgress() string {
+	line := "commit " + sanitize.ShortHash(r.Commit) + ": " + r.describeCount()
+	if len(r.Waiting) > 0 {
+		line += "; " + r.Waiting[0].Node + ": " + r.Waiting[0].Reason
+	}
+	return line
+}
+
+func (r *WaitResult) printText(out io.Writer) error {
+	w := &terminal.Writer{Out: out}
+	for _, line := range r.formatLines() {
+		indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
+		w.Printf("%s%s\n", indent, sanitize.Text(line, maxMessageBytes))
+	}
+	return w.Err
+}
+
+func (r *WaitResult) formatLines() []string {
+	commit := "commit " + sanitize.ShortHash(r.Commit)
+	if failure := r.Failure; failure != nil {
+		verbs := map[lifecycle.Outcome]string{
+			lifecycle.Refused:    " was refused on node %s: %s",
+			lifecycle.RolledBack: " was rolled back on node %s: %s",
+			lifecycle.Degraded:   " has left node %s degraded: %s",
+		}
+		lines := []string{commit + fmt.Sprintf(verbs[r.Outcome], failure.Node, failure.Reason)}
+		if !failure.RetryAfter.IsZero() {
+			lines = append(lines, "the commit may not be the cause; unless it is superseded, the node retries it after "+failure.RetryAfter.UTC().Format(time.RFC3339))
+		}
+		return append(lines, "run `perch status` or `perch history` on that node for details")
+	}
+	if r.Ahead > 0 {
+		commit += " or a descendant"
+	}
+	lines := []string{commit + " runs on " + r.describeCount()}
+	if r.TimedOut {
+		lines[0] = "timed out: " + lines[0]
+	}
+	for _, node := range r.Waiting[:min(len(r.Waiting), maxWaitingNodes)] {
+		lines = append(lines, "  "+node.Node+": "+node.Reason)
+	}
+	if omitted := len(r.Waiting) - maxWaitingNodes; omitted > 0 {
+		lines = append(lines, fmt.Sprintf("  and %d more; run `perch fleet status` to list them", omitted))
+	}
+	return lines
+}

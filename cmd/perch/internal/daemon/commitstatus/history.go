@@ -1,0 +1,52 @@
+package commitstatus
+
+import (
+	"context"
+	"slices"
+
+	"github.com/perch-gitops/perch/gitsrc"
+)
+
+// maxSkippedCommits limits the commits between two polls that get a status.
+const maxSkippedCommits = 10
+
+// history relates commits by reading the agent's Git cache. The agent may be replacing the cache, so every failure counts
+// as "unrelated", and a history is used for only one pass.
+type history struct {
+	// repository is nil if the cache cannot be opened.
+	repository  *gitsrc.Repository
+	descendants map[[2]string]bool
+}
+
+func openHistory(dir string) *history {
+	h := &history{descendants: map[[2]string]bool{}}
+	if repository, err := gitsrc.OpenRepository(dir, gitsrc.Limits{}); err == nil {
+		h.repository = repository
+	}
+	return h
+}
+
+func (h *history) isDescendant(ctx context.Context, commit, ancestor string) bool {
+	key := [2]string{commit, ancestor}
+	result, isCached := h.descendants[key]
+	if !isCached && h.repository != nil {
+		result, _ = h.repository.IsDescendant(ctx, commit, ancestor)
+		h.descendants[key] = result
+	}
+	return result
+}
+
+// listSkipped returns the first-parent commits after previous and before commit, oldest first. No poll has seen them.
+func (h *history) listSkipped(ctx context.Context, previous, commit string) []string {
+	var skipped []string
+	for h.repository != nil && len(skipped) < maxSkippedCommits {
+		parent, err := h.repository.Commit(commit + "^")
+		if err != nil || parent.Hash == previous || !h.isDescendant(ctx, parent.Hash, previous) {
+			break
+		}
+		commit = parent.Hash
+		skipped = append(skipped, commit)
+	}
+	slices.Reverse(skipped)
+	return skipped
+}

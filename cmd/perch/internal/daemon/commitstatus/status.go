@@ -1,0 +1,122 @@
+// Package commitstatus shows the result of a rollout on its commit in GitHub, GitLab, Gitea or Forgejo.
+//
+// A status is derived from the current state of the fleet, never from events, so any number of nodes can report and an
+// agent can restart at any time. A [Reporter] follows the commits of an agent, and `perch fleet wait` follows one. Both
+// turn a fleet.Verdict into a [Status] and pass it to a [Publisher], which writes it unless the host has a better one.
+//
+// Everyone who can read the repository sees its statuses. They contain only counts, node names, commit hashes, and the
+// reasons that nodes also publish in notifications and on their Node objects.
+package commitstatus
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+// State is the state of a status, independent of the host. It is empty for a commit without a status.
+type State string
+
+// These are the states of a status.
+const (
+	Pending State = "pending"
+	Success State = "success"
+	Failure State = "failure"
+	// Canceled means that the commit has no result, because it was superseded or its observer gave up.
+	Canceled State = "canceled"
+)
+
+// Status is the status of a commit in one cluster.
+type Status struct {
+	State       State
+	Description string
+
+	// hasStarted is true if a pending commit runs on at least one node.
+	hasStarted bool
+}
+
+const (
+	// maxNodeNameBytes leaves room for the reason in the shortest description.
+	maxNodeNameBytes = 40
+	maxNameBytes     = 255
+)
+
+// ClusterStatusName returns the name of a cluster's status, which GitHub and Gitea call its context.
+func ClusterStatusName(cluster string) string { return "perch/" + cluster }
+
+// nodeStatusName returns the name of the status of a node that reports for itself.
+func nodeStatusName(cluster, node string) string {
+	if cluster == "" {
+		cluster = "node"
+	}
+	name := ClusterStatusName(cluster) + "/" + node
+	if len(name) <= maxNameBytes {
+		return name
+	}
+	sum := sha256.Sum256([]byte(name))
+	suffix := fmt.Sprintf("-%x", sum[:4])
+	return name[:maxNameBytes-len(suffix)] + suffix
+}
+
+var failureVerbs = map[lifecycle.Outcome]string{
+	lifecycle.Refused:    "refused",
+	lifecycle.RolledBack: "rolled back",
+	lifecycle.Degraded:   "degraded",
+}
+
+// NewStatus returns the status that shows a verdict.
+func NewStatus(v fleet.Verdict) Status {
+	switch {
+	case v.Failure != nil:
+		return Status{State: Failure, Description: describeFailure(v) + ": " + v.Failure.Reason}
+	case v.Outcome == lifecycle.Confirmed && v.Ahead == v.Nodes:
+		return Status{State: Success, Description: describeCount(v) + ", as part of a later commit"}
+	case v.Outcome == lifecycle.Confirmed:
+		return Status{State: Success, Description: describeCount(v)}
+	}
+	return Status{State: Pending, Description: describeCount(v) + describeWait(v), hasStarted: v.Running > 0}
+}
+
+// NewCanceledStatus returns the status of a commit that will get no result for the given reason.
+func NewCanceledStatus(v fleet.Verdict, reason string) Status {
+	return Status{State: Canceled, Description: reason + "; reached " + describeCount(v)}
+}
+
+// newSupersededStatus returns the status of a commit that was overtaken by head before it had reached all nodes.
+func newSupersededStatus(v, head fleet.Verdict) Status {
+	reason := "superseded by " + sanitize.ShortHash(head.Commit)
+	if head.Failure != nil {
+		reason += " (" + describeFailure(head) + ")"
+	}
+	return NewCanceledStatus(v, reason)
+}
+
+func describeFailure(v fleet.Verdict) string {
+	return failureVerbs[v.Outcome] + " on " + sanitize.Message(v.Failure.Node, maxNodeNameBytes)
+}
+
+func describeCount(v fleet.Verdict) string {
+	if v.Nodes == 1 {
+		return fmt.Sprintf("%d of 1 node", v.Running)
+	}
+	return fmt.Sprintf("%d of %d nodes", v.Running, v.Nodes)
+}
+
+// describeWait returns a suffix that names a wait that can last for days. It omits the reasons of operators, which
+// were not written for the readers of the repository.
+func describeWait(v fleet.Verdict) string {
+	isWaitingFor := func(checks ...string) bool {
+		return slices.ContainsFunc(v.Remaining, func(m fleet.Member) bool { return slices.Contains(checks, m.WaitingFor) })
+	}
+	switch {
+	case isWaitingFor("hold", "podHold"):
+		return "; held by an operator"
+	case isWaitingFor("window"):
+		return "; waiting for a maintenance window"
+	}
+	return ""
+}
