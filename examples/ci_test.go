@@ -1,10 +1,13 @@
 package examples
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"sigs.k8s.io/yaml"
@@ -38,21 +41,41 @@ func pipelines(t *testing.T) map[string]pipeline {
 			t.Fatalf("%s: %v", file, err)
 		}
 	}
-	hub := pipeline{env: map[string]string{"GITHUB_STEP_SUMMARY": "summary.md"}, table: "summary.md"}
+	var comment atomic.Value
+	comment.Store("")
+	host := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/projects/1/merge_requests/7/notes" || r.Header.Get("Authorization") != "Bearer token" {
+			http.NotFound(w, r)
+			return
+		}
+		comment.Store(r.PostFormValue("body"))
+	}))
+	t.Cleanup(host.Close)
+	notesURL := host.URL + "/projects/1/merge_requests/7/notes"
+	hub := pipeline{
+		// GitHub's CLI is replaced by a function that posts the file in its last argument.
+		script:  []string{`gh() { curl -fsS --oauth2-bearer token --data-urlencode "body@${!#}" ` + notesURL + "; }"},
+		env:     map[string]string{"GITHUB_STEP_SUMMARY": "summary.md", "RUNNER_TEMP": t.TempDir()},
+		comment: &comment,
+	}
 	for _, step := range github.Jobs["fleet"].Steps {
 		hub.script = append(hub.script, strings.Split(strings.TrimSpace(step.Run), "\n")...)
 		for key, value := range step.Env {
 			hub.env[key] = strings.ReplaceAll(value, "${{ github.base_ref }}", "main")
 		}
 	}
-	lab := pipeline{script: gitlab.Fleet.Script, env: map[string]string{"CI_MERGE_REQUEST_TARGET_BRANCH_NAME": "main"}, table: "perch.md"}
+	lab := pipeline{script: gitlab.Fleet.Script, comment: &comment, env: map[string]string{
+		"CI_MERGE_REQUEST_TARGET_BRANCH_NAME": "main", "CI_MERGE_REQUEST_PROJECT_ID": "1", "CI_MERGE_REQUEST_IID": "7",
+		"CI_API_V4_URL": host.URL, "PERCH_COMMENT_TOKEN": "token",
+	}}
 	return map[string]pipeline{"GitHub": hub, "GitLab": lab}
 }
 
 type pipeline struct {
 	script []string
 	env    map[string]string
-	table  string // the file that the table is written to
+	// comment holds the text of the last comment that was posted.
+	comment *atomic.Value
 }
 
 // run runs every line but that which installs perch, as the hosts do: the first that fails ends it.
@@ -80,6 +103,13 @@ func (p pipeline) run(t *testing.T, dir, bin string) error {
 	out, err := command.CombinedOutput()
 	t.Logf("%s", out)
 	return err
+}
+
+func (p pipeline) wantComment(t *testing.T, want string) {
+	t.Helper()
+	if got, _ := p.comment.Load().(string); !strings.Contains(got, want) {
+		t.Errorf("the comment lacks %q:\n%s", want, got)
+	}
 }
 
 // clone makes a repository of the example fleet, and of it a clone with a branch, as a pipeline has it.
@@ -128,15 +158,13 @@ func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
 			if err := p.run(t, work.Dir, bin); err != nil {
 				t.Fatal("an upgrade:", err)
 			}
-			table, err := os.ReadFile(filepath.Join(work.Dir, p.table))
-			if want := "| `kube-system/kube-apiserver` | restarts | on 3 nodes: cp-1, cp-2, cp-3 | `changed: spec.containers[kube-apiserver].image` |"; err != nil || !strings.Contains(string(table), want) {
-				t.Errorf("the table is\n%s\n%v\nand has no\n%s", table, err, want)
-			}
+			p.wantComment(t, "| `kube-system/kube-apiserver` | restarts on 3 nodes: cp-1, cp-2, cp-3 | `kube-apiserver` `v1.37.2` → `v1.37.3` |")
 			work.Edit("overlays/control-plane/kustomization.yaml", "newTag: v1.37.3", "newTag: v1.39.0")
 			work.CommitAll("Skip a minor version")
 			if err := p.run(t, work.Dir, bin); err == nil {
 				t.Error("a change that every node refuses passes")
 			}
+			p.wantComment(t, "the nodes would refuse this change")
 			work.Revert()
 			work.Edit("base/etcd.yaml", "hostNetwork: true", "hostNetwrok: true")
 			work.CommitAll("An edit")

@@ -31,7 +31,7 @@ go build -tags man -ldflags "$ldflags" -o "$stage/writer" ./cmd/perch
 "$stage/writer" man "$common" --date "$SOURCE_DATE_EPOCH"
 mv "$common"/*.1 "$common/man1"
 mv "$common"/*.5 "$common/man5"
-cp -r packaging/{nfpm.yaml,perch.service,perch.yaml,copyright,lintian-overrides,maintainer,schemas} LICENSE README.md SECURITY.md CHANGELOG.md docs "$common"
+cp -r packaging/{nfpm.yaml,perch.service,perch-renew-certificates.{service,timer},perch.yaml,copyright,lintian-overrides,maintainer,schemas} LICENSE README.md SECURITY.md CHANGELOG.md docs "$common"
 mkdir "$common/examples"
 cp -r examples/*/ "$common/examples"
 rm -r "$common/examples/testdata" "$common/examples/cluster/embed.go"

@@ -10,7 +10,7 @@ CGO_ENABLED=0 go build -trimpath -tags man -ldflags "$2" -o "$pages/writer" ./cm
 "$pages/writer" man "$pages" --date "$(git log -1 --format=%ct 2>/dev/null || date +%s)"
 
 install -D -m 0755 bin/perch "$dest/usr/bin/perch"
-install -D -m 0644 packaging/perch.service "$dest/usr/lib/systemd/system/perch.service"
+install -D -m 0644 -t "$dest/usr/lib/systemd/system" packaging/*.service packaging/*.timer
 install -D -m 0644 packaging/perch.yaml "$share/doc/perch/perch.yaml"
 [ -e "$dest/etc/perch/perch.yaml" ] || install -D -m 0644 packaging/perch.yaml "$dest/etc/perch/perch.yaml"
 find README.md SECURITY.md docs examples -type f -not -path 'examples/testdata/*' -not -name '*.go' -exec install -D -m 0644 {} "$share/doc/perch/{}" \;

@@ -37,6 +37,8 @@ deb:
 contents:
 - {src: perch, dst: /usr/bin/perch, file_info: {mode: 0755}}
 - {src: perch.service, dst: /usr/lib/systemd/system/perch.service, file_info: {mode: 0644}}
+- {src: perch-renew-certificates.service, dst: /usr/lib/systemd/system/perch-renew-certificates.service, file_info: {mode: 0644}}
+- {src: perch-renew-certificates.timer, dst: /usr/lib/systemd/system/perch-renew-certificates.timer, file_info: {mode: 0644}}
 
 # The configuration is world-readable because it contains only the paths of secret files, which must have mode 0600.
 - {dst: /etc/perch, type: dir, file_info: {mode: 0755}}

@@ -107,7 +107,8 @@ source:
 # notifications:                           # Up to 16 targets, each retried independently for up to a day. Empty by default.
 # - url: https://hooks.example.com/perch   # Must use https, or http with a loopback address.
 #   urlFile: ""                            # A file with mode 0600 that contains the URL. Use it instead of url if the URL is a secret, as with Slack.
-#   format: json                           # Set to "slack" for Slack, Mattermost and compatible services.
+#   format: json                           # Set to "slack" for Slack, Mattermost and compatible services. For commit statuses: github, gitlab, gitea or forgejo.
+#   cluster: ""                            # For commit statuses only: the name of this cluster. The url is then that of the repository.
 #   events: [RolledBack, Degraded, Recovered, Refused, Stale, Warning]   # Confirmed is also available.
 #   secretFile: /etc/perch/hook-secret     # Signs the body in the X-Hub-Signature-256 header, as GitHub does.
 #   bearerTokenFile: /etc/perch/hook-token

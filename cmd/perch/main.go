@@ -117,6 +117,7 @@ Exit codes:
 		nodecmd.NewHistoryCommand(o),
 		nodecmd.NewRollbackCommand(o),
 		nodecmd.NewRestartCommand(o),
+		setupcmd.NewRenewCommand(o),
 		nodecmd.NewHoldCommand(o),
 		nodecmd.NewReleaseCommand(o),
 		nodecmd.NewRetryCommand(o),

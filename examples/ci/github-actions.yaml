@@ -1,8 +1,8 @@
-# This workflow validates each pull request to a fleet repository and reports which Pods would restart on which nodes.
+# This workflow validates each pull request to a fleet repository and posts a summary of its effect.
 # Copy it to .github/workflows/perch.yaml. If the fleet file lists no nodes, add --nodes FILE to both commands.
 name: perch
 on: pull_request
-permissions: {contents: read}
+permissions: {contents: read, pull-requests: write}
 env:
   # Pin the version or commit that your nodes run, so that CI applies the same checks as they do.
   PERCH_VERSION: latest
@@ -18,14 +18,21 @@ jobs:
       with: {go-version: stable}
     - name: Install perch
       run: go install "github.com/perch-gitops/perch/cmd/perch@$PERCH_VERSION"
-    - name: Validate the change for every node
+    - name: Summarize the change
+      env:
+        BASE: origin/${{ github.base_ref }}
+      # HEAD is the pull request merged into its base. Only a usage error, which is exit code 2, ends the job here.
+      run: |
+        perch diff "$BASE" HEAD . -o markdown > "$RUNNER_TEMP/perch.md" || [ $? -ne 2 ]
+        cat "$RUNNER_TEMP/perch.md" >> "$GITHUB_STEP_SUMMARY"
+    - name: Post the summary
+      # The token of a pull request from a fork is read-only.
+      if: github.event.pull_request.head.repo.full_name == github.repository
+      env:
+        GH_TOKEN: ${{ github.token }}
+        NUMBER: ${{ github.event.number }}
+      run: gh pr comment "$NUMBER" --edit-last --create-if-none --body-file "$RUNNER_TEMP/perch.md"
+    - name: Fail if a node would refuse the change
       env:
         BASE: origin/${{ github.base_ref }}
       run: perch validate . --since "$BASE"
-    - name: Report Pod restarts
-      env:
-        BASE: origin/${{ github.base_ref }}
-      # HEAD is the pull request merged into its base. The table appears in the run summary. Exit code 6 means that
-      # there are changes.
-      run: |
-        perch diff "$BASE" HEAD . -o markdown >> "$GITHUB_STEP_SUMMARY" || [ $? -eq 6 ]

@@ -256,7 +256,7 @@ func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state
 		revision.ContentID, err = contentID(commit, p.fleetFile.fleet)
 	}
 	if err != nil {
-		return revision, fmt.Errorf("commit %s: %w\nnothing was changed on this node%s", commit, err, renderErrorHint(err))
+		return revision, &renderError{commit: commit.String(), cause: err}
 	}
 	p.warnIfUnrecognized(manifests)
 	return revision, nil

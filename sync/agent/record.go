@@ -92,6 +92,10 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	last.Wait = result.waitReason()
 	last.PollResult = a.record.fetch.summary()
 	last.Refusal = refusalOfSync(result, *last)
+	last.RefusalCause = ""
+	if last.Refusal != nil {
+		last.RefusalCause = describeRefusalCause(result.Err)
+	}
 	a.updateWarnings(ctx)
 
 	published := *last

@@ -2,8 +2,11 @@ package agent
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/images"
@@ -99,4 +102,35 @@ func refusalOfError(err error) *state.Refusal {
 		return nil
 	}
 	return &state.Refusal{Reason: reason}
+}
+
+// renderError reports that a commit cannot be rendered for this node.
+type renderError struct {
+	commit string
+	cause  error
+}
+
+func (e *renderError) Error() string {
+	return fmt.Sprintf("commit %s: %v\nnothing was changed on this node%s", e.commit, e.cause, renderErrorHint(e.cause))
+}
+
+func (e *renderError) Unwrap() error { return e.cause }
+
+// maxRefusalCauseBytes limits a cause, which is published on the Node.
+const maxRefusalCauseBytes = 200
+
+// describeRefusalCause returns the first cause of a refusal in one line, without the commit and the advice.
+func describeRefusalCause(err error) string {
+	cause := err.Error()
+	if failure, ok := errors.AsType[*renderError](err); ok {
+		cause = failure.cause.Error()
+	} else if failure, ok := errors.AsType[*gitsrc.Refusal](err); ok {
+		cause = failure.Text
+	} else if failure, ok := errors.AsType[*guard.Error](err); ok {
+		cause = failure.Objections[0].String()
+	} else if failure, ok := errors.AsType[*images.UnavailableError](err); ok {
+		cause = failure.Error()
+	}
+	cause, _, _ = strings.Cut(cause, "\n")
+	return sanitize.Message(cause, maxRefusalCauseBytes)
 }

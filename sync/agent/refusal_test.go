@@ -54,3 +54,18 @@ func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
 		})
 	}
 }
+
+func TestRefusalCause_OmitsTheCommitAndTheAdvice(t *testing.T) {
+	objection := guard.Objection{Guard: "EtcdVersion", Of: "etcd", Reason: "it is a downgrade"}
+	image := &images.UnavailableError{Image: "etcd:9", Reason: "not found"}
+	for want, err := range map[string]error{
+		"etcd.yaml:3: unknown field": &renderError{commit: "main", cause: errors.New("etcd.yaml:3: unknown field\nweb.yaml:1: invalid")},
+		"it is not signed":           &gitsrc.Refusal{Commit: "0123456789ab", Text: "it is not signed"},
+		objection.String():           &guard.Error{Objections: []guard.Objection{objection}},
+		image.Error():                fmt.Errorf("revision 0a was not started: %w; push a fix", image),
+	} {
+		if got := describeRefusalCause(err); got != want {
+			t.Errorf("the cause of %q is %q, want %q", err, got, want)
+		}
+	}
+}

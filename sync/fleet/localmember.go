@@ -38,6 +38,9 @@ func NewLocalMember(node status.Node, previous LocalFailures, now time.Time) (Me
 		WaitingFor:    waitReason(node),
 		RolledBack:    failures.RolledBack,
 	}}
+	if node.IsBehindBarrier() {
+		m.Newest = node.Newest.Commit
+	}
 	if block != nil && !block.Replaced {
 		m.Blocked = block
 	}

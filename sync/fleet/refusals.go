@@ -2,12 +2,9 @@ package fleet
 
 import (
 	"encoding/json"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -18,8 +15,7 @@ import (
 const AnnotationRefused = "perch/refused"
 
 const (
-	maxRefusals           = 5
-	maxRefusalReasonBytes = 200
+	maxRefusals = 5
 	// reasonRewind is gitsrc.ReasonRewind.
 	reasonRewind = "rewind"
 )
@@ -79,7 +75,7 @@ func currentRefusal(node status.Node, block *rule.Block, now time.Time) *Refusal
 	if isBlockedHere || last.Refusal.Reason == state.ReasonBlockedElsewhere {
 		return nil
 	}
-	return &Refusal{Commit: last.Refusal.Commit, Code: last.Refusal.Reason, Reason: extractCause(last.Error), Time: now.UTC().Truncate(time.Second)}
+	return &Refusal{Commit: last.Refusal.Commit, Code: last.Refusal.Reason, Reason: last.RefusalCause, Time: now.UTC().Truncate(time.Second)}
 }
 
 // hasAccepted reports whether the node runs a commit, is applying it, or is only waiting to apply it.
@@ -89,19 +85,6 @@ func hasAccepted(node status.Node, commit string) bool {
 	isApplying := node.InProgress != nil && node.InProgress.To.Commit == commit
 	wasApplied := last != nil && last.Commit == commit && last.Outcome == lifecycle.RolledBack && last.Refusal == nil
 	return commitOrEmpty(node.Confirmed) == commit || isWaiting || isApplying || wasApplied
-}
-
-// refusalPrefixPattern matches the start of an error that only names the refused commit.
-var refusalPrefixPattern = regexp.MustCompile(`^(revision \w+ of )?commit \S+( was [a-z ]+)?: `)
-
-// extractCause returns the first cause in the error of a refused sync, without the advice that follows it.
-func extractCause(message string) string {
-	cause, rest, _ := strings.Cut(message, "\n")
-	if objections, isList := strings.CutPrefix(rest, "- "); isList {
-		cause, _, _ = strings.Cut(objections, "\n")
-	}
-	cause, _, _ = strings.Cut(refusalPrefixPattern.ReplaceAllString(cause, ""), "; nothing was changed")
-	return sanitize.Message(cause, maxRefusalReasonBytes)
 }
 
 func parseRefusals(annotation string) []Refusal {

@@ -14,7 +14,7 @@ import (
 )
 
 func newRefusingNode(commit, code, message string) status.Node {
-	last := &state.LastSync{Outcome: lifecycle.Refused, Commit: commit, Error: message, Refusal: &state.Refusal{Commit: commit, Reason: code}}
+	last := &state.LastSync{Outcome: lifecycle.Refused, Commit: commit, RefusalCause: message, Refusal: &state.Refusal{Commit: commit, Reason: code}}
 	return status.Node{Confirmed: &state.Origin{Commit: "good"}, Desired: &state.Origin{Commit: commit}, LastSync: last}
 }
 
@@ -64,17 +64,4 @@ func TestRefusals_Lifetime(t *testing.T) {
 			t.Errorf("refusals = %+v", refusals)
 		}
 	})
-}
-
-func TestRefusals_ReasonIsTheCause(t *testing.T) {
-	for message, want := range map[string]string{
-		"commit main@sha1:0123456789ab: etcd.yaml:3: unknown field\nnothing was changed on this node; push a fix":         "etcd.yaml:3: unknown field",
-		"commit 0123456789ab was rejected: it is not signed; nothing was changed on this node":                            "it is not signed",
-		"revision 0a of commit 0123456789ab was not started: image x is unavailable; nothing was changed on this node; …": "image x is unavailable",
-		"change refused, nothing was changed; 1 objection:\n- it removes etcd\nto force this change, add":                 "it removes etcd",
-	} {
-		if got := extractCause(message); got != want {
-			t.Errorf("extractCause(%q) = %q, want %q", message, got, want)
-		}
-	}
 }

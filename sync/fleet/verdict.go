@@ -59,7 +59,11 @@ func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) V
 		}
 	}
 	slices.SortFunc(v.Remaining, func(a, b Member) int { return rule.CompareNames(a.Name, b.Name) })
-	if failures := listFailures(f, commit); len(failures) > 0 {
+	failures := listFailures(f, commit)
+	if len(failures) == 0 {
+		failures = listStepFailures(f, commit, v.Remaining, isDescendant)
+	}
+	if len(failures) > 0 {
 		first := slices.MinFunc(failures, compareFailures)
 		first.Reason = sanitize.Message(first.Reason, maxMessageBytes)
 		v.Failure = &first
@@ -68,6 +72,27 @@ func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) V
 		v.Outcome = lifecycle.Confirmed
 	}
 	return v
+}
+
+// listStepFailures returns the failures of a barrier's parent that nodes must run before they can reach a commit.
+func listStepFailures(f Fleet, commit string, remaining []Member, isDescendant func(other string) bool) []Failure {
+	isChecked := map[string]bool{}
+	for _, m := range remaining {
+		step := m.DesiredCommit
+		isOnTheWay := m.Newest == commit || (m.Newest != "" && isDescendant(m.Newest))
+		if !isOnTheWay || isChecked[step] || isDescendant(step) {
+			continue
+		}
+		isChecked[step] = true
+		failures := listFailures(f, step)
+		for i := range failures {
+			failures[i].Reason = "commit " + sanitize.ShortHash(step) + " before a barrier: " + failures[i].Reason
+		}
+		if len(failures) > 0 {
+			return failures
+		}
+	}
+	return nil
 }
 
 // compareFailures puts degraded nodes first, and then the earliest failure, so that all readers name the same node.

@@ -34,6 +34,8 @@ func TestJudgeCommit_Outcome(t *testing.T) {
 			m.Message = message
 		}
 	}
+	behindBarrier := func(m *Member) { m.Newest = commit }
+	stepBlocked := func(m *Member) { m.Blocked = &rule.Block{Commit: earlier} }
 	lifted := rule.Control{Retry: &rule.Retry{Commit: commit, OperatorAction: rule.OperatorAction{Time: failedAt.Add(time.Minute)}}}
 	members := func(list ...Member) Fleet { return Fleet{Members: list} }
 
@@ -60,6 +62,9 @@ func TestJudgeCommit_Outcome(t *testing.T) {
 			Fleet{Control: lifted, Members: []Member{member("a", earlier, commit, blocked), member("b", earlier, commit, refusing("commit bbbbbbbbbbbb was rolled back on node a"))}},
 			lifecycle.Held, 0, ""},
 		"a retry that a revert overtook leaves the failure": {Fleet{Control: lifted, Members: []Member{member("a", later, later, rolledBack)}}, lifecycle.RolledBack, 1, "a"},
+		"a barrier keeps the commit waiting":                {members(member("a", "", earlier, behindBarrier)), lifecycle.Held, 0, ""},
+		"a failure before a barrier is a failure of the commit behind it": {
+			members(member("a", "", earlier, behindBarrier, stepBlocked)), lifecycle.RolledBack, 0, "a"},
 		"a deleted node's rollback counts": {
 			Fleet{Members: []Member{member("a", earlier, commit)}, Departed: []rule.Node{{Name: "gone", Blocked: &block}}}, lifecycle.RolledBack, 0, "gone"},
 		"a released agent names the commit that does not render": {

@@ -35,6 +35,8 @@ type LastSync struct {
 	PollResult string `json:"polled,omitempty"`
 	// Refusal explains why the commit was refused.
 	Refusal *Refusal `json:"refused,omitempty"`
+	// RefusalCause is the cause of the refusal in one short line.
+	RefusalCause string `json:"refusalCause,omitempty"`
 
 	// VerifiedAt is when source.url last returned a commit that this node accepts.
 	VerifiedAt time.Time `json:"verified,omitzero"`

@@ -18,6 +18,8 @@ var floor = map[string]int{
 	"cmd/perch/internal/setup":               11,
 	"cmd/perch/internal/checks":              10,
 	"cmd/perch/internal/systemd":             8,
+	"cmd/perch/internal/renewal":             3,
+	"cmd/perch/internal/daemon/commitstatus": 7,
 	"examples":                               12,
 	"cmd/perch/internal/simulator":           11,
 	"cmd/perch/internal/cli/nodecmd":         11,
@@ -154,7 +156,7 @@ func TestNothingNeedsAnAPIClient(t *testing.T) {
 	const client, gates, speaks = "k8s.io/client-go/", "k8s.io/client-go/features", module + "sync/fleet"
 	within := module + "cmd/perch"
 	shows := []string{within, within + "/internal/daemon/assembly", within + "/internal/cli/nodecmd", within + "/internal/cli/fleetcmd", within + "/internal/dashboard/fleetview"}
-	shows = append(shows, within+"/internal/checks", within+"/internal/setup", within+"/internal/cli/setupcmd")
+	shows = append(shows, within+"/internal/checks", within+"/internal/setup", within+"/internal/cli/setupcmd", within+"/internal/daemon/commitstatus")
 	found := false
 	for _, p := range list(t) {
 		for _, imported := range p.Imports {

@@ -20,6 +20,7 @@ func TestSetup_ManagesTheSystemdUnit(t *testing.T) {
 	r.scene("an agent that is started by hand or by a reboot does not bootstrap etcd", refusesBootstrap)
 	r.scene("the explicit flag bootstraps etcd", bootstraps)
 	r.scene("a running node is adopted without a restart", adopts)
+	r.scene("setup enables the renewal where kubeadm and the CA key are present", enablesRenewal)
 }
 
 // perch runs a perch command in the guest, and checks its exit code and its output.

@@ -134,6 +134,17 @@ func serverShards() []Shard {
 			quick: &variant{nodes: 2},
 		},
 		Shard{
+			Name: "commit-status", tag: "e2e", packages: []string{"integration/commitstatus"}, setup: []string{buildComponents + " gitea"},
+			full:  variant{nodes: 1},
+			smoke: variant{nodes: 1, tests: []string{"TestCommitStatus_NodeWithoutCluster"}},
+		},
+		Shard{
+			Name: "node-renewal", tag: "e2e", packages: []string{"integration/renewal"},
+			full:  variant{nodes: 1},
+			smoke: variant{nodes: 1},
+			quick: &variant{nodes: 1},
+		},
+		Shard{
 			Name: "package-install", tag: "package", packages: []string{"framework/node", "e2e/packages"},
 			tests: []string{"TestAGuestLeavesNoTrace", "TestADebianPackage", "TestAnRPM", "TestUnit_FollowsKubeletCertificateRotation"},
 			full:  variant{nodes: 3},
@@ -155,6 +166,7 @@ func fleetShards() []Shard {
 		holder   = "TestAFleet/the_holder_of_the_slot_fails"
 		disaster = "TestDisasterRecoveryAsItIsWritten"
 		identity = "TestKubeletIdentity_WorksWithoutTheLocalAPIServer"
+		statuses = "TestCommitStatus_OnGitea"
 		upgrade  = "TestUpgrade_IsReversibleUntilFinalized"
 	)
 	shard := func(name, smoke string, tests ...string) Shard {
@@ -176,6 +188,11 @@ func fleetShards() []Shard {
 		shard("fleet-clients-manual", "TestClients_DuringManualUpgrade/graceful", "TestClients_DuringManualUpgrade"),
 		shard("fleet-clients-failure", "TestClients_DuringNodeFailure/graceful/a_follower_hangs", "TestClients_DuringNodeFailure"),
 		shard("fleet-restart", "TestRestart_OnThreeNodes/perch_restart", "TestRestart_OnThreeNodes"),
+		Shard{
+			Name: "fleet-commit-status", setup: []string{buildComponents + " gitea"}, tests: []string{statuses},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, tests: subtests(statuses, "an_unknown_flag_fails_with_the_program's_own_error")},
+		},
 		Shard{
 			Name: "fleet-upgrade", setup: []string{buildComponents + " kubernetes-1.36"}, tests: []string{upgrade},
 			full:  variant{nodes: maxNodes},

@@ -15,19 +15,21 @@ import (
 // What every package has, but for the man pages, and what only one kind has.
 var (
 	always = map[string]fs.FileMode{
-		"/usr/bin/perch":                                  0o755,
-		"/usr/lib/systemd/system/perch.service":           0o644,
-		"/etc/perch":                                      0o755 | fs.ModeDir,
-		"/etc/perch/perch.yaml":                           0o644,
+		"/usr/bin/perch":                                           0o755,
+		"/usr/lib/systemd/system/perch.service":                    0o644,
+		"/usr/lib/systemd/system/perch-renew-certificates.service": 0o644,
+		"/usr/lib/systemd/system/perch-renew-certificates.timer":   0o644,
+		"/etc/perch":            0o755 | fs.ModeDir,
+		"/etc/perch/perch.yaml": 0o644,
 		"/usr/share/bash-completion/completions/perch":    0o644,
 		"/usr/share/fish/vendor_completions.d/perch.fish": 0o644,
-		"/usr/share/perch":                                0o755 | fs.ModeDir,
-		"/usr/share/perch/schemas":                        0o755 | fs.ModeDir,
-		"/usr/share/perch/schemas/agent.json":             0o644,
-		"/usr/share/perch/schemas/fleet.json":             0o644,
-		"/usr/share/doc/perch/README.md":                  0o644,
-		"/usr/share/doc/perch/SECURITY.md":                0o644,
-		"/usr/share/doc/perch/sbom.cdx.json":              0o644,
+		"/usr/share/perch":                    0o755 | fs.ModeDir,
+		"/usr/share/perch/schemas":            0o755 | fs.ModeDir,
+		"/usr/share/perch/schemas/agent.json": 0o644,
+		"/usr/share/perch/schemas/fleet.json": 0o644,
+		"/usr/share/doc/perch/README.md":      0o644,
+		"/usr/share/doc/perch/SECURITY.md":    0o644,
+		"/usr/share/doc/perch/sbom.cdx.json":  0o644,
 	}
 	kinds = map[string]map[string]fs.FileMode{
 		"deb": {

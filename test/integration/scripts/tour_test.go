@@ -32,11 +32,12 @@ var toured = map[string]map[string]string{
 		"Roll back":                        "TestOperationsAsTheyAreWritten",
 		"Hold a node":                      "TestOperationsAsTheyAreWritten",
 		"Retry a revision":                 "TestOperationsAsTheyAreWritten",
+		"Restart a Pod":                    "TestOperationsAsTheyAreWritten",
 		"Change the agent's configuration": "TestOperationsAsTheyAreWritten",
 
 		"Join a control-plane node": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
 	},
-	"docs/upgrade.md": {"Upgrade a kubeadm cluster": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
+	"docs/upgrade.md":  {"Upgrade a kubeadm cluster": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
 	"docs/rollouts.md": {"Set up": "TestEnroll_RunsAsDocumented", "Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
 	"docs/disaster.md": { // which needs three nodes, and so is in test/e2e/multinode
 		"Quorum is lost":     "TestDisasterRecoveryAsItIsWritten",
@@ -214,6 +215,7 @@ func TestOperationsAsTheyAreWritten(t *testing.T) {
 	says(t, s.tour(block("Roll back")), "and be held there until", "released: the node will follow Git again", "Confirmed: this node runs")
 	says(t, s.tour(block("Hold a node")), "held: no new changes will start", "released: ", "held: changes that affect Pod kube-system/etcd", "released Pod kube-system/etcd")
 	says(t, s.tour(block("Retry a revision")), "nothing was rolled back on this node", "Unchanged: this node runs")
+	says(t, s.tour(block("Restart a Pod")), "kube-system/kube-apiserver", "Confirmed")
 	says(t, s.tour(block("Change the agent's configuration")), "perch.yaml: valid: node cp-1 follows")
 	agent.says("reloaded the agent configuration", 1)
 	agent.says("agent started", 2)

@@ -48,7 +48,7 @@ func (r *runner) buildConfig() (*document, error) {
 	}
 	// The configuration may be invalid until the detected settings are added, so it is validated afterward.
 	c, _ := config.Parse(r.ConfigPath, d.bytes())
-	return d, r.applySettings(d, r.detectSettings(c)...)
+	return d, r.applySettings(d, append(r.detectSettings(c), r.detectRenewal(d)...)...)
 }
 
 func (r *runner) applySettings(d *document, settings ...setting) error {

@@ -69,7 +69,10 @@ func (r *runner) run(ctx context.Context) error {
 		if err := r.writeConfig(r.desired); err != nil {
 			return err
 		}
-		return r.startAgent(ctx)
+		if err := r.startAgent(ctx); err != nil {
+			return err
+		}
+		return r.enableRenewal(ctx)
 	case r.isAgentRunning:
 		r.report.Outcome = obstacle
 		r.report.Summary = "The agent keeps running with its previous settings. " + advice

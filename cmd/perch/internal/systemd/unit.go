@@ -1,4 +1,4 @@
-// Package systemd inspects and controls perch's systemd unit.
+// Package systemd inspects and controls perch's systemd units.
 package systemd
 
 import (
@@ -36,12 +36,8 @@ var configFlagPattern = regexp.MustCompile(` --config[= ](\S+)`)
 // Find returns the unit that runs the agent with the configuration at configPath. It returns ErrOtherConfig for a
 // custom path that the unit does not use, so that an experiment cannot start or stop the node's real agent.
 func Find(ctx context.Context, configPath string) (*Unit, error) {
-	output, err := runSystemctl(ctx, "show", "--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectHome")
-	properties := map[string]string{}
-	for line := range strings.Lines(output) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		properties[name] = value
-	}
+	output, err := runSystemctl(ctx, "show", unitName, "--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectHome")
+	properties := parseProperties(output)
 	unitConfig := config.DefaultPath
 	if match := configFlagPattern.FindStringSubmatch(properties["ExecStart"]); match != nil {
 		unitConfig = match[1]
@@ -83,37 +79,46 @@ func (u *Unit) CanRead(path string) bool {
 
 // Enable starts the unit, now and at boot. It returns once the agent is ready.
 func (u *Unit) Enable(ctx context.Context) error {
-	_, err := runSystemctl(ctx, "enable", "--now")
+	_, err := runSystemctl(ctx, "enable", unitName, "--now")
 	return err
 }
 
 // Disable keeps the unit from starting at boot. It does not stop it.
 func (u *Unit) Disable(ctx context.Context) error {
-	_, err := runSystemctl(ctx, "disable")
+	_, err := runSystemctl(ctx, "disable", unitName)
 	return err
 }
 
 // Restart restarts the agent, which restarts no Pod. Unlike a reload, it returns only once the agent uses the current
 // configuration.
 func (u *Unit) Restart(ctx context.Context) error {
-	_, err := runSystemctl(ctx, "restart")
+	_, err := runSystemctl(ctx, "restart", unitName)
 	return err
 }
 
 // Reload signals the agent to reread its configuration.
 func (u *Unit) Reload(ctx context.Context) error {
-	_, err := runSystemctl(ctx, "reload")
+	_, err := runSystemctl(ctx, "reload", unitName)
 	return err
 }
 
-func runSystemctl(ctx context.Context, verb string, flags ...string) (string, error) {
-	args := append([]string{verb, unitName}, flags...)
+func parseProperties(output string) map[string]string {
+	properties := map[string]string{}
+	for line := range strings.Lines(output) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		properties[name] = value
+	}
+	return properties
+}
+
+func runSystemctl(ctx context.Context, verb, unit string, flags ...string) (string, error) {
+	args := append([]string{verb, unit}, flags...)
 	output, err := exec.CommandContext(ctx, "systemctl", args...).Output() //nolint:gosec // The arguments are constants.
 	if exitErr, ok := errors.AsType[*exec.ExitError](err); ok && len(exitErr.Stderr) > 0 {
 		err = errors.New(sanitize.OneLine(string(exitErr.Stderr)))
 	}
 	if err != nil {
-		return "", fmt.Errorf("systemctl %s %s: %w", verb, unitName, err)
+		return "", fmt.Errorf("systemctl %s %s: %w", verb, unit, err)
 	}
 	return string(output), nil
 }

@@ -16,11 +16,18 @@ const maxDifferences = 6
 // findChangedFields returns the paths of the fields that differ between two YAML documents, such as
 // spec.containers[etcd].image. List items that have a name are matched by name.
 func findChangedFields(a, b []byte) []string {
+	return abbreviateFields(compareDocuments(a, b))
+}
+
+func compareDocuments(a, b []byte) []string {
 	var before, after any
 	if yaml.Unmarshal(a, &before) != nil || yaml.Unmarshal(b, &after) != nil {
 		return []string{"file content"}
 	}
-	fields := compareValues("", before, after)
+	return compareValues("", before, after)
+}
+
+func abbreviateFields(fields []string) []string {
 	if len(fields) > maxDifferences {
 		fields = append(fields[:maxDifferences], fmt.Sprintf("and %d more", len(fields)-maxDifferences))
 	}

@@ -48,6 +48,9 @@ type comparedRevision struct {
 type comparedChange struct {
 	explain.Change
 	Nodes []string `json:"nodes"`
+
+	details   []explain.Detail
+	downtimes []explain.Downtime
 }
 
 // diffManifests returns the changes that turn before into after. They are not in the order in which a node applies them.
@@ -90,7 +93,11 @@ func (c *Comparison) addChange(node string, change manifestdir.Change, indexByKe
 	if !ok {
 		i = len(c.Changes)
 		indexByKey[key] = i
-		c.Changes = append(c.Changes, comparedChange{Change: explain.DescribeChange(change)})
+		c.Changes = append(c.Changes, comparedChange{
+			Change:    explain.DescribeChange(change),
+			details:   explain.ListDetails(change),
+			downtimes: explain.EstimateDowntimes([]manifestdir.Change{change}),
+		})
 	}
 	c.Changes[i].Nodes = append(c.Changes[i].Nodes, node)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -40,7 +41,7 @@ func TestTheSameFindingOfManyNodesIsOne(t *testing.T) {
 
 func TestMarkupOfTheRepositoryIsEscaped(t *testing.T) {
 	c := Comparison{Nodes: 2, ChangedNodes: 1, Restarts: 1, From: comparedRevision{"main", strings.Repeat("0", 40), "<img src=x> @team [a](b) `c` *d* | e"},
-		Changes: []comparedChange{{explain.Change{Pod: "n/p", File: "n_p.yaml", Reason: "changed: a|b`c`\n| x", Diff: "+ ```\n+ </details>\n"}, []string{"cp-1"}}},
+		Changes: []comparedChange{{Change: explain.Change{Pod: "n/p", File: "n_p.yaml", Reason: "changed: a|b`c`\n| x", Diff: "+ ```\n+ </details>\n"}, Nodes: []string{"cp-1"}}},
 		Errors:  []finding{{Message: "`\n\n# heading", Nodes: []string{"cp-1"}}}}
 	var out bytes.Buffer
 	if err := c.printMarkdown(&out); err != nil {
@@ -59,7 +60,10 @@ func TestMarkupOfTheRepositoryIsEscaped(t *testing.T) {
 	if err := c.printMarkdown(&out); err != nil || out.Len() > 2000 || !strings.Contains(out.String(), "omitted") {
 		t.Errorf("%d bytes, %v", out.Len(), err)
 	}
-	c.Changes = slices.Repeat([]comparedChange{{explain.Change{Pod: "kube-system/etcd", File: "kube-system_etcd.yaml", Reason: "changed: spec.containers[etcd].image", Diff: strings.Repeat("x", 500)}, []string{"cp-1"}}}, 1000)
+	c.Changes = slices.Repeat([]comparedChange{{Change: explain.Change{Pod: "kube-system/etcd", File: "kube-system_etcd.yaml", Reason: "changed: spec.containers[etcd].image", Diff: strings.Repeat("x", 500)}, Nodes: []string{"cp-1"}}}, 1000)
+	for i := range c.Changes {
+		c.Changes[i].Pod += strconv.Itoa(i) // Changes to the same Pod would share a row.
+	}
 	c.Errors, c.Warnings = slices.Repeat(c.Errors, 2000), slices.Repeat(c.Errors, 2000)
 	out.Reset()
 	if err := c.printMarkdown(&out); err != nil || out.Len() > 65_536 {

@@ -13,6 +13,7 @@ import (
 const (
 	maxFindingsBytes = 20_000
 	maxTableBytes    = 30_000
+	maxWarningsBytes = 40_000
 	maxCommentBytes  = 60_000
 )
 
@@ -20,25 +21,25 @@ const (
 func (c Comparison) printMarkdown(out io.Writer) error {
 	var text strings.Builder
 	w := &terminal.Writer{Out: &text}
-	w.Printf("### perch: %s\n\n%s → %s\n", escapeMarkdown(c.summary()), escapeMarkdown(c.From.String()), escapeMarkdown(c.To.String()))
+	headline := c.summary()
+	if len(c.Refusals) > 0 {
+		headline = "the nodes would refuse this change"
+	}
+	w.Printf("### perch: %s\n\n%s → %s\n", escapeMarkdown(headline), escapeMarkdown(c.From.String()), escapeMarkdown(c.To.String()))
+	c.printMarkdownFindings(&text, "Refused by the nodes", c.Refusals, maxFindingsBytes)
+	c.printMarkdownFindings(&text, "Errors", c.Errors, maxFindingsBytes)
+	if len(c.Refusals) > 0 {
+		w.Printf("\n%s\n", escapeMarkdown(c.summary()))
+	}
+	rows := groupIntoRows(c.Changes)
+	c.printMarkdownTable(&text, rows)
+	c.printMarkdownFindings(&text, "Warnings", c.Warnings, maxWarningsBytes)
+	c.printMarkdownFindings(&text, "Downtime", downtimeFindings(c.Downtimes), maxWarningsBytes)
 	if len(c.Skipped) > 0 {
 		w.Printf("\n%s\n", escapeMarkdown(strings.TrimSpace(describeSkippedNodes(c.Skipped))))
 	}
-	c.printMarkdownFindings(&text, "Refused by the nodes", c.Refusals)
-	c.printMarkdownFindings(&text, "Errors", c.Errors)
-	c.printMarkdownFindings(&text, "Warnings", c.Warnings)
-	c.printMarkdownFindings(&text, "Downtime", downtimeFindings(c.Downtimes))
-	if len(c.Changes) > 0 {
-		w.Printf("\n| Pod | Change | Nodes | Reason |\n|---|---|---|---|\n")
-	}
-	for i, change := range c.Changes {
-		if text.Len() > maxTableBytes {
-			w.Printf("\n%d more omitted.\n", len(c.Changes)-i)
-			break
-		}
-		w.Printf("| %s | %s | %s | %s |\n", formatCodeSpan(change.Pod), change.Effect(), escapeMarkdown(describeNodes(change.Nodes, c.Nodes)), formatCodeSpan(change.Reason))
-	}
-	for _, change := range c.Changes {
+	for _, row := range rows {
+		change := row[0] // The diffs of the other nodes change the same fields.
 		if text.Len()+len(change.Diff) > maxCommentBytes {
 			w.Printf("\nThe remaining diffs are omitted to fit the comment size limit.\n")
 			break
@@ -54,14 +55,30 @@ func (c Comparison) printMarkdown(out io.Writer) error {
 	return err
 }
 
-func (c Comparison) printMarkdownFindings(text *strings.Builder, title string, list []finding) {
+func (c Comparison) printMarkdownTable(text *strings.Builder, rows []summaryRow) {
+	if len(rows) == 0 {
+		return
+	}
+	w := &terminal.Writer{Out: text}
+	w.Printf("\n| Pod | Effect | Change | Downtime per node |\n|---|---|---|---|\n")
+	for i, row := range rows {
+		if text.Len() > maxTableBytes {
+			w.Printf("\n%d more omitted.\n", len(rows)-i)
+			break
+		}
+		effect := row[0].Effect() + " " + escapeMarkdown(describeNodes(row.listNodes(), c.Nodes))
+		w.Printf("| %s | %s | %s | %s |\n", formatCodeSpan(row[0].Pod), effect, row.formatDetails(), row.formatDowntime())
+	}
+}
+
+func (c Comparison) printMarkdownFindings(text *strings.Builder, title string, list []finding, maxBytes int) {
 	if len(list) == 0 {
 		return
 	}
 	w := &terminal.Writer{Out: text}
 	w.Printf("\n**%s**\n\n", title)
 	for i, f := range list {
-		if text.Len() > maxFindingsBytes {
+		if text.Len() > maxBytes {
 			w.Printf("- %d more omitted\n", len(list)-i)
 			break
 		}

@@ -1,0 +1,2 @@
+// Package renewal tests perch renew-certificates with the real kubeadm.
+package renewal

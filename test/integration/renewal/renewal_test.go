@@ -1,0 +1,167 @@
+//go:build e2e
+
+package renewal
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/test/framework/built"
+)
+
+// machine is a directory with its own /etc and /var/lib. Its commands run in new mount and network namespaces.
+type machine struct {
+	*testing.T
+	dir, components string
+}
+
+// isolate has no route beyond the machine. kubeadm needs a default route to choose an address.
+const isolate = `mount --bind etc /etc; mount --bind lib /var/lib
+ip link set lo up; ip link add a type veth peer name b; ip address add 192.0.2.11/24 dev a
+ip link set a up; ip link set b up; ip route add default dev a
+`
+
+// The API server is a refused port, so kubeadm falls back to its default configuration.
+const kubeadmConfig = `apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: v1.37.2
+encryptionAlgorithm: ECDSA-P256
+apiServer: {certSANs: [api.example.com]}
+`
+
+func (m machine) run(script string) (string, error) {
+	perch, err := filepath.Abs(cmp.Or(os.Getenv("PERCH"), "../../../bin/perch"))
+	if err != nil {
+		return "", err
+	}
+	kubeadmDir := filepath.Join(m.components, "kubernetes")
+	path := strings.Join([]string{filepath.Join(m.dir, "bin"), kubeadmDir, filepath.Dir(perch), os.Getenv("PATH")}, ":")
+	command := exec.CommandContext(m.Context(), "unshare", "--mount", "--net", "sh", "-ec", isolate+script)
+	command.Dir = m.dir
+	command.Env = []string{"PATH=" + path, "KUBEADM=" + filepath.Join(kubeadmDir, "kubeadm")}
+	output, err := command.CombinedOutput()
+	return string(output), err
+}
+
+// want runs a script, and checks whether it fails and a part of its output.
+func (m machine) want(script string, shouldFail bool, text string) {
+	m.Helper()
+	if output, err := m.run(script); (err != nil) != shouldFail || !strings.Contains(output, text) {
+		m.Fatalf("%s: got the error %v, want %q in\n%s", script, err, text, output)
+	}
+}
+
+// wrapKubeadm makes a script run after the real kubeadm.
+func (m machine) wrapKubeadm(script string) {
+	m.Helper()
+	if err := os.WriteFile(filepath.Join(m.dir, "bin", "kubeadm"), []byte("#!/bin/sh\n\"$KUBEADM\" \"$@\" || exit\n"+script+"\n"), 0o755); err != nil {
+		m.Fatal(err)
+	}
+}
+
+func (m machine) readFiles() map[string]string {
+	m.Helper()
+	files := map[string]string{}
+	tree := os.DirFS(filepath.Join(m.dir, "etc", "kubernetes"))
+	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		data, err := fs.ReadFile(tree, name)
+		files[name] = string(data)
+		return err
+	})
+	if err != nil {
+		m.Fatal(err)
+	}
+	return files
+}
+
+func (m machine) wantFiles(want map[string]string) {
+	m.Helper()
+	if !maps.Equal(m.readFiles(), want) {
+		m.Error("the files in /etc/kubernetes have changed")
+	}
+}
+
+// newMachine returns a machine with new certificates. If isDue is true, they expire within seconds.
+func newMachine(t *testing.T, isDue bool) machine {
+	components, err := built.Components()
+	m := machine{T: t, dir: t.TempDir(), components: components}
+	for _, name := range []string{"etc", "lib", "bin"} {
+		err = errors.Join(err, os.Mkdir(filepath.Join(m.dir, name), 0o755))
+	}
+	config := kubeadmConfig
+	if isDue {
+		config += "certificateValidityPeriod: 20s\n" // kubeadm backdates by five minutes, so less than an eighth remains.
+	}
+	if err := errors.Join(err, os.WriteFile(filepath.Join(m.dir, "kubeadm.yaml"), []byte(config), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	m.want("kubeadm init phase certs all --config kubeadm.yaml; kubeadm init phase kubeconfig all --config kubeadm.yaml", false, "")
+	return m
+}
+
+func TestRenewCertificates(t *testing.T) {
+	const renew = "perch renew-certificates"
+	for name, test := range map[string]func(*testing.T){
+		"certificates that are not due are left alone": func(t *testing.T) {
+			m := newMachine(t, false)
+			before := m.readFiles()
+			m.want(renew, false, "The next renewal is due on")
+			m.wantFiles(before)
+		},
+		"due certificates are renewed once, with a backup": func(t *testing.T) {
+			m := newMachine(t, true)
+			before := m.readFiles()
+			m.want(renew, false, "Renewed 11 certificates")
+			after := m.readFiles()
+			if after["pki/apiserver.crt"] == before["pki/apiserver.crt"] || after["scheduler.conf"] == before["scheduler.conf"] {
+				t.Error("the files have not changed")
+			}
+			m.want("cat /var/lib/perch/certificate-backup/previous/etc_kubernetes_pki_apiserver.key", false, before["pki/apiserver.key"])
+			m.want(renew, false, "The next renewal is due on")
+			m.wantFiles(after)
+		},
+		"a failure of kubeadm restores all files": func(t *testing.T) {
+			m := newMachine(t, false)
+			m.want("echo damaged > /etc/kubernetes/pki/front-proxy-ca.key", false, "") // kubeadm gets there late.
+			before := m.readFiles()
+			m.want(renew+" --force", true, "the previous files were restored")
+			m.wantFiles(before)
+		},
+		"an unusable result restores all files": func(t *testing.T) {
+			m := newMachine(t, false)
+			before := m.readFiles()
+			m.wrapKubeadm("cd /etc/kubernetes/pki; cp apiserver.crt etcd/peer.crt; cp apiserver.key etcd/peer.key")
+			m.want(renew+" --force", true, "verify /etc/kubernetes/pki/etcd/peer.crt: it is not valid for the CA")
+			m.wantFiles(before)
+		},
+		"the next run repairs an interrupted renewal": func(t *testing.T) {
+			m := newMachine(t, false)
+			before := m.readFiles()
+			m.wrapKubeadm(": > /etc/kubernetes/pki/apiserver.key; kill -KILL $PPID")
+			m.want(renew+" --force", true, "")
+			m.want(renew, false, "Restored /etc/kubernetes/pki/apiserver.key")
+			if after := m.readFiles(); after["pki/apiserver.key"] != before["pki/apiserver.key"] || after["pki/apiserver.crt"] != before["pki/apiserver.crt"] {
+				t.Error("the API server's certificate and key were not restored")
+			}
+		},
+		"the certificates of an external CA are left alone": func(t *testing.T) {
+			m := newMachine(t, true)
+			m.want("rm /etc/kubernetes/pki/etcd/ca.key; "+renew, false, "Renewed 7 certificates")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
+}
