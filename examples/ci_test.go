@@ -130,6 +130,7 @@ func clone(t *testing.T) *gittest.Repo {
 	work := &gittest.Repo{T: t, Dir: filepath.Join(t.TempDir(), "work")}
 	origin.Git("clone", "-q", ".", work.Dir)
 	work.Git("checkout", "-q", "-b", "topic")
+	work.Write(".git/info/exclude", "summary.md\nperch.md\n") // The pipelines write these files.
 	return work
 }
 

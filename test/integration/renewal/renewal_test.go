@@ -24,8 +24,8 @@ type machine struct {
 
 // isolate has no route beyond the machine. kubeadm needs a default route to choose an address.
 const isolate = `mount --bind etc /etc; mount --bind lib /var/lib
-ip link set lo up; ip link add a type veth peer name b; ip address add 192.0.2.11/24 dev a
-ip link set a up; ip link set b up; ip route add default dev a
+ip link set lo up; ip link add name eth0 type veth peer name eth1; ip address add 192.0.2.11/24 dev eth0
+ip link set eth0 up; ip link set eth1 up; ip route add default via 192.0.2.1 dev eth0
 `
 
 // The API server is a refused port, so kubeadm falls back to its default configuration.

@@ -215,7 +215,7 @@ func TestOperationsAsTheyAreWritten(t *testing.T) {
 	says(t, s.tour(block("Roll back")), "and be held there until", "released: the node will follow Git again", "Confirmed: this node runs")
 	says(t, s.tour(block("Hold a node")), "held: no new changes will start", "released: ", "held: changes that affect Pod kube-system/etcd", "released Pod kube-system/etcd")
 	says(t, s.tour(block("Retry a revision")), "nothing was rolled back on this node", "Unchanged: this node runs")
-	says(t, s.tour(block("Restart a Pod")), "kube-system/kube-apiserver", "Confirmed")
+	says(t, s.tour(block("Restart a Pod")), "restarted: the node is healthy")
 	says(t, s.tour(block("Change the agent's configuration")), "perch.yaml: valid: node cp-1 follows")
 	agent.says("reloaded the agent configuration", 1)
 	agent.says("agent started", 2)

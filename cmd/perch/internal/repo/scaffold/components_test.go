@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -157,10 +158,13 @@ func TestGracefulComponent_Into(t *testing.T) {
 		if problems := f.settingProblems(threeNodes...); len(problems) != 1 || !strings.Contains(problems[0].Fix, allMembers) {
 			t.Errorf("problems on cp-1: %v", problems)
 		}
-		// Following that advice must not break the new node's patches.
+		// The new node's patch replaces the old list, so an edit of that list is an error instead of being ignored.
 		f.replace(gracefulFile, "https://192.0.2.12:2379", "https://192.0.2.12:2379,https://192.0.2.13:2379")
 		f.wantValues("cp-1", controlplane.APIServer, "etcd-servers", allMembers)
-		f.render("cp-3")
+		repository := newRepository(os.DirFS(f.directory), Node{}.Node)
+		if rendered, err := repository.renderFleet(t.Context()); err != nil || rendered["cp-1"] == nil || rendered["cp-3"] != nil {
+			t.Errorf("got %d rendered nodes and the error %v, want all except cp-3", len(rendered), err)
+		}
 	})
 	t.Run("importing a node that runs the component changes nothing", func(t *testing.T) {
 		f := newTestFleet(t, "1.37", threeNodes...)

@@ -172,6 +172,7 @@ func TestImport_UpdatesAddress(t *testing.T) {
 	f.replace("perch.yaml", "ip: 192.0.2.12\n", "ip: 192.0.2.12 # static\n")
 	want := f.files()
 	want["perch.yaml"] = strings.ReplaceAll(want["perch.yaml"], "192.0.2.12", "192.0.2.22")
+	want[gracefulFile] = strings.ReplaceAll(want[gracefulFile], "192.0.2.12", "192.0.2.22")
 	files := kubeadmFiles(t, "1.37", "cp-2")
 	for name, text := range files {
 		files[name] = strings.ReplaceAll(text, "192.0.2.12", "192.0.2.22")
