@@ -65,7 +65,7 @@ func (r PollResult) isOutdated(at position) bool {
 
 // cancelHint returns the advice for a step whose commit cannot be applied.
 func (s step) cancelHint() string {
-	return fmt.Sprintf("newer commits wait behind the barrier %.12s; to skip ahead to a fix, give the fix the trailer \"Cancel-Barrier: %[1].12s\"", s.next)
+	return fmt.Sprintf("newer commits wait behind the barrier %.12s; to skip ahead to a fix, give the fix the trailer \"Cancel-Barrier: %.12[1]s\"", s.next)
 }
 
 // unreachableError reports that a decision needs the cluster, which did not respond.
