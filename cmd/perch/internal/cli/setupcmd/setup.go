@@ -37,6 +37,8 @@ cluster. It prompts for nothing, and is safe to repeat. It does the following:
   4. Adds the settings to the agent configuration, and keeps its existing content.
   5. Starts the service, if no check failed and the first sync would start, stop and
      restart no Pod. Otherwise, it disables the service, unless you pass --start.
+  6. Enables the renewal of certificates and the restarts that follow it, if the node
+     has kubeadm and the CA's key. Set certificates.restart to false to prevent this.
 
 Unless you pass --bootstrap-etcd, the agent never starts an etcd member that could
 create a new cluster, however and whenever the agent is started.
