@@ -32,6 +32,8 @@ type Facts struct {
 	LastReached string `json:"lastReached,omitempty"`
 	// LastConfirmed is the last change with the outcome Confirmed.
 	LastConfirmed Change `json:"lastConfirmed,omitzero"`
+	// LastRestart is the last restart, whatever its outcome.
+	LastRestart Change `json:"lastRestart,omitzero"`
 	// Found holds, by file name, when perch last found a manifest in place that it did not own.
 	Found map[string]Tick `json:"found,omitempty"`
 	// FoundUnknown is the tick up to which Found is incomplete. Any file may have been found then.
@@ -142,6 +144,9 @@ func (f *Facts) applyChange(record Record) {
 	}
 	if record.Outcome == lifecycle.Confirmed {
 		f.LastConfirmed = to.LastChange
+	}
+	if record.Kind == KindRestart {
+		f.LastRestart = to.LastChange
 	}
 	f.putRevision(to)
 }

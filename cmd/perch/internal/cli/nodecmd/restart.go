@@ -92,7 +92,7 @@ func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldW
 	var waitErr error
 	switch {
 	case shouldWait && result.Agent:
-		if waitErr = waitForRestart(cmd.Context(), c, before.Attempt, cmd.ErrOrStderr()); waitErr != nil {
+		if waitErr = waitForRestart(cmd.Context(), c, before, cmd.ErrOrStderr()); waitErr != nil {
 			return waitErr
 		}
 		result.Message = "restarted: the node is healthy"
@@ -106,8 +106,8 @@ func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldW
 }
 
 // waitForRestart returns once the pending request has been carried out, and prints each new step or wait reason.
-// lastAttempt is the highest attempt number from before the request.
-func waitForRestart(ctx context.Context, c config.AgentConfiguration, lastAttempt int, progress io.Writer) error {
+// The before argument is the state from before the request.
+func waitForRestart(ctx context.Context, c config.AgentConfiguration, before state.State, progress io.Writer) error {
 	printed := ""
 	for wait.Sleep(ctx, restartPollInterval) {
 		// The agent removes the request after it has recorded the restart, so the request must be read first.
@@ -119,7 +119,7 @@ func waitForRestart(ctx context.Context, c config.AgentConfiguration, lastAttemp
 		if !isPending && !node.IsChanging() {
 			// A restart that etcd has stopped halfway renews its request before it ends.
 			if state.ReadRestartRequest(c.State.Dir) == nil {
-				return judgeRestart(c, node, lastAttempt)
+				return checkRestartResult(c, node, before)
 			}
 		}
 		if step := describeRestartStep(node); step != "" && step != printed {
@@ -130,7 +130,8 @@ func waitForRestart(ctx context.Context, c config.AgentConfiguration, lastAttemp
 	return cli.WrapFailure(errors.New("stopped waiting; the restart continues, and `perch status` shows its progress"))
 }
 
-func judgeRestart(c config.AgentConfiguration, node status.Node, lastAttempt int) error {
+// checkRestartResult returns an error unless a restart has begun and succeeded since the given state.
+func checkRestartResult(c config.AgentConfiguration, node status.Node, before state.State) error {
 	if node.InProgress != nil {
 		return cli.WithExitCode(cli.ExitDegraded, errors.New("the node is degraded: "+node.InProgress.Problem()))
 	}
@@ -138,13 +139,10 @@ func judgeRestart(c config.AgentConfiguration, node status.Node, lastAttempt int
 	if err != nil {
 		return cli.WrapFailure(err)
 	}
-	for i := len(stored.Records) - 1; i >= 0 && stored.Attempt > lastAttempt; i-- {
-		if record := stored.Records[i]; record.Kind == state.KindRestart {
-			if record.Outcome == lifecycle.Restarted {
-				return nil
-			}
-			break
-		}
+	restart := stored.Facts.LastRestart
+	isNew := stored.Attempt > before.Attempt && restart.Tick > before.Facts.Clock
+	if isNew && restart.Outcome == lifecycle.Restarted {
+		return nil
 	}
 	return cli.WithExitCode(cli.ExitRefused, errors.New("the restart was canceled or replaced by another change, or perch manages none of these Pods; see `perch history`"))
 }
