@@ -97,6 +97,8 @@ type Member struct {
 	// Versions is nil if the agent has published none.
 	Versions       *guard.NodeVersions
 	KubeletVersion string
+	// AgentVersion is the version of perch. It is empty for the first two releases, which do not publish it.
+	AgentVersion string
 	// Newest is the newest commit in Git if a barrier separates it from DesiredCommit, and otherwise empty.
 	Newest string
 }
@@ -171,6 +173,9 @@ func parseMember(n *corev1.Node) Member {
 	m.KnowsBarriers = m.DesiredCommit != "" && n.Labels[LabelStep] == m.DesiredCommit
 	if m.KnowsBarriers {
 		m.Newest = annotations[AnnotationNewest]
+	}
+	if !m.runsOlderAgent() {
+		m.AgentVersion = annotations[AnnotationAgentVersion]
 	}
 	m.RolledBack = parseRollbacks(n.ObjectMeta)
 	m.EtcdRank = parseEtcdRank(annotations)

@@ -32,6 +32,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 		AnnotationAPIServer: c.apiServerAddress(), AnnotationHistory: toJSON(recentChanges(node.Records))})
 	annotations[AnnotationKubernetes] = encodeOptional(node.Kubernetes)
 	annotations[AnnotationVersions] = encodeOptional(node.Versions)
+	annotations[AnnotationAgentVersion] = c.config.Version
 	addStep(node, labels, annotations)
 	if desired := commitOrEmpty(node.Desired); desired != "" {
 		annotations[AnnotationDesired] = desired

@@ -18,6 +18,8 @@ const (
 	AnnotationKubernetes = "perch/kubernetes"
 	// AnnotationVersions holds the guard.NodeVersions that other nodes check their changes against.
 	AnnotationVersions = "perch/versions"
+	// AnnotationAgentVersion holds the version of perch.
+	AnnotationAgentVersion = "perch/agent-version"
 )
 
 // versionsCache holds the result of the last ReadVersions.
@@ -62,12 +64,18 @@ func (c *Cluster) ReadVersions(ctx context.Context, maxAge time.Duration) (nodes
 	return nodes, err
 }
 
-// currentVersions returns the published versions, unless a released agent has since taken over and left them outdated.
+// currentVersions returns the published versions, unless they are outdated.
 func (m Member) currentVersions() *guard.NodeVersions {
-	if m.DesiredCommit != "" && !m.KnowsBarriers {
+	if m.runsOlderAgent() {
 		return nil
 	}
 	return m.Versions
+}
+
+// runsOlderAgent reports whether the node runs one of the first two releases. After a downgrade, such an agent neither
+// updates nor removes the versions on its Node. The downgrade becomes visible once the agent has seen a new commit.
+func (m Member) runsOlderAgent() bool {
+	return m.DesiredCommit != "" && !m.KnowsBarriers
 }
 
 // parseVersions parses AnnotationVersions. It returns nil if the annotation is missing or malformed.

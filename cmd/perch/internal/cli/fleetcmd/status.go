@@ -180,8 +180,9 @@ func (s Status) printNodeTable(w *terminal.FieldWriter, colors terminal.Colorize
 		runningColumn = 4
 		outcomeColumn = 5
 		sinceColumn   = 6
+		agentColumn   = 9
 	)
-	rows := [][]string{{"GROUP", "NODE", "READY", "TARGET", "RUNNING", "OUTCOME", "SINCE", "SLOT", "WAITING"}}
+	rows := [][]string{{"GROUP", "NODE", "READY", "TARGET", "RUNNING", "OUTCOME", "SINCE", "SLOT", "WAITING", "AGENT"}}
 	for _, g := range s.Groups {
 		for _, n := range g.Nodes {
 			slot := "-"
@@ -198,11 +199,12 @@ func (s Status) printNodeTable(w *terminal.FieldWriter, colors terminal.Colorize
 				s.formatAge(n.Since),
 				slot,
 				formatCell(cli.DisplayName(n.WaitingFor)),
+				formatCell(n.AgentVersion),
 			})
 		}
 	}
 	w.Printf("\n")
-	w.PrintTable(rows, w.Width, []int{targetColumn, sinceColumn, runningColumn}, func(row []string) {
+	w.PrintTable(rows, w.Width, []int{targetColumn, sinceColumn, agentColumn, runningColumn}, func(row []string) {
 		row[readyColumn] = colors.ColorizeReadiness(row[readyColumn])
 		row[outcomeColumn] = colorizeOutcome(colors, row[outcomeColumn])
 	})

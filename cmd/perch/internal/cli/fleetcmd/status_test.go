@@ -19,7 +19,7 @@ import (
 func aFleet(change func(*fleet.Fleet)) fleet.Fleet {
 	node := func(name, group string, index int) fleet.Member {
 		return fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: golden.OldRevision.Commit, RunningSince: golden.TimeAgo(30 * time.Hour), DesiredCommit: golden.NewRevision.Commit,
-			WaitingFor: rule.WaitingForSlot, Outcome: "Confirmed"}, Place: fleet.Place{Index: index, MaxUnavailable: "1"}, Since: golden.TimeAgo(30 * time.Hour)}
+			WaitingFor: rule.WaitingForSlot, Outcome: "Confirmed"}, Place: fleet.Place{Index: index, MaxUnavailable: "1"}, Since: golden.TimeAgo(30 * time.Hour), AgentVersion: "v0.1.0"}
 	}
 	f := fleet.Fleet{Time: golden.Now, Members: []fleet.Member{node("w-1", "workers", 1), node("w-2", "workers", 1), node("cp-1", "control-plane", 0), node("cp-2", "control-plane", 0), node("cp-3", "control-plane", 0)},
 		Slots: []rule.Slot{{Name: "control-plane-0", Group: "control-plane", Holder: "cp-2", Commit: golden.NewRevision.Commit, Since: golden.TimeAgo(3 * time.Minute), ResourceVersion: "7"}}}
@@ -60,6 +60,8 @@ var fleets = map[string]fleet.Fleet{
 		degradedNode := &f.Members[3]
 		degradedNode.Outcome, degradedNode.Message, degradedNode.Ready = lifecycle.Degraded, "kube-system/etcd does not get healthy: \x1b[2Jcontainer etcd waits: CrashLoopBackOff", false
 		f.Members[4].DesiredCommit, f.Members[4].WaitingFor = "", ""
+		f.Members[0].AgentVersion = ""
+		f.Members[1].AgentVersion = "v0.2.0\x1b[2J"
 	}),
 }
 

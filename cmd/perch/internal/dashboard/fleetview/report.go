@@ -89,6 +89,7 @@ func (v *view) buildNode(m fleet.Member) Node {
 		Blocked:      m.Blocked,
 		APIServer:    m.APIServer,
 		Kubernetes:   m.Kubernetes,
+		AgentVersion: m.AgentVersion,
 		History:      m.History,
 	}
 	if slot != nil {

@@ -115,6 +115,8 @@ type Node struct {
 	APIServer string `json:"apiServer,omitempty"`
 	// Kubernetes is the version of the node's own API server, if it has published one.
 	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
+	// AgentVersion is the version of perch on the node, if the agent has published it.
+	AgentVersion string `json:"agentVersion,omitempty"`
 	// History lists the node's recent changes, oldest first.
 	History []fleet.Change `json:"history,omitempty"`
 }

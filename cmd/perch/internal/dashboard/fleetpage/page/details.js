@@ -41,6 +41,7 @@ function renderFields(group, node) {
     ['Ready', node.ready ? 'yes' : 'no'],
     ['Blocked', node.condemned && renderBlock(node)],
     ['API server', node.apiServer],
+    ['Agent', node.agentVersion],
   ];
   return el('dl', {}, rows.filter(([, value]) => value).map(([label, value]) => [el('dt', {}, label), el('dd', {}, value)]));
 }
