@@ -81,7 +81,8 @@ func (e *Client) checkFreeSpace(size int64) error {
 	if err := unix.Statfs(e.config.Dir, &fs); err != nil {
 		return fmt.Errorf("check free space in %s: %w", e.config.Dir, err)
 	}
-	free, total := int64(fs.Bavail)*fs.Bsize, int64(fs.Blocks)*fs.Bsize //nolint:gosec // Block counts are far below 2^63.
+	blockSize := int64(fs.Bsize)                                          // The field has another type on macOS.
+	free, total := int64(fs.Bavail)*blockSize, int64(fs.Blocks)*blockSize //nolint:gosec // Block counts are far below 2^63.
 	if needed := size + size/5 + total/20; free < needed {
 		return fmt.Errorf("take etcd snapshot: the database is %s, but %s has only %s free and %s is required including headroom; "+
 			"free up space, or set etcd.snapshots to another directory",

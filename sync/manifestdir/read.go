@@ -43,10 +43,11 @@ func (d *Dir) readManifest(name string, cached cacheEntry) (render.Manifest, err
 		return render.Manifest{}, fmt.Errorf("not a regular file (%s)", info.Mode().Type())
 	}
 	stat := *info.Sys().(*syscall.Stat_t)
+	accessTime, changeTime := findTimestamps(&stat)
 	// Ignore the access time, which changes on reads.
-	stat.Atim = syscall.Timespec{}
+	*accessTime = syscall.Timespec{}
 	// Unlike the other timestamps, ctime cannot be set arbitrarily.
-	changed := time.Unix(stat.Ctim.Unix())
+	changed := time.Unix(changeTime.Unix())
 	entry := cacheEntry{stat: stat, settled: d.ChangeCount != nil || time.Since(changed) > settleDelay}
 	if cached.settled && cached.stat == entry.stat && !d.AlwaysRead {
 		d.cache[name] = cached

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"fmt"
 	"net"
 	"os"
 	"syscall"
@@ -21,29 +20,6 @@ func (l *listener) Accept() (net.Conn, error) {
 		l.log.WithError(err).Warn("rejected a connection to the agent socket")
 		connection.Close() //nolint:errcheck // The connection is rejected either way.
 	}
-}
-
-// authorizePeer returns an error unless the peer is root or the agent's own user. It reads the peer's credentials with
-// SO_PEERCRED; see unix(7).
-func authorizePeer(connection *net.UnixConn) error {
-	raw, err := connection.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var peer *syscall.Ucred
-	var sockoptErr error
-	if err := raw.Control(func(fd uintptr) {
-		peer, sockoptErr = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
-	}); err != nil {
-		return err
-	}
-	if sockoptErr != nil {
-		return fmt.Errorf("get peer credentials: %w", sockoptErr)
-	}
-	if peer.Uid != 0 && int(peer.Uid) != os.Geteuid() {
-		return fmt.Errorf("user %d (process %d) is not root", peer.Uid, peer.Pid)
-	}
-	return nil
 }
 
 func isOwnedByRootOrAgent(info os.FileInfo) bool {
