@@ -29,7 +29,7 @@ type rig struct {
 	commit string // that the node is to run
 }
 
-func newRig(t *testing.T) *rig {
+func newRig(t *testing.T, extraPackages ...string) *rig {
 	t.Helper()
 	r := &rig{T: t, tl: node.NewTimeline(t.Context(), func(format string, args ...any) { fmt.Printf(format+"\n", args...) })}
 	t.Cleanup(r.tl.Close)
@@ -37,7 +37,7 @@ func newRig(t *testing.T) *rig {
 	var err error
 	building.Go(func() { r.built, err = build() })
 	t.Cleanup(building.Wait)
-	r.g = node.StartGuest(t)
+	r.g = node.StartGuest(t, extraPackages...)
 	r.tl.Add("test    a Debian is booted, and a kubelet runs in it")
 	if building.Wait(); err != nil {
 		t.Fatal(err)

@@ -21,13 +21,13 @@ const (
 )
 
 // UnpackDebian puts a small Debian into a new folder. The first call on a machine makes it with debootstrap, which takes a minute
-// and a mirror; later ones take a second.
-func UnpackDebian(ctx context.Context, dir string) error {
+// and a mirror; later ones take a second. Each list of extra packages has its own archive in the cache.
+func UnpackDebian(ctx context.Context, dir string, extraPackages ...string) error {
 	programs, err := buildPrograms(ctx)
 	if err != nil {
 		return err
 	}
-	archive, err := debian(ctx, string(programs))
+	archive, err := debian(ctx, string(programs), strings.Join(append([]string{debianPackages}, extraPackages...), ","))
 	if err != nil {
 		return fmt.Errorf("make a Debian: %w", err)
 	}
@@ -41,7 +41,7 @@ func UnpackDebian(ctx context.Context, dir string) error {
 }
 
 // debian returns the archive in the cache, and makes it if it is not there. Two tests that want it wait for each other.
-func debian(ctx context.Context, cache string) (string, error) {
+func debian(ctx context.Context, cache, packages string) (string, error) {
 	lock, err := os.OpenFile(filepath.Join(cache, ".debian.lock"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return "", err
@@ -50,15 +50,15 @@ func debian(ctx context.Context, cache string) (string, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", err
 	}
-	key := sha256.Sum256([]byte(debianRelease + " " + debianPackages))
+	key := sha256.Sum256([]byte(debianRelease + " " + packages))
 	archive := filepath.Join(cache, "debian-"+debianRelease+"-"+hex.EncodeToString(key[:4])+".tar")
 	if _, err := os.Stat(archive); err == nil || !errors.Is(err, os.ErrNotExist) {
 		return archive, err
 	}
-	return archive, bootstrap(ctx, cache, archive)
+	return archive, bootstrap(ctx, cache, archive, packages)
 }
 
-func bootstrap(ctx context.Context, cache, archive string) (err error) {
+func bootstrap(ctx context.Context, cache, archive, packages string) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
 	fmt.Fprintln(os.Stderr, "making a Debian for the cache: a minute or two")
@@ -69,7 +69,7 @@ func bootstrap(ctx context.Context, cache, archive string) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	root := filepath.Join(dir, "root")
 	// Its mounts are below the folder, in a mount namespace that ends with it.
-	if err := say(ctx, "unshare", "--mount", "debootstrap", "--variant=minbase", "--include="+debianPackages, debianRelease, root); err != nil {
+	if err := say(ctx, "unshare", "--mount", "debootstrap", "--variant=minbase", "--include="+packages, debianRelease, root); err != nil {
 		return err
 	}
 	for _, useless := range []string{"var/cache/apt/archives/*.deb", "var/cache/apt/*.bin", "var/lib/apt/lists/*", "usr/share/doc/*", "usr/share/locale/*", "usr/share/man/*"} {

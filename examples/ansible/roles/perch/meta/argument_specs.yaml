@@ -1,0 +1,23 @@
+argument_specs:
+  main:
+    short_description: Installs perch, and sets it up with `perch setup`.
+    options:
+      perch_version:
+        description: The tag of the release, such as v0.1.0.
+        type: str
+        required: true
+      perch_url:
+        description: The URL of the fleet repository.
+        type: str
+        required: true
+      perch_setup_args:
+        description: Additional arguments for `perch setup`.
+        type: list
+        elements: str
+      perch_release_url:
+        description: The URL of a directory that holds the files of the release.
+        type: str
+      perch_checksum:
+        description: The checksum of the package, or the URL of a checksum file, in the format of the get_url module.
+        type: str
+      # perch_files is not listed, because Ansible would print its content if the validation failed.

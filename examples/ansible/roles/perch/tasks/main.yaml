@@ -1,0 +1,46 @@
+- name: Download the package
+  ansible.builtin.get_url:
+    url: "{{ perch_release_url }}/{{ perch_package }}"
+    dest: "{{ perch_package_path }}"
+    checksum: "{{ perch_checksum }}"
+    mode: "0644"
+  register: perch_download
+
+# In check mode, a new package is not downloaded, so the remaining tasks could not predict anything.
+- name: Install and set up perch
+  when: not (ansible_check_mode and perch_download is changed)
+  block:
+    - name: Install the deb
+      ansible.builtin.apt:
+        deb: "{{ perch_package_path }}"
+      when: perch_format == 'deb'
+
+    - name: Install the rpm
+      ansible.builtin.dnf:
+        name: "{{ perch_package_path }}"
+        disable_gpg_check: true # The checksum has verified the package, which has no signature of its own.
+      when: perch_format == 'rpm'
+
+    - name: Write the credentials and keys
+      ansible.builtin.copy:
+        content: "{{ perch_files[item] }}"
+        dest: /etc/perch/{{ item }}
+        owner: root
+        group: root
+        mode: "0600"
+      loop: "{{ perch_files.keys() | list }}"
+      diff: false
+      no_log: true
+
+    # The command fails, and leaves the agent stopped, if the first sync would restart a Pod.
+    - name: Run perch setup
+      ansible.builtin.command:
+        argv: "{{ ['perch', 'setup', '--output=json', '--url', perch_url] + perch_setup_args + (['--dry-run'] if ansible_check_mode else []) }}"
+      check_mode: false
+      register: perch_setup
+      changed_when: perch_setup.stdout != '' and (perch_setup.stdout | from_json).actions | length > 0
+
+    - name: Show how to enroll the node
+      ansible.builtin.debug:
+        msg: "The agent waits until a cluster administrator runs: {{ (perch_setup.stdout | from_json).enrollCommand }}"
+      when: "'enrollCommand' in (perch_setup.stdout | from_json)"

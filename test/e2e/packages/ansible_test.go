@@ -1,0 +1,101 @@
+//go:build package
+
+package packages
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// runPlaybook runs the example playbook on the guest itself, and returns its output.
+func (p *provisioning) runPlaybook(r *rig, version, flags string) (string, error) {
+	r.Helper()
+	variables, err := json.Marshal(map[string]any{
+		"perch_version":     version,
+		"perch_release_url": p.releases + "/" + version,
+		"perch_url":         r.git.url,
+		"perch_files":       map[string]string{"token": *r.git.token.Load(), "ca.crt": r.git.ca},
+		"perch_setup_args":  []string{"--token-file", "/etc/perch/token", "--ca-file", "/etc/perch/ca.crt"},
+	})
+	if err != nil {
+		r.Fatal(err)
+	}
+	r.write("/srv/variables.json", string(variables), 0o600)
+	output, err := r.runScript("ansible-playbook -i localhost, -c local -v --diff -e @/srv/variables.json " + flags + " /srv/ansible/playbook.yaml")
+	if strings.Contains(output, *r.git.token.Load()) {
+		r.Error("Ansible printed the token")
+	}
+	return output, err
+}
+
+// wantPlaybookChanges runs the playbook, and checks its summary.
+func (p *provisioning) wantPlaybookChanges(r *rig, version, flags, wantSummary string) {
+	r.Helper()
+	output, err := p.runPlaybook(r, version, flags)
+	if err != nil {
+		r.Fatal(err)
+	}
+	if !strings.Contains(output, " "+wantSummary+" ") {
+		r.Errorf("the summary of the playbook lacks %q", wantSummary)
+	}
+}
+
+func (p *provisioning) runAnsible(r *rig) {
+	if err := os.CopyFS(r.g.At("/srv/ansible"), os.DirFS(filepath.Join(repositoryRoot, "examples/ansible"))); err != nil {
+		r.Fatal(err)
+	}
+	r.git.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: node, nodeNames: [perch-1]}]\n")
+	r.git.Write("node/kustomization.yaml", "resources: [etcd.yaml]\n")
+	r.git.Write("node/etcd.yaml", etcdPod)
+	r.commit = r.git.CommitAll("Add etcd")
+	r.write(r.g.ManifestDir+"/etcd.yaml", etcdPod, 0o600)
+	r.until(3*time.Minute, "etcd has data", func() bool { return r.exists("/var/lib/etcd/member/snap/db") && r.lives()["etcd"].container != "" })
+	before := r.lives()
+
+	p.wantPlaybookChanges(r, olderVersion, "--check", "changed=1")
+	if r.exists("/usr/bin/perch") {
+		r.Error("check mode has installed perch")
+	}
+	p.wantPlaybookChanges(r, olderVersion, "", "changed=4")
+	r.wantAgent(olderVersion)
+	pid := r.property("perch", "MainPID")
+
+	p.wantPlaybookChanges(r, olderVersion, "", "changed=0")
+	p.wantPlaybookChanges(r, olderVersion, "--check", "changed=0")
+	r.wantProperties("perch", map[string]string{"MainPID": pid})
+
+	p.wantPlaybookChanges(r, newerVersion, "", "changed=2")
+	r.wantAgent(newerVersion)
+
+	if output, err := p.runPlaybook(r, olderVersion, ""); err == nil || !strings.Contains(output, "A later version is already installed") {
+		r.Errorf("got error %v, want a refused downgrade", err)
+	}
+	r.wantAgent(newerVersion)
+	r.undisturbed(before)
+}
+
+func (p *provisioning) rejectDamagedDownload(r *rig) {
+	r.purge()
+	output, err := p.runPlaybook(r, newerVersion, "-e perch_checksum=sha256:"+strings.Repeat("0", 64))
+	if err == nil || !strings.Contains(output, "did not match") || r.exists("/usr/bin/perch") {
+		r.Errorf("got error %v, want a checksum mismatch and no installation", err)
+	}
+}
+
+func (p *provisioning) reportPendingChanges(r *rig) {
+	before := r.lives()
+	r.git.Edit("node/etcd.yaml", "--snapshot-count=10000", "--snapshot-count=5000")
+	r.git.CommitAll("Take snapshots more often")
+	if output, err := p.runPlaybook(r, newerVersion, ""); err == nil || !strings.Contains(output, "ChangesPending") {
+		r.Errorf("got error %v, want the outcome ChangesPending", err)
+	}
+	r.wantProperties("perch", map[string]string{"ActiveState": "inactive", "UnitFileState": "disabled"})
+	r.undisturbed(before)
+
+	r.git.Write("node/etcd.yaml", etcdPod)
+	r.commit = r.git.CommitAll("Restore the snapshot interval")
+	r.purge()
+}
