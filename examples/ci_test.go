@@ -1,11 +1,13 @@
 package examples
 
 import (
+	"cmp"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,20 +18,23 @@ import (
 )
 
 // pipelines are the scripts of both examples, and the variables that their hosts set.
-func pipelines(t *testing.T) map[string]pipeline {
+func pipelines(t *testing.T, perch string) map[string]pipeline {
 	t.Helper()
 	var github struct {
+		Env  map[string]string `json:"env"`
 		Jobs map[string]struct {
 			Steps []struct {
 				Run string            `json:"run"`
 				Env map[string]string `json:"env"`
+				Dir string            `json:"working-directory"`
 			} `json:"steps"`
 		} `json:"jobs"`
 	}
 	var gitlab struct {
-		Fleet struct {
-			Script    []string          `json:"script"`
-			Variables map[string]string `json:"variables"`
+		Variables map[string]string `json:"variables"`
+		Fleet     struct {
+			BeforeScript []string `json:"before_script"`
+			Script       []string `json:"script"`
 		} `json:"fleet"`
 	}
 	for file, into := range map[string]any{"ci/github-actions.yaml": &github, "ci/gitlab-ci.yml": &gitlab} {
@@ -52,23 +57,47 @@ func pipelines(t *testing.T) map[string]pipeline {
 	}))
 	t.Cleanup(host.Close)
 	notesURL := host.URL + "/projects/1/merge_requests/7/notes"
+	releases := serveRelease(t, perch)
+	runnerTemp := t.TempDir()
 	hub := pipeline{
 		// GitHub's CLI is replaced by a function that posts the file in its last argument.
-		script:  []string{`gh() { curl -fsS --oauth2-bearer token --data-urlencode "body@${!#}" ` + notesURL + "; }"},
-		env:     map[string]string{"GITHUB_STEP_SUMMARY": "summary.md", "RUNNER_TEMP": t.TempDir()},
+		script: []string{`gh() { curl -fsS --oauth2-bearer token --data-urlencode "body@${!#}" ` + notesURL + "; }"},
+		env: map[string]string{
+			"GITHUB_STEP_SUMMARY": "summary.md", "RUNNER_TEMP": runnerTemp, "GITHUB_PATH": filepath.Join(runnerTemp, "path"),
+			"PERCH_VERSION": github.Env["PERCH_VERSION"], "PERCH_RELEASES": releases,
+		},
 		comment: &comment,
 	}
 	for _, step := range github.Jobs["fleet"].Steps {
+		// The runner starts each step in its working directory, and extends PATH between steps.
+		hub.script = append(hub.script, "cd "+strings.ReplaceAll(cmp.Or(step.Dir, "$WORKSPACE"), "${{ runner.temp }}", runnerTemp))
 		hub.script = append(hub.script, strings.Split(strings.TrimSpace(step.Run), "\n")...)
+		hub.script = append(hub.script, `[ ! -e "$GITHUB_PATH" ] || PATH=$(tail -n 1 "$GITHUB_PATH"):$PATH`)
 		for key, value := range step.Env {
 			hub.env[key] = strings.ReplaceAll(value, "${{ github.base_ref }}", "main")
 		}
 	}
-	lab := pipeline{script: gitlab.Fleet.Script, comment: &comment, env: map[string]string{
+	lab := pipeline{script: slices.Concat(gitlab.Fleet.BeforeScript, gitlab.Fleet.Script), comment: &comment, env: map[string]string{
 		"CI_MERGE_REQUEST_TARGET_BRANCH_NAME": "main", "CI_MERGE_REQUEST_PROJECT_ID": "1", "CI_MERGE_REQUEST_IID": "7",
 		"CI_API_V4_URL": host.URL, "PERCH_COMMENT_TOKEN": "token",
+		"PERCH_VERSION": gitlab.Variables["PERCH_VERSION"], "PERCH_RELEASES": releases,
 	}}
 	return map[string]pipeline{"GitHub": hub, "GitLab": lab}
+}
+
+// serveRelease serves version 0.1.0 with the given binary, and returns the URL that takes the place of GitHub's.
+func serveRelease(t *testing.T, perch string) string {
+	t.Helper()
+	root := t.TempDir()
+	pack := exec.Command("bash", "-ec", `mkdir bin v0.1.0; ln -s "$0" bin/perch; cd v0.1.0
+		tar -C .. -chf - bin | gzip -1 > perch_0.1.0_linux_amd64.tar.gz; sha256sum -- *.tar.gz > SHA256SUMS`, perch)
+	pack.Dir = root
+	if out, err := pack.CombinedOutput(); err != nil {
+		t.Fatalf("pack the release: %v\n%s", err, out)
+	}
+	server := httptest.NewServer(http.FileServer(http.Dir(root)))
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 type pipeline struct {
@@ -78,25 +107,21 @@ type pipeline struct {
 	comment *atomic.Value
 }
 
-// run runs every line but that which installs perch, as the hosts do: the first that fails ends it.
-func (p pipeline) run(t *testing.T, dir, bin string) error {
+// run runs the script as the hosts do: the first line that fails ends it.
+func (p pipeline) run(t *testing.T, dir string) error {
 	t.Helper()
-	var lines []string
 	perch := 0
 	for _, line := range p.script {
 		if strings.HasPrefix(line, "perch ") {
 			perch++
 		}
-		if !strings.HasPrefix(line, "go install ") {
-			lines = append(lines, line)
-		}
 	}
 	if perch != 2 {
 		t.Fatalf("%d lines run perch, want validate and diff", perch)
 	}
-	command := exec.Command("bash", "-e", "-o", "pipefail", "-c", strings.Join(lines, "\n"))
+	command := exec.Command("bash", "-e", "-o", "pipefail", "-c", strings.Join(p.script, "\n"))
 	command.Dir = dir
-	command.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
+	command.Env = append(os.Environ(), "WORKSPACE="+dir, "CI_PROJECT_DIR="+dir, "TMPDIR="+t.TempDir())
 	for key, value := range p.env {
 		command.Env = append(command.Env, key+"="+value)
 	}
@@ -147,29 +172,28 @@ func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
 	if _, err := os.Stat(perch); err != nil { // by which go test sees that it has changed, too
 		t.Fatal(err)
 	}
-	bin := filepath.Dir(perch)
-	for host, p := range pipelines(t) {
+	for host, p := range pipelines(t, perch) {
 		t.Run(host, func(t *testing.T) {
 			work := clone(t)
-			if err := p.run(t, work.Dir, bin); err != nil {
+			if err := p.run(t, work.Dir); err != nil {
 				t.Fatal("nothing has changed:", err)
 			}
 			work.Edit("overlays/control-plane/kustomization.yaml", "newTag: v1.37.2", "newTag: v1.37.3")
 			work.CommitAll("An edit")
-			if err := p.run(t, work.Dir, bin); err != nil {
+			if err := p.run(t, work.Dir); err != nil {
 				t.Fatal("an upgrade:", err)
 			}
 			p.wantComment(t, "| `kube-system/kube-apiserver` | restarts on 3 nodes: cp-1, cp-2, cp-3 | `kube-apiserver` `v1.37.2` → `v1.37.3` |")
 			work.Edit("overlays/control-plane/kustomization.yaml", "newTag: v1.37.3", "newTag: v1.39.0")
 			work.CommitAll("Skip a minor version")
-			if err := p.run(t, work.Dir, bin); err == nil {
+			if err := p.run(t, work.Dir); err == nil {
 				t.Error("a change that every node refuses passes")
 			}
 			p.wantComment(t, "the nodes would refuse this change")
 			work.Revert()
 			work.Edit("base/etcd.yaml", "hostNetwork: true", "hostNetwrok: true")
 			work.CommitAll("An edit")
-			if err := p.run(t, work.Dir, bin); err == nil {
+			if err := p.run(t, work.Dir); err == nil {
 				t.Error("a field that does not exist passes")
 			}
 		})

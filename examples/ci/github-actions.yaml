@@ -4,8 +4,9 @@ name: perch
 on: pull_request
 permissions: {contents: read, pull-requests: write}
 env:
-  # Pin the version or commit that your nodes run, so that CI applies the same checks as they do.
-  PERCH_VERSION: latest
+  # Use the version that your nodes run, so that CI applies the same checks as they do.
+  PERCH_VERSION: 0.1.0
+  PERCH_RELEASES: https://github.com/perch-gitops/perch/releases/download
 jobs:
   fleet:
     runs-on: ubuntu-latest
@@ -14,10 +15,14 @@ jobs:
       with:
         fetch-depth: 0 # perch needs the base commit of the pull request.
         persist-credentials: false
-    - uses: actions/setup-go@v5
-      with: {go-version: stable}
     - name: Install perch
-      run: go install "github.com/perch-gitops/perch/cmd/perch@$PERCH_VERSION"
+      working-directory: ${{ runner.temp }}
+      run: |
+        archive=perch_${PERCH_VERSION}_linux_amd64.tar.gz
+        curl -fsSL -O "$PERCH_RELEASES/v$PERCH_VERSION/$archive" -O "$PERCH_RELEASES/v$PERCH_VERSION/SHA256SUMS"
+        sha256sum --check --ignore-missing SHA256SUMS
+        tar -xzf "$archive" bin/perch
+        echo "$PWD/bin" >> "$GITHUB_PATH"
     - name: Summarize the change
       env:
         BASE: origin/${{ github.base_ref }}

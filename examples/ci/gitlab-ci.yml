@@ -3,18 +3,25 @@
 # A job token cannot comment, so set the masked variable PERCH_COMMENT_TOKEN to a project access token with the scope api
 # and the role Reporter. Without it, the summary is only an artifact.
 variables:
-  # Pin the version or commit that your nodes run, so that CI applies the same checks as they do.
-  PERCH_VERSION: latest
+  # Use the version that your nodes run, so that CI applies the same checks as they do.
+  PERCH_VERSION: 0.1.0
+  PERCH_RELEASES: https://github.com/perch-gitops/perch/releases/download
 
 fleet:
-  image: golang:1.26
+  image: buildpack-deps:stable-scm # Any image with Git and curl works.
   rules:
   - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   variables:
     GIT_DEPTH: "0" # perch needs the base commit of the merge request.
-    GOTOOLCHAIN: auto # Download a newer Go toolchain if perch requires one.
+  before_script:
+  - cd "$(mktemp -d)"
+  - archive=perch_${PERCH_VERSION}_linux_amd64.tar.gz
+  - curl -fsSL -O "$PERCH_RELEASES/v$PERCH_VERSION/$archive" -O "$PERCH_RELEASES/v$PERCH_VERSION/SHA256SUMS"
+  - sha256sum --check --ignore-missing SHA256SUMS
+  - tar -xzf "$archive" bin/perch
+  - export PATH="$PWD/bin:$PATH"
+  - cd "$CI_PROJECT_DIR"
   script:
-  - go install "github.com/perch-gitops/perch/cmd/perch@$PERCH_VERSION"
   - git fetch -q origin "+refs/heads/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME:refs/remotes/origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME"
   # HEAD is the unmerged source branch, so both commands compare it with the merge base.
   - base=$(git merge-base "origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME" HEAD)
