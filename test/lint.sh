@@ -1,24 +1,26 @@
 #!/usr/bin/env bash
-# Runs golangci-lint and shellcheck, and reports only findings in lines that were written after the baseline commit.
+# Runs actionlint, ansible-lint, golangci-lint and shellcheck. The last two report only findings in lines that were
+# written after the baseline commit.
 # Usage: test/lint.sh BUILD-TAGS
 set -euo pipefail
 cd "$(dirname "$0")/.."
 tags=${1:?usage: test/lint.sh BUILD-TAGS}
 baseline=2796997
-version=2.12.2
-prefix=${PERCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/perch-test}/golangci-lint-$version
+cache=${PERCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/perch-test}
 
 if ! git cat-file -e "$baseline^{commit}" 2>/dev/null; then
   echo "cannot identify new code: commit $baseline is missing; in a shallow clone, run: git fetch --unshallow" >&2
   exit 1
 fi
 
-install_golangci_lint() {
-  if command -v micromamba >/dev/null &&
-    micromamba create -y -q -p "$prefix" -c conda-forge --override-channels "golangci-lint=$version"; then
-    return
+# install_linter NAME VERSION GO-PACKAGE prints the path of a linter. It downloads or compiles a missing one.
+install_linter() {
+  local prefix=$cache/$1-$2
+  if [ ! -x "$prefix/bin/$1" ] && command -v micromamba >/dev/null; then
+    micromamba create -y -q -p "$prefix" -c conda-forge --override-channels "$1=$2" >&2 || true
   fi
-  GOBIN=$prefix/bin go install "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$version"
+  [ -x "$prefix/bin/$1" ] || GOBIN=$prefix/bin go install "$3@v$2" || return
+  echo "$prefix/bin/$1"
 }
 
 # check_script prints the findings in the new lines of a script, and fails if there are any.
@@ -36,9 +38,13 @@ while read -r script; do
   [ ! -e "$script" ] || check_script "$script" || status=1
 done < <(git ls-files --cached --others --exclude-standard '*.sh' 'packaging/maintainer/*' .ci/run)
 
-[ -x "$prefix/bin/golangci-lint" ] || install_golangci_lint
+actionlint=$(install_linter actionlint 1.7.12 github.com/rhysd/actionlint/cmd/actionlint)
+"$actionlint" .github/workflows/*.yaml examples/ci/github-actions.yaml || status=1
+(cd examples/ansible && LC_ALL=C.UTF-8 ansible-lint -q --offline playbook.yaml </dev/null 2>&1 | cat) || status=1
+
+golangci_lint=$(install_linter golangci-lint 2.12.2 github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
 config=$PWD/.golangci.yaml
 for module in . test test/conformance/parity; do
-  (cd "$module" && "$prefix/bin/golangci-lint" run --config "$config" --build-tags "$tags" --new-from-rev "$baseline" ./...) || status=1
+  (cd "$module" && "$golangci_lint" run --config "$config" --build-tags "$tags" --new-from-rev "$baseline" ./...) || status=1
 done
 exit "$status"

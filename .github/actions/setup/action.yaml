@@ -1,0 +1,25 @@
+name: Set up the tests
+description: Installs Go and micromamba, and restores the components of the test nodes.
+inputs:
+  cache-key:
+    description: Jobs with the same key share their components.
+    required: true
+runs:
+  using: composite
+  steps:
+  - uses: actions/setup-go@v6
+    with:
+      go-version-file: go.mod
+      cache: false # The tests run as root, which has its own caches.
+  - uses: mamba-org/setup-micromamba@v2
+    with: {init-shell: none}
+  - name: Let debootstrap verify Debian's mirrors
+    shell: bash
+    run: sudo apt-get update -q && sudo apt-get install -q -y debian-archive-keyring
+  - uses: actions/cache@v4
+    with:
+      path: ${{ runner.temp }}/perch-test
+      key: components-${{ inputs.cache-key }}-${{ hashFiles('test/framework/components/**') }}
+  - name: Use the cache directory
+    shell: bash
+    run: echo "PERCH_TEST_CACHE=$RUNNER_TEMP/perch-test" >> "$GITHUB_ENV"
