@@ -4,6 +4,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo deve
 COMMIT  ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 GO      ?= go
+PREFIX  ?= /usr
 TAGS    := e2e,e2efleet,e2ekubeadm,package,bench,crash,soak,packages,scale
 GO_DIRS := cmd sync render gitsrc nodeselect internal examples packaging test
 
@@ -15,7 +16,7 @@ export GOFLAGS := $(strip $(flags) $(filter-out $(flags),$(GOFLAGS)))
 export PERCH := $(CURDIR)/bin/perch
 
 .DEFAULT_GOAL := help
-.PHONY: help release-check suites build test test-product test-program test-parity simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
+.PHONY: help release release-check suites shard-names vulncheck build test test-product test-program test-parity simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -51,6 +52,9 @@ release-check: needs-ci build ## Run all shards, or those in SHARDS, and record 
 suites: ## List the shards with their commands
 	@$(shards) -list $(selected)
 
+shard-names: # The nightly workflow runs one job for each.
+	@$(shards) -list $(selected) | sed -n 's/^\([a-z0-9-]*\)\.$(SIZE)$$/\1/p'
+
 race: build ## Run the unit tests of concurrent packages with the race detector (requires a C compiler)
 	$(shards) -v race
 
@@ -64,7 +68,7 @@ e2e-kubeadm: needs-e2e build ## Test kubeadm upgrade and join on Kubernetes 1.36
 	$(shards) 'kubeadm-*'
 
 e2e-package: needs-package ## Test the packages from install to purge on Debian with a real kubelet (requires root, debootstrap and systemd-nspawn)
-	$(shards) package-install package-setup
+	$(shards) package-install package-setup package-provisioning
 
 crash: ## Inject a kill, an error and a power loss at every system call that modifies the disk (Linux amd64, ptrace)
 	$(shards) -v 'crash-*'
@@ -95,12 +99,15 @@ demo: needs-demo ## Run a short demo that needs neither root nor a kubelet
 	@$(MAKE) --no-print-directory build
 	@test/demo.sh
 
-lint: needs-lint ## Run go vet and staticcheck on all code, and golangci-lint and shellcheck on new code
+lint: needs-lint ## Run go vet, staticcheck, actionlint and ansible-lint, and golangci-lint and shellcheck on new code
 	$(GO) vet -tags man ./...
 	$(GO) tool -modfile=test/framework/lint/go.mod staticcheck -tags man ./...
 	cd test && $(GO) vet -tags $(TAGS) ./... && $(GO) tool -modfile=framework/lint/go.mod staticcheck -tags $(TAGS) ./...
 	cd test/conformance/parity && $(GO) vet ./... && $(GO) tool -modfile=../../framework/lint/go.mod staticcheck ./...
 	test/lint.sh man,$(TAGS)
+
+vulncheck: ## Report known vulnerabilities in the code that perch calls (requires access to the Go vulnerability database)
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/perch
 
 fmt: ## Format all Go files
 	gofmt -w $(GO_DIRS)
@@ -111,17 +118,22 @@ verify: lint ## Run lint and check formatting, module tidiness and shell syntax
 	cd test && $(GO) mod tidy -diff
 	cd test/conformance/parity && $(GO) mod tidy -diff
 	$(GO) mod verify
+	$(GO) list -m all >/dev/null
 	for script in test/*.sh test/*/*/*.sh packaging/*.sh packaging/maintainer/* .ci/run; do bash -n $$script || exit; done
 
 components: ## Build the components for end-to-end tests into the user's cache directory (once per machine)
 	test/framework/components/build.sh
 
-install: build ## Install perch with its systemd unit, configuration, man pages and completions on this machine
-	packaging/install.sh "$(DESTDIR)" '$(LDFLAGS)'
+install: build ## Install perch with its systemd unit, configuration, man pages and completions (honors PREFIX and DESTDIR)
+	packaging/install.sh "$(DESTDIR)" "$(PREFIX)" '$(LDFLAGS)'
 
 packages: ## Build reproducible deb and rpm packages for amd64 and arm64 into dist/
 	rm -rf dist
 	packaging/build.sh dist
+
+release: needs-release ## Build the files of a release into dist/, reproducibly (requires VERSION=vX.Y.Z and a clean working tree)
+	rm -rf dist
+	packaging/release.sh '$(VERSION)' dist
 
 packages-check: packages ## Check the packages' reproducibility and contents, and run lintian and rpmlint (requires Debian and root)
 	packaging/check.sh dist

@@ -157,6 +157,12 @@ func serverShards() []Shard {
 			full:  variant{nodes: 2},
 			smoke: variant{nodes: 2, tests: subtests("TestSetup_ManagesTheSystemdUnit", "the_package_suggests_perch_setup")},
 		},
+		Shard{
+			Name: "package-provisioning", tag: "package", packages: []string{"e2e/packages"},
+			tests: []string{"TestProvisioning_InstallsARelease"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2, tests: subtests("TestProvisioning_InstallsARelease", "Ansible_installs_and_upgrades_perch")},
+		},
 	)
 }
 
@@ -281,6 +287,10 @@ func cpuShards() []Shard {
 				Name: "package-contents", kind: script, module: "test", packages: []string{"integration/contents"}, tag: "packages",
 				full:  variant{args: "make packages-check"},
 				smoke: variant{args: "make packages-check ONCE_MORE=cached ARCHES=$(go env GOARCH)"},
+			},
+			{
+				Name: "release", module: "test", packages: []string{"integration/release"}, tag: "packages",
+				smoke: variant{tests: []string{"TestMakeRelease_RefusesBadInput", "TestMakeInstall_HonorsPrefix"}},
 			},
 			{
 				Name: "sops", module: "test", packages: []string{"conformance/sops"}, tag: "e2e",
