@@ -27,7 +27,7 @@ func UnpackDebian(ctx context.Context, dir string, extraPackages ...string) erro
 	if err != nil {
 		return err
 	}
-	archive, err := debian(ctx, string(programs), strings.Join(append([]string{debianPackages}, extraPackages...), ","))
+	archive, err := debian(ctx, string(programs), extraPackages)
 	if err != nil {
 		return fmt.Errorf("make a Debian: %w", err)
 	}
@@ -41,7 +41,7 @@ func UnpackDebian(ctx context.Context, dir string, extraPackages ...string) erro
 }
 
 // debian returns the archive in the cache, and makes it if it is not there. Two tests that want it wait for each other.
-func debian(ctx context.Context, cache, packages string) (string, error) {
+func debian(ctx context.Context, cache string, extraPackages []string) (string, error) {
 	lock, err := os.OpenFile(filepath.Join(cache, ".debian.lock"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return "", err
@@ -50,15 +50,15 @@ func debian(ctx context.Context, cache, packages string) (string, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", err
 	}
-	key := sha256.Sum256([]byte(debianRelease + " " + packages))
+	key := sha256.Sum256([]byte(strings.Join(append([]string{debianRelease, debianPackages}, extraPackages...), " ")))
 	archive := filepath.Join(cache, "debian-"+debianRelease+"-"+hex.EncodeToString(key[:4])+".tar")
 	if _, err := os.Stat(archive); err == nil || !errors.Is(err, os.ErrNotExist) {
 		return archive, err
 	}
-	return archive, bootstrap(ctx, cache, archive, packages)
+	return archive, bootstrap(ctx, cache, archive, extraPackages)
 }
 
-func bootstrap(ctx context.Context, cache, archive, packages string) (err error) {
+func bootstrap(ctx context.Context, cache, archive string, extraPackages []string) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
 	fmt.Fprintln(os.Stderr, "making a Debian for the cache: a minute or two")
@@ -69,8 +69,13 @@ func bootstrap(ctx context.Context, cache, archive, packages string) (err error)
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	root := filepath.Join(dir, "root")
 	// Its mounts are below the folder, in a mount namespace that ends with it.
-	if err := say(ctx, "unshare", "--mount", "debootstrap", "--variant=minbase", "--include="+packages, debianRelease, root); err != nil {
+	if err := say(ctx, "unshare", "--mount", "debootstrap", "--variant=minbase", "--include="+debianPackages, debianRelease, root); err != nil {
 		return err
+	}
+	if len(extraPackages) > 0 {
+		if err := installPackages(ctx, root, extraPackages); err != nil {
+			return err
+		}
 	}
 	for _, useless := range []string{"var/cache/apt/archives/*.deb", "var/cache/apt/*.bin", "var/lib/apt/lists/*", "usr/share/doc/*", "usr/share/locale/*", "usr/share/man/*"} {
 		found, _ := filepath.Glob(filepath.Join(root, useless)) // the pattern is healthy formed
@@ -84,6 +89,14 @@ func bootstrap(ctx context.Context, cache, archive, packages string) (err error)
 		return err
 	}
 	return os.Rename(filepath.Join(dir, "tar"), archive)
+}
+
+// installPackages uses apt, because debootstrap cannot resolve the virtual packages on which Python's libraries depend.
+func installPackages(ctx context.Context, root string, packages []string) error {
+	const script = `mount -t proc proc "$0/proc"
+		chroot "$0" apt-get update -q
+		DEBIAN_FRONTEND=noninteractive chroot "$0" apt-get install -q -y --no-install-recommends "$@"`
+	return say(ctx, append([]string{"unshare", "--mount", "--pid", "--fork", "sh", "-ec", script, root}, packages...)...)
 }
 
 // say runs a command, and says what it said if it fails.
