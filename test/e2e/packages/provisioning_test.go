@@ -75,7 +75,7 @@ func (p *provisioning) readExample(r *rig, name string) string {
 func (r *rig) runScript(script string) (string, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), 10*time.Minute)
 	defer cancel()
-	const prelude = `sudo() { "$@"; }; PATH=/usr/local/bin:$PATH; cd "$(mktemp -d)"` + "\n"
+	const prelude = `sudo() { "$@"; }; cd "$(mktemp -d)"` + "\n"
 	output, err := r.g.Run(ctx, "bash", "-euo", "pipefail", "-c", prelude+script)
 	r.tl.Add("test    $ %s\n%s", script, output)
 	return output, err

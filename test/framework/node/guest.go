@@ -146,7 +146,7 @@ func (g *Guest) booted(ctx context.Context) error {
 func (g *Guest) Command(ctx context.Context, words ...string) *exec.Cmd {
 	leader := strings.TrimSuffix(strings.TrimPrefix(g.root, "/proc/"), "/root")
 	command := exec.CommandContext(ctx, "nsenter", append([]string{"--all", "--target=" + leader, "--wd=/", "--"}, words...)...)
-	command.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LANG=C.UTF-8", "DEBIAN_FRONTEND=noninteractive"}
+	command.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LANG=C.UTF-8", "DEBIAN_FRONTEND=noninteractive"}
 	// What nsenter has started is not ended with it, but is in its group.
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }
