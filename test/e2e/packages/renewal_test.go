@@ -24,7 +24,9 @@ func enablesRenewal(r *rig) {
 	}
 	r.do("chmod", "755", "/usr/local/bin/kubeadm")
 	r.write("/root/kubeadm.yaml", "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.37.2\ncertificateValidityPeriod: 20s\n", 0o600)
-	for _, phase := range []string{"front-proxy-ca", "front-proxy-client"} {
+	// The guest's own CA has no key, so kubeadm would take it for an incomplete external CA.
+	r.do("rm", "/etc/kubernetes/pki/ca.crt", r.g.KubeletClientCert, r.g.KubeletClientKey)
+	for _, phase := range []string{"ca", "front-proxy-ca", "front-proxy-client"} {
 		r.do("kubeadm", "init", "phase", "certs", phase, "--config", "/root/kubeadm.yaml")
 	}
 	expiring := r.do("cat", certificate)
