@@ -84,7 +84,7 @@ func TestCommitStatus_NodeWithoutCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		signers := s.gitea.WriteToken("signers", "ada@example.com ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl")
-		verifying := strings.Replace(string(config), "source: {", "source: {verify: {mode: required, sshAllowedSigners: ["+signers+"]}, ", 1)
+		verifying := strings.Replace(string(config), "source: {", "source: {verify: {mode: required, allowedSigners: "+signers+"}, ", 1)
 		check = s.start(s.repo.Dir, "check", "--config", s.gitea.WriteToken("verifying.yaml", verifying))
 		_ = check.command.Wait()
 		if output := check.output(); strings.Contains(output, warning) || !strings.Contains(output, "commit-status") {
