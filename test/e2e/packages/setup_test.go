@@ -120,4 +120,5 @@ func adopts(r *rig) {
 	r.tl.Add("test    the sandboxed agent has to recognize etcd's data in order to restore its manifest")
 	r.do("rm", "/etc/kubernetes/manifests/etcd.yaml")
 	r.until(2*time.Minute, "the manifest is restored", func() bool { return r.exists("/etc/kubernetes/manifests/etcd.yaml") })
+	r.until(3*time.Minute, "the repair has finished", func() bool { return strings.Contains(r.do("perch", "history"), "Repaired") })
 }
