@@ -215,13 +215,15 @@ func (w *Watcher) newConfirmedEvent(confirmed state.Record) Event {
 	return newEvent(w.node.Name, Confirmed, confirmed.Ended, "", w.healthCheckNotice(), revision, revision)
 }
 
-// isLastChangeConfirmed reports whether the last change reached its target without being rolled back.
+// isLastChangeConfirmed reports whether the last change reached its target without being rolled back. It ignores
+// restarts and drift repairs, which can follow a change in the same sync and keep its revision.
 func (w *Watcher) isLastChangeConfirmed() bool {
-	if len(w.node.Records) == 0 {
-		return false
+	for _, r := range slices.Backward(w.node.Records) {
+		if r.Kind != state.KindRestart && r.Outcome != lifecycle.Healed {
+			return r.Outcome == lifecycle.Confirmed && r.Digest == w.node.Confirmed.Digest
+		}
 	}
-	last := w.node.Records[len(w.node.Records)-1]
-	return last.Outcome == lifecycle.Confirmed && last.Digest == w.node.Confirmed.Digest
+	return false
 }
 
 func (w *Watcher) healthCheckNotice() string {

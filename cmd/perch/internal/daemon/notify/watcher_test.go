@@ -70,6 +70,12 @@ func (s Seen) went(from, to, outcome string) Seen {
 	return s
 }
 
+// restarted adds the record of a restart.
+func (s Seen) restarted() Seen {
+	s.Records = append(slices.Clone(s.Records), state.Record{Origin: *s.Confirmed, From: s.Confirmed.Digest, Kind: state.KindRestart, Outcome: lifecycle.Restarted})
+	return s
+}
+
 func (s Seen) withoutOldestRecord() Seen {
 	s.Records = s.Records[1:]
 	return s
@@ -184,6 +190,10 @@ var stories = []struct {
 		{healthy("a").at(2).refuses("rewind", "c-x"), "Refused/rewind", "Refused d-a"}}},
 	{"nor does a clock that was years ahead keep that quiet", []step{{seen: healthy("a")}, {healthy("a").at(30000).refuses("rewind", "c-x"), "Refused/rewind", "Refused d-a"},
 		{healthy("a").at(0), "", "Confirmed d-a"}, {healthy("a").at(1).refuses("rewind", "c-x"), "Refused/rewind", "Refused d-a"}}},
+	{"a restart that follows a rollback and its fix keeps their order", []step{{seen: healthy("a")},
+		{healthy("c").back("b", 1).went("a", "b", "RolledBack").went("a", "c", "Confirmed").restarted(), "RolledBack Confirmed", "Confirmed d-c"}}},
+	{"so does a drift repair", []step{{seen: healthy("a")},
+		{healthy("c").back("b", 1).went("a", "b", "RolledBack").went("a", "c", "Confirmed").went("c", "c", "Healed"), "RolledBack Confirmed", "Confirmed d-c"}}},
 	{"a fix that replaces a revision while that is rolled back", []step{{seen: healthy("a")}, {healthy("c").back("b", 1).arrived(), "RolledBack Confirmed", "Confirmed d-c"},
 		{healthy("c").back("b", 1).arrived(), "", ""}}},
 	{"a fix that replaces a revision with which the node is not healthy", []step{{seen: healthy("a")}, {healthy("a").unhealthy("b"), "Degraded", "Degraded d-a"},
