@@ -31,6 +31,10 @@ func (n Node) Restart(pod, reason string, alone bool) (CommandResult, error) {
 		request.Pods = []string{pod}
 		subject = "Pod " + pod
 	}
+	if pending := state.ReadRestartRequest(n.Dir); pending != nil && !request.CanMerge(*pending) {
+		return CommandResult{}, &ConflictError{"nothing was changed: a restart of other Pods is pending, and --alone would have to apply to both or neither; " +
+			"wait for it, or withdraw it with `perch restart --cancel`"}
+	}
 	if err := state.RequestRestart(n.Dir, request); err != nil {
 		return CommandResult{}, fmt.Errorf("%w; nothing was changed", err)
 	}

@@ -27,10 +27,14 @@ type PendingRestart struct {
 	Reason string `json:"reason"`
 }
 
-// RequestRestart durably records a restart request, and merges it with a pending one.
+// RequestRestart durably records a restart request, and merges it with a pending one. A Pod is restarted alone only if
+// that was requested for it.
 func RequestRestart(dir string, request RestartRequest) error {
 	return writeLocked(dir, restartFile, "save the restart request", func() any {
 		pending := ReadRestartRequest(dir)
+		if pending != nil && !request.CanMerge(*pending) {
+			request.Alone = false
+		}
 		switch {
 		case pending == nil:
 		case len(pending.Pods) == 0 || len(request.Pods) == 0:
@@ -40,6 +44,14 @@ func RequestRestart(dir string, request RestartRequest) error {
 		}
 		return request
 	})
+}
+
+// CanMerge reports whether a pending request can join this one without a change to its Alone setting, or is superseded
+// because this request includes all of its Pods.
+func (r RestartRequest) CanMerge(pending RestartRequest) bool {
+	isMissing := func(pod string) bool { return !slices.Contains(r.Pods, pod) }
+	includesAll := len(r.Pods) == 0 || (len(pending.Pods) > 0 && !slices.ContainsFunc(pending.Pods, isMissing))
+	return r.Alone == pending.Alone || includesAll
 }
 
 // ReadRestartRequest returns the pending restart request. It returns nil if there is none or it cannot be decoded.

@@ -20,6 +20,8 @@ const apiServerFile = "kube-apiserver.yaml"
 type restartLog struct {
 	mutex     sync.Mutex
 	stoppedAt map[*simNode]time.Time
+	// aloneFiles has the key NODE/FILE for each manifest that an operator has restarted with --alone.
+	aloneFiles sync.Map
 }
 
 func (n *simNode) newPeerTransport() http.RoundTripper {
@@ -80,7 +82,7 @@ func (n *simNode) checkAPIServerRestart(p *process, file string) {
 		if other == n || !wasStopped || !w.etcd.IsMember(other.index) || !w.etcd.IsMember(n.index) {
 			continue
 		}
-		if since := time.Since(stoppedAt); since < peers.UnreadyTimeout && !other.isAPIServerReady() {
+		if since := time.Since(stoppedAt); since < peers.UnreadyTimeout && !other.isAPIServerReady() && !n.isRestartingAlone(change, file) {
 			w.fault("available: node %s changes %s while the API server of %s, which was restarted %s ago, is not ready", n.name, file, other.name, since.Round(time.Second))
 		}
 	}

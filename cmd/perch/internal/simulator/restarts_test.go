@@ -14,7 +14,22 @@ import (
 
 var restartEvents = []happening{
 	{what: "restart all Pods", odds: 1, on: func(_ *world, n *simNode, _ event) { n.operate(n.steer().Restart("", "", false)) }},
-	{what: "restart a Pod", odds: 2, on: func(_ *world, n *simNode, e event) { n.operate(n.steer().Restart(pods[e.a%len(pods)], "", e.b%4 == 0)) }},
+	{what: "restart a Pod", odds: 2, on: func(_ *world, n *simNode, e event) { n.restartPod(pods[e.a%len(pods)], e.b%4 == 0) }},
+}
+
+// restartPod runs `perch restart --pod`. With --alone, the operator accepts that this Pod does not wait for other nodes.
+func (n *simNode) restartPod(pod string, isAlone bool) {
+	result, err := n.steer().Restart(pod, "", isAlone)
+	if isAlone && err == nil {
+		n.world.restarts.aloneFiles.Store(n.name+"/"+pod+".yaml", true)
+	}
+	n.operate(result, err)
+}
+
+// isRestartingAlone reports whether a change is a restart of a manifest for which an operator has passed --alone.
+func (n *simNode) isRestartingAlone(change *state.Transaction, file string) bool {
+	_, wasRequested := n.world.restarts.aloneFiles.Load(n.name + "/" + file)
+	return wasRequested && change.Kind == state.KindRestart
 }
 
 func (w *world) restartAllNodes() {

@@ -44,7 +44,8 @@ not recover by itself, run the command again.
 
 Exit codes:
   0  requested or, with --wait, restarted
-  4  the node is held, or perch does not manage the Pod
+  4  the node is held, perch does not manage the Pod, or a pending restart of
+     other Pods differs in --alone
   5  with --wait: a Pod did not become healthy`,
 		Example: `  # After kubeadm certs renew all
   perch restart --wait
