@@ -11,6 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/sops"
 	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -125,8 +126,8 @@ func (n *simNode) checkKeyIsReported(now status.Node) {
 	if last.Refusal != nil && last.Refusal.Reason == state.ReasonSecret && !key.wasKeyUnusable {
 		n.world.fault("key: node %s has the right key, but refuses a Secret: %s", n.name, last.Error)
 	}
-	// The first sync may have begun before the key changed.
-	if key.syncsWithKey == 0 || last.PollResult != "unchanged" {
+	// The first sync may have begun before the key changed. An agent that is shutting down leaves the warnings to the next one.
+	if key.syncsWithKey == 0 || last.PollResult != "unchanged" || last.Outcome == lifecycle.Interrupted {
 		return
 	}
 	warns := slices.ContainsFunc(last.Warnings, func(w state.Warning) bool { return w.Kind == state.WarningSecrets })
