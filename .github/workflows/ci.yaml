@@ -16,11 +16,16 @@ jobs:
       with:
         fetch-depth: 0 # The linters and the compatibility tests need the history.
         persist-credentials: false
-    - uses: ./.github/actions/setup
-      with: {cache-key: ci}
+    - id: setup
+      uses: ./.github/actions/setup
     - run: sudo --preserve-env=PERCH_TEST_CACHE env "PATH=$PATH" .ci/run
     - name: Make the components readable for the cache
       run: sudo chown -R "$USER" "$PERCH_TEST_CACHE"
+    - if: steps.setup.outputs.missing-cache-key
+      uses: actions/cache/save@v4
+      with:
+        path: ${{ runner.temp }}/perch-test
+        key: ${{ steps.setup.outputs.missing-cache-key }}
     - if: failure()
       uses: actions/upload-artifact@v4
       with: {name: logs, path: .suites, include-hidden-files: true}

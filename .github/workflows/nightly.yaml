@@ -36,7 +36,6 @@ jobs:
         fetch-depth: 0 # The compatibility tests build the released commits.
         persist-credentials: false
     - uses: ./.github/actions/setup
-      with: {cache-key: ci} # The nightly jobs start from the components of the last run on main.
     - run: sudo --preserve-env=PERCH_TEST_CACHE env "PATH=$PATH" make release-check SHARDS="$SHARD"
     - if: always()
       uses: actions/upload-artifact@v4
