@@ -38,6 +38,12 @@ func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
 	if failure := results.Failure(); failure != nil {
 		return r.blockAfterRehearsal(p, *failure, started)
 	}
+	// A kubelet that has stopped or is shutting down must delay the change, rather than let it proceed untested.
+	if slices.ContainsFunc(results, func(result rehearsal.Result) bool { return result.Verdict == rehearsal.Inconclusive }) {
+		if err := r.checkKubelet(ctx, p); err != nil {
+			return err
+		}
+	}
 	return r.recordRehearsal(p, results)
 }
 

@@ -263,3 +263,22 @@ func TestRollout_DoesNotRehearseAfterAHoldDuringTheLastPoll(t *testing.T) {
 		m.requireRehearsals(0)
 	})
 }
+
+func TestRollout_DoesNotSkipARehearsalDuringAShutdown(t *testing.T) {
+	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
+		next := checkedWeb(t, "c2", fakes.BehaviorBadFile)
+		// The shutdown starts after the first check of the kubelet.
+		m.answers = func(ctx context.Context) error {
+			defer m.runtime.Shutdown()
+			return m.runtime.CheckReachable(ctx, nil)
+		}
+		if err := m.apply(next, lifecycle.Refused); !strings.Contains(err.Error(), "the node is shutting down") {
+			t.Errorf("got error %v, want one about the shutdown", err)
+		}
+		stored := m.Store.State()
+		isRehearsed := stored.Rehearsal != nil && stored.Rehearsal.Digest == next.Digest
+		if isRehearsed || stored.Rejection(next.Digest) != nil {
+			t.Errorf("the revision is blocked, or counts as rehearsed: %+v", stored)
+		}
+	})
+}

@@ -33,7 +33,7 @@ type rehearsalRun struct {
 	from, to state.Origin
 	// isNodeFull is true if the kubelet had no room for another Pod at the start.
 	isNodeFull bool
-	// isComplete is true if the rehearsal was not canceled before its verdict.
+	// isComplete is true if the rehearsal was not canceled before its verdict, and the kubelet was running until then.
 	isComplete bool
 	// mayContinue is true if a failure was excused, after which the remaining Pods are rehearsed.
 	mayContinue bool
@@ -129,7 +129,7 @@ func (w *world) hasOverriddenCommit() (found bool) {
 
 func (p *process) noteRehearsalEnd() {
 	if ctx := p.rehearsal.ctx; ctx != nil && ctx.Err() == nil {
-		p.rehearsal.isComplete = true
+		p.rehearsal.isComplete = p.node.kubelet.CheckReachable(ctx, nil) == nil
 	}
 }
 
