@@ -107,7 +107,7 @@ func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldW
 }
 
 // waitForRestart returns once the pending request has been carried out, and prints each new step or wait reason.
-// The before argument is the state from before the request.
+// The before argument is the state at the time of the request.
 func waitForRestart(ctx context.Context, c config.AgentConfiguration, before state.State, progress io.Writer) error {
 	printed := ""
 	for wait.Sleep(ctx, restartPollInterval) {
@@ -131,7 +131,7 @@ func waitForRestart(ctx context.Context, c config.AgentConfiguration, before sta
 	return cli.WrapFailure(errors.New("stopped waiting; the restart continues, and `perch status` shows its progress"))
 }
 
-// checkRestartResult returns an error unless a restart has begun and succeeded since the given state.
+// checkRestartResult returns an error unless a restart that started after the request has succeeded.
 func checkRestartResult(c config.AgentConfiguration, node status.Node, before state.State) error {
 	if node.InProgress != nil {
 		return cli.WithExitCode(cli.ExitDegraded, errors.New("the node is degraded: "+node.InProgress.Problem()))
