@@ -69,6 +69,9 @@ type Tracker struct {
 	observedAt   time.Time
 	discoveryErr error // discoveryErr is set if the last observation failed to discover the peers.
 
+	lastProbe probeSettings
+	probedAt  time.Time // probedAt is zero until lastProbe is set.
+
 	localUnreadySince time.Time
 	localCheckedAt    time.Time
 
@@ -175,7 +178,9 @@ func (t *Tracker) observe(ctx context.Context, installed, next render.Manifests)
 	}
 	// A peer that is one revision ahead may already listen on the next port.
 	nextURL, _ := health.LocateAPIServer(next)
-	results := t.probePeers(ctx, member, uniquePorts(localURL, nextURL))
+	t.lastProbe = probeSettings{localMember: member, ports: uniquePorts(localURL, nextURL)}
+	t.probedAt = time.Now()
+	results := t.probePeers(ctx, t.lastProbe)
 	if ctx.Err() == nil {
 		t.record.update(results, time.Now())
 	}

@@ -1,6 +1,7 @@
 package peers_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -216,6 +217,45 @@ func TestTracker_StopsWaitingForAPeerThatIsGone(t *testing.T) {
 		c.tracker.Observe(t.Context(), c.inPlace)
 		time.Sleep(time.Hour)
 		c.wantUnready("n3")
+	})
+}
+
+func TestTracker_DetectRecoveries(t *testing.T) {
+	runCluster(t, "a peer that was gone is waited for again", 3, func(t *testing.T, c *cluster) {
+		c.servers[second] = hangs
+		c.servers[third] = refuses
+		c.observeFor(peers.UnreadyTimeout + time.Minute)
+		c.wantUnready()
+
+		c.servers[third] = 200
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // The other peer has not responded by then.
+		defer cancel()
+		c.tracker.DetectRecoveries(ctx)
+		c.servers[third] = refuses
+		c.restart()
+		c.wantUnready("n3")
+	})
+	runCluster(t, "probes are due only while a peer is unready", 3, func(t *testing.T, c *cluster) {
+		wantDelay := func(want time.Duration, wantOK bool) {
+			t.Helper()
+			if delay, ok := c.tracker.RecoveryProbeDelay(); delay != want || ok != wantOK {
+				t.Errorf("RecoveryProbeDelay() = %s, %t, want %s, %t", delay, ok, want, wantOK)
+			}
+		}
+		c.wantUnready()
+		wantDelay(0, false)
+
+		c.servers[third] = refuses
+		c.wantUnready("n3")
+		wantDelay(10*time.Second, true)
+		time.Sleep(15 * time.Second)
+		wantDelay(0, true)
+		c.tracker.DetectRecoveries(t.Context())
+		wantDelay(10*time.Second, true)
+
+		c.servers[third] = 200
+		c.tracker.DetectRecoveries(t.Context())
+		wantDelay(0, false)
 	})
 }
 

@@ -44,6 +44,12 @@ type peerResult struct {
 	probeResult
 }
 
+// probeSettings holds what a round of probes has derived from the node's manifests.
+type probeSettings struct {
+	localMember *corev1.Pod
+	ports       []string
+}
+
 // newProbeClient returns a client that does not verify certificates, like the kubelet's probes (pkg/probe/http). It
 // sends no credentials, uses no proxy, and reads only the status code.
 func newProbeClient(transport http.RoundTripper) *http.Client {
@@ -58,17 +64,17 @@ func newProbeClient(transport http.RoundTripper) *http.Client {
 
 // probePeers probes the API servers of all peers in parallel. Members that advertise only loopback addresses run on
 // this machine and are not peers.
-func (t *Tracker) probePeers(ctx context.Context, localMember *corev1.Pod, ports []string) []peerResult {
+func (t *Tracker) probePeers(ctx context.Context, settings probeSettings) []peerResult {
 	others := slices.DeleteFunc(t.record.Membership.RemoteMembers(), func(member etcd.Member) bool { return len(remoteHosts(member)) == 0 })
 	results := make([]peerResult, len(others))
 	var probes sync.WaitGroup
 	for i, member := range others {
-		urls := candidateURLs(member, ports, t.record.findPeer(member.ID).LastReadyURL)
+		urls := candidateURLs(member, settings.ports, t.record.findPeer(member.ID).LastReadyURL)
 		probes.Go(func() {
 			result := t.probeAll(ctx, urls)
 			// Without /readyz, the state of the peer's etcd member is the only sign of an API server that listens but
 			// cannot serve.
-			if result.readiness == unauthorized && !t.config.Etcd.HasLeader(ctx, localMember, member) {
+			if result.readiness == unauthorized && !t.config.Etcd.HasLeader(ctx, settings.localMember, member) {
 				result.problem = "its etcd member is down"
 			}
 			results[i] = peerResult{member, result}

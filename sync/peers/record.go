@@ -69,6 +69,16 @@ func (r *record) update(results []peerResult, now time.Time) {
 	r.HasWaiter = r.HasWaiter && isWaitedFor
 }
 
+// markReady records the results of the peers that are ready, and ignores the others.
+func (r *record) markReady(results []peerResult) {
+	for _, result := range results {
+		i := slices.IndexFunc(r.Peers, func(p peer) bool { return p.ID == result.member.ID })
+		if i >= 0 && result.problem == "" {
+			r.Peers[i] = peer{ID: result.member.ID, Name: result.member.Name, LastReadyURL: result.url}
+		}
+	}
+}
+
 // unreadyTimeSince returns the time to add to the unready duration of a peer that is still unready.
 func (r *record) unreadyTimeSince(previous peer, now time.Time) time.Duration {
 	if previous.CheckedAt.IsZero() {

@@ -28,26 +28,40 @@ func (r *Rollout) useStandInCheck(o Options) (restore func()) {
 	return func() { r.standInState.check = previous }
 }
 
-// runBlocking runs a step that may block for a long time, and maintains stand-ins and volumes in the meantime. If the
-// node has either, the step runs on another goroutine. It must hold r.writeLock while it uses the manifest directory or
-// the state.
+// runBlocking runs a step that may block for a long time. In the meantime, it maintains stand-ins and volumes, and probes
+// the peers if one of them is unready. If there is any such work, the step runs on another goroutine. It must hold
+// r.writeLock while it uses the manifest directory or the state, and must not use r.Peers.
 func (r *Rollout) runBlocking(ctx context.Context, step func()) {
-	next := r.runMaintenance(ctx)
-	if next.IsZero() {
+	nextMaintenance := r.runMaintenance(ctx)
+	if _, probesPeers := r.recoveryProbeDelay(); nextMaintenance.IsZero() && !probesPeers {
 		step()
 		return
 	}
+	// The end of the step cancels a probe, so that a peer that does not respond cannot delay the change.
+	probeCtx, cancelProbe := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		defer cancelProbe()
 		step()
 	}()
 	for {
+		var maintenanceDue, probeDue <-chan time.Time
+		if !nextMaintenance.IsZero() {
+			maintenanceDue = time.After(max(time.Until(nextMaintenance), time.Second))
+		}
+		if delay, ok := r.recoveryProbeDelay(); ok {
+			probeDue = time.After(max(delay, time.Second))
+		}
 		select {
 		case <-done:
 			return
-		case <-time.After(max(time.Until(next), time.Second)):
-			next = r.runMaintenance(ctx)
+		case <-maintenanceDue:
+		case <-probeDue:
+		}
+		nextMaintenance = r.runMaintenance(ctx)
+		if delay, ok := r.recoveryProbeDelay(); ok && delay == 0 {
+			r.Peers.DetectRecoveries(probeCtx)
 		}
 	}
 }

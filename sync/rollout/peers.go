@@ -122,6 +122,13 @@ func (r *Rollout) ObservePeers(ctx context.Context) {
 	}
 }
 
+func (r *Rollout) recoveryProbeDelay() (time.Duration, bool) {
+	if r.Peers == nil {
+		return 0, false
+	}
+	return r.Peers.RecoveryProbeDelay()
+}
+
 func (r *Rollout) peerWarnings(ctx context.Context) []state.Warning {
 	if r.Peers == nil {
 		return nil

@@ -190,3 +190,36 @@ func TestFleet_StopsWaitingForAnAPIServerThatIsGone(t *testing.T) {
 		wantVersion("2")
 	})
 }
+
+func TestFleet_WaitsForAPeerThatRecoveredDuringAChange(t *testing.T) {
+	lab := newLab(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, lab, start{nodes: 3, found: true, runs: "1", noKubeconfig: true, content: content{"etcd": "1", "kube-apiserver": "1"}}, true)
+		defer w.end()
+		w.arrive(w.newest)
+		first, peer := w.nodes[0], w.nodes[2]
+		w.nodes[1].stop()
+		peer.stop()
+		peer.kubelet.Break("", 15*time.Minute+30*time.Second)
+		time.Sleep(15 * time.Minute)
+
+		// The peer is ready for one minute, while the first node waits in vain for a Pod to become healthy.
+		w.pushAndSync(content{"etcd": "1", "kube-apiserver": "1", "web": "3:bad"}, first)
+		time.Sleep(90 * time.Second)
+		if !peer.isAPIServerReady() {
+			t.Fatalf("the API server of %s has not recovered\n%s", peer.name, w.told())
+		}
+		peer.kubelet.Break("", 8*time.Minute)
+		time.Sleep(2 * time.Minute)
+
+		w.pushAndSync(content{"etcd": "1", "kube-apiserver": "3"}, first)
+		time.Sleep(5 * time.Minute)
+		if !first.runsVersion(apiServerFile, "1") {
+			t.Fatalf("node %s did not wait for %s\n%s", first.name, peer.name, w.told())
+		}
+		time.Sleep(5 * time.Minute)
+		if !first.runsVersion(apiServerFile, "3") {
+			t.Errorf("node %s did not continue after %s recovered\n%s", first.name, peer.name, w.told())
+		}
+	})
+}
