@@ -114,7 +114,9 @@ func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd boo
 			return decision.Err
 		}
 	}
-	c.config.Log.WithField("group", want.Place.Group.Name).WithField("commit", sanitize.ShortHash(want.Commit)).Info("acquired rollout slot")
+	if isRenewal := decision.Slot.Holder == want.Node && decision.Slot.Commit == want.Commit; !isRenewal {
+		c.config.Log.WithField("group", want.Place.Group.Name).WithField("commit", sanitize.ShortHash(want.Commit)).Info("acquired rollout slot")
+	}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"slices"
+	"time"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -43,6 +44,8 @@ type plan struct {
 	overridden []guard.Objection
 	// preexisting lists the objections that already apply to the node, and therefore do not refuse the change.
 	preexisting []guard.Objection
+	// fleetApprovedAt is when the other nodes last had no objection. It is zero if they were not asked.
+	fleetApprovedAt time.Time
 }
 
 // writtenManifests returns the manifests that the change writes.

@@ -71,8 +71,8 @@ type preflightCheck struct {
 }
 
 // preflightChecks returns all checks in order. Cheap checks come first, and checks that keep other nodes waiting come
-// last. Pulling images and acquiring a rollout slot may take hours, so etcd, the stand-ins, Git and the manifest directory
-// are checked again at the end.
+// last. Pulling images and acquiring a rollout slot may take hours, so the other nodes, etcd, the stand-ins, Git and the
+// manifest directory are checked again at the end.
 func (r *Rollout) preflightChecks() []preflightCheck {
 	return slices.Concat(
 		[]preflightCheck{
@@ -98,6 +98,7 @@ func (r *Rollout) preflightChecks() []preflightCheck {
 			{run: r.rehearse, hasSideEffects: true},
 			{run: r.awaitTimeSliceWithoutSlot, hasSideEffects: true},
 			{run: r.takeSnapshots, hasSideEffects: true},
+			{run: r.recheckFleet, hasSideEffects: true},
 			{run: r.recheckQuorum, hasSideEffects: true},
 			{run: r.checkStandIns, hasSideEffects: true},
 			{run: r.checkStillDesired, hasSideEffects: true},

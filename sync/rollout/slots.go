@@ -9,8 +9,12 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// fleetRetryInterval is how long a refusal by other nodes is cached.
-const fleetRetryInterval = 5 * time.Minute
+const (
+	// fleetRetryInterval is how long a refusal by other nodes is cached.
+	fleetRetryInterval = 5 * time.Minute
+	// fleetApprovalLifetime is how long a change may rely on the other nodes having no objection.
+	fleetApprovalLifetime = time.Second
+)
 
 // fleetRefusal caches that other nodes have refused a commit. The refusal applies to every node until a fix is pushed, so
 // the nodes must not repeat the request on every poll.
@@ -48,6 +52,18 @@ func (r *Rollout) checkNotBlockedByFleet(ctx context.Context, p *plan) error {
 	return r.queryFleet(ctx, p, func() error { return p.CheckFix(ctx, p.next) })
 }
 
+// recheckFleet asks the other nodes again if a rehearsal, a snapshot or a wait has outlasted their approval. A node that
+// changes at the same time may have blocked the commit since, or an operator may have paused the rollout.
+func (r *Rollout) recheckFleet(ctx context.Context, p *plan) error {
+	if p.fleetApprovedAt.IsZero() || time.Since(p.fleetApprovedAt) < fleetApprovalLifetime {
+		return nil
+	}
+	if err := r.checkNotBlockedByFleet(ctx, p); err != nil {
+		return err
+	}
+	return r.acquireSlot(ctx, p)
+}
+
 // needsSlot reports whether a change needs a rollout slot. A change to the revision that an operator holds the node at
 // never does, even if it comes from Git.
 func (r *Rollout) needsSlot(p *plan) bool {
@@ -66,6 +82,9 @@ func (r *Rollout) queryFleet(ctx context.Context, p *plan, query func() error) e
 		return r.fleetRefusal.err
 	}
 	err := query()
+	if err == nil {
+		p.fleetApprovedAt = time.Now()
+	}
 	isRefusal := err != nil && !errors.As(err, new(*PreflightError))
 	if !isRefusal || ctx.Err() != nil {
 		return err

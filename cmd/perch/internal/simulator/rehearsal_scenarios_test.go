@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -75,6 +76,34 @@ func TestFleet_ConvergesAfterARefusedRehearsalIsOverridden(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFleet_StopsANodeThatRehearsesWhileAnotherRefuses(t *testing.T) {
+	l := newLab(t)
+	synctest.Test(t, func(t *testing.T) {
+		begin := start{nodes: 3, found: true, runs: "1", groups: oneGroup, wide: true, hasRehearsalEvents: true, content: content{"etcd": "1", "kube-apiserver": "1"}}
+		w := newWorld(t, l, begin, true)
+		defer w.end()
+		w.arrive(w.newest)
+		time.Sleep(time.Minute)
+		slow := w.nodes[1]
+		slow.kubelet.Impair(fakes.Initializing, 10*time.Minute)
+		w.pushAndSync(content{"etcd": "1", "kube-apiserver": "7:file:bad"}, w.nodes...)
+		time.Sleep(5 * time.Minute)
+
+		if !strings.Contains(w.told(), slow.name+"    rehearsal was inconclusive") {
+			t.Errorf("the rehearsal on node %s was conclusive", slow.name)
+		}
+		if last, _ := state.ReadLastSync(slow.state()); last == nil || last.Refusal == nil || last.Refusal.Reason != state.ReasonBlockedElsewhere {
+			t.Errorf("last sync of node %s = %+v, want the refusal %s", slow.name, last, state.ReasonBlockedElsewhere)
+		}
+		if w.cluster.HoldsLease(slow.name) {
+			t.Errorf("node %s still holds its rollout slot", slow.name)
+		}
+		if t.Failed() || w.broken() != "" {
+			t.Errorf("fault: %s\n%s", w.broken(), w.told())
+		}
+	})
 }
 
 // A node publishes a failed rehearsal after it has stored it. If its machine is lost in between, the next node finds the
