@@ -272,6 +272,10 @@ func (w *world) rests() {
 	if w.begin.last%5 > 0 || w.broken() != "" {
 		return
 	}
+	// A node is not at rest until its requested restart is over. If the restart fails, the node polls for a fix every minute.
+	if slices.ContainsFunc(w.nodes, (*simNode).hasUnfinishedRestart) {
+		time.Sleep(time.Hour)
+	}
 	before := map[*simNode]int{}
 	for _, n := range w.nodes {
 		n.inject(func(f *faults) { before[n] = f.polls })
@@ -284,6 +288,12 @@ func (w *world) rests() {
 			}
 		})
 	}
+}
+
+func (n *simNode) hasUnfinishedRestart() bool {
+	stored, _ := n.stores()
+	isRestarting := stored.InProgress != nil && stored.InProgress.Kind == state.KindRestart
+	return isRestarting || state.ReadRestartRequest(n.state()) != nil
 }
 
 // ranBefore is the revision to which an operator who names none wants to return; empty if that cannot be told. There is none if perch has only taken over
