@@ -87,8 +87,7 @@ func startChild(command *exec.Cmd) (stop func(), err error) {
 	exited := make(chan struct{})
 	go func() {
 		defer close(exited)
-		// Linux sends the signal when the parent thread exits (go.dev/issue/27505), and the goroutines that enter a network
-		// namespace end their threads.
+		// Linux sends the signal when the parent thread exits (go.dev/issue/27505).
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := command.Start()

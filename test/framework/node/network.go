@@ -79,7 +79,10 @@ func inNetwork(enter func(*network) error) (*network, error) {
 // live enters the network, works there until it is closed, and leaves it.
 func (n *network) live(enter func(*network) error, born chan<- error) {
 	defer close(n.done)
-	runtime.LockOSThread() // and never unlocked: the thread ends with this goroutine
+	// The thread must outlive this goroutine. If it ended, Linux would send Pdeathsig to every server that another goroutine
+	// has started on it earlier (go.dev/issue/27505).
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
 	home, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
 		born <- err
@@ -90,7 +93,6 @@ func (n *network) live(enter func(*network) error, born chan<- error) {
 	for work := range n.do {
 		work()
 	}
-	// But the first thread of a process does not end before it, and would keep the namespace.
 	if err := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); err != nil {
 		panic(fmt.Sprintf("leave a network: %v", err))
 	}
@@ -148,6 +150,7 @@ func (n *network) within(work func() error) error {
 func (n *network) close() {
 	close(n.do)
 	<-n.done
+	n.path = os.DevNull // The path of the thread now leads to the host's network.
 }
 
 // dialNetwork opens a connection as a program on the node would.

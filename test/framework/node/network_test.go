@@ -4,6 +4,8 @@ package node
 
 import (
 	"os"
+	"os/exec"
+	"syscall"
 	"testing"
 )
 
@@ -29,6 +31,23 @@ func TestTheFirstThreadLeavesItsNetwork(t *testing.T) {
 	}
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestNetwork_CloseSparesChildrenOfItsThread(t *testing.T) {
+	n, err := newNetwork()
+	if err != nil {
+		t.Fatal(err)
+	}
+	child := exec.Command("sleep", "1")
+	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	err = n.within(child.Start)
+	n.close()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := child.Wait(); err != nil {
+		t.Errorf("the child did not survive the network: %v", err)
 	}
 }
 
