@@ -73,7 +73,7 @@ func (w *world) strikes(t *testing.T, f fault, p phase) {
 		t.Fatal(err)
 	}
 	if f.gone {
-		w.goesOnWithout(ctx, t, m)
+		w.goesOnWithout(ctx, t, m, p)
 	} else {
 		w.isWaitedFor(t, m, f.long)
 	}
@@ -83,7 +83,7 @@ func (w *world) strikes(t *testing.T, f fault, p phase) {
 	if p == landed {
 		w.mute(m, false)
 	}
-	if p == back { // the commit goes nowhere; its fix does
+	if p == back && !f.gone { // the commit goes nowhere; its fix does
 		w.git.Edit("kube-scheduler", "    - "+node.CrashingSchedulerFlag+"\n", "")
 		w.commit = w.git.Push("without that flag")
 	}
@@ -169,11 +169,16 @@ func (w *world) isWaitedFor(t *testing.T, holder *cluster.Member, d time.Duratio
 }
 
 // goesOnWithout deletes the Node of one that is gone: then another one takes its slot over.
-func (w *world) goesOnWithout(ctx context.Context, t *testing.T, gone *cluster.Member) {
+func (w *world) goesOnWithout(ctx context.Context, t *testing.T, gone *cluster.Member, p phase) {
 	t.Helper()
 	held := w.holder() == gone.Name
 	w.isWaitedFor(t, gone, 5*time.Second)
 	w.await(time.Minute, "its Node is deleted", func() bool { return w.Do(ctx, http.MethodDelete, "/api/v1/nodes/"+gone.Name, nil, nil) == nil })
+	if p == back {
+		// The node may have blocked the commit for the fleet already. Only another change makes a node ask for the slot then.
+		w.git.Edit("kube-scheduler", "    - "+node.CrashingSchedulerFlag+"\n", "")
+		w.commit = w.change(forward)
+	}
 	if !held {
 		return
 	}
