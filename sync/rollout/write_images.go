@@ -78,7 +78,10 @@ func (r *Rollout) prepareForwardWrite(ctx context.Context, checker *healthChecke
 		missing, err := r.Node.FindMissingImages(ctx, successors)
 		if err != nil || len(missing) > 0 {
 			if !r.canRollBack(t) && !checker.stopsWorkingPod(ctx, change) {
-				return r.prepareWrite(ctx, t, change) // The Pod is down and has no alternative, so the kubelet keeps pulling.
+				// The Pod is down and has no alternative, so the kubelet keeps pulling, unless the Pod recovers during the wait.
+				if err := r.prepareWrite(ctx, t, change); err != nil || !checker.stopsWorkingPod(ctx, change) {
+					return err
+				}
 			}
 			if err := r.pullWithRetries(ctx, t, successors); err != nil {
 				return &missingImageError{pod: change.Pod(), cause: err}

@@ -119,3 +119,27 @@ func TestAgent_SurvivesImageCollection(t *testing.T) {
 		})
 	}
 }
+
+// The edited etcd is still starting when the repair begins, and becomes healthy while the node waits for its time slice.
+func TestAgent_DriftRepairSparesAPodThatRecovers(t *testing.T) {
+	l := newLab(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, l, start{nodes: 3, found: true, runs: "1", groups: oneGroup, content: content{"etcd": "1", "kube-apiserver": "1"}}, true)
+		defer w.end()
+		n := w.nodes[1]
+		time.Sleep(5*time.Minute + 21*time.Second)
+		n.edit("etcd", "2")
+		time.Sleep(time.Second + aside)
+		n.kubelet.CollectImages()
+		n.kubelet.DisableRegistry(20 * time.Minute)
+		time.Sleep(10 * time.Minute)
+		manifest, err := n.kubelet.RunningManifest("etcd.yaml")
+		if w.broken() != "" || err != nil || versionOf(manifest) != "2" {
+			t.Fatalf("want the edited etcd to keep running; fault: %s, error: %v\n%s", w.broken(), err, w.told())
+		}
+		time.Sleep(time.Hour)
+		if manifest, err := n.kubelet.RunningManifest("etcd.yaml"); w.broken() != "" || err != nil || versionOf(manifest) != "1" {
+			t.Errorf("want the edit to be undone once the registry is back; fault: %s, error: %v\n%s", w.broken(), err, w.told())
+		}
+	})
+}
