@@ -63,7 +63,7 @@ func (n *simNode) runAgent() {
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	n.mutex.Lock()
-	p := &process{node: n, name: filepath.Base(n.disk()), asked: make(chan struct{}, 1), cancel: cancel, skipsRehearsals: n.skipsRehearsals}
+	p := &process{node: n, name: filepath.Base(n.disk()), asked: make(chan struct{}, 1), cancel: cancel, startedAt: time.Now(), skipsRehearsals: n.skipsRehearsals}
 	n.hasSkippedRehearsals = n.hasSkippedRehearsals || p.skipsRehearsals
 	c, configErr := n.loadConfig()
 	n.mutex.Unlock()

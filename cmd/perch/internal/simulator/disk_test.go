@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -25,8 +26,14 @@ func (n *simNode) boots(stored func()) {
 
 // forgets leaves of the state what the first release stores.
 func (n *simNode) forgets() {
-	if os.Remove(filepath.Join(n.state(), "own.json")) == nil {
-		n.unsure = pods
+	if os.Remove(filepath.Join(n.state(), "own.json")) != nil {
+		return
+	}
+	n.unsure = pods
+	for pod := range n.found { // The first release owns every manifest that it has written.
+		if text, _ := os.ReadFile(filepath.Join(n.folder(), pod+".yaml")); bytes.Contains(text, []byte("perch/digest")) {
+			delete(n.found, pod)
+		}
 	}
 }
 

@@ -67,7 +67,11 @@ func (n *simNode) heeds(p *process, target state.Origin, late bool) {
 	if refused(n) || slices.ContainsFunc(slices.Concat(stored.Rejected, []state.Rejection(stored.Deferred)), tried) {
 		return
 	}
-	if n.kubelet.IsBusy() {
+	// If the images of the target are unavailable, the node reports the refusal after it has ended the change in progress.
+	change := stored.InProgress
+	isEnding := change != nil && (change.IsRollingBack() || change.From.Digest == change.To.Digest)
+	isRefusalPending := isEnding && n.kubelet.RegistryDownUntil().After(hold.Since)
+	if n.kubelet.IsBusy() || isRefusalPending {
 		time.AfterFunc(patience+aside, func() { n.heeds(p, target, false) })
 		return
 	}

@@ -21,6 +21,7 @@ type process struct {
 	dead   bool
 	unsure bool // whether the disk has what it was to have: a folder could not be synced
 
+	startedAt       time.Time
 	skipsRehearsals bool
 	leftovers       []string     // These are the temporary files that the agent found at its start.
 	rehearsal       rehearsalRun // This is the last one.

@@ -101,8 +101,10 @@ func (n *simNode) learns(stored state.State) {
 			break
 		}
 	}
+	// Once perch has dropped files from its list of those that it found, any file may be one of them.
+	hasDroppedFoundFiles := n.world.begin.limits.State.FoundFiles > 0 && stored.Facts.FoundUnknown > 0
 	for _, pod := range pods { // a rollback to before Git named a Pod that was found leaves that to its owner again
-		if _, found := n.found[pod]; asked && !found && n.wasThere(pod) && n.world.names(stored.Confirmed.Commit)[pod] == "" {
+		if _, found := n.found[pod]; asked && !found && (n.wasThere(pod) || hasDroppedFoundFiles) && n.world.names(stored.Confirmed.Commit)[pod] == "" {
 			n.doubts(pod)
 		}
 	}

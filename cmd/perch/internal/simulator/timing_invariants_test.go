@@ -18,14 +18,19 @@ func (w *world) hastens() {
 	if next.bad() {
 		return
 	}
-	time.AfterFunc(soon+aside, func() {
-		for _, n := range w.nodes {
+	var check func(nodes ...*simNode)
+	check = func(nodes ...*simNode) {
+		for _, n := range nodes {
 			n.mutex.Lock()
 			p, fit := n.process, !n.alone && !n.cut && !n.full && n.slow == 0 && !n.off && len(n.copies) == 0 && n.held.IsZero() && time.Now().After(n.flaky) && n.refused.Before(pushed)
 			fit = fit && n.heldUntil.Before(pushed) && !n.wasKeyUnusable
 			n.mutex.Unlock()
 			fit = fit && (next["dns"] == "" || !n.isHis("dns")) // else somebody's own Pod is in the way of the fix
 			if p == nil || !fit || n.kubelet.RegistryDownUntil().After(pushed) || w.git.AcceptableHead() != commit || !w.git.IsHealthySince(pushed) || w.ctx.Err() != nil {
+				continue
+			}
+			if remaining := time.Until(p.startedAt.Add(soon)); remaining > 0 { // A restarted agent has to find the fix again.
+				time.AfterFunc(remaining+aside, func() { check(n) })
 				continue
 			}
 			holds, failing := state.ReadHolds(n.state(), ""), p.failing()
@@ -51,7 +56,8 @@ func (w *world) hastens() {
 				w.fault("hastens: node %s is still on its way back from %s, %s after a fix was pushed", n.name, failing.Change.To.ShortCommit(), soon)
 			}
 		}
-	})
+	}
+	time.AfterFunc(soon+aside, func() { check(w.nodes...) })
 }
 
 // hasTried reports whether the node has rolled back what some content makes of it, or is doing so. No other node aborts a rollback for that.

@@ -121,7 +121,9 @@ func (n *simNode) waits(inProgress state.Transaction, next string) {
 // leaves sees that a Pod which is healthy, and that a new revision does not change, is not restarted for it.
 func (n *simNode) leaves(inProgress state.Transaction, pod string) {
 	runs, err := n.kubelet.RunningManifest(pod + ".yaml")
-	if next := n.world.names(inProgress.To.Commit).on(n.name)[pod]; err == nil && next != "" && versionOf(runs) == next {
+	// An early addition is always written again, because the kubelet may have rejected it; see manifestdir.Change.
+	isEarlyAddition := runs.Stamp.Digest != "" && runs.Stamp.Attempt == 0
+	if next := n.world.names(inProgress.To.Commit).on(n.name)[pod]; err == nil && next != "" && versionOf(runs) == next && !isEarlyAddition {
 		n.world.fault("restarts: node %s restarts %s, which runs and does not change", n.name, pod)
 	}
 }
