@@ -4,6 +4,7 @@ import (
 	"maps"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -14,11 +15,9 @@ func suggestField(path string, root reflect.Type) string {
 	written := path[dot+1:]
 	best := ""
 	bestDistance := 3
-	for name := range jsonFields(typeAt(root, path[:max(dot, 0)])) {
+	for _, name := range slices.Sorted(maps.Keys(jsonFields(typeAt(root, path[:max(dot, 0)])))) {
 		dist := editDistance(strings.ToLower(written), strings.ToLower(name))
-		isCloser := dist < bestDistance && 3*dist <= len(name)+1
-		winsTie := dist == bestDistance && best != "" && name < best
-		if isCloser || winsTie {
+		if dist < bestDistance && 3*dist <= len(name)+1 {
 			best, bestDistance = name, dist
 		}
 	}
