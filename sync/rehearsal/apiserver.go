@@ -3,6 +3,7 @@ package rehearsal
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -49,10 +50,7 @@ func (r *Rehearser) addAPIServer(t *trial, change Change, server controlplane.Co
 	if server.Get("audit-log-path") != "" {
 		flags = append(flags, "--audit-log-path="+scratchDir+"/audit.log")
 	}
-	if server.Get("advertise-address") == "" {
-		// The advertised address defaults to the bind address, and the endpoint reconciler rejects a loopback address.
-		arguments = append(arguments, "--endpoint-reconciler-type=none")
-	}
+	arguments = append(arguments, advertiseFlags(server)...)
 
 	scratch := corev1.VolumeMount{Name: scratchVolume, MountPath: scratchDir}
 	t.pod.Spec.Volumes = append(t.pod.Spec.Volumes, corev1.Volume{Name: scratchVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
@@ -65,6 +63,24 @@ func (r *Rehearser) addAPIServer(t *trial, change Change, server controlplane.Co
 	// The same change may add the KMS plugin.
 	t.readyzURL = fmt.Sprintf("https://127.0.0.1:%d/readyz?exclude=kms-providers", port)
 	return nil
+}
+
+// advertiseFlags returns the flags that keep the new bind address from affecting the advertised address.
+//
+// An API server without an address to advertise uses its bind address. If that is a loopback or wildcard address, it uses
+// the address of the default route, and exits if there is none (k8s.io/apimachinery/pkg/util/net, ResolveBindAddress).
+func advertiseFlags(server controlplane.Component) []string {
+	if advertised := server.Get("advertise-address"); advertised != "" && !net.ParseIP(advertised).IsUnspecified() {
+		return nil
+	}
+	// The endpoint reconciler rejects a loopback address, and an address of another family than that of the Services.
+	flags := []string{"--endpoint-reconciler-type=none"}
+	bindAddress := server.Get("bind-address")
+	ip := net.ParseIP(bindAddress)
+	if needsDefaultRoute := bindAddress == "" || ip.IsUnspecified() || ip.IsLoopback(); !needsDefaultRoute {
+		flags = append(flags, "--advertise-address=127.0.0.1")
+	}
+	return flags
 }
 
 // isOutwardFlag reports whether a flag makes the API server use a resource of the real one, or send records elsewhere.

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -25,6 +26,17 @@ func (r *Rehearser) copyMounts(t *trial, change Change, source corev1.Container)
 		hasOtherWriter := isWrittenBySidecar(t.source.Pod, source.Name, mount.Name) || isWrittenByIncomingPod(change, t.source, volume.HostPath)
 		if hasOtherWriter {
 			t.uncertainPaths = append(t.uncertainPaths, mount.MountPath)
+		}
+		if volume.HostPath != nil && mount.SubPathExpr != "" {
+			subPath := controlplane.Component{Container: source}.Expand(mount.SubPathExpr)
+			// The kubelet creates a missing subpath on the host, even for a read-only mount (pkg/kubelet, makeMounts).
+			if !controlplane.IsResolved(subPath) || !isValidSubPath(subPath) {
+				t.uncertainPaths = append(t.uncertainPaths, mount.MountPath)
+				t.lacksFiles = true
+				continue
+			}
+			mount.SubPath = subPath
+			mount.SubPathExpr = ""
 		}
 		switch directory := findDirectory(t.source, volume.HostPath); {
 		case directory != nil:
@@ -56,6 +68,11 @@ func (r *Rehearser) copyMounts(t *trial, change Change, source corev1.Container)
 		}
 	}
 	return mounts, nil
+}
+
+// isValidSubPath reports whether a subpath is relative and has no ".." element, as the kubelet requires.
+func isValidSubPath(name string) bool {
+	return !path.IsAbs(name) && !slices.Contains(strings.Split(name, "/"), "..")
 }
 
 // checkVolumeType returns an error unless a volume other than a hostPath has the same content in a temporary Pod, and can

@@ -12,7 +12,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 	"time"
@@ -102,6 +101,8 @@ type Rehearser struct {
 	MaxPods int
 	// VolumesDir is the directory for the ConfigMap and Secret files of temporary Pods. It exists only during a rehearsal.
 	VolumesDir string
+	// FormerVolumesDir is where a killed agent of an earlier release may have left such files. It may be empty.
+	FormerVolumesDir string
 	// Identities lists the files with the keys that decrypt Secrets.
 	Identities []string
 	// Heartbeat feeds the watchdog while another process rehearses.
@@ -138,9 +139,8 @@ func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
 
 // RemoveLeftovers removes the files of a rehearsal whose process was killed. It leaves a running rehearsal alone.
 func (r *Rehearser) RemoveLeftovers() {
-	scan, scanErr := r.Dir.Scan()
-	_, statErr := os.Lstat(r.VolumesDir)
-	if scanErr != nil || (!scan.HasRehearsal() && statErr != nil) {
+	scan, err := r.Dir.Scan()
+	if err != nil || (!scan.HasRehearsal() && len(r.findVolumesDirs()) == 0) {
 		return
 	}
 	if lock, err := r.Dir.LockRehearsal(); err == nil {
@@ -226,10 +226,20 @@ func (r *Rehearser) killTrials(ctx context.Context, trials []*trial) {
 // cleanUp removes all files of rehearsals and releases the lock.
 func (r *Rehearser) cleanUp(lock *manifestdir.RehearsalLock) {
 	err := lock.RemoveAll()
-	if _, statErr := os.Lstat(r.VolumesDir); !errors.Is(statErr, fs.ErrNotExist) {
-		err = errors.Join(err, durable.RemoveAll(r.VolumesDir))
+	for _, dir := range r.findVolumesDirs() {
+		err = errors.Join(err, durable.RemoveAll(dir))
 	}
 	if err = errors.Join(err, lock.Unlock()); err != nil {
 		r.Log.WithError(err).Error("failed to remove the files of a rehearsal; the next sync will retry")
 	}
+}
+
+// findVolumesDirs returns the existing directories that hold files of temporary Pods.
+func (r *Rehearser) findVolumesDirs() (dirs []string) {
+	for _, dir := range []string{r.VolumesDir, r.FormerVolumesDir} {
+		if _, err := os.Lstat(dir); err == nil {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
 }

@@ -63,6 +63,9 @@ type trial struct {
 	// uncertainPaths lists the mount paths whose content may differ in the real Pod. An error that names one of them is
 	// not a definite failure.
 	uncertainPaths []string
+	// lacksFiles is true if the Pod omits a mount that may have files in the real Pod. A check command need not name the
+	// file that it misses, so its failure is not definite.
+	lacksFiles bool
 
 	// readyzURL is the readiness endpoint of a started API server, or empty.
 	readyzURL string

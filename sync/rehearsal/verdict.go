@@ -67,7 +67,7 @@ func (t *trial) judgeExit(s step, exit kubelet.Exit) Result {
 		result.Message += " (" + sanitize.Message(strings.TrimSuffix(exit.Reason+": "+exit.Message, ": "), maxErrorBytes) + ")"
 	case !isOwnError(s.kind, exit.Code, text):
 		result.Verdict = Inconclusive
-	case environmentPattern.MatchString(text), s.kind != stepArguments && t.mentionsUncertainPath(text):
+	case environmentPattern.MatchString(text), s.kind != stepArguments && t.mentionsUncertainPath(text), s.kind == stepCommand && t.lacksFiles:
 		result.Verdict = Inconclusive
 		result.Message += ", possibly only because it ran in a rehearsal"
 	case s.kind == stepArguments:

@@ -89,12 +89,27 @@ func (d *Dir) openForWriting() (*os.Root, error) {
 	return root, nil
 }
 
+// createRoot durably creates the directory and its missing parents. For a rehearsal, these may include the real volumes
+// directory.
 func (d *Dir) createRoot() error {
+	parent := filepath.Dir(d.path)
+	modified := []string{parent, filepath.Dir(parent)}
+	for dir := filepath.Dir(parent); isMissing(dir); dir = filepath.Dir(dir) {
+		modified = append(modified, filepath.Dir(dir))
+	}
 	if err := os.MkdirAll(d.path, rootMode); err != nil {
 		return err
 	}
-	parent := filepath.Dir(d.path)
-	return errors.Join(durable.SyncDir(parent), durable.SyncDir(filepath.Dir(parent)))
+	var errs []error
+	for _, dir := range modified {
+		errs = append(errs, durable.SyncDir(dir))
+	}
+	return errors.Join(errs...)
+}
+
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // legacyTemporaryPattern matches the names of the temporary checksum files of earlier versions.

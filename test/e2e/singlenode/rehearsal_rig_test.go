@@ -155,7 +155,7 @@ func (r *rig) runningContainers(temporary bool) (names []string) {
 // rehearsalFiles returns the manifests and the volumes directory of temporary Pods.
 func (r *rig) rehearsalFiles(s *stage) []string {
 	manifests, _ := filepath.Glob(filepath.Join(r.n.ManifestDir, "*.perch-rehearsal*"))
-	volumes, _ := filepath.Glob(s.volumes + "-rehearsal")
+	volumes, _ := filepath.Glob(filepath.Join(s.volumes, "rehearsal"))
 	return append(manifests, volumes...)
 }
 

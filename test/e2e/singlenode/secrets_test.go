@@ -150,7 +150,7 @@ func aBrokenConfigurationIsRolledBack(r *rig) {
 
 // nothingElseIsInPlainText searches what perch has written. An encryption key is written in base64 in its file.
 func nothingElseIsInPlainText(r *rig, volumes string) {
-	if _, err := os.Lstat(volumes + "-rehearsal"); !os.IsNotExist(err) {
+	if _, err := os.Lstat(filepath.Join(volumes, "rehearsal")); !os.IsNotExist(err) {
 		r.Errorf("the volumes of a rehearsal still exist: %v", err)
 	}
 	mounted := 0

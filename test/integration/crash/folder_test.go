@@ -131,7 +131,7 @@ func folders(r *rig) (names []string, err error) {
 		return nil, nil
 	}
 	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), ".") {
+		if strings.HasPrefix(entry.Name(), ".") || entry.Name() == filepath.Base(temporaryVolumes) {
 			continue
 		}
 		names = append(names, entry.Name())

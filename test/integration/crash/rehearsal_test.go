@@ -16,7 +16,7 @@ const (
 	// temporaryExtension ends the file name of a temporary Pod's manifest.
 	temporaryExtension = ".perch-rehearsal"
 	// temporaryVolumes is the directory for the files that temporary Pods mount.
-	temporaryVolumes = "volumes-rehearsal"
+	temporaryVolumes = "volumes/rehearsal"
 )
 
 var temporaryMountPattern = regexp.MustCompile(`path: (/.*/` + temporaryVolumes + `/[0-9a-f]{64})\n`)

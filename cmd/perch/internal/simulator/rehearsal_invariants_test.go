@@ -49,7 +49,7 @@ func (p *process) classifyWrite(path string) string {
 	if strings.HasPrefix(path, "manifests/") {
 		p.isWritingTemporaryPod = strings.Contains(path, manifestdir.RehearsalExtension)
 	}
-	if strings.HasPrefix(path, "volumes-rehearsal") || strings.HasPrefix(path, "manifests") && p.isWritingTemporaryPod {
+	if strings.HasPrefix(path, "volumes/rehearsal") || strings.HasPrefix(path, "manifests") && p.isWritingTemporaryPod {
 		return rehearsalPrefix + path
 	}
 	return path

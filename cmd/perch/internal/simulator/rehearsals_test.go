@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -199,4 +200,4 @@ func (n *simNode) runKilledPlan() {
 	time.AfterFunc(planDuration+aside, func() { _ = lock.Unlock() })
 }
 
-func (n *simNode) rehearsalVolumes() string { return n.volumes() + "-rehearsal" }
+func (n *simNode) rehearsalVolumes() string { return filepath.Join(n.volumes(), "rehearsal") }

@@ -95,10 +95,11 @@ func (n *Node) newRehearser(r *rollout.Rollout, kubelet Kubelet) *rehearsal.Rehe
 		Host:    cmp.Or[rehearsal.Host](n.options.Dependencies.Host, rehearsal.LocalHost{}),
 		Log:     n.options.Log,
 		MaxPods: c.Kubelet.Rules.MaxPods(),
-		// This directory gets the same SELinux label as the real volumes.
-		VolumesDir: filepath.Clean(c.State.Volumes) + "-rehearsal",
-		Identities: c.Secrets.Identities,
-		Heartbeat:  n.heartbeat,
+		// A directory inherits the SELinux label of its parent, and operators label only the volumes directory.
+		VolumesDir:       filepath.Join(c.State.Volumes, "rehearsal"),
+		FormerVolumesDir: filepath.Clean(c.State.Volumes) + "-rehearsal",
+		Identities:       c.Secrets.Identities,
+		Heartbeat:        n.heartbeat,
 	}
 }
 

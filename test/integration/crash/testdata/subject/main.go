@@ -61,7 +61,7 @@ func sync(url, stateDir, manifests string, times int, rehearses bool) error {
 	r.Dir.AlwaysRead = true
 	r.Volumes.CheckInterval = time.Hour
 	if rehearses {
-		volumesDir := filepath.Join(filepath.Dir(stateDir), "volumes-rehearsal")
+		volumesDir := filepath.Join(filepath.Dir(stateDir), "volumes", "rehearsal")
 		r.Rehearser = &rehearsal.Rehearser{Dir: r.Dir, Node: node{}, Host: rehearsal.LocalHost{}, Log: log, MaxPods: 110, VolumesDir: volumesDir, Heartbeat: func() {}}
 	}
 	poller := &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: r.Dir.Path()}

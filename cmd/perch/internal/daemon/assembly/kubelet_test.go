@@ -1,0 +1,22 @@
+package assembly
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/rollout"
+)
+
+func TestNode_RehearsalVolumesInheritSELinuxLabel(t *testing.T) {
+	const text = "apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: /fleet}\nnode: {name: cp-1}\nkubelet: {staticPodPath: /manifests}\nhealth: {mode: none}\n"
+	c, err := config.Parse(filepath.Join(t.TempDir(), "perch.yaml"), []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &Node{config: c}
+	if dir := n.newRehearser(&rollout.Rollout{}, nil).VolumesDir; filepath.Dir(dir) != configmap.Root {
+		t.Errorf("temporary Pods mount %s, which is not in the labeled directory %s", dir, configmap.Root)
+	}
+}
