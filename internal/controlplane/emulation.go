@@ -1,24 +1,82 @@
 package controlplane
 
 import (
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// EmulatedVersion returns the Kubernetes minor version in --emulated-version, or nil if there is none. The flag may be
-// repeated, and takes a list of VERSION or COMPONENT=VERSION, where the default component is "kube"
-// (k8s.io/component-base/compatibility, toVersionMap).
-func (s Settings) EmulatedVersion() *version.Version {
-	for entry := range strings.SplitSeq(strings.Join(s.values["emulated-version"], ","), ",") {
+// ForwardCompatibleFlag makes an emulating API server also serve the newer versions of its enabled beta APIs.
+const ForwardCompatibleFlag = "emulation-forward-compatible"
+
+// firstForwardCompatibleRelease is the first version whose API server has ForwardCompatibleFlag.
+var firstForwardCompatibleRelease = version.MajorMinor(1, 33)
+
+// HasForwardCompatibleFlag reports whether the API server of a release accepts ForwardCompatibleFlag.
+func HasForwardCompatibleFlag(binary *version.Version) bool {
+	return binary.AtLeast(firstForwardCompatibleRelease)
+}
+
+// EmulationOnlyFlags returns the enabled flags with which an API server exits unless it emulates an older version
+// (k8s.io/apiserver/pkg/server/options, ServerRunOptions.Validate).
+func (s Settings) EmulationOnlyFlags() (flags []string) {
+	for _, flag := range []string{ForwardCompatibleFlag, "runtime-config-" + ForwardCompatibleFlag} {
+		if isEnabled, _ := strconv.ParseBool(s.Get(flag)); isEnabled {
+			flags = append(flags, flag)
+		}
+	}
+	return flags
+}
+
+var betaAPIPattern = regexp.MustCompile(`^api/(all|beta)$|/v\d+beta\d+(/|$)`)
+
+// EnabledBetaAPIs returns the keys of --runtime-config that enable beta APIs.
+//
+// Once such an API has a newer version, the code of Kubernetes uses only that version. Emulation hides it without
+// ForwardCompatibleFlag, so an API server that watches it never becomes ready.
+func (s Settings) EnabledBetaAPIs() []string {
+	return slices.DeleteFunc(s.EnabledKeys("runtime-config"), func(key string) bool { return !betaAPIPattern.MatchString(key) })
+}
+
+// EnabledKeys returns the sorted keys that are true in a flag of the form KEY=BOOL,KEY=BOOL. The last setting of a key
+// counts, and a key without a value is true.
+func (s Settings) EnabledKeys(flag string) []string {
+	enabled := map[string]bool{}
+	for entry := range strings.SplitSeq(strings.Join(s.values[flag], ","), ",") {
+		key, value, _ := strings.Cut(strings.ReplaceAll(entry, " ", ""), "=")
+		isTrue, _ := strconv.ParseBool(value)
+		// A feature gate may be qualified with its component.
+		enabled[strings.TrimPrefix(key, "kube:")] = isTrue || value == ""
+	}
+	maps.DeleteFunc(enabled, func(key string, isEnabled bool) bool { return key == "" || !isEnabled })
+	return slices.Sorted(maps.Keys(enabled))
+}
+
+// EmulatedVersion returns the Kubernetes minor version in --emulated-version, or nil if there is none.
+func (s Settings) EmulatedVersion() *version.Version { return s.kubernetesVersion("emulated-version") }
+
+// MinCompatibilityVersion returns the Kubernetes minor version in --min-compatibility-version, or nil if there is none.
+// The API server chooses storage formats and CEL libraries that versions before it may not support.
+func (s Settings) MinCompatibilityVersion() *version.Version {
+	return s.kubernetesVersion("min-compatibility-version")
+}
+
+// kubernetesVersion parses a flag that may be repeated, and takes a list of VERSION or COMPONENT=VERSION, where the default
+// component is "kube" (k8s.io/component-base/compatibility, toVersionMap).
+func (s Settings) kubernetesVersion(flag string) *version.Version {
+	for entry := range strings.SplitSeq(strings.Join(s.values[flag], ","), ",") {
 		component, value, hasComponent := strings.Cut(entry, "=")
 		if !hasComponent {
 			component = "kube"
 			value = entry
 		}
-		emulated, err := version.ParseMajorMinor(strings.TrimSpace(value))
+		parsed, err := version.ParseMajorMinor(strings.TrimSpace(value))
 		if err == nil && strings.TrimSpace(component) == "kube" {
-			return emulated
+			return parsed
 		}
 	}
 	return nil

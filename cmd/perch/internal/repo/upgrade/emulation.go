@@ -2,14 +2,13 @@ package upgrade
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
@@ -33,7 +32,7 @@ func checkEmulationSupport(tree editedTree, all goals) (warnings []string, err e
 				emulationFlagName, g.instance, g.IncompleteReason, noEmulationAdvice)
 		}
 		minor := version.MajorMinor(KubernetesMajor, g.to.emulated)
-		for _, gate := range listEnabledKeys(g.Values("feature-gates")) {
+		for _, gate := range g.EnabledKeys("feature-gates") {
 			switch isAlpha, isKnown := podcheck.IsAlphaFeature(gate, minor); {
 			case isAlpha:
 				unsupported = appendUnique(unsupported, fmt.Sprintf("%s enables the alpha feature gate %s%s", g.Name, gate, locateText(tree, g.instance, gate)))
@@ -42,7 +41,7 @@ func checkEmulationSupport(tree editedTree, all goals) (warnings []string, err e
 					"if it is alpha, Kubernetes does not support it together with --%s", g.Name, gate, minor, emulationFlagName))
 			}
 		}
-		for _, api := range listEnabledKeys(g.Values("runtime-config")) {
+		for _, api := range g.EnabledKeys("runtime-config") {
 			if api == "api/all" || strings.Contains(api, "alpha") {
 				unsupported = appendUnique(unsupported, fmt.Sprintf("%s enables alpha APIs with --runtime-config=%s", g.Name, api))
 			}
@@ -64,16 +63,46 @@ func locateText(tree editedTree, i instance, text string) string {
 	return " (" + matches[0].locate(matches[0].start(0)) + ")"
 }
 
-// listEnabledKeys returns the sorted keys that are true in the values of a flag of the form KEY=BOOL,KEY=BOOL. The last
-// setting of a key counts, and a key without a value is true.
-func listEnabledKeys(values []string) []string {
-	enabled := map[string]bool{}
-	for entry := range strings.SplitSeq(strings.Join(values, ","), ",") {
-		key, value, _ := strings.Cut(strings.ReplaceAll(entry, " ", ""), "=")
-		isTrue, _ := strconv.ParseBool(value)
-		// A feature gate may be qualified with its component.
-		enabled[strings.TrimPrefix(key, "kube:")] = isTrue || value == ""
+// planFlags sets the flags that the goals change, and returns warnings about them.
+func (all goals) planFlags() (warnings []string) {
+	// The API servers of a cluster must serve the same APIs, and often share their manifest.
+	var betaAPIs []string
+	for _, g := range all {
+		if g.emulatesWithNewBinary() {
+			betaAPIs = append(betaAPIs, g.EnabledBetaAPIs()...)
+		}
 	}
-	maps.DeleteFunc(enabled, func(key string, isEnabled bool) bool { return key == "" || !isEnabled })
-	return slices.Sorted(maps.Keys(enabled))
+	slices.Sort(betaAPIs)
+	hazard := fmt.Sprintf("%s enables beta APIs (%s), and needs their newest versions even while it emulates",
+		controlplane.APIServer, strings.Join(slices.Compact(betaAPIs), ", "))
+
+	for i := range all {
+		g := &all[i]
+		if g.to.emulated != g.from.emulated {
+			g.flags = append(g.flags, newEmulationFlag(g.to.emulated))
+		}
+		if !g.to.isEmulating() {
+			for _, name := range g.EmulationOnlyFlags() {
+				g.flags = append(g.flags, flag{name: name})
+			}
+		}
+		isForwardCompatible := slices.Contains(g.EmulationOnlyFlags(), controlplane.ForwardCompatibleFlag)
+		if len(betaAPIs) == 0 || !g.emulatesWithNewBinary() || isForwardCompatible {
+			continue
+		}
+		if !controlplane.HasForwardCompatibleFlag(version.MajorMinor(KubernetesMajor, g.to.release.Minor)) {
+			warnings = append(warnings, fmt.Sprintf("%s; %s cannot serve versions that are new in it, so if the API server does not become ready, %s",
+				hazard, g.to.release.minorString(), noEmulationAdvice))
+			continue
+		}
+		g.flags = append(g.flags, flag{name: controlplane.ForwardCompatibleFlag, value: "true"})
+		warnings = append(warnings, fmt.Sprintf("%s, so it has --%s until the upgrade is final; a revert removes the API versions that are new in %s",
+			hazard, controlplane.ForwardCompatibleFlag, g.to.release.minorString()))
+	}
+	return warnings
+}
+
+// emulatesWithNewBinary reports whether the goal moves an API server to a minor release in which it emulates an older one.
+func (g goal) emulatesWithNewBinary() bool {
+	return g.Name == controlplane.APIServer && g.to.isEmulating() && g.to.release.Minor > g.from.release.Minor
 }

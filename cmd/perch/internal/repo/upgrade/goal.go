@@ -3,7 +3,6 @@ package upgrade
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -20,12 +19,14 @@ type goal struct {
 	from, to state
 	// image is the image after the step.
 	image string
+	// flags holds the flags that the step sets or removes.
+	flags []flag
 }
 
 type goals []goal
 
 // newGoals returns the goals of a step, or a refusal if a new image cannot be derived from the old one.
-func newGoals(fleet Fleet, step Step) (all goals, err error) {
+func newGoals(fleet Fleet, step Step) (all goals, warnings []string, err error) {
 	for _, i := range findInstances(fleet, append([]string{controlplane.Etcd}, kubernetesComponents...)...) {
 		desired, isChanged := step.desired[i.id()]
 		if !isChanged {
@@ -33,14 +34,17 @@ func newGoals(fleet Fleet, step Step) (all goals, err error) {
 		}
 		g := goal{instance: i, to: desired, image: i.Container.Image}
 		if g.from, err = i.readState(); err != nil {
-			return nil, err
-		}
-		if err := g.chooseImage(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		all = append(all, g)
 	}
-	return all, nil
+	warnings = all.planFlags()
+	for i := range all {
+		if err := all[i].chooseImage(); err != nil {
+			return nil, nil, err
+		}
+	}
+	return all, warnings, nil
 }
 
 // chooseImage sets the new image, which has the registry and the tag style of the old one.
@@ -70,18 +74,10 @@ func (g goal) describe() string {
 	if g.image != g.Container.Image {
 		actions = append(actions, "set the image to "+g.image)
 	}
-	switch g.to.emulated {
-	case g.from.emulated:
-	case 0:
-		actions = append(actions, "remove --"+emulationFlagName)
-	default:
-		actions = append(actions, "set "+formatEmulationFlag(g.to.emulated))
+	for _, f := range g.flags {
+		actions = append(actions, f.describe())
 	}
 	return strings.Join(actions, " and ")
-}
-
-func formatEmulationFlag(minor uint) string {
-	return "--" + emulationFlagName + "=" + formatMinor(KubernetesMajor, minor)
 }
 
 // imageReplacements maps the old images to the new ones.
@@ -109,9 +105,9 @@ func (g goal) hasImageIn(fleet Fleet) bool {
 	return exists && c.Container.Image == g.image
 }
 
-func (g goal) hasFlagIn(fleet Fleet) bool {
+func (g goal) hasFlagIn(fleet Fleet, f flag) bool {
 	c, exists := g.findIn(fleet)
-	return exists && emulatedMinor(c) == g.to.emulated
+	return exists && f.isIn(c.Settings)
 }
 
 // findSideEffect describes a difference between two renderings that no goal calls for. It returns "" if there is none.
@@ -159,7 +155,7 @@ func (all goals) allowChange(recipient string, old, edited render.Manifest) bool
 		if container.Image == all[i].image {
 			container.Image = oldContainer.Image
 		}
-		if all[i].changesOnlyFlag(*oldContainer, *container) {
+		if all[i].changesOnlyFlags(*oldContainer, *container) {
 			container.Command = oldContainer.Command
 			container.Args = oldContainer.Args
 		}
@@ -167,36 +163,24 @@ func (all goals) allowChange(recipient string, old, edited render.Manifest) bool
 	return equality.Semantic.DeepEqual(old.Pod, pod)
 }
 
-// changesOnlyFlag reports whether edited has the intended --emulated-version, and otherwise the command line of old.
-func (g goal) changesOnlyFlag(old, edited corev1.Container) bool {
+// changesOnlyFlags reports whether edited has the command line of old, except for some or all of the intended flags.
+func (g goal) changesOnlyFlags(old, edited corev1.Container) bool {
+	oldSettings := controlplane.ParseSettings(old)
 	settings := controlplane.ParseSettings(edited)
-	hasFlag := emulatedMinor(controlplane.Component{Settings: settings}) == g.to.emulated && len(settings.Values(emulationFlagName)) <= 1
 	// The words alone do not reveal a flag that was inserted between another flag and its value.
-	oldValues := controlplane.ParseSettings(old).All()
+	oldValues := oldSettings.All()
 	values := settings.All()
-	delete(oldValues, emulationFlagName)
-	delete(values, emulationFlagName)
-	hasSameWords := slices.Equal(omitEmulationFlag(old.Command), omitEmulationFlag(edited.Command)) &&
-		slices.Equal(omitEmulationFlag(old.Args), omitEmulationFlag(edited.Args))
-	return hasFlag && hasSameWords && maps.Equal(oldValues, values)
-}
-
-// emulationFlagExpression matches the flag in the forms that this package can edit.
-const emulationFlagExpression = `--emulated[-_]version=(?:kube=)?1\.\d+`
-
-var (
-	emulationWordPattern     = regexp.MustCompile(`^` + emulationFlagExpression + `$`)
-	emulationInScriptPattern = regexp.MustCompile(`[ \t]*(?:\\\r?\n[ \t]*)?` + emulationFlagExpression)
-)
-
-// omitEmulationFlag returns a command line without the flag, whether it is a word or part of a shell script.
-func omitEmulationFlag(words []string) (rest []string) {
-	for _, word := range words {
-		if !emulationWordPattern.MatchString(word) {
-			rest = append(rest, emulationInScriptPattern.ReplaceAllString(word, ""))
+	for _, f := range g.flags {
+		isUnchanged := slices.Equal(oldSettings.Values(f.name), settings.Values(f.name))
+		if !isUnchanged && !f.isIn(settings) {
+			return false
 		}
+		delete(oldValues, f.name)
+		delete(values, f.name)
 	}
-	return rest
+	hasSameWords := slices.Equal(omitFlags(old.Command, g.flags), omitFlags(edited.Command, g.flags)) &&
+		slices.Equal(omitFlags(old.Args, g.flags), omitFlags(edited.Args, g.flags))
+	return hasSameWords && maps.Equal(oldValues, values)
 }
 
 // listContainers returns pointers to all containers of a Pod.

@@ -55,6 +55,8 @@ type state struct {
 // effectiveMinor returns the minor version whose APIs and storage formats the instance uses.
 func (s state) effectiveMinor() uint { return cmp.Or(s.emulated, s.release.Minor) }
 
+func (s state) isEmulating() bool { return s.effectiveMinor() < s.release.Minor }
+
 // readState returns the state of an instance, or a refusal if its version is unknown.
 func (i instance) readState() (state, error) {
 	release, err := ParseRelease(i.Release())

@@ -106,25 +106,24 @@ func proposeImageEdits(tree editedTree, g goal) iter.Seq[proposal] {
 	}
 }
 
-// proposeFlagEdits proposes to add, change or remove --emulated-version.
-func proposeFlagEdits(tree editedTree, g goal) iter.Seq[proposal] {
+// proposeFlagEdits proposes to add, change or remove a flag.
+func proposeFlagEdits(tree editedTree, g goal, f flag) iter.Seq[proposal] {
 	switch {
-	case g.from.emulated == 0:
-		return proposeFlagInsertions(tree, g)
-	case g.to.emulated == 0:
-		return slices.Values(proposeFlagRemovals(tree, g))
+	case f.value == "":
+		return slices.Values(proposeFlagRemovals(tree, g, f))
+	case g.Get(f.name) == "":
+		return proposeFlagInsertions(tree, g, f.String())
 	}
 	var proposals []proposal
-	for _, m := range findMatches(tree, g.instance, emulationFlagExpression) {
-		proposals = append(proposals, m.replace(0, formatEmulationFlag(g.to.emulated)))
+	for _, m := range findMatches(tree, g.instance, f.expression()) {
+		proposals = append(proposals, m.replace(0, f.String()))
 	}
 	return slices.Values(proposals)
 }
 
 // proposeFlagInsertions proposes to insert the flag after each word of the command line, starting with the last. The end
 // of the list usually works, but JSON patches that address items by index can rule out some positions.
-func proposeFlagInsertions(tree editedTree, g goal) iter.Seq[proposal] {
-	flag := formatEmulationFlag(g.to.emulated)
+func proposeFlagInsertions(tree editedTree, g goal, flag string) iter.Seq[proposal] {
 	return func(yield func(proposal) bool) {
 		for _, word := range slices.Backward(slices.Concat(g.Container.Command, g.Container.Args)) {
 			for _, p := range proposeItemAfter(tree, g.instance, word, flag) {
@@ -160,24 +159,22 @@ func proposeItemAfter(tree editedTree, i instance, word, item string) (proposals
 	return proposals
 }
 
-// flagRemovals lists the ways to remove the flag. The first group of the expression is replaced.
-var flagRemovals = []struct{ expression, replacement string }{
-	// An item of a block list. A comment on its line is kept.
-	{`(?m)(\r?\n *- +` + quotedEmulationFlag + `[ \t]*)\r?$`, ""},
-	{`(?m)^ *(- +` + quotedEmulationFlag + `[ \t]+)#`, ""},
-	// An item of a flow list.
-	{`(,\s*` + quotedEmulationFlag + `)\s*[,\]#]`, ""},
-	{`[\[\n][ \t]*(` + quotedEmulationFlag + `[ \t]*,?[ \t]*)`, ""},
-	// The value of a node variable.
-	{`: +(` + quotedEmulationFlag + `)`, `""`},
-	// A word of a shell script.
-	{`(` + emulationInScriptPattern.String() + `)`, ""},
-}
-
-const quotedEmulationFlag = `["']?` + emulationFlagExpression + `["']?`
-
-func proposeFlagRemovals(tree editedTree, g goal) (proposals []proposal) {
-	for _, removal := range flagRemovals {
+func proposeFlagRemovals(tree editedTree, g goal, f flag) (proposals []proposal) {
+	quoted := `["']?` + f.expression() + `["']?`
+	// The first group of each expression is replaced.
+	removals := []struct{ expression, replacement string }{
+		// An item of a block list. A comment on its line is kept.
+		{`(?m)(\r?\n *- +` + quoted + `[ \t]*)\r?$`, ""},
+		{`(?m)^ *(- +` + quoted + `[ \t]+)#`, ""},
+		// An item of a flow list.
+		{`(,\s*` + quoted + `)\s*[,\]#]`, ""},
+		{`[\[\n][ \t]*(` + quoted + `[ \t]*,?[ \t]*)`, ""},
+		// The value of a node variable.
+		{`: +(` + quoted + `)`, `""`},
+		// A word of a shell script.
+		{`(` + f.scriptExpression() + `)`, ""},
+	}
+	for _, removal := range removals {
 		for _, m := range findMatches(tree, g.instance, removal.expression) {
 			proposals = append(proposals, m.replace(1, removal.replacement))
 		}

@@ -12,12 +12,16 @@ import (
 func (w *workspace) reachGoals(ctx context.Context, all goals) error {
 	for _, g := range all {
 		if !g.hasImageIn(w.fleet) {
-			if err := w.searchEdit(ctx, all, g, g.hasImageIn, proposeImageEdits); err != nil {
+			if err := w.searchEdit(ctx, all, g, g.hasImageIn, proposeImageEdits(w.tree, g)); err != nil {
 				return err
 			}
 		}
-		if !g.hasFlagIn(w.fleet) {
-			if err := w.searchEdit(ctx, all, g, g.hasFlagIn, proposeFlagEdits); err != nil {
+		for _, f := range g.flags {
+			hasFlag := func(fleet Fleet) bool { return g.hasFlagIn(fleet, f) }
+			if hasFlag(w.fleet) {
+				continue
+			}
+			if err := w.searchEdit(ctx, all, g, hasFlag, proposeFlagEdits(w.tree, g, f)); err != nil {
 				return err
 			}
 		}
@@ -26,9 +30,9 @@ func (w *workspace) reachGoals(ctx context.Context, all goals) error {
 }
 
 // searchEdit applies the first proposed edit after which isReached holds and nothing but the goals has changed.
-func (w *workspace) searchEdit(ctx context.Context, all goals, g goal, isReached func(Fleet) bool, propose func(editedTree, goal) iter.Seq[proposal]) error {
+func (w *workspace) searchEdit(ctx context.Context, all goals, g goal, isReached func(Fleet) bool, proposals iter.Seq[proposal]) error {
 	var obstacle string
-	for p := range propose(w.tree, g) {
+	for p := range proposals {
 		tree := w.tree.with(p.files)
 		fleet, err := w.render(ctx, tree)
 		if ctx.Err() != nil {

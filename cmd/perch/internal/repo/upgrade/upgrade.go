@@ -105,7 +105,7 @@ type workspace struct {
 // applyStep edits the workspace for a step, and checks the result with the guards that nodes apply.
 func (w *workspace) applyStep(ctx context.Context, step Step) (warnings []string, err error) {
 	before := w.fleet
-	goals, err := newGoals(before, step)
+	goals, flagWarnings, err := newGoals(before, step)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (w *workspace) applyStep(ctx context.Context, step Step) (warnings []string
 	if err := checkGuards(before, w.fleet); err != nil {
 		return nil, err
 	}
-	return append(warnings, warnAboutOldImages(w.fleet, goals)...), nil
+	return slices.Concat(warnings, flagWarnings, warnAboutOldImages(w.fleet, goals)), nil
 }
 
 func checkGuards(before, after Fleet) error {
