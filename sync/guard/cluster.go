@@ -70,6 +70,7 @@ func CheckCluster(c ClusterChange) ClusterVerdict {
 	}
 	verdict := conflicts.toVerdict()
 	verdict.Refusals = checkHighestVersion(c.Before.APIServer, c.After.APIServer, highest)
+	verdict.Warnings = append(verdict.Warnings, c.warnAboutRevertingAgents()...)
 	if len(unknown) > 0 {
 		verdict.Warnings = append(verdict.Warnings, "the version skew with "+formatNodes(unknown)+" was not checked, because no agent there "+
 			"publishes its versions; install or upgrade perch on all control-plane nodes")
@@ -79,7 +80,7 @@ func CheckCluster(c ClusterChange) ClusterVerdict {
 
 // addConflicts adds the conflicts with the API server and the remote clients of another node.
 func (c ClusterChange) addConflicts(conflicts *conflictList, node ClusterNode, other Versions) {
-	found := []*conflict{c.findConflict(apiServer, apiServer, other.APIServer)}
+	found := []*conflict{c.findConflict(apiServer, apiServer, other.APIServer), c.findCompatibilityConflict(other.APIServer)}
 	for _, client := range slices.Sorted(maps.Keys(c.After.RemoteClients)) {
 		found = append(found, c.findConflict(client, apiServer, other.APIServer))
 	}
@@ -126,6 +127,19 @@ func (c ClusterChange) findConflict(own, other, otherVersion string) *conflict {
 		found.isClientNewer = s.minorDelta > 0 && other != kubelet
 	}
 	return found
+}
+
+// findCompatibilityConflict returns a conflict if the change raises the minimum compatibility version above the version of
+// another API server, or nil.
+func (c ClusterChange) findCompatibilityConflict(otherVersion string) *conflict {
+	if !isOlderMinor(otherVersion, c.After.MinCompatibility) || isOlderMinor(otherVersion, c.Before.MinCompatibility) {
+		return nil
+	}
+	return &conflict{
+		own:   apiServer + " " + minCompatibilityFlag + "=" + c.After.MinCompatibility,
+		other: apiServer + " " + parseMinor(otherVersion).String(),
+		rule:  "no API server may be older than the minimum compatibility version",
+	}
 }
 
 // measureExcess returns the number of minor versions by which two components, of which at least one is an API server,

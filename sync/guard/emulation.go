@@ -3,9 +3,11 @@ package guard
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -106,22 +108,74 @@ func (m versionChange) newVersionObjection(reason string) Objection {
 	return objection
 }
 
-// checkFinalUpgrade objects to resuming the emulation of an older version. The API server may have stored fields and
-// objects that the emulated version does not serve.
+// checkFinalUpgrade objects to reverting an upgrade after the API server has stopped emulating the older version. The API
+// server may have stored fields and objects that this version does not serve.
 func checkFinalUpgrade(c Change) []Objection {
 	if c.IsDriftRepair || c.RevertsUpgrade {
 		return nil
 	}
 	var objections []Objection
+	oldClients := c.findVersionedInstances(c.establishedPods(), controllerManager, scheduler)
+	newClients := c.findVersionedInstances(c.After, controllerManager, scheduler)
+	for _, m := range c.findAPIServerChanges() {
+		if m.minorDelta() != -1 {
+			continue
+		}
+		// checkVersionSkew objects to a revert of the whole upgrade, unless the clients are still emulating.
+		isStillEmulating := func(client instance) bool {
+			return client.isEmulating() && minorDelta(client.version, m.to.version) > 0 && minorDelta(client.effectiveVersion(), m.to.version) <= 0
+		}
+		var advice string
+		switch {
+		case m.to.isEmulating():
+			advice = "keep --emulated-version as it is"
+		case slices.ContainsFunc(oldClients, isStillEmulating) && !slices.ContainsFunc(newClients, isStillEmulating):
+			advice = "finalize the upgrade of the other components"
+		default:
+			continue
+		}
+		objections = append(objections, m.newVersionObjection(fmt.Sprintf("the upgrade to %s is final: the API server may have stored "+
+			"objects and fields that %s does not support; %s, or override this guard to downgrade anyway",
+			formatMinor(m.from.effectiveVersion(), 0), formatMinor(m.to.effectiveVersion(), 0), advice)))
+	}
+	return objections
+}
+
+func (c Change) findAPIServerChanges() []versionChange {
 	steps := planTransitions(c.findVersionedInstances(c.establishedPods(), apiServer), c.findVersionedInstances(c.After, apiServer))
-	for _, m := range findVersionChanges(steps, apiServer) {
-		if m.to.isEmulating() && m.minorDelta() == -1 {
-			objections = append(objections, m.newVersionObjection(fmt.Sprintf("the upgrade to %s is final: the API server may have stored "+
-				"objects and fields that %s does not support; keep --emulated-version as it is, or override this guard to downgrade anyway",
-				formatMinor(m.from.effectiveVersion(), 0), formatMinor(m.to.effectiveVersion(), 0))))
+	return findVersionChanges(steps, apiServer)
+}
+
+// checkEmulationOnlyFlags objects to flags with which an API server exits because it does not emulate an older version.
+func checkEmulationOnlyFlags(m render.Manifest) (objections []Objection) {
+	for _, server := range findInstances(render.Manifests{m}, apiServer) {
+		isKnown := server.version != nil && server.settings.IncompleteReason == "" &&
+			controlplane.IsResolved(strings.Join(server.settings.Values("emulated-version"), ","))
+		if !isKnown || server.isEmulating() {
+			continue
+		}
+		for _, flag := range server.settings.EmulationOnlyFlags() {
+			// Users copy the Of text into their fleet files. Do not change it.
+			objections = append(objections, Objection{Guard: nodeselect.VersionSkew, Of: server.String() + " --" + flag,
+				Reason: "the API server exits with this flag unless it emulates an older version; remove it together with --emulated-version"})
 		}
 	}
 	return objections
+}
+
+// EmulationWarnings returns a warning for each emulating API server that may hide an API that Kubernetes itself needs.
+func EmulationWarnings(set render.Manifests) (warnings []string) {
+	for _, server := range findInstances(set, apiServer) {
+		apis := server.settings.EnabledBetaAPIs()
+		isForwardCompatible := slices.Contains(server.settings.EmulationOnlyFlags(), controlplane.ForwardCompatibleFlag)
+		if len(apis) == 0 || isForwardCompatible || !server.isEmulating() || !controlplane.HasForwardCompatibleFlag(server.version) {
+			continue
+		}
+		warnings = append(warnings, fmt.Sprintf("Pod %s emulates %s and enables beta APIs (%s); if %s has a newer version of one of them, "+
+			"the API server may never become ready; set --%s=true while it emulates", server.name, formatMinor(server.effectiveVersion(), 0),
+			strings.Join(apis, ", "), formatMinor(server.version, 0), controlplane.ForwardCompatibleFlag))
+	}
+	return warnings
 }
 
 // restoresEmulation reports whether a change repairs drift on a node whose API server should emulate a version. Tools

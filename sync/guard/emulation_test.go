@@ -52,7 +52,18 @@ func TestCheck_EmulatedVersion(t *testing.T) {
 			want: []string{server + "1.37.2 -> 1.37.2 emulating 1.36"}},
 		"both steps are not reverted": {before: both(finalRelease), after: both(oldRelease),
 			want: []string{client + "1.37.2 with " + server + "1.36.3"}},
-		"a dropped flag is repaired": {before: both(finalRelease), after: both(emulating), isRepair: true},
+		"the upgrade is final before the clients have stopped emulating": {before: []string{finalRelease, emulating}, after: both(oldRelease),
+			want: []string{server + "1.37.2 -> 1.36.3"}},
+		"the API server may follow its downgraded clients": {before: []string{finalRelease, oldRelease}, after: both(oldRelease)},
+		"forward compatibility must end with the emulation": {
+			before: []string{emulating + " --emulation-forward-compatible --runtime-config-emulation-forward-compatible=true"},
+			after:  []string{finalRelease + " --emulation-forward-compatible --runtime-config-emulation-forward-compatible=true"},
+			want:   []string{server + "1.37.2 --emulation-forward-compatible", server + "1.37.2 --runtime-config-emulation-forward-compatible"}},
+		"emulating the binary's own version is no emulation": {after: []string{finalRelease + " --emulated-version=1.37 --emulation-forward-compatible"},
+			want: []string{server + "1.37.2 --emulation-forward-compatible"}},
+		"an emulating API server may be forward compatible": {before: []string{oldRelease}, after: []string{emulating + " --emulation-forward-compatible"}},
+		"disabled forward compatibility is harmless":        {after: []string{finalRelease + " --emulation-forward-compatible=false"}},
+		"a dropped flag is repaired":                        {before: both(finalRelease), after: both(emulating), isRepair: true},
 		"a client must emulate too": {before: both(oldRelease), after: []string{emulating, finalRelease},
 			want: []string{client + "1.37.2 with " + server + "1.37.2 emulating 1.36"}},
 		"a kubelet must not be newer than the emulated version": {after: both(emulating), kubelet: "v1.37.0",
@@ -92,6 +103,22 @@ func TestDescribeKubernetes_FlagForms(t *testing.T) {
 	} {
 		if got := DescribeKubernetes(newControlPlane(t, "1.37.2 "+flags)); got.String() != want {
 			t.Errorf("%q: got %s, want %s", flags, got, want)
+		}
+	}
+}
+
+func TestEmulationWarnings_BetaAPIs(t *testing.T) {
+	const beta = " --runtime-config=resource.k8s.io/v1beta1=true"
+	for server, wantWarning := range map[string]bool{
+		emulating + beta: true,
+		emulating + " --runtime-config=api/beta=true":                 true,
+		emulating + beta + " --emulation-forward-compatible":          false,
+		emulating + " --runtime-config=resource.k8s.io/v1beta1=false": false,
+		finalRelease + beta:                     false,
+		"1.32.3 --emulated-version=1.31" + beta: false,
+	} {
+		if got := EmulationWarnings(newControlPlane(t, server)); (len(got) > 0) != wantWarning {
+			t.Errorf("%s: warnings = %q, want a warning: %t", server, got, wantWarning)
 		}
 	}
 }

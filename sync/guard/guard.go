@@ -26,6 +26,8 @@ type Change struct {
 	KubeletVersion string
 	// HighestVersion is the highest effective minor version that an API server has had on the node, or empty.
 	HighestVersion string
+	// HighestMinCompatibility is the highest --min-compatibility-version that an API server has had on the node, or empty.
+	HighestMinCompatibility string
 	// Node holds the other node properties that the guards check.
 	Node Node
 	// IsDriftRepair is true if the change reverts manual edits, so the existing data already matches After.
@@ -79,7 +81,7 @@ func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 // see VersionWarnings.
 func Check(c Change) []Objection {
 	introduced, _ := c.checkPods()
-	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkDowngradeLimit(c),
+	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkDowngradeLimit(c), checkMinCompatibility(c),
 		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkAPIServerFlags(c))
 }
 

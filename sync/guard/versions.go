@@ -3,6 +3,8 @@ package guard
 import (
 	"maps"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 )
@@ -11,6 +13,10 @@ import (
 type Versions struct {
 	// APIServer is empty if the node has no API server, or if its version is unknown.
 	APIServer string `json:"apiServer,omitempty"`
+	// Binary is the minor version of the API server's image. Agents of earlier releases do not publish it.
+	Binary string `json:"binary,omitempty"`
+	// MinCompatibility is the API server's --min-compatibility-version. It is empty if the flag is not set.
+	MinCompatibility string `json:"minCompatibility,omitempty"`
 	// RemoteClients holds, by component, the clients that can reach the API servers of other nodes.
 	RemoteClients map[string]string `json:"remoteClients,omitempty"`
 }
@@ -21,6 +27,8 @@ type NodeVersions struct {
 	Desired Versions `json:"desired"`
 	// Highest is the highest effective version of an API server that the node has confirmed.
 	Highest string `json:"highest,omitempty"`
+	// HighestMinCompatibility is the highest --min-compatibility-version that the node has confirmed.
+	HighestMinCompatibility string `json:"highestMinCompatibility,omitempty"`
 }
 
 // DescribeVersions returns the versions in a set of manifests. clientServer returns the URL of the API server that a client
@@ -32,6 +40,8 @@ func DescribeVersions(set render.Manifests, nodeName string, clientServer func(r
 		if found, ok := controlplane.Find(m.Pod, apiServer); ok {
 			server = &found
 			versions.APIServer = formatEffectiveVersion(found)
+			versions.Binary = formatOptionalMinor(found.Version())
+			versions.MinCompatibility = formatOptionalMinor(found.MinCompatibilityVersion())
 		}
 	}
 	for _, m := range set {
@@ -58,9 +68,16 @@ func formatEffectiveVersion(c controlplane.Component) string {
 	return ""
 }
 
-// Equal reports whether two nodes have the same versions.
+func formatOptionalMinor(v *version.Version) string {
+	if v == nil {
+		return ""
+	}
+	return formatMinor(v, 0)
+}
+
+// Equal reports whether two nodes have the same versions as far as the skew policy is concerned, which ignores Binary.
 func (v Versions) Equal(other Versions) bool {
-	return v.APIServer == other.APIServer && maps.Equal(v.RemoteClients, other.RemoteClients)
+	return v.APIServer == other.APIServer && v.MinCompatibility == other.MinCompatibility && maps.Equal(v.RemoteClients, other.RemoteClients)
 }
 
 // IsZero reports whether no version is known.
@@ -80,6 +97,12 @@ func NewerMinor(a, b string) string {
 		return b
 	}
 	return a
+}
+
+// isOlderMinor reports whether a and b are versions, and a is the older one.
+func isOlderMinor(a, b string) bool {
+	first, second := parseMinor(a), parseMinor(b)
+	return first != nil && second != nil && first.LessThan(second)
 }
 
 // checkDowngradeLimit applies checkHighestVersion to the history of the node itself.

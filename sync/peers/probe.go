@@ -51,7 +51,7 @@ type probeSettings struct {
 }
 
 // newProbeClient returns a client that does not verify certificates, like the kubelet's probes (pkg/probe/http). It
-// sends no credentials, uses no proxy, and reads only the status code.
+// sends no credentials and uses no proxy.
 func newProbeClient(transport http.RoundTripper) *http.Client {
 	if transport == nil {
 		transport = &http.Transport{

@@ -62,6 +62,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 	}
 	stored.Facts.MarkFound(r.unownedFiles(p))
 	stored.HighestKubernetes = r.highestKubernetes(p)
+	stored.HighestMinCompatibility = r.highestMinCompatibility(p)
 	stored.InProgress = new(t.Clone())
 	if err := r.Store.Save(stored); err != nil {
 		return nil, err

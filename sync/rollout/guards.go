@@ -61,6 +61,7 @@ func (r *Rollout) checkGuards(ctx context.Context, p *plan) error {
 		RevertsUpgrade:  p.ForceRepair,
 		RunningVersions: r.runningVersions(ctx, p.inPlace),
 	}
+	change.HighestMinCompatibility = r.highestMinCompatibility(p)
 	if p.replaces != nil {
 		untouched := withoutFilesOf(p.inPlace, union(r.loadManifestSets(*p.replaces)...))
 		change.Baseline = new(union(p.from.Manifests, untouched))

@@ -45,6 +45,9 @@ func (r *Rollout) recheckClusterSkew(ctx context.Context, p *plan) error {
 }
 
 func (r *Rollout) checkSkewWithin(ctx context.Context, p *plan, maxAge time.Duration) error {
+	if err := r.checkClusterDowngrade(ctx, p, maxAge); err != nil {
+		return err
+	}
 	if p.ReadVersions == nil || !r.needsSlot(p) {
 		return nil
 	}
@@ -54,7 +57,7 @@ func (r *Rollout) checkSkewWithin(ctx context.Context, p *plan, maxAge time.Dura
 	}
 	var err error
 	if change.Others, err = p.ReadVersions(ctx, maxAge); err != nil {
-		return newSkewWaitError(p, fmt.Sprintf("failed to read the versions of the other nodes from the cluster: %v; run `perch sync --alone` to proceed anyway", err))
+		return newReadVersionsError(p, err)
 	}
 	verdict := guard.CheckCluster(change)
 	r.skewState = skewState{warnings: verdict.Warnings, checkedAt: time.Now()}
@@ -70,6 +73,43 @@ func (r *Rollout) checkSkewWithin(ctx context.Context, p *plan, maxAge time.Dura
 		overrides = append(overrides, fmt.Sprintf("{guard: %s, of: %q}", delay.Guard, delay.Of))
 	}
 	return newSkewWaitError(p, strings.Join(reasons, "; ")+"; update those nodes first or, to force the change, add to the overrides in the fleet file: "+strings.Join(overrides, ", "))
+}
+
+// checkClusterDowngrade refuses a downgrade of the API server that the state of another API server rules out. It also
+// applies to changes that need no slot. Those may be urgent, so a cluster that does not respond does not delay them.
+func (r *Rollout) checkClusterDowngrade(ctx context.Context, p *plan, maxAge time.Duration) error {
+	if p.from.Digest == p.next.Digest || p.isPutBack() {
+		return nil
+	}
+	before := p.inPlace
+	if p.replaces != nil { // The change that is being replaced has not succeeded, so a fix may undo it.
+		before = p.from.Manifests
+	}
+	change := guard.ClusterChange{Before: r.describeVersions(before), After: r.describeVersions(p.resultingManifests())}
+	if !change.IsDowngrade() {
+		return nil
+	}
+	if p.ReadVersions != nil {
+		var err error
+		if change.Others, err = p.ReadVersions(ctx, maxAge); err != nil && r.needsSlot(p) {
+			return newReadVersionsError(p, err)
+		}
+	}
+	// The API servers themselves cover the nodes that publish nothing, and fleets without access to the Kubernetes API.
+	if r.Peers != nil {
+		for _, server := range r.Peers.ReadVersions(ctx, p.inPlace) {
+			running := guard.Versions{APIServer: server.Emulated, MinCompatibility: server.MinCompatibility}
+			change.Others = append(change.Others, guard.ClusterNode{Name: server.Peer, Published: &guard.NodeVersions{Running: running}})
+		}
+	}
+	if err := p.checkObjections(guard.CheckDowngrade(change)...); err != nil {
+		return newRefusalError(CheckGuard, err)
+	}
+	return context.Cause(ctx)
+}
+
+func newReadVersionsError(p *plan, err error) error {
+	return newSkewWaitError(p, fmt.Sprintf("failed to read the versions of the other nodes from the cluster: %v; run `perch sync --alone` to proceed anyway", err))
 }
 
 func newSkewWaitError(p *plan, reason string) error {
@@ -92,7 +132,9 @@ func (r *Rollout) skewWarnings() (warnings []state.Warning) {
 func (r *Rollout) PublishedVersions(inPlace, desired render.Manifests) *guard.NodeVersions {
 	stored := r.Store.State()
 	versions := &guard.NodeVersions{Running: r.describeVersions(inPlace), Desired: r.describeVersions(union(desired, inPlace)), Highest: stored.HighestKubernetes}
+	versions.HighestMinCompatibility = stored.HighestMinCompatibility
 	if stored.InProgress == nil {
+		versions.HighestMinCompatibility = guard.NewerMinor(versions.HighestMinCompatibility, versions.Running.MinCompatibility)
 		versions.Highest = guard.NewerMinor(versions.Highest, versions.Running.APIServer)
 	}
 	if versions.Running.IsZero() && versions.Desired.IsZero() && versions.Highest == "" {
@@ -111,4 +153,10 @@ func (r *Rollout) describeVersions(set render.Manifests) guard.Versions {
 // highestKubernetes returns the highest effective version of an API server that the node has confirmed or adopted.
 func (r *Rollout) highestKubernetes(p *plan) string {
 	return guard.NewerMinor(r.Store.State().HighestKubernetes, guard.DescribeVersions(p.from.Manifests, "", nil).APIServer)
+}
+
+// highestMinCompatibility returns the highest --min-compatibility-version of an API server that the node has confirmed or
+// adopted.
+func (r *Rollout) highestMinCompatibility(p *plan) string {
+	return guard.NewerMinor(r.Store.State().HighestMinCompatibility, guard.DescribeVersions(p.from.Manifests, "", nil).MinCompatibility)
 }

@@ -83,6 +83,8 @@ type State struct {
 	Rehearsal *Rehearsal `json:"rehearsal,omitempty"`
 	// HighestKubernetes is the highest effective minor version of an API server from which a change has started.
 	HighestKubernetes string `json:"highestKubernetes,omitempty"`
+	// HighestMinCompatibility is the highest --min-compatibility-version of such an API server.
+	HighestMinCompatibility string `json:"highestMinCompatibility,omitempty"`
 	// Records is the history, oldest first. It is only used for display.
 	Records []Record `json:"records,omitempty"`
 	// Facts holds the information about past changes that decisions depend on.

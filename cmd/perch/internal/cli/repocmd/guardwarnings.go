@@ -9,9 +9,9 @@ import (
 )
 
 // collectGuardWarnings returns warnings about anything that makes guards ineffective for set: overly broad overrides and
-// images without a version.
+// images without a version. It also warns about hazards of emulation that the guards cannot be sure of.
 func collectGuardWarnings(fleet nodeselect.Fleet, set render.Manifests) []string {
-	return slices.Concat(guard.OverrideWarnings(fleet.Overrides, set), guard.VersionWarnings(set))
+	return slices.Concat(guard.OverrideWarnings(fleet.Overrides, set), guard.VersionWarnings(set), guard.EmulationWarnings(set))
 }
 
 // collectGuardWarningsByNode returns each guard warning once, with the nodes that it applies to.

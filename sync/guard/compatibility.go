@@ -1,0 +1,81 @@
+package guard
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+)
+
+// minCompatibilityFlag names the oldest version with which a component stays compatible. It defaults to the version before
+// the effective one, and Kubernetes supports no rollback below it (k8s.io/component-base/compatibility, AddFlags).
+const minCompatibilityFlag = "--min-compatibility-version"
+
+// maxCompatibilityLag is the number of minor versions by which the minimum compatibility version may be older than the
+// binary (k8s.io/apiserver/pkg/util/compatibility, kubeEffectiveVersionFloors).
+const maxCompatibilityLag = 3
+
+// checkMinCompatibility objects to a change that takes an API server across a minimum compatibility version.
+func checkMinCompatibility(c Change) (objections []Objection) {
+	if c.IsDriftRepair {
+		return nil
+	}
+	for _, m := range c.findAPIServerChanges() {
+		from := formatMinor(m.from.effectiveVersion(), 0)
+		to := formatMinor(m.to.effectiveVersion(), 0)
+		// Removing the flag does not rewrite the data that was stored under it.
+		minimum := NewerMinor(c.HighestMinCompatibility, formatOptionalMinor(m.from.settings.MinCompatibilityVersion()))
+		objections = append(objections, checkCompatibleDowngrade(from, to, minimum)...)
+
+		if next := formatOptionalMinor(m.to.settings.MinCompatibilityVersion()); isOlderMinor(from, to) && isOlderMinor(from, next) {
+			// Users copy the Of text into their fleet files. Do not change it.
+			objections = append(objections, Objection{
+				Guard: nodeselect.VersionSkew,
+				Of:    fmt.Sprintf("%s %s -> %s %s=%s", apiServer, from, to, minCompatibilityFlag, next),
+				Reason: fmt.Sprintf("neither the other API servers nor a rollback to %s could rely on reading the data that this API server stores; "+
+					"raise the flag in a later commit, once all API servers run %s", from, to),
+			})
+		}
+	}
+	return objections
+}
+
+// checkCompatibleDowngrade objects to a downgrade of the effective version below a minimum compatibility version.
+func checkCompatibleDowngrade(from, to, minimum string) []Objection {
+	if !isOlderMinor(to, from) || !isOlderMinor(to, minimum) {
+		return nil
+	}
+	minimum = parseMinor(minimum).String() // Another node may have published any text after the version.
+	// Users copy the Of text into their fleet files. Do not change it.
+	return []Objection{{
+		Guard: nodeselect.VersionSkew,
+		Of:    fmt.Sprintf("%s %s after %s=%s", apiServer, to, minCompatibilityFlag, minimum),
+		Reason: fmt.Sprintf("an API server of this cluster has run with the minimum compatibility version %s, so %s may be unable to read its data; "+
+			"override this guard only after restoring an etcd snapshot from before the flag was set", minimum, to),
+	}}
+}
+
+// checkMinCompatibilityRange objects to a minimum compatibility version with which a component exits
+// (k8s.io/component-base/compatibility, effectiveVersion.Validate).
+func checkMinCompatibilityRange(m render.Manifest) (objections []Objection) {
+	for _, p := range findInstances(render.Manifests{m}, apiServer, controllerManager, scheduler) {
+		minimum := p.settings.MinCompatibilityVersion()
+		if minimum == nil || p.version == nil {
+			continue
+		}
+		oldest := version.MajorMinor(p.version.Major(), p.version.Minor()).SubtractMinor(maxCompatibilityLag)
+		if minorDelta(minimum, p.effectiveVersion()) <= 0 && minorDelta(minimum, oldest) >= 0 {
+			continue
+		}
+		// Users copy the Of text into their fleet files. Do not change it.
+		objections = append(objections, Objection{
+			Guard: nodeselect.VersionSkew,
+			Of:    fmt.Sprintf("%s%s %s=%s", p, p.emulationSuffix(), minCompatibilityFlag, minimum),
+			Reason: fmt.Sprintf("%s exits unless the minimum compatibility version is between %s and %s; change or remove the flag",
+				p.component, formatMinor(oldest, 0), formatMinor(p.effectiveVersion(), 0)),
+		})
+	}
+	return objections
+}

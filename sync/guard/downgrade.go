@@ -1,0 +1,77 @@
+package guard
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/perch-gitops/perch/nodeselect"
+)
+
+// IsDowngrade reports whether the change lowers the binary version or the effective version of the API server.
+func (c ClusterChange) IsDowngrade() bool {
+	return isOlderMinor(c.After.Binary, c.Before.Binary) || isOlderMinor(c.After.APIServer, c.Before.APIServer)
+}
+
+// CheckDowngrade returns the objections to a downgrade that only the other API servers can reveal. All API servers share
+// their data, so the nodes that are unready or outside the rollout count too.
+//
+// An emulating node keeps its binaries while another node has finalized the upgrade. If that node is allowed to go back,
+// the others follow it without an override of their own.
+func CheckDowngrade(c ClusterChange) []Objection {
+	var finalNodes []string
+	var final, minimum string
+	for _, node := range c.Others {
+		if node.Published == nil {
+			continue
+		}
+		minimum = NewerMinor(minimum, NewerMinor(node.Published.HighestMinCompatibility, node.Published.Running.MinCompatibility))
+		effective := node.Published.Running.APIServer
+		if node.HoldsSlot {
+			effective = NewerMinor(effective, node.Published.Desired.APIServer)
+		}
+		if c.revertsEmulatedUpgrade(effective) {
+			final = NewerMinor(final, effective)
+			finalNodes = append(finalNodes, node.Name)
+		}
+	}
+	objections := checkCompatibleDowngrade(c.Before.APIServer, c.After.APIServer, minimum)
+	if len(finalNodes) == 0 {
+		return objections
+	}
+	slices.Sort(finalNodes)
+	// Users copy the Of text into their fleet files. Do not change it.
+	return append(objections, Objection{
+		Guard: nodeselect.VersionSkew,
+		Of:    fmt.Sprintf("%s %s after the final upgrade to %s", apiServer, c.After.Binary, parseMinor(final)),
+		Reason: fmt.Sprintf("the upgrade is final on %s, where the API server may have stored objects and fields that %s does not support; "+
+			"restore the commits of the upgrade, or override this guard to downgrade anyway", formatNodes(slices.Compact(finalNodes)), c.After.Binary),
+	})
+}
+
+// revertsEmulatedUpgrade reports whether the change takes an emulating API server to a binary that is older than the
+// effective version of another API server.
+func (c ClusterChange) revertsEmulatedUpgrade(other string) bool {
+	isEmulating := isOlderMinor(c.Before.APIServer, c.Before.Binary)
+	lowersBinary := isOlderMinor(c.After.Binary, c.Before.Binary)
+	return isEmulating && lowersBinary && isOlderMinor(c.Before.APIServer, other) && isOlderMinor(c.After.Binary, other)
+}
+
+// warnAboutRevertingAgents warns when a change finalizes an upgrade, and other nodes have yet to do so with an agent that
+// lacks CheckDowngrade.
+func (c ClusterChange) warnAboutRevertingAgents() []string {
+	isFinalizing := isOlderMinor(c.Before.APIServer, c.Before.Binary) && isOlderMinor(c.Before.APIServer, c.After.APIServer)
+	if !isFinalizing {
+		return nil
+	}
+	var nodes []string
+	for _, node := range c.Others {
+		if node.Published != nil && node.Published.Running.Binary == "" && isOlderMinor(node.Published.Running.APIServer, c.After.APIServer) {
+			nodes = append(nodes, node.Name)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("this change makes the upgrade to %s final, but the older perch on %s would still apply a revert until "+
+		"it has finalized the upgrade too; do not revert the upgrade, and upgrade perch there", c.After.APIServer, formatNodes(nodes))}
+}
