@@ -84,7 +84,7 @@ func describePath(path []byte) string {
 		return "a comment"
 	}
 	keys := strings.ReplaceAll(strings.TrimSuffix(string(path), ":"), ":", ".")
-	return fmt.Sprintf("a value at %q", sanitize.Message(keys, 100))
+	return fmt.Sprintf("a value at %q", sanitize.Message(keys, maxDisplayedPathBytes))
 }
 
 // decryptEntry decrypts a scalar or a comment in place.

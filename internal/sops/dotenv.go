@@ -22,7 +22,7 @@ func readDotenv(text []byte) ([]*node, error) {
 		if !ok {
 			return nil, fmt.Errorf("is missing \"=\" on line %d", lineNumber)
 		}
-		e := entry{key, strings.ReplaceAll(value, `\n`, "\n")}
+		e := entry{key: key, value: strings.ReplaceAll(value, `\n`, "\n"), line: lineNumber}
 		if field, ok := strings.CutPrefix(key, "sops_"); ok {
 			e.key = field
 			flatMetadata.entries = append(flatMetadata.entries, e)
@@ -31,7 +31,7 @@ func readDotenv(text []byte) ([]*node, error) {
 		}
 	}
 	if len(flatMetadata.entries) > 0 {
-		root.entries = append(root.entries, entry{"sops", unflatten(flatMetadata)})
+		root.entries = append(root.entries, entry{key: "sops", value: unflatten(flatMetadata)})
 	}
 	return []*node{root}, nil
 }

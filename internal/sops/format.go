@@ -12,14 +12,16 @@ type format struct {
 	name  string
 	read  func([]byte) ([]*node, error)
 	write func(*limitedBuffer, []*node) error
+	// checkKeys rejects the duplicate keys of a document that the format does not allow.
+	checkKeys func(*node) error
 }
 
 var (
-	formatYAML   = format{"yaml", readYAML, writeYAML}
-	formatJSON   = format{"json", readJSON, writeJSON}
-	formatDotenv = format{"dotenv", readDotenv, writeDotenv}
-	formatINI    = format{"ini", readINI, writeINI}
-	formatBinary = format{"binary", readBinary, writeBinary}
+	formatYAML   = format{"yaml", readYAML, writeYAML, checkYAMLKeys}
+	formatJSON   = format{"json", readJSON, writeJSON, checkJSONKeys}
+	formatDotenv = format{"dotenv", readDotenv, writeDotenv, checkDotenvKeys}
+	formatINI    = format{"ini", readINI, writeINI, checkINIKeys}
+	formatBinary = format{"binary", readBinary, writeBinary, checkBinaryKeys}
 )
 
 // formatsByExtension maps file extensions to formats in the same way as sops.
@@ -78,6 +80,9 @@ func parse(format format, text []byte) (*file, error) {
 	}
 	var rawMetadata any
 	for i, document := range f.documents {
+		if f.duplicateKeyErr == nil {
+			f.duplicateKeyErr = format.checkKeys(document)
+		}
 		if format.name == formatDotenv.name {
 			rawMetadata = takeDotenvMetadata(document)
 		} else if found := document.take("sops"); i == 0 {

@@ -1,6 +1,9 @@
 package sops
 
-import "testing"
+import (
+	"errors"
+	"testing"
+)
 
 // Whatever somebody makes of a file: to read it, decrypt it and write it ends, and what is written is no larger than allowed. The key
 // is not the file's, so each goes as far as its first encrypted value; some have none.
@@ -25,7 +28,7 @@ func FuzzRead(f *testing.F) {
 		if err != nil {
 			return
 		}
-		plain := file.checkNoPlaintext()
+		plain := errors.Join(file.checkNoPlaintext(), file.duplicateKeyErr)
 		if err := file.decrypt(make([]byte, keySize)); err == nil {
 			t.Error("another key has decrypted it")
 		}

@@ -13,7 +13,7 @@ func readINI(text []byte) ([]*node, error) {
 	r := iniReader{rest: string(text)}
 	section := &node{}
 	var pendingComments strings.Builder
-	root := &node{entries: []entry{{"DEFAULT", section}}}
+	root := &node{entries: []entry{{key: "DEFAULT", value: section}}}
 	for r.rest != "" {
 		line := strings.TrimLeftFunc(r.nextLine(), unicode.IsSpace)
 		if line == "" {
@@ -29,13 +29,14 @@ func readINI(text []byte) ([]*node, error) {
 				return nil, r.syntaxError()
 			}
 			section = &node{}
-			root.entries = append(root.entries, entry{line[1:end], section})
+			root.entries = append(root.entries, entry{key: line[1:end], value: section, line: r.lineNumber})
 		default:
+			keyLine := r.lineNumber
 			key, value, err := r.readKeyValue(line)
 			if err != nil {
 				return nil, err
 			}
-			section.entries = append(section.entries, entry{key, value})
+			section.entries = append(section.entries, entry{key: key, value: value, line: keyLine})
 		}
 		if text := strings.TrimSpace(pendingComments.String()); text != "" {
 			section.entries = append(section.entries, entry{value: comment{text: strings.TrimLeft(text, text[:1]+" ")}})

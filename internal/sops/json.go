@@ -16,7 +16,7 @@ func readJSON(text []byte) ([]*node, error) {
 		}
 		return nil, errors.New("is not valid JSON")
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
+	d := &jsonDecoder{Decoder: json.NewDecoder(bytes.NewReader(text)), text: text}
 	d.UseNumber()
 	value, err := readJSONValue(d, 0)
 	if err != nil {
@@ -29,7 +29,23 @@ func readJSON(text []byte) ([]*node, error) {
 	return []*node{root}, nil
 }
 
-func readJSONValue(d *json.Decoder, depth int) (any, error) {
+// jsonDecoder is a json.Decoder that counts lines.
+type jsonDecoder struct {
+	*json.Decoder
+	text []byte
+	// lineBreaks is the number of line breaks before countedOffset.
+	lineBreaks    int
+	countedOffset int64
+}
+
+// currentLine returns the line of the last token.
+func (d *jsonDecoder) currentLine() int {
+	d.lineBreaks += bytes.Count(d.text[d.countedOffset:d.InputOffset()], []byte("\n"))
+	d.countedOffset = d.InputOffset()
+	return d.lineBreaks + 1
+}
+
+func readJSONValue(d *jsonDecoder, depth int) (any, error) {
 	token, err := d.Token()
 	if err != nil {
 		return nil, errUnsupportedValue
@@ -47,6 +63,7 @@ func readJSONValue(d *json.Decoder, depth int) (any, error) {
 		if !n.isList {
 			key, _ := d.Token()
 			e.key, _ = key.(string)
+			e.line = d.currentLine()
 		}
 		if e.value, err = readJSONValue(d, depth+1); err != nil {
 			return nil, err

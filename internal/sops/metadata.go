@@ -158,7 +158,7 @@ func unflatten(flat *node) *node {
 		if items[path] == nil {
 			items[path] = &node{}
 			field, _, _ := strings.Cut(path, "__list_")
-			n.entries = append(n.entries, entry{field, &node{isList: true, entries: []entry{{value: items[path]}}}})
+			n.entries = append(n.entries, entry{key: field, value: &node{isList: true, entries: []entry{{value: items[path]}}}})
 		}
 		e.key = key
 		items[path].entries = append(items[path].entries, e)

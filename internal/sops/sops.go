@@ -53,11 +53,15 @@ func decryptFile(name string, text []byte, identities []Identity) (*file, error)
 
 // Digest returns a digest of the file's content without decrypting it. The digest changes with every edit and with
 // `sops rotate`, but not with `sops updatekeys`, which changes only the recipients. Digest rejects the files that
-// Decrypt would reject for every identity, except that it cannot detect modified ciphertext.
+// Decrypt would reject for every identity, except that it cannot detect modified ciphertext. It also rejects duplicate
+// keys, which Decrypt tolerates so that a node can restore the revisions that it has already stored.
 func Digest(name string, text []byte) (string, error) {
 	f, err := readFile(name, text)
 	if err != nil {
 		return "", wrapFileError(name, err)
+	}
+	if f.duplicateKeyErr != nil {
+		return "", wrapFileError(name, f.duplicateKeyErr)
 	}
 	if err := f.checkNoPlaintext(); err != nil {
 		if f.hasAmbiguousBOM && errors.Is(err, errPlaintext) {
@@ -87,4 +91,6 @@ type file struct {
 	// hasAmbiguousBOM is true for a dotenv file whose byte order mark was removed before parsing. sops treats the mark
 	// as part of the first key (stores/dotenv/store.go), but an editor may also have added it after encryption.
 	hasAmbiguousBOM bool
+	// duplicateKeyErr describes the first duplicate key that the format does not allow, in the values or the metadata.
+	duplicateKeyErr error
 }

@@ -20,6 +20,8 @@ const (
 	maxDepth = 100
 	// maxPathBytes limits the length of a value's key path, which is authenticated with each value.
 	maxPathBytes = 4096
+	// maxDisplayedPathBytes limits the length of a key path in an error.
+	maxDisplayedPathBytes = 100
 )
 
 var (
@@ -40,6 +42,8 @@ type entry struct {
 	key string
 	// value is a comment, a *node, nil or a scalar (string, int, float64, bool or time.Time).
 	value any
+	// line is the line of the key in the encrypted file.
+	line int
 }
 
 type comment struct {

@@ -133,7 +133,7 @@ func (n *node) readPair(nodes []*yaml.Node, depth int) error {
 	if err := key.Decode(&name); err != nil {
 		return errUnsupportedValue
 	}
-	e := entry{}
+	e := entry{line: key.Line}
 	var ok bool
 	if e.key, ok = name.(string); !ok {
 		return errUnsupportedValue
