@@ -2,6 +2,7 @@ package render
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -26,6 +27,12 @@ func (c *configObjects) checkSecrets() {
 				c.addProblem("Secret", name, strictyaml.Problem{Field: "data[" + key + "]", Message: message})
 			}
 		}
+		annotations := c.resources["Secret"][name].GetAnnotations()
+		for _, key := range slices.Sorted(maps.Keys(annotations)) {
+			if hasPlaintextCopy(annotations[key]) && !c.allowsPlaintext() {
+				c.addProblem("Secret", name, strictyaml.Problem{Field: "metadata.annotations[" + key + "]", Message: plaintextCopyMessage})
+			}
+		}
 	}
 }
 
@@ -46,6 +53,42 @@ func describePlaintext(secret *configmap.Object, key string) string {
 			"Fix the rule in .sops.yaml, decrypt the file, rotate the secrets and encrypt it again; if it contains no secrets, use a ConfigMap", encrypted.Name, exposed)
 	}
 	return ""
+}
+
+const plaintextCopyMessage = "holds a copy of the Secret's values, which is in plaintext and remains readable in the Git history: " +
+	"remove the annotation with `sops edit`, and rotate the secret; or set allowPlainSecrets: true in the fleet file (" + nodeselect.File + ")"
+
+// hasPlaintextCopy reports whether an annotation holds a Secret with a readable value. `kubectl apply` stores the whole
+// object as JSON in an annotation (corev1.LastAppliedConfigAnnotation), which a rule that encrypts only data and
+// stringData leaves as it is. The annotation's name is ignored, because other tools may keep such a copy too.
+func hasPlaintextCopy(annotation string) bool {
+	var object struct {
+		Kind       string         `json:"kind"`
+		Data       map[string]any `json:"data"`
+		StringData map[string]any `json:"stringData"`
+	}
+	if json.Unmarshal([]byte(annotation), &object) != nil || object.Kind != "Secret" {
+		return false
+	}
+	for _, values := range []map[string]any{object.Data, object.StringData} {
+		for _, value := range values {
+			text, _ := value.(string)
+			isEmpty := value == nil || value == ""
+			if !isEmpty && !isEncryptedValue(text) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// checkMountedManifests rejects a plaintext copy of a Secret in an encrypted file that Pods mount as a whole.
+func (c *configObjects) checkMountedManifests(file string, docs []strictyaml.Document) {
+	for _, doc := range docs {
+		if field, line, found := doc.Find(hasPlaintextCopy); found && !c.allowsPlaintext() {
+			c.walker.addProblem(file, line, field, "%s", plaintextCopyMessage)
+		}
+	}
 }
 
 // allowsPlaintext reports whether the tree's fleet file allows plaintext Secrets. Errors in the fleet file are reported
@@ -90,7 +133,9 @@ func (c *configObjects) readSecret(res *resource.Resource, text []byte, into *co
 			digest, err := sops.Digest(file, value)
 			problems.AddError(field, err)
 			into.Encrypted[key] = configmap.EncryptedFile{Digest: digest, Name: file, Text: value}
-			if isSecretManifest(c.walker.src.parseDocuments(value)) {
+			docs := c.walker.src.parseDocuments(value)
+			c.checkMountedManifests(file, docs)
+			if isSecretManifest(docs) {
 				at, _ := c.locate(res, strictyaml.Problem{Field: field})
 				c.walker.addWarningAt(at, "%q is a Secret manifest, so Pods get the whole manifest as the file %q, not a file for each of its keys: "+
 					"list it under resources instead, with only data and stringData encrypted", file, key)

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -179,5 +180,41 @@ func TestSecret_DigestsAreStable(t *testing.T) {
 		if got := mustRender(t, encryptedTree(t, "a", file))[0].Volumes[0].Digest(); got != want {
 			t.Errorf("%s: got %s, want %s", file, got, want)
 		}
+	}
+}
+
+func TestSecret_PlaintextCopyInAnnotation(t *testing.T) {
+	const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+	const exposed = `{"apiVersion":"v1","kind":"Secret","stringData":{"token":"hunter2"}}`
+	secret := sopsFixture(t, "encrypted/secret.yaml")
+	annotate := func(key, value string) string {
+		return strings.Replace(secret, "metadata:\n", "metadata:\n    annotations:\n        "+key+": '"+value+"'\n", 1)
+	}
+	mounted := encryptedTree(t, "a", "secret.yaml")
+	mounted["o/secret.yaml"].Data = []byte(annotate(lastApplied, exposed))
+	line := strings.Count(secret[:strings.Index(secret, "metadata:\n")], "\n") + 3
+
+	for sentence, test := range map[string]struct {
+		tree fstest.MapFS
+		file string
+	}{
+		"kubectl's copy of stringData is refused":  {manifestTree(annotate(lastApplied, exposed), ""), "o/s.yaml"},
+		"another tool's copy of data is refused":   {manifestTree(annotate("example.com/original", `{"kind":"Secret","data":{"a":"hunter2="}}`), ""), "o/s.yaml"},
+		"a manifest mounted as a file is refused":  {mounted, "o/secret.yaml"},
+		"a copy without values is accepted":        {manifestTree(annotate(lastApplied, `{"kind":"Secret","data":{"a":"","b":null}}`), ""), ""},
+		"a copy of encrypted values is accepted":   {manifestTree(annotate(lastApplied, `{"kind":"Secret","data":{"a":"ENC[AES256_GCM,data:a,iv:b,tag:c,type:str]"}}`), ""), ""},
+		"other JSON with a data field is accepted": {manifestTree(annotate("example.com/settings", `{"data":{"a":"b"}}`), ""), ""},
+	} {
+		t.Run(sentence, func(t *testing.T) {
+			if test.file != "" {
+				_, err := overlays(t, test.tree, "o")
+				want := fmt.Sprintf("%s line %d: metadata.annotations", test.file, line)
+				if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "is in plaintext") || strings.Contains(err.Error(), "hunter2") {
+					t.Errorf("got %v\nwant %s", err, want)
+				}
+				test.tree["perch.yaml"] = &fstest.MapFile{Data: []byte("{apiVersion: perch/v1alpha1, kind: Fleet, overlays: [{path: o, nodeSelector: {}}], allowPlainSecrets: true}")}
+			}
+			mustRender(t, test.tree)
+		})
 	}
 }
