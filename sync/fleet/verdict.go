@@ -23,6 +23,9 @@ type Verdict struct {
 	Running int `json:"running"`
 	// Ahead counts those of them that run a descendant.
 	Ahead int `json:"ahead"`
+	// Uncounted lists the control plane nodes that are in no rollout group, sorted by name. They may run any commit. They
+	// do not affect the outcome, because an operator takes a node out of its group to let rollouts finish without it.
+	Uncounted []string `json:"uncounted,omitempty"`
 	// Failure is the first failure of the commit, or nil.
 	Failure *Failure `json:"failure,omitempty"`
 	// Remaining lists the nodes that run neither the commit nor a descendant, sorted by name.
@@ -47,6 +50,7 @@ type Failure struct {
 // without members has confirmed nothing.
 func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) Verdict {
 	v := Verdict{Commit: commit, Outcome: lifecycle.Held, Nodes: len(f.Members)}
+	v.Uncounted = slices.SortedFunc(slices.Values(f.Uncoordinated), rule.CompareNames)
 	for _, m := range f.Members {
 		switch {
 		case m.Commit == commit:

@@ -35,6 +35,9 @@ with the node and the reason, even if the nodes run a revert by then.
 Descendants are looked up in the Git repository that contains the working directory.
 Without one, COMMIT must be a hash, and the nodes must run exactly that commit.
 
+A control plane node that is in no rollout group is not waited for. The result
+names it.
+
 The command keeps waiting while the API server is unavailable. It only reads Nodes
 and Leases.
 

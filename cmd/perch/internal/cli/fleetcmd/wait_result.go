@@ -134,5 +134,8 @@ func (r *WaitResult) formatLines() []string {
 	if omitted := len(r.Waiting) - maxWaitingNodes; omitted > 0 {
 		lines = append(lines, fmt.Sprintf("  and %d more; run `perch fleet status` to list them", omitted))
 	}
+	for _, node := range r.Uncounted {
+		lines = append(lines, "control plane node "+node+" was not counted, because it is in no rollout group; run `perch status` on it to see its commit")
+	}
 	return lines
 }

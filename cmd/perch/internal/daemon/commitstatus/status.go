@@ -74,9 +74,9 @@ func NewStatus(v fleet.Verdict) Status {
 	case v.Failure != nil:
 		return Status{State: Failure, Description: describeFailure(v) + ": " + v.Failure.Reason}
 	case v.Outcome == lifecycle.Confirmed && v.Ahead == v.Nodes:
-		return Status{State: Success, Description: describeCount(v) + ", as part of a later commit"}
+		return Status{State: Success, Description: describeCount(v) + ", as part of a later commit" + describeUncounted(v)}
 	case v.Outcome == lifecycle.Confirmed:
-		return Status{State: Success, Description: describeCount(v)}
+		return Status{State: Success, Description: describeCount(v) + describeUncounted(v)}
 	}
 	return Status{State: Pending, Description: describeCount(v) + describeWait(v), hasStarted: v.Running > 0}
 }
@@ -104,6 +104,18 @@ func describeCount(v fleet.Verdict) string {
 		return fmt.Sprintf("%d of 1 node", v.Running)
 	}
 	return fmt.Sprintf("%d of %d nodes", v.Running, v.Nodes)
+}
+
+// describeUncounted returns a suffix that names the control plane nodes for which a success does not hold.
+func describeUncounted(v fleet.Verdict) string {
+	if len(v.Uncounted) == 0 {
+		return ""
+	}
+	suffix := "; not counted: " + sanitize.Message(v.Uncounted[0], maxNodeNameBytes)
+	if more := len(v.Uncounted) - 1; more > 0 {
+		suffix += fmt.Sprintf(" and %d more", more)
+	}
+	return suffix
 }
 
 // describeWait returns a suffix that names a wait that can last for days. It omits the reasons of operators, which

@@ -1,0 +1,50 @@
+package fleetcmd
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/commitstatus"
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+func TestWaitResult_NamesControlPlaneNodesOutsideAnyGroup(t *testing.T) {
+	commit := strings.Repeat("a", 40)
+	judge := func(uncoordinated ...string) *WaitResult {
+		f := fleet.Fleet{Members: []fleet.Member{{Node: rule.Node{Name: "cp-1", Commit: commit}}}, Uncoordinated: uncoordinated}
+		never := func(string) bool { return false }
+		return newWaitResult(f, fleet.JudgeCommit(f, commit, never), never)
+	}
+	result := judge("cp-3", "cp-2")
+
+	t.Run("the wait does not depend on them", func(t *testing.T) {
+		if result.Outcome != lifecycle.Confirmed {
+			t.Errorf("outcome = %s", result.Outcome)
+		}
+	})
+	t.Run("the text names each of them", func(t *testing.T) {
+		lines := result.formatLines()
+		if len(lines) != 3 || !strings.Contains(lines[1], "cp-2 was not counted") || !strings.Contains(lines[2], "cp-3 was not counted") {
+			t.Errorf("lines = %q", lines)
+		}
+	})
+	t.Run("the JSON lists them", func(t *testing.T) {
+		if data, err := json.Marshal(result); err != nil || !strings.Contains(string(data), `"uncounted":["cp-2","cp-3"]`) {
+			t.Errorf("got %s, %v", data, err)
+		}
+	})
+	t.Run("the commit status mentions them", func(t *testing.T) {
+		if got := commitstatus.NewStatus(result.Verdict).Description; got != "1 of 1 node; not counted: cp-2 and 1 more" {
+			t.Errorf("description = %q", got)
+		}
+	})
+	t.Run("a complete fleet gets no such remark", func(t *testing.T) {
+		complete := judge()
+		if lines, status := complete.formatLines(), commitstatus.NewStatus(complete.Verdict); len(lines) != 1 || status.Description != "1 of 1 node" {
+			t.Errorf("lines = %q, status = %+v", lines, status)
+		}
+	})
+}
