@@ -36,23 +36,37 @@ type Client struct {
 	Transport http.RoundTripper
 }
 
+// hostStatus is the status that the host has stored for a commit.
+type hostStatus struct {
+	Status
+	// job holds the status on GitLab. strayJobs are older jobs with the same name that are still open, because a reporter
+	// has moved on to a newer pipeline.
+	job       gitLabJob
+	strayJobs []gitLabJob
+}
+
 // Get returns the status of a commit. Its State is empty if the commit has none.
-func (c *Client) Get(ctx context.Context, commit string) (status Status, err error) {
+func (c *Client) Get(ctx context.Context, commit string) (Status, error) {
+	current, err := c.read(ctx, commit)
+	return current.Status, err
+}
+
+func (c *Client) read(ctx context.Context, commit string) (status hostStatus, err error) {
 	if c.Target.Format == notify.GitLab {
 		status, err = c.getFromGitLab(ctx, commit)
 	} else {
-		status, err = c.getFromGitHubOrGitea(ctx, commit)
+		status.Status, err = c.getFromGitHubOrGitea(ctx, commit)
 	}
 	if err != nil {
-		return Status{}, fmt.Errorf("read status %s of commit %s: %w", c.Name, sanitize.ShortHash(commit), err)
+		return hostStatus{}, fmt.Errorf("read status %s of commit %s: %w", c.Name, sanitize.ShortHash(commit), err)
 	}
 	return status, nil
 }
 
-// set writes a status that adapt has returned.
-func (c *Client) set(ctx context.Context, commit string, status Status) (err error) {
+// set replaces the current status with one that adapt has returned.
+func (c *Client) set(ctx context.Context, commit string, current hostStatus, status Status) (err error) {
 	if c.Target.Format == notify.GitLab {
-		err = c.setOnGitLab(ctx, commit, status)
+		err = c.setOnGitLab(ctx, commit, status, current.job)
 	} else {
 		err = c.setOnGitHubOrGitea(ctx, commit, status)
 	}
@@ -122,7 +136,8 @@ func (c *Client) do(ctx context.Context, method, path string, body, out any) err
 	case out == nil:
 		return nil
 	case err != nil || json.Unmarshal(data, out) != nil:
-		return fmt.Errorf("%s did not return a complete %s API response; check the URL and the kind of host", request.URL.Host, c.Target.Format)
+		return fmt.Errorf("%s did not return a complete %s API response; check the URL and the kind of host%s",
+			request.URL.Host, c.Target.Format, c.describeGitLabBasePath())
 	}
 	return nil
 }

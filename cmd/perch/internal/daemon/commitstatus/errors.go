@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -30,11 +31,15 @@ var tokenRequirements = map[string]string{
 	notify.Forgejo: "the token needs the scope write:repository and a user with write access",
 }
 
+var gitLabNotFoundPattern = regexp.MustCompile(`^404 .+ Not Found$`)
+
 // responseError is a response with an HTTP error status.
 type responseError struct {
 	code int
 	// message is the host's explanation, and hint is perch's advice.
 	message, hint string
+	// basePathHint is a suffix for a response that may have come from another application on the same host.
+	basePathHint string
 	// isRejected is true if the same status would be rejected again.
 	isRejected bool
 	// isMissing is true if the host does not show the repository or the commit.
@@ -50,12 +55,17 @@ func (e *responseError) Error() string {
 	if e.hint != "" {
 		text += "; " + e.hint
 	}
-	return text
+	return text + e.basePathHint
 }
 
 func (c *Client) newResponseError(method string, response *http.Response, message string) error {
 	code := response.StatusCode
 	e := &responseError{code: code, message: message, retryAfter: parseDelay(response, message)}
+	// GitLab's API explains its errors, and names what it has not found, as in "404 Project Not Found".
+	isUnexplained := message == "" || (code == http.StatusNotFound && !gitLabNotFoundPattern.MatchString(message))
+	if isUnexplained && code < http.StatusInternalServerError && e.retryAfter == 0 {
+		e.basePathHint = c.describeGitLabBasePath()
+	}
 	switch {
 	case e.retryAfter > 0:
 		e.hint = "the server asks for a delay of " + e.retryAfter.String()

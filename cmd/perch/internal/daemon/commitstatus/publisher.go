@@ -66,22 +66,26 @@ func (p *Publisher) write(ctx context.Context, commit string, next Status, isNew
 	if !wait.Sleep(ctx, time.Until(p.lastWriteAt.Add(writeInterval))) {
 		return ctx.Err()
 	}
-	current, err := p.Client.Get(ctx, commit)
+	current, err := p.Client.read(ctx, commit)
 	if err != nil {
 		return err
 	}
 	next = p.Client.adapt(next)
-	if !shouldReplace(current, next, isNewest) || !p.Client.canReplace(current, next) {
+	stored := current.Status
+	if shouldReplace(stored, next, isNewest) && p.Client.canReplace(stored, next) {
+		p.lastWriteAt = time.Now()
+		if err := p.Client.set(ctx, commit, current, next); err != nil {
+			return err
+		}
+		stored = next
+		if p.OnWrite != nil {
+			p.OnWrite()
+		}
+	}
+	if stored.State == Pending {
 		return nil
 	}
-	p.lastWriteAt = time.Now()
-	if err := p.Client.set(ctx, commit, next); err != nil {
-		return err
-	}
-	if p.OnWrite != nil {
-		p.OnWrite()
-	}
-	return nil
+	return p.Client.endStrayJobs(ctx, commit, stored, current.strayJobs)
 }
 
 // shouldReplace reports whether a status may replace the one on the host, which another reporter may have written with
