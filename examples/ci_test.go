@@ -2,6 +2,7 @@ package examples
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -56,12 +57,10 @@ func pipelines(t *testing.T, perch string) map[string]pipeline {
 		comment.Store(r.PostFormValue("body"))
 	}))
 	t.Cleanup(host.Close)
-	notesURL := host.URL + "/projects/1/merge_requests/7/notes"
+	pullRequest := newPullRequest(t, &comment)
 	releases := serveRelease(t, perch)
 	runnerTemp := t.TempDir()
 	hub := pipeline{
-		// GitHub's CLI is replaced by a function that posts the file in its last argument.
-		script: []string{`gh() { curl -fsS --oauth2-bearer token --data-urlencode "body@${!#}" ` + notesURL + "; }"},
 		env: map[string]string{
 			"GITHUB_STEP_SUMMARY": "summary.md", "RUNNER_TEMP": runnerTemp, "GITHUB_PATH": filepath.Join(runnerTemp, "path"),
 			"PERCH_VERSION": github.Env["PERCH_VERSION"], "PERCH_RELEASES": releases,
@@ -77,6 +76,7 @@ func pipelines(t *testing.T, perch string) map[string]pipeline {
 			hub.env[key] = strings.ReplaceAll(value, "${{ github.base_ref }}", "main")
 		}
 	}
+	maps.Copy(hub.env, pullRequest.env)
 	lab := pipeline{script: slices.Concat(gitlab.Fleet.BeforeScript, gitlab.Fleet.Script), comment: &comment, env: map[string]string{
 		"CI_MERGE_REQUEST_TARGET_BRANCH_NAME": "main", "CI_MERGE_REQUEST_PROJECT_ID": "1", "CI_MERGE_REQUEST_IID": "7",
 		"CI_API_V4_URL": host.URL, "PERCH_COMMENT_TOKEN": "token",

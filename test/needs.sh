@@ -7,7 +7,7 @@ PATH=$PATH:/usr/sbin:/sbin # where sshd is, whoever asks
 # command=package, for each part what it needs besides Go
 declare -A needs=(
   [demo]='git make=make'
-  [test]='sshd=openssh-server ssh=openssh-client gpg=gnupg curl openssl prometheus promtool=prometheus prometheus-node-exporter man=man-db'
+  [test]='sshd=openssh-server ssh=openssh-client gpg=gnupg curl gh openssl prometheus promtool=prometheus prometheus-node-exporter man=man-db'
   [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client'
   [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools'
   [ci]='gcc lintian rpmlint cpio shellcheck ansible-lint'

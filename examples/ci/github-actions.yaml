@@ -36,7 +36,17 @@ jobs:
       env:
         GH_TOKEN: ${{ github.token }}
         NUMBER: ${{ github.event.number }}
-      run: gh pr comment "$NUMBER" --edit-last --create-if-none --body-file "$RUNNER_TEMP/perch.md"
+      # All workflows comment as the same user, so a hidden marker identifies the comment that this job may update.
+      run: |
+        export MARKER="<!-- perch: $GITHUB_WORKFLOW_REF $GITHUB_JOB -->"
+        { printf '%s\n\n' "$MARKER"; cat "$RUNNER_TEMP/perch.md"; } > "$RUNNER_TEMP/comment.md"
+        comments=$GITHUB_API_URL/repos/$GITHUB_REPOSITORY/issues/$NUMBER/comments
+        own=$(gh api "$comments" --paginate --jq '.[] | select(.user.type == "Bot" and (.body | startswith(env.MARKER))) | .url')
+        if [ -n "$own" ]; then
+          gh api "$(tail -n 1 <<< "$own")" --method PATCH --silent --field "body=@$RUNNER_TEMP/comment.md"
+        else
+          gh api "$comments" --method POST --silent --field "body=@$RUNNER_TEMP/comment.md"
+        fi
     - name: Fail if a node would refuse the change
       env:
         BASE: origin/${{ github.base_ref }}
