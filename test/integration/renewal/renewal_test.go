@@ -111,6 +111,7 @@ func newMachine(t *testing.T, isDue bool) machine {
 
 func TestRenewCertificates(t *testing.T) {
 	const renew = "perch renew-certificates"
+	const withConfig = " --force --kubeadm-config kubeadm.yaml"
 	for name, test := range map[string]func(*testing.T){
 		"certificates that are not due are left alone": func(t *testing.T) {
 			m := newMachine(t, false)
@@ -152,6 +153,54 @@ func TestRenewCertificates(t *testing.T) {
 			m.want(renew, false, "Restored /etc/kubernetes/pki/apiserver.key")
 			if after := m.readFiles(); after["pki/apiserver.key"] != before["pki/apiserver.key"] || after["pki/apiserver.crt"] != before["pki/apiserver.crt"] {
 				t.Error("the API server's certificate and key were not restored")
+			}
+		},
+		"kubeadm's defaults do not replace the key type and the lifetime": func(t *testing.T) {
+			m := newMachine(t, false)
+			before := m.readFiles()
+			m.want(renew+" --force", true, "key type has changed from ECDSA-P256 to RSA-2048")
+			m.wantFiles(before)
+			m.want("cat /var/lib/perch/certificate-backup/problems.json", false, "could not read the cluster's configuration")
+			m.want(renew+withConfig, false, "Renewed 11 certificates")
+			m.want("test ! -e /var/lib/perch/certificate-backup/problems.json", false, "")
+		},
+		"kubeadm's default does not replace a longer lifetime": func(t *testing.T) {
+			m := newMachine(t, false)
+			m.want("rm -r /etc/kubernetes; sed -i 's/^encryptionAlgorithm.*/certificateValidityPeriod: 43800h/' kubeadm.yaml; "+
+				"kubeadm init phase certs all --config kubeadm.yaml; kubeadm init phase kubeconfig admin --config kubeadm.yaml", false, "")
+			before := m.readFiles()
+			m.want(renew+" --force", true, "lifetime has changed from 1825 days to 365 days")
+			m.wantFiles(before)
+		},
+		"the defaults are accepted and reported in the last 14 days": func(t *testing.T) {
+			m := newMachine(t, true)
+			m.want(renew, false, "but the key type has changed from ECDSA-P256 to RSA-2048")
+			m.want("cat /var/lib/perch/certificate-backup/problems.json", false, "Accepted")
+			m.want("! ls -R /var/lib/perch | grep super-admin", false, "")
+		},
+		"a certificate from another CA is kept": func(t *testing.T) {
+			m := newMachine(t, false)
+			m.want("mv /etc/kubernetes/pki pki; for name in ca apiserver; do kubeadm init phase certs $name --config kubeadm.yaml; done; "+
+				"cp /etc/kubernetes/pki/apiserver.* pki; rm -r /etc/kubernetes/pki; mv pki /etc/kubernetes", false, "")
+			before := m.readFiles()
+			m.want(renew+withConfig, false, "Renewed 10 certificates")
+			if m.readFiles()["pki/apiserver.crt"] != before["pki/apiserver.crt"] {
+				t.Error("the API server's certificate has changed")
+			}
+		},
+		"a kubeconfig keeps trusting a second CA": func(t *testing.T) {
+			m := newMachine(t, false)
+			const bundle = "bundle=$(cat /etc/kubernetes/pki/ca.crt /etc/kubernetes/pki/front-proxy-ca.crt | base64 -w0); "
+			m.want(bundle+`sed -i "s|certificate-authority-data: .*|certificate-authority-data: $bundle|" /etc/kubernetes/scheduler.conf`, false, "")
+			m.want(renew+withConfig, false, "Renewed 11 certificates")
+			m.want(bundle+`grep -qF "$bundle" /etc/kubernetes/scheduler.conf; `+renew+withConfig, false, "scheduler.conf keeps the CA certificates")
+		},
+		"an external etcd does not undo the renewal": func(t *testing.T) {
+			m := newMachine(t, false)
+			before := m.readFiles()
+			m.want("echo 'etcd: {external: {endpoints: [\"https://192.0.2.11:2379\"]}}' >> kubeadm.yaml; "+renew+withConfig, false, "Renewed 7 certificates")
+			if m.readFiles()["pki/apiserver.crt"] == before["pki/apiserver.crt"] {
+				t.Error("the API server's certificate has not changed")
 			}
 		},
 		"the certificates of an external CA are left alone": func(t *testing.T) {

@@ -15,12 +15,15 @@ func checkCertificates(ctx context.Context, n *Node) Result {
 		return skip("requires a readable state directory")
 	}
 	all := current.Certificates
-	if len(all) == 0 {
-		return skip("this node's Pods refer to no certificates")
-	}
-	var problems []Result
-	first := all[0]
 	now := time.Now()
+	var problems []Result
+	for _, message := range certificates.ReadRenewalProblems(certificates.RenewalDir, now).Messages() {
+		problems = append(problems, warn(splitAdvice(message, "check `journalctl -u perch-renew-certificates`")))
+	}
+	if len(all) == 0 {
+		return combine(problems, skip("this node's Pods refer to no certificates"))
+	}
+	first := all[0]
 	for _, c := range all {
 		name := fmt.Sprintf("%s (used by %s)", c.File, c.UsedBy)
 		switch {
@@ -48,5 +51,5 @@ func suggestRenewal(c certificates.Certificate) string {
 	case c.IsCA:
 		return "rotate the CA manually, because kubeadm does not renew it"
 	}
-	return "run `kubeadm certs renew all`, then `perch restart`"
+	return "run `perch renew-certificates --force`, or the tool that issued the certificate, then `perch restart`"
 }

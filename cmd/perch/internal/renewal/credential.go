@@ -1,20 +1,26 @@
 package renewal
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-
-	"sigs.k8s.io/yaml"
+	"strings"
 )
+
+// superAdminKubeconfig bypasses authorization, so administrators move it off the node. See
+// https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/create-cluster-kubeadm/.
+const superAdminKubeconfig = "super-admin.conf"
 
 // credential is a certificate with its key, either in two files or embedded in a kubeconfig.
 type credential struct {
+	// name is the argument of kubeadm certs renew.
+	name string
 	file string
 	// keyFile is empty for a kubeconfig.
 	keyFile string
@@ -22,12 +28,12 @@ type credential struct {
 	ca string
 }
 
-// listRenewable returns the credentials that exist and whose CA key is on the node, which are those that kubeadm renews.
-// See https://kubernetes.io/docs/setup/best-practices/certificates/#certificate-paths.
-func listRenewable(certificateDir string) []credential {
+// listCredentials returns the credentials that kubeadm knows, whether or not they exist. See
+// https://kubernetes.io/docs/setup/best-practices/certificates/#certificate-paths.
+func listCredentials(certificateDir, kubeconfigDir string) []credential {
 	newPair := func(name, ca string) credential {
 		path := filepath.Join(certificateDir, name)
-		return credential{file: path + ".crt", keyFile: path + ".key", ca: filepath.Join(certificateDir, ca)}
+		return credential{name: strings.ReplaceAll(name, "/", "-"), file: path + ".crt", keyFile: path + ".key", ca: filepath.Join(certificateDir, ca)}
 	}
 	all := []credential{
 		newPair("apiserver", "ca"),
@@ -38,11 +44,14 @@ func listRenewable(certificateDir string) []credential {
 		newPair("etcd/peer", "etcd/ca"),
 		newPair("etcd/healthcheck-client", "etcd/ca"),
 	}
-	for _, name := range []string{"admin.conf", "super-admin.conf", "controller-manager.conf", "scheduler.conf"} {
-		all = append(all, credential{file: filepath.Join(kubeconfigDir, name), ca: filepath.Join(certificateDir, "ca")})
+	for _, name := range []string{"admin.conf", superAdminKubeconfig, "controller-manager.conf", "scheduler.conf"} {
+		all = append(all, credential{name: name, file: filepath.Join(kubeconfigDir, name), ca: filepath.Join(certificateDir, "ca")})
 	}
-	return slices.DeleteFunc(all, func(c credential) bool { return isMissing(c.file) || isMissing(c.ca+".key") })
+	return all
 }
+
+// hasLocalCA reports whether the credential exists together with the key of its CA, without which kubeadm skips it.
+func (c credential) hasLocalCA() bool { return !isMissing(c.file) && !isMissing(c.ca+".key") }
 
 func isMissing(path string) bool {
 	_, err := os.Stat(path)
@@ -56,82 +65,114 @@ func (c credential) listFiles() []string {
 	return []string{c.file, c.keyFile}
 }
 
-func readCertificates(credentials []credential) ([]*x509.Certificate, error) {
-	var certificates []*x509.Certificate
-	for _, c := range credentials {
-		pair, err := c.load()
-		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", c.file, err)
-		}
-		certificates = append(certificates, pair.Leaf)
-	}
-	return certificates, nil
-}
-
-// load returns an error unless the certificate and the key are readable and match.
-func (c credential) load() (tls.Certificate, error) {
-	if c.keyFile != "" {
-		return tls.LoadX509KeyPair(c.file, c.keyFile)
-	}
-	data, err := os.ReadFile(c.file)
+// readCA returns the certificate with which kubeadm signs, which is the first one in the file (TryLoadCertFromDisk in its
+// package pkiutil).
+func (c credential) readCA() (*x509.Certificate, error) {
+	data, err := os.ReadFile(c.ca + ".crt")
 	if err != nil {
-		return tls.Certificate{}, err
+		return nil, err
 	}
-	var kubeconfig struct {
-		CurrentContext string `json:"current-context"`
-		Contexts       []struct {
-			Name    string
-			Context struct{ User string }
-		}
-		Users []struct {
-			Name string
-			User struct {
-				Certificate []byte `json:"client-certificate-data"`
-				Key         []byte `json:"client-key-data"`
-			}
-		}
+	authorities := parseCertificates(data)
+	if len(authorities) == 0 {
+		return nil, fmt.Errorf("%s.crt contains no certificate", c.ca)
 	}
-	if yaml.Unmarshal(data, &kubeconfig) != nil {
-		return tls.Certificate{}, errors.New("it is not a valid kubeconfig") // The parser's error could quote the key.
-	}
-	for _, context := range kubeconfig.Contexts {
-		for _, user := range kubeconfig.Users {
-			isCurrent := context.Name == kubeconfig.CurrentContext && user.Name == context.Context.User
-			if isCurrent && len(user.User.Certificate) > 0 {
-				return tls.X509KeyPair(user.User.Certificate, user.User.Key)
-			}
-		}
-	}
-	return tls.Certificate{}, errors.New("its current context has no embedded client certificate, which kubeadm requires")
+	return authorities[0], nil
 }
 
-// verifyRenewal returns an error unless the new certificate can replace the old one. The organization may differ, because
-// kubeadm migrates it (certConfigMutators in its package renewal).
-func (c credential) verifyRenewal(before, after *x509.Certificate) error {
-	if after.Equal(before) {
-		return errors.New("kubeadm has not renewed it; check that its configuration uses the same certificate directory and etcd")
+// parseCertificates returns the valid certificates in PEM data.
+func parseCertificates(data []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, certificate)
+		}
 	}
-	authorities, err := os.ReadFile(c.ca + ".crt")
+	return all
+}
+
+func isIssuedBy(certificate, ca *x509.Certificate) bool {
+	return certificate.Issuer.String() == ca.Subject.String() && certificate.CheckSignatureFrom(ca) == nil
+}
+
+// version is the content of a credential at one time.
+type version struct {
+	// contents holds the content of each file, in the order of listFiles.
+	contents [][]byte
+	leaf     *x509.Certificate
+	// chain holds the certificates that follow the leaf, in DER form.
+	chain [][]byte
+	// kubeconfig is nil for a pair of files.
+	kubeconfig *kubeconfig
+}
+
+func (v version) isEqual(other version) bool {
+	return slices.EqualFunc(v.contents, other.contents, bytes.Equal)
+}
+
+// load returns the current version. It returns an error unless the certificate and the key are readable and match.
+func (c credential) load() (version, error) { return c.loadFrom(c.listFiles()) }
+
+// loadFrom is like load, but reads other files, such as copies.
+func (c credential) loadFrom(files []string) (v version, err error) {
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		if err != nil {
+			return version{}, err
+		}
+		v.contents = append(v.contents, data)
+	}
+	var pair tls.Certificate
+	if c.keyFile != "" {
+		pair, err = tls.X509KeyPair(v.contents[0], v.contents[1])
+	} else if v.kubeconfig, err = parseKubeconfig(v.contents[0]); err == nil {
+		pair, err = tls.X509KeyPair(decodeField(v.kubeconfig.user, certificateField), decodeField(v.kubeconfig.user, keyField))
+	}
+	if err != nil {
+		return version{}, err
+	}
+	v.leaf = pair.Leaf
+	v.chain = pair.Certificate[1:]
+	return v, nil
+}
+
+// write makes a version the current one.
+func (c credential) write(v version) (err error) {
+	for i, file := range c.listFiles() {
+		err = errors.Join(err, overwrite(file, v.contents[i]))
+	}
+	return err
+}
+
+// restoreTrust puts back the CAs that kubeadm has dropped from a renewed file, and reports whether there were any. kubeadm
+// writes no intermediate certificates, and makes a kubeconfig trust only the first certificate of ca.crt (readwriter.go in
+// its package renewal). That breaks a CA rotation, and the clients of an API server whose certificate has another CA.
+func (c credential) restoreTrust(before, after version) (isRestored bool, err error) {
+	hasSameChain := slices.EqualFunc(before.chain, after.chain, bytes.Equal)
+	hasSameRoots := before.kubeconfig == nil || slices.Equal(before.kubeconfig.listRoots(), after.kubeconfig.listRoots())
+	if hasSameChain && hasSameRoots {
+		return false, nil
+	}
+	var data []byte
+	for _, der := range slices.Concat([][]byte{after.leaf.Raw}, before.chain) {
+		data = append(data, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	if after.kubeconfig != nil {
+		if data, err = after.kubeconfig.encodeWith(data, before.kubeconfig.cluster[rootsField]); err != nil {
+			return false, err
+		}
+	}
+	return true, overwrite(c.file, data)
+}
+
+// overwrite writes a file in place, as kubeadm does. A rename would change its owner, and Pods that mount the single file
+// would keep the replaced one.
+func overwrite(path string, data []byte) error {
+	if current, err := os.ReadFile(path); err == nil && bytes.Equal(current, data) {
+		return nil
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authorities)
-	if _, err := after.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: before.ExtKeyUsage}); err != nil {
-		return fmt.Errorf("it is not valid for the CA %s.crt: %w", c.ca, err)
-	}
-	if after.Subject.CommonName != before.Subject.CommonName {
-		return fmt.Errorf("its common name has changed from %q to %q", before.Subject.CommonName, after.Subject.CommonName)
-	}
-	for _, name := range before.DNSNames {
-		if !slices.Contains(after.DNSNames, name) {
-			return fmt.Errorf("it no longer covers the name %q", name)
-		}
-	}
-	for _, ip := range before.IPAddresses {
-		if !slices.ContainsFunc(after.IPAddresses, func(other net.IP) bool { return other.Equal(ip) }) {
-			return fmt.Errorf("it no longer covers the address %s", ip)
-		}
-	}
-	return nil
+	_, err = file.Write(data)
+	return errors.Join(err, file.Sync(), file.Close())
 }

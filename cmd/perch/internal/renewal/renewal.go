@@ -1,37 +1,40 @@
 // Package renewal renews kubeadm's certificates when they are due.
 //
-// kubeadm overwrites each key and certificate in place, without a backup or an fsync (WriteCertAndKey in
-// k8s.io/kubernetes/cmd/kubeadm/app/util/pkiutil). This package makes a backup first, verifies the result, and restores the
-// backup if the renewal fails. It restarts nothing, because the agent notices the new files.
+// A renewal may change dates and key material, and nothing else. kubeadm does not promise that: it signs with the CA in its
+// directory whoever signed before, and uses its defaults if it cannot read the cluster's configuration. It also overwrites each
+// file in place, without a backup or an fsync (WriteCertAndKey in k8s.io/kubernetes/cmd/kubeadm/app/util/pkiutil).
+//
+// This package therefore makes a backup, renews one file at a time, restores each file that differs in another way, and stores
+// the problems for the agent to report. It restarts nothing, because the agent notices the new files.
 package renewal
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"crypto/x509"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/gofrs/flock"
 
-	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/certificates"
 )
 
 const (
 	// DefaultCertificateDir is the default of kubeadm's --cert-dir.
-	DefaultCertificateDir = kubeconfigDir + "/pki"
-	// kubeconfigDir cannot be changed in kubeadm.
-	kubeconfigDir = "/etc/kubernetes"
+	DefaultCertificateDir = defaultKubeconfigDir + "/pki"
+	// defaultKubeconfigDir cannot be changed in kubeadm.
+	defaultKubeconfigDir = "/etc/kubernetes"
 
+	// finalPeriod is the time before a certificate expires in which any renewal that keeps its identity is better than none.
+	finalPeriod = 14 * day
+	// kubeadmTimeout limits all runs of kubeadm together.
 	kubeadmTimeout = 10 * time.Minute
-	maxOutputBytes = 2000
 )
 
 // Options configures a renewal.
@@ -44,6 +47,9 @@ type Options struct {
 	BackupDir     string
 	// Force renews certificates that are not due.
 	Force bool
+
+	// kubeconfigDir is set only in tests.
+	kubeconfigDir string
 }
 
 // Result describes what a run has done.
@@ -56,104 +62,230 @@ type Result struct {
 	Backup string `json:"backup,omitempty"`
 	// Due is the time of the next renewal. It is zero if kubeadm can renew no certificate on this node.
 	Due time.Time `json:"due,omitzero"`
+	// Notes describes the files that were skipped or corrected. They need no action.
+	Notes []string `json:"notes,omitempty"`
+	// Warnings describes the renewals that were kept although they changed more than dates and key material.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
-// Run renews all certificates if one of them is due. If it returns an error, the files are as they were, unless the error
-// states otherwise.
-func Run(ctx context.Context, o Options) (result Result, err error) {
-	result.Renewed = []string{}
+// Run renews all certificates if one of them is due. It returns an error if one could not be renewed, and the result then
+// lists the others. The files that are not listed are as they were, unless the error states otherwise.
+func Run(ctx context.Context, o Options) (Result, error) {
+	r := &runner{
+		Options:     o,
+		backup:      backup{dir: o.BackupDir},
+		credentials: listCredentials(o.CertificateDir, cmp.Or(o.kubeconfigDir, defaultKubeconfigDir)),
+		result:      Result{Renewed: []string{}},
+	}
 	if err := os.MkdirAll(o.BackupDir, 0o700); err != nil {
-		return result, err
+		return r.result, err
 	}
 	lock := flock.New(filepath.Join(o.BackupDir, "lock"))
 	if isLocked, err := lock.TryLock(); err != nil {
-		return result, fmt.Errorf("lock %s: %w", lock.Path(), err)
+		return r.result, fmt.Errorf("lock %s: %w", lock.Path(), err)
 	} else if !isLocked {
-		return result, errors.New("another renewal is in progress")
+		return r.result, errors.New("another renewal is in progress")
 	}
 	defer lock.Unlock() //nolint:errcheck // The lock also ends with the process.
 
-	backup := backup{dir: o.BackupDir}
-	credentials := listRenewable(o.CertificateDir)
-	if result.Restored, err = backup.repairInterrupted(credentials); err != nil {
-		return result, fmt.Errorf("repair an interrupted renewal from %s: %w", backup.pendingDir(), err)
+	if err := r.run(ctx); err != nil {
+		r.setProblem("", certificates.RenewalFailed, err.Error())
 	}
-	before, err := readCertificates(credentials)
-	if err != nil {
-		return result, fmt.Errorf("%w; nothing was changed; repair or remove that file", err)
+	err := r.reportProblems()
+	return r.result, err
+}
+
+// HasRenewableCertificate reports whether the node has one of kubeadm's certificates together with the key of its CA.
+func HasRenewableCertificate() bool {
+	return slices.ContainsFunc(listCredentials(DefaultCertificateDir, defaultKubeconfigDir), credential.hasLocalCA)
+}
+
+// runner holds the state of one run.
+type runner struct {
+	Options
+	backup      backup
+	credentials []credential
+	result      Result
+	// problems holds the problems that this run has found.
+	problems certificates.RenewalProblems
+}
+
+// target is a readable credential during a run.
+type target struct {
+	credential
+	authority *x509.Certificate
+	// before is the version in the backup, and current is the last one that was verified.
+	before, current version
+}
+
+func (t *target) isRenewed() bool { return !t.current.leaf.Equal(t.before.leaf) }
+
+// hasOtherIssuer reports whether kubeadm would sign the certificate with another CA than before.
+func (t *target) hasOtherIssuer() bool { return !isIssuedBy(t.before.leaf, t.authority) }
+
+func (r *runner) run(ctx context.Context) error {
+	if err := r.backup.prune(r.credentials); err != nil {
+		return fmt.Errorf("delete the copies of removed files: %w", err)
 	}
-	result.Due = findDueTime(before, o.Node)
-	if len(before) == 0 || (time.Now().Before(result.Due) && !o.Force) {
-		return result, nil
+	if err := r.repairInterrupted(); err != nil {
+		return fmt.Errorf("repair an interrupted renewal from %s: %w", r.backup.pendingDir(), err)
 	}
-	if err := backup.create(credentials); err != nil {
-		return result, fmt.Errorf("back up the certificates: %w; nothing was changed", err)
+	targets := r.loadTargets()
+	renewable := slices.DeleteFunc(slices.Clone(targets), (*target).hasOtherIssuer)
+	r.result.Due = r.findNextDueTime(renewable)
+	if len(renewable) == 0 || (time.Now().Before(r.result.Due) && !r.Force) {
+		return nil
 	}
-	after, err := renew(ctx, o, credentials, before)
-	if err != nil {
-		if restoreErr := backup.restoreAll(credentials); restoreErr != nil {
-			return result, fmt.Errorf("%w; restoring the previous files from %s also failed: %w", err, backup.pendingDir(), restoreErr)
+	if err := r.backup.create(targets); err != nil {
+		return fmt.Errorf("nothing was changed, because the backup failed: %w", err)
+	}
+	if err := r.renew(ctx, renewable, targets); err != nil {
+		return fmt.Errorf("restore the previous files from %s, which the next run repeats: %w", r.backup.pendingDir(), err)
+	}
+	for _, t := range renewable {
+		if t.isRenewed() {
+			r.result.Renewed = append(r.result.Renewed, t.file)
+			r.result.Backup = r.backup.previousDir()
 		}
-		return result, fmt.Errorf("%w; the previous files were restored", err)
 	}
-	for _, c := range credentials {
-		result.Renewed = append(result.Renewed, c.file)
+	r.result.Due = r.findNextDueTime(renewable)
+	if err := r.backup.finish(r.credentials); err != nil {
+		return fmt.Errorf("flush the renewed files to disk: %w", err)
 	}
-	result.Due = findDueTime(after, o.Node)
-	if result.Backup, err = backup.finish(credentials); err != nil {
-		return result, fmt.Errorf("the certificates were renewed, but could not be flushed to disk: %w", err)
-	}
-	return result, nil
+	return nil
 }
 
-// CanRenew reports whether kubeadm is installed, and whether the node has a certificate together with the key of its CA.
-func CanRenew() bool {
-	_, err := exec.LookPath("kubeadm")
-	return err == nil && len(listRenewable(DefaultCertificateDir)) > 0
+// loadTargets returns the readable credentials whose CA key is on the node. An unreadable one does not keep the others from
+// being renewed.
+func (r *runner) loadTargets() (targets []*target) {
+	for _, c := range r.credentials {
+		if !c.hasLocalCA() {
+			continue
+		}
+		current, err := c.load()
+		if errors.Is(err, errNoEmbeddedCertificate) {
+			r.addNote("%s is not renewed, because %v", c.file, err)
+			continue
+		}
+		authority, caErr := c.readCA()
+		if err := cmp.Or(err, caErr); err != nil {
+			r.setProblem(c.file, certificates.RenewalFailed, "it cannot be read: "+err.Error())
+			continue
+		}
+		t := &target{credential: c, authority: authority, before: current, current: current}
+		if t.hasOtherIssuer() {
+			r.addNote("%s is not renewed, because its issuer %q is not the CA in %s.crt", c.file, current.leaf.Issuer, c.ca)
+		}
+		targets = append(targets, t)
+	}
+	return targets
 }
 
-// renew runs kubeadm, and returns the new certificates once it has verified them.
-func renew(ctx context.Context, o Options, credentials []credential, before []*x509.Certificate) ([]*x509.Certificate, error) {
+// renew renews the credentials that are due, and then the others, so that the Pods restart only once. It stops if none of the
+// due ones could be renewed, because each retry would otherwise restart the Pods. It returns an error only if a file could not
+// be restored.
+func (r *runner) renew(ctx context.Context, renewable, all []*target) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeadmTimeout)
 	defer cancel()
-	// kubeadm ignores --cert-dir if it has a configuration file.
-	args := []string{"certs", "renew", "all", "--cert-dir=" + o.CertificateDir}
-	if o.KubeadmConfig != "" {
-		args = append(args, "--config="+o.KubeadmConfig)
-	}
-	kubeadm := exec.CommandContext(ctx, "kubeadm", args...) //nolint:gosec // The operator's paths are single arguments.
-	var stderr strings.Builder
-	kubeadm.Stderr = &stderr
-	kubeadm.WaitDelay = time.Second
-	if err := kubeadm.Run(); err != nil {
-		return nil, fmt.Errorf("kubeadm certs renew all: %w: %s", err, sanitize.Message(stderr.String(), maxOutputBytes))
-	}
-	after, err := readCertificates(credentials)
-	if err != nil {
-		return nil, fmt.Errorf("after the renewal: %w", err)
-	}
-	for i, c := range credentials {
-		if err := c.verifyRenewal(before[i], after[i]); err != nil {
-			return nil, fmt.Errorf("verify %s: %w", c.file, err)
+	due := slices.DeleteFunc(slices.Clone(renewable), func(t *target) bool { return !r.isDue(t) })
+	others := slices.DeleteFunc(slices.Clone(renewable), r.isDue)
+	for _, t := range due {
+		if err := r.renewTarget(ctx, t, all); err != nil {
+			return err
 		}
 	}
-	return after, nil
+	if !r.Force && !slices.ContainsFunc(due, (*target).isRenewed) {
+		others = nil
+	}
+	for _, t := range others {
+		if err := r.renewTarget(ctx, t, all); err != nil {
+			return err
+		}
+	}
+
+	// With an external etcd, kubeadm skips etcd's certificates (NewManager in its package renewal).
+	const skipReason = "kubeadm has skipped it, as it does if its configuration has an external etcd or another certificate directory"
+	isAnyRenewed := slices.ContainsFunc(renewable, (*target).isRenewed)
+	for _, t := range slices.Concat(due, others) {
+		switch {
+		case t.isRenewed() || r.hasProblem(t.file):
+		case r.isDue(t) || !isAnyRenewed:
+			r.setProblem(t.file, certificates.RenewalFailed, skipReason)
+		default:
+			r.addNote("%s is not renewed: %s", t.file, skipReason)
+		}
+	}
+	return nil
 }
 
-// findDueTime returns when the first of the certificates is due on a node, or zero if there are none.
-//
-// The lead time is between an eighth and a sixth of the lifetime, or of a year if that is shorter. That is before the agent's
-// warning at a tenth or 30 days, and leaves time for a monthly maintenance window.
-func findDueTime(certificates []*x509.Certificate, node string) (due time.Time) {
-	const maxLifetime = 365 * 24 * time.Hour
-	sum := sha256.Sum256([]byte(node))
-	position := float64(binary.BigEndian.Uint32(sum[:])) / math.MaxUint32
-	for _, c := range certificates {
-		lifetime := min(c.NotAfter.Sub(c.NotBefore), maxLifetime)
-		leadTime := lifetime/8 + time.Duration(position*float64(lifetime/6-lifetime/8))
-		if at := c.NotAfter.Add(-leadTime).Truncate(time.Second); due.IsZero() || at.Before(due) {
-			due = at
+// renewTarget runs kubeadm for one credential. It verifies all of them before it returns, because programs reload some files
+// and kubeadm's next run uses admin.conf.
+func (r *runner) renewTarget(ctx context.Context, t *target, all []*target) error {
+	usedDefaults, err := runKubeadm(ctx, r.Options, t.credential)
+	if err != nil {
+		if err := t.write(t.current); err != nil {
+			return err
 		}
+		r.setProblem(t.file, certificates.RenewalFailed, err.Error()+", so the previous files were restored")
 	}
-	return due
+	var errs error
+	for _, other := range all {
+		errs = errors.Join(errs, r.keepOrRestore(other, usedDefaults))
+	}
+	return errs
+}
+
+// keepOrRestore verifies a credential if its files have changed, and restores them unless the change is acceptable.
+func (r *runner) keepOrRestore(t *target, usedDefaults bool) error {
+	after, err := t.load()
+	if err == nil && after.isEqual(t.current) {
+		return nil
+	}
+	var changes []string
+	if err == nil {
+		changes, err = t.verify(after, usedDefaults)
+	}
+	if err != nil {
+		t.current = t.before
+		if err := t.write(t.before); err != nil {
+			return err
+		}
+		r.setProblem(t.file, certificates.RenewalRejected, err.Error())
+		return nil
+	}
+	if isRestored, err := t.restoreTrust(t.before, after); err != nil {
+		return err
+	} else if isRestored {
+		r.addNote("%s keeps the CA certificates that it had, which kubeadm had replaced", t.file)
+	}
+	if t.current, err = t.load(); err != nil {
+		return err
+	}
+	r.clearProblem(t.file)
+	if len(changes) > 0 {
+		r.setProblem(t.file, certificates.RenewalAccepted, strings.Join(changes, ", and "))
+	}
+	return nil
+}
+
+// verify returns an error unless a version can replace the one in the backup. Otherwise, it returns the differences that an
+// operator has to know about.
+func (t *target) verify(after version, usedDefaults bool) (changes []string, err error) {
+	if err := t.verifyIdentity(t.before.leaf, after.leaf, t.authority); err != nil {
+		return nil, err
+	}
+	changes = listChanges(t.before, after)
+	isAcceptable := len(changes) == 0
+	// The dates may change, so a lifetime from the cluster's configuration is only reported.
+	if change := describeLifetimeChange(t.before.leaf, after.leaf, t.authority); change != "" {
+		changes = append(changes, change)
+		isAcceptable = isAcceptable && !usedDefaults
+	}
+	if usedDefaults && len(changes) > 0 {
+		changes = append(changes, "kubeadm could not read the cluster's configuration and has used its defaults")
+	}
+	if isAcceptable || time.Until(t.before.leaf.NotAfter) <= finalPeriod {
+		return changes, nil
+	}
+	return nil, errors.New(strings.Join(changes, ", and "))
 }

@@ -39,6 +39,8 @@ type runner struct {
 	isAgentRunning bool
 	// isEnrolled is true if the enrollment succeeded or, in a dry run, would succeed.
 	isEnrolled bool
+	// canRenew is true if the renewal service would find kubeadm and a certificate to renew.
+	canRenew bool
 
 	// desired is the configuration that setup intends to write, and node holds the facts that result from it.
 	desired *document
@@ -97,6 +99,7 @@ func (r *runner) inspect(ctx context.Context) (err error) {
 		return &InputError{fmt.Errorf("--kubeconfig: %s does not exist", r.AdminKubeconfig)}
 	}
 	r.unit, r.unitErr = systemd.Find(ctx, r.ConfigPath)
+	r.inspectRenewal(ctx)
 	if r.file, err = readConfigFile(r.ConfigPath); err != nil {
 		return &InputError{err}
 	}

@@ -12,23 +12,24 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/renewal"
+	"github.com/perch-gitops/perch/sync/certificates"
 )
-
-// certificateBackupDir does not follow state.dir, so that a broken agent configuration cannot prevent a renewal.
-const certificateBackupDir = "/var/lib/perch/certificate-backup"
 
 // NewRenewCommand returns the renew-certificates command.
 func NewRenewCommand(o *cli.Options) *cobra.Command {
-	options := renewal.Options{BackupDir: certificateBackupDir}
+	options := renewal.Options{BackupDir: certificates.RenewalDir}
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "renew-certificates",
 		Short: "Renew kubeadm's certificates if they are due",
-		Long: `Run "kubeadm certs renew all" if a certificate is due. A one-year certificate is due
+		Long: `Run "kubeadm certs renew" if a certificate is due. A one-year certificate is due
 between 61 and 46 days before it expires, on a day that depends on the host name.
 perch-renew-certificates.timer runs this command every six hours.
 
-The command first copies the files to ` + certificateBackupDir + `, and
-restores them if kubeadm fails or a new certificate is unusable.
+The command first copies the files to ` + certificates.RenewalDir + `. It
+restores each file in which more than the dates and the key has changed, keeps the
+others, and exits with code 1. In a certificate's last 14 days, it accepts any
+renewal that keeps the issuer, names and groups. "perch status" shows both cases as
+warnings. A certificate from another CA is never renewed.
 
 It restarts no Pod. The agent does so, one node at a time, if certificates.restart
 is set. Otherwise, run "perch restart" afterward.`,
@@ -42,10 +43,11 @@ is set. Otherwise, run "perch restart" afterward.`,
 				return cli.WrapFailure(err)
 			}
 			result, err := renewal.Run(cmd.Context(), options)
-			if err != nil {
+			if err != nil && len(result.Renewed)+len(result.Restored) == 0 {
 				return cli.WrapFailure(err)
 			}
-			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, func(out io.Writer) error { return printRenewal(result, out) }))
+			printText := func(out io.Writer) error { return printRenewal(result, out) }
+			return cli.WrapFailure(errors.Join(err, o.Print(cmd.OutOrStdout(), result, printText)))
 		},
 	})
 	cmd.Flags().BoolVar(&options.Force, "force", false, "renew even if no certificate is due")
@@ -57,11 +59,17 @@ is set. Otherwise, run "perch restart" afterward.`,
 func printRenewal(result renewal.Result, out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	for _, file := range result.Restored {
-		w.Printf("Restored %s, which an interrupted renewal had damaged.\n", file)
+		w.Printf("Restored %s, which an interrupted renewal had damaged or changed.\n", file)
 	}
 	if len(result.Renewed) > 0 {
 		w.Printf("Renewed %s. The previous files are in %s.\n", terminal.FormatCount(len(result.Renewed), "certificate"), result.Backup)
 		w.Printf("Pods use them once they have restarted; see `perch status`.\n")
+	}
+	for _, note := range result.Notes {
+		w.Printf("Note: %s.\n", note)
+	}
+	for _, warning := range result.Warnings {
+		w.Printf("Warning: %s.\n", warning)
 	}
 	if result.Due.IsZero() {
 		w.Printf("This node has no kubeadm certificate together with the key of its CA, so nothing is renewed.\n")

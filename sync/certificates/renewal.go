@@ -1,0 +1,124 @@
+package certificates
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/durable"
+)
+
+// RenewalDir holds the backup and the problems of perch renew-certificates. It does not follow state.dir, so that a broken
+// agent configuration cannot prevent a renewal.
+const RenewalDir = "/var/lib/perch/certificate-backup"
+
+const (
+	renewalProblemsFile = "problems.json"
+	// maxRenewalProblemAge ends a warning that no later renewal would end for a year. A certificate that is due is tried
+	// every six hours, so its problem does not age.
+	maxRenewalProblemAge = 14 * 24 * time.Hour
+)
+
+// RenewalOutcome is what happened to a file whose renewal had a problem.
+type RenewalOutcome string
+
+// These are the outcomes. They are stored.
+const (
+	// RenewalFailed means that no new certificate was issued.
+	RenewalFailed RenewalOutcome = "Failed"
+	// RenewalRejected means that the new certificate differed from the old one, which was restored.
+	RenewalRejected RenewalOutcome = "Rejected"
+	// RenewalAccepted means that the new certificate was kept although it differs from the old one.
+	RenewalAccepted RenewalOutcome = "Accepted"
+)
+
+// RenewalProblem is a problem with the renewal of one file. The renewal runs in its own unit, and stores its problems for
+// the agent to report.
+type RenewalProblem struct {
+	// File is the certificate or kubeconfig. It is empty if the renewal failed as a whole.
+	File    string         `json:"file,omitempty"`
+	Outcome RenewalOutcome `json:"outcome"`
+	// Reason does not name the file, so that files with the same problem share a message.
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time"`
+	// SHA256 identifies the content with which the renewal left the file. Replacing the file ends the problem.
+	SHA256 string `json:"sha256,omitempty"`
+}
+
+// NewRenewalProblem returns a problem with the current content of a file.
+func NewRenewalProblem(file string, outcome RenewalOutcome, reason string) RenewalProblem {
+	sum, _ := hashFile(file) // The problem of an unreadable file ends once it is readable.
+	return RenewalProblem{File: file, Outcome: outcome, Reason: reason, Time: time.Now().UTC(), SHA256: sum}
+}
+
+func hashFile(path string) (string, error) {
+	data, err := readRegularFile(path)
+	if err != nil {
+		return "", err
+	}
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:]), nil
+}
+
+// RenewalProblems lists at most one problem for each file.
+type RenewalProblems []RenewalProblem
+
+// ReadRenewalProblems returns the stored problems that still apply. A missing or corrupt file yields none.
+func ReadRenewalProblems(dir string, now time.Time) RenewalProblems {
+	var problems RenewalProblems
+	data, err := os.ReadFile(filepath.Join(dir, renewalProblemsFile))
+	if err != nil || json.Unmarshal(data, &problems) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(problems, func(p RenewalProblem) bool {
+		sum, err := hashFile(p.File)
+		isReplaced := err == nil && sum != p.SHA256
+		return isReplaced || now.Sub(p.Time) > maxRenewalProblemAge
+	})
+}
+
+// Save replaces the stored problems.
+func (problems RenewalProblems) Save(dir string) error {
+	path := filepath.Join(dir, renewalProblemsFile)
+	if len(problems) == 0 {
+		return durable.Remove(path)
+	}
+	return durable.WriteJSON(path, problems)
+}
+
+// Messages describes the problems and their remedies. A message does not change while its problem persists.
+func (problems RenewalProblems) Messages() []string {
+	filesByCause := map[RenewalProblem][]string{}
+	for _, p := range problems {
+		cause := RenewalProblem{Outcome: p.Outcome, Reason: p.Reason}
+		filesByCause[cause] = append(filesByCause[cause], p.File)
+	}
+	var messages []string
+	for cause, files := range filesByCause {
+		slices.Sort(files)
+		messages = append(messages, cause.describe(strings.Join(files, ", ")))
+	}
+	slices.Sort(messages)
+	return messages
+}
+
+func (p RenewalProblem) describe(files string) string {
+	const retryAdvice = "fix the cause, then run `perch renew-certificates --force`"
+	switch {
+	case files == "":
+		return fmt.Sprintf("failed to renew the certificates: %s; %s", p.Reason, retryAdvice)
+	case p.Outcome == RenewalAccepted:
+		return fmt.Sprintf("renewed %s, but %s; if that is not intended, correct kubeadm's configuration and renew the files with "+
+			"`kubeadm certs renew NAME`, and otherwise delete %s to end this warning", files, p.Reason, filepath.Join(RenewalDir, renewalProblemsFile))
+	case p.Outcome == RenewalRejected:
+		return fmt.Sprintf("after a renewal, failed to verify %s: %s, so the previous files were restored; %s, "+
+			"or accept the change with `kubeadm certs renew NAME`", files, p.Reason, retryAdvice)
+	}
+	return fmt.Sprintf("failed to renew %s: %s; %s", files, p.Reason, retryAdvice)
+}
