@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ const byteOrderMark = "\uFEFF"
 // setting is a value for one field of the agent configuration.
 type setting struct {
 	path []string
-	// value is a string, a bool, an int64 or a listItem.
+	// value is a string, a bool, an int64, a listItem, or nil to remove a mapping.
 	value any
 	// flag is the command-line flag that provided the value. It is empty for a detected value.
 	flag string
@@ -52,6 +53,12 @@ func (s setting) field() string {
 func (s setting) String() string {
 	if item, isItem := s.value.(listItem); isItem {
 		return "add " + formatValue(string(item)) + " to " + s.field()
+	}
+	if s.value == nil {
+		return "remove " + s.field()
+	}
+	if url, isText := s.value.(string); isText && s.field() == "source.url" {
+		return "set source.url to " + formatValue(redactURL(url))
 	}
 	return "set " + s.field() + " to " + formatValue(s.value)
 }
@@ -105,7 +112,7 @@ func (d *document) get(path ...string) any {
 	return value
 }
 
-// apply changes the text so that it contains the settings. A value that is replaced remains in a comment.
+// apply changes the text so that it contains the settings. A value that is replaced remains in a comment, without any password.
 func (d *document) apply(settings ...setting) error {
 	for _, s := range settings {
 		if err := d.applySetting(s); err != nil {
@@ -172,9 +179,11 @@ func (d *document) proposeEdits(root *kyaml.Node, s setting) iter.Seq[string] {
 	case key == nil:
 		return d.insertLines(formatBlock(path, s.value, 0), lastLine)
 	case len(path) > 0:
-		return concat(d.insertLines(formatBlock(path, s.value, key.Column+1), key.Line), d.replaceValue(node, formatFlow(path, s.value)))
+		return concat(d.insertLines(formatBlock(path, s.value, key.Column+1), key.Line), d.replaceValue(root, key, node, formatFlow(path, s.value)))
+	case node.Kind == kyaml.MappingNode && !isFlow && s.value == nil:
+		return d.removeBlock(root, key, node)
 	default:
-		return d.replaceValue(node, formatFlow(nil, s.value))
+		return d.replaceValue(root, key, node, formatFlow(nil, s.value))
 	}
 }
 
@@ -208,26 +217,55 @@ func (d *document) insertInFlow(collection *kyaml.Node, bracket byte, entry stri
 	}
 }
 
-// replaceValue proposes replacing a value that ends on the line where it starts. Unless the value is empty, the old line
-// is kept as a comment.
-func (d *document) replaceValue(old *kyaml.Node, value string) iter.Seq[string] {
+// replaceValue proposes replacing a value that ends on the line where it starts, or a flow mapping.
+func (d *document) replaceValue(root, key, old *kyaml.Node, value string) iter.Seq[string] {
 	lineStart, start := d.findOffset(old.Line, 1), d.findOffset(old.Line, old.Column)
-	line := strings.TrimRight(d.text[lineStart:d.findOffset(old.Line+1, 1)], "\r\n")
-	comment := ""
-	if old.Kind != kyaml.ScalarNode || old.Value != "" {
-		content := strings.TrimLeft(line, " ")
-		comment = line[:len(line)-len(content)] + "# Before perch setup: " + content + d.newline
-	}
 	if strings.HasSuffix(d.text[:start], ":") {
 		value = " " + value
 	}
+	limit := len(strings.TrimRight(d.text[:d.findOffset(old.Line+1, 1)], "\r\n"))
+	if old.Kind == kyaml.MappingNode {
+		limit = len(d.text)
+	}
 	return func(yield func(string) bool) {
-		for end := start; end <= lineStart+len(line); end++ {
+		for end := start; end <= limit; end++ {
+			if old.Kind == kyaml.MappingNode && !strings.HasSuffix(d.text[:end], "}") {
+				continue
+			}
+			comment := d.formatOldValue(root, key, old, strings.Count(d.text[:end], "\n")+1)
 			if !yield(d.text[:lineStart] + comment + d.text[lineStart:start] + value + d.text[end:]) {
 				return
 			}
 		}
 	}
+}
+
+// removeBlock proposes turning the entries of a block mapping into comments, which leaves its key without a value.
+func (d *document) removeBlock(root, key, old *kyaml.Node) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for last := findLastLine(old); last <= strings.Count(d.text, "\n"); last++ {
+			if !yield(d.text[:d.findOffset(old.Line, 1)] + d.formatOldValue(root, key, old, last) + d.text[d.findOffset(last+1, 1):]) {
+				return
+			}
+		}
+	}
+}
+
+// formatOldValue returns the comments that preserve the lines of a replaced value, unless it is empty. If those lines contain
+// a URL with a possible secret, it preserves only the value, without the secret, because the file is world-readable.
+func (d *document) formatOldValue(root, key, old *kyaml.Node, lastLine int) (comments string) {
+	if old.Kind == kyaml.ScalarNode && old.Value == "" {
+		return ""
+	}
+	for line := range strings.Lines(d.text[d.findOffset(old.Line, 1):d.findOffset(lastLine+1, 1)]) {
+		content := strings.TrimLeft(line, " ")
+		prefix := line[:len(line)-len(content)] + "# Before perch setup: "
+		if hasSecretURL(root, old.Line, lastLine) {
+			return prefix + key.Value + ": " + formatValue(cmp.Or(redactURL(old.Value), redactedText)) + d.newline
+		}
+		comments += prefix + strings.TrimRight(content, "\r\n") + d.newline
+	}
+	return comments
 }
 
 // findOffset converts a position of the parser, which counts lines and characters from one, to a byte offset.
@@ -297,6 +335,9 @@ func formatFlow(path []string, value any) string {
 var plainScalarPattern = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$`)
 
 func formatValue(value any) string {
+	if value == nil {
+		return "null"
+	}
 	text, isString := value.(string)
 	if !isString {
 		return fmt.Sprint(value)

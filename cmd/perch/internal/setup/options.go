@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -124,10 +125,25 @@ func (o Options) applyFlags(d *document, unit *systemd.Unit) error {
 
 // deriveSettings returns the settings that the given flags imply. A flag clears the fields that conflict with its own.
 func (o Options) deriveSettings(d *document, givenByGroup map[string]ConfigFlag) (settings []setting) {
-	for _, flag := range ConfigFlags {
-		given, hasGiven := givenByGroup[flag.group]
-		cleared := newSetting(flag.field, "")
-		if hasGiven && given.Name != flag.Name && d.get(cleared.path...) != nil {
+	var conflicting []string
+	if given, isGiven := givenByGroup[groupTarget]; isGiven {
+		for _, flag := range ConfigFlags {
+			if flag.group == groupTarget && flag.Name != given.Name {
+				conflicting = append(conflicting, flag.field)
+			}
+		}
+	}
+	if given, isGiven := givenByGroup[groupCredential]; isGiven {
+		conflicting = append(conflicting, listConflictingAuthFields(d, given)...)
+	}
+	for _, field := range conflicting {
+		cleared := newSetting(field, "")
+		old := d.get(cleared.path...)
+		if _, isMapping := old.(map[string]any); isMapping {
+			cleared.value = nil
+		}
+		// A conflict between two flags is left for the validation to report.
+		if old != nil && !o.isFieldGiven(field) {
 			settings = append(settings, cleared)
 		}
 	}
@@ -135,6 +151,40 @@ func (o Options) deriveSettings(d *document, givenByGroup map[string]ConfigFlag)
 		settings = append(settings, newSetting("source.verify.mode", signature.ModeRequired))
 	}
 	return settings
+}
+
+// listConflictingAuthFields returns the fields of source.auth that belong to another kind of credential than the given one.
+func listConflictingAuthFields(d *document, given ConfigFlag) (fields []string) {
+	isSet := func(name string) bool {
+		value := d.get("source", "auth", name)
+		return value != nil && value != ""
+	}
+	httpCredentials := []string{"tokenFile", "passwordFile", "bearerTokenFile", "githubApp"}
+	sshFields := []string{"sshKeyFile", "sshPassphraseFile", "knownHostsFile"}
+	names := slices.Concat(httpCredentials, sshFields)
+	// The login name for SSH is unrelated to the username for HTTP, which only a password and a token use.
+	var keepsUsername bool
+	switch given.Name {
+	case "ssh-key-file":
+		names = slices.Concat(httpCredentials, []string{"caFile", "clientCertificateFile", "clientKeyFile"})
+		keepsUsername = !slices.ContainsFunc(httpCredentials, isSet)
+	case "token-file", "password-file":
+		keepsUsername = !slices.ContainsFunc(sshFields, isSet)
+	}
+	if !keepsUsername {
+		names = append(names, "username")
+	}
+	for _, name := range names {
+		fields = append(fields, "source.auth."+name)
+	}
+	return fields
+}
+
+// isFieldGiven reports whether a flag sets a field, or a part of it.
+func (o Options) isFieldGiven(field string) bool {
+	return slices.ContainsFunc(ConfigFlags, func(flag ConfigFlag) bool {
+		return len(o.Values[flag.Name]) > 0 && (flag.field == field || strings.HasPrefix(flag.field, field+"."))
+	})
 }
 
 func (f ConfigFlag) parse(value string, unit *systemd.Unit) (setting, error) {
