@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
@@ -58,15 +57,15 @@ func (a *Access) buildBasicAuthHeader(user, password string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
 }
 
-// readPassword reads a single-line secret.
+// readPassword reads a single-line secret. Only a password or a passphrase can start or end with a space.
 func (a *Access) readPassword(f fileField) (string, error) {
-	data, err := secretfile.Read(f.name)
+	read := secretfile.ReadLine
+	if f.field == "tokenFile" || f.field == "bearerTokenFile" {
+		read = secretfile.ReadToken
+	}
+	data, err := read(f.name)
 	if err != nil {
 		return "", fmt.Errorf("source.auth.%s: %w", f.field, err)
-	}
-	if strings.ContainsFunc(string(data), sanitize.IsControl) {
-		return "", fmt.Errorf("source.auth.%s: secret file %q: "+
-			"must contain only the secret, on a single line and without control characters", f.field, f.name)
 	}
 	return string(data), nil
 }

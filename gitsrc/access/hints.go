@@ -15,6 +15,9 @@ import (
 func (a *Access) AuthFailureHint() string {
 	c := a.config
 	var hints []string
+	if hint := secretfile.WhitespaceHint(c.PasswordFile); hint != "" {
+		hints = append(hints, hint)
+	}
 	if c.TokenFile != "" && c.Username == "" {
 		hints = append(hints, "the token was sent with username "+defaultTokenUsername+": for a GitLab deploy token, "+
 			"set source.auth.username to the username of the token; "+

@@ -117,8 +117,8 @@ func (h *hostKeyVerifier) verify(host string, remote net.Addr, key ssh.PublicKey
 	case errors.As(err, &revokedErr):
 		return fmt.Errorf("%w: %s, which %s:%d lists as revoked", err, presented, revokedErr.Revoked.Filename, revokedErr.Revoked.Line)
 	case errors.As(err, &keyErr) && len(keyErr.Want) == 0:
-		return fmt.Errorf("%w: %s; verify the fingerprint with the server's administrator and add the key to %s",
-			err, presented, h.files[0])
+		return fmt.Errorf("%w: %s; verify the fingerprint with the server's administrator and add the key to %s%s",
+			err, presented, h.files[0], describeByteOrderMark(h.files))
 	case errors.As(err, &keyErr):
 		return fmt.Errorf("%w: %s, which does not match %s:%d; the key has changed or the connection is being intercepted",
 			err, presented, keyErr.Want[0].Filename, keyErr.Want[0].Line)

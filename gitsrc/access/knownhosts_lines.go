@@ -40,6 +40,17 @@ func usableKnownHostsFiles(files []string) (usable []string, hasDSAKeys bool, er
 	return usable, hasDSAKeys, nil
 }
 
+// describeByteOrderMark returns a hint if one of the files starts with a byte order mark, which the library takes for a part
+// of the first host name. The other lines of such a file work, so it is not an error.
+func describeByteOrderMark(files []string) string {
+	for _, file := range files {
+		if data, err := os.ReadFile(file); err == nil && strings.HasPrefix(string(data), "\uFEFF") {
+			return "; line 1 of " + file + " is ignored until you remove the byte order mark at its start"
+		}
+	}
+	return ""
+}
+
 // parseKnownHostsLine returns the key type of a line, or an empty string for a comment or blank line. See
 // SSH_KNOWN_HOSTS FILE FORMAT in sshd(8).
 func parseKnownHostsLine(line string) (keyType string, err error) {

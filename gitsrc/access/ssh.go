@@ -61,8 +61,8 @@ func (a *Access) loadSSHKey() (ssh.AuthMethod, error) {
 	}
 	a.secrets.add("", passphrase)
 	if signer, err = ssh.ParsePrivateKeyWithPassphrase(data, []byte(passphrase)); err != nil {
-		return nil, fmt.Errorf("source.auth.sshPassphraseFile: secret file %q: incorrect passphrase for %q",
-			a.config.SSHPassphraseFile, name)
+		err = fmt.Errorf("source.auth.sshPassphraseFile: secret file %q: incorrect passphrase for %q", a.config.SSHPassphraseFile, name)
+		return nil, secretfile.WithWhitespaceHint(err, a.config.SSHPassphraseFile)
 	}
 	return ssh.PublicKeys(signer), nil
 }

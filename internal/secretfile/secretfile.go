@@ -13,14 +13,21 @@ import (
 	"regexp"
 	"strings"
 	"syscall"
+	"unicode"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// Read returns the content of a secret file without trailing line breaks. The name is an absolute path, or a bare name
-// that is resolved in $CREDENTIALS_DIRECTORY (see LoadCredential= in systemd.exec(5)). Symbolic links are followed, and
-// the checks apply to their target. The file must be a regular file of 1 byte to 64 KiB, must be owned by root or the
-// current user, and must not grant any permissions to other users. Errors include the file name and a suggested fix.
+// byteOrderMark is what some editors put at the start of a UTF-8 file. It is never part of the content.
+const byteOrderMark = "\uFEFF"
+
+// Read returns the content of a secret file without a byte order mark and trailing line breaks. It keeps spaces, which may
+// be part of a password; see ReadToken and WhitespaceHint.
+//
+// The name is an absolute path, or a bare name that is resolved in $CREDENTIALS_DIRECTORY (see LoadCredential= in
+// systemd.exec(5)). Symbolic links are followed, and the checks apply to their target. The file must be a regular file of
+// 1 byte to 64 KiB, must be owned by root or the current user, and must not grant any permissions to other users. Errors
+// include the file name and a suggested fix.
 func Read(name string) ([]byte, error) {
 	data, err := readFile(name, secretPolicy)
 	if err != nil {
@@ -30,6 +37,56 @@ func Read(name string) ([]byte, error) {
 		return nil, fmt.Errorf("secret file %q: is empty; write the secret to it", name)
 	}
 	return data, nil
+}
+
+// ReadLine is like Read, but returns an error unless the secret is one line of text.
+func ReadLine(name string) ([]byte, error) {
+	data, err := Read(name)
+	if err != nil {
+		return nil, err
+	}
+	return checkLine(name, data)
+}
+
+// ReadToken is like ReadLine, but also drops the whitespace around the secret. Use it for tokens and URLs, which cannot start
+// or end with whitespace but are often pasted with it.
+func ReadToken(name string) ([]byte, error) {
+	data, err := Read(name)
+	if err != nil {
+		return nil, err
+	}
+	return checkLine(name, bytes.TrimFunc(data, isBlank))
+}
+
+func isBlank(r rune) bool { return unicode.IsSpace(r) || sanitize.IsInvisible(r) }
+
+func checkLine(name string, data []byte) ([]byte, error) {
+	switch {
+	case len(data) == 0:
+		return nil, fmt.Errorf("secret file %q: is empty; write the secret to it", name)
+	case bytes.HasPrefix(data, []byte("\xff\xfe")), bytes.HasPrefix(data, []byte("\xfe\xff")):
+		return nil, fmt.Errorf("secret file %q: is UTF-16 text; convert it, for example with `iconv -f UTF-16 -t UTF-8`", name)
+	case bytes.ContainsFunc(data, sanitize.IsControl):
+		return nil, fmt.Errorf("secret file %q: must contain only the secret, on a single line and without control characters", name)
+	}
+	return data, nil
+}
+
+// WhitespaceHint returns a possible reason why a secret from Read or ReadLine was rejected, or an empty string.
+func WhitespaceHint(name string) string {
+	data, err := Read(name)
+	if err != nil || len(bytes.TrimFunc(data, isBlank)) == len(data) {
+		return ""
+	}
+	return fmt.Sprintf("secret file %q starts or ends with whitespace, which counts as part of the secret", name)
+}
+
+// WithWhitespaceHint annotates an authentication error with the WhitespaceHint of a file, if there is one.
+func WithWhitespaceHint(err error, name string) error {
+	if hint := WhitespaceHint(name); hint != "" {
+		return fmt.Errorf("%w; %s", err, hint)
+	}
+	return err
 }
 
 // ReadPublic reads a file that may be world-readable but must be writable only by its owner, such as a CA bundle. The
@@ -94,7 +151,7 @@ func readFile(name string, p policy) ([]byte, error) {
 	case len(data) == 0 && !p.allowEmpty:
 		err = errors.New("is empty")
 	default:
-		return data, nil
+		return bytes.TrimPrefix(data, []byte(byteOrderMark)), nil
 	}
 	return nil, fmt.Errorf("%s %q: %w", p.label, name, err)
 }

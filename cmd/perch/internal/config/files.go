@@ -42,7 +42,7 @@ func (c AgentConfiguration) fileReferences() []fileReference {
 		files = append(files,
 			fileReference{prefix + "urlFile", n.URLFile, notify.ReadURL},
 			fileReference{prefix + "secretFile", n.SecretFile, secretfile.Read},
-			fileReference{prefix + "bearerTokenFile", n.BearerTokenFile, secretfile.Read},
+			fileReference{prefix + "bearerTokenFile", n.BearerTokenFile, secretfile.ReadToken},
 			fileReference{prefix + "caFile", n.CAFile, secretfile.ReadPublic})
 	}
 	return append(files, c.Secrets.fileReferences()...)
@@ -55,14 +55,14 @@ func authFileReferences(prefix string, c access.Config) []fileReference {
 		readCertificate = secretfile.Read
 	}
 	files := []fileReference{
-		{prefix + "passwordFile", c.PasswordFile, secretfile.Read},
-		{prefix + "tokenFile", c.TokenFile, secretfile.Read},
-		{prefix + "bearerTokenFile", c.BearerTokenFile, secretfile.Read},
+		{prefix + "passwordFile", c.PasswordFile, secretfile.ReadLine},
+		{prefix + "tokenFile", c.TokenFile, secretfile.ReadToken},
+		{prefix + "bearerTokenFile", c.BearerTokenFile, secretfile.ReadToken},
 		{prefix + "caFile", c.CAFile, secretfile.ReadPublic},
 		{prefix + "clientCertificateFile", c.ClientCertificateFile, readCertificate},
 		{prefix + "clientKeyFile", c.ClientKeyFile, secretfile.Read},
 		{prefix + "sshKeyFile", c.SSHKeyFile, secretfile.Read},
-		{prefix + "sshPassphraseFile", c.SSHPassphraseFile, secretfile.Read},
+		{prefix + "sshPassphraseFile", c.SSHPassphraseFile, secretfile.ReadLine},
 		{prefix + "knownHostsFile", c.KnownHostsFile, secretfile.ReadPublic},
 	}
 	if c.GitHubApp != nil {

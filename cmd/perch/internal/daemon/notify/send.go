@@ -56,6 +56,7 @@ func (c Config) sendEvent(ctx context.Context, o Options, e Event) deliveryResul
 	_ = response.Body.Close() // The connection is not reused, so the body need not be drained.
 	result := classifyResponse(response)
 	if slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone}, response.StatusCode) {
+		result.err = secretfile.WithWhitespaceHint(result.err, c.SecretFile)
 		result.err = secretfile.WithRotationHint(result.err, c.URLFile, c.SecretFile, c.BearerTokenFile)
 	}
 	return result
@@ -85,7 +86,7 @@ func (c Config) newRequest(ctx context.Context, node, version string, e Event) (
 		request.Header.Set("X-Hub-Signature-256", "sha256="+hex.EncodeToString(mac.Sum(nil)))
 	}
 	if c.BearerTokenFile != "" {
-		token, err := secretfile.Read(c.BearerTokenFile)
+		token, err := secretfile.ReadToken(c.BearerTokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("bearerTokenFile: %w", err)
 		}
@@ -107,7 +108,7 @@ func (c Config) resolveURL() (*url.URL, error) {
 
 // ReadURL reads and validates a target URL from a file.
 func ReadURL(file string) ([]byte, error) {
-	rawURL, err := secretfile.Read(file)
+	rawURL, err := secretfile.ReadToken(file)
 	if err != nil {
 		return nil, err
 	}

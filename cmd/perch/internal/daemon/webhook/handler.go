@@ -163,6 +163,7 @@ func (h *handler) rejectRequest(w http.ResponseWriter, r *http.Request, rejected
 	level := logrus.DebugLevel
 	if (rejected.reason == ReasonBadSignature || rejected.reason == ReasonNoSecret) && h.warningLimiter.Allow() {
 		level = logrus.WarnLevel
+		rejected.err = secretfile.WithWhitespaceHint(rejected.err, h.options.secretFile)
 	}
 	h.options.Log.WithError(rejected.err).WithField("from", r.RemoteAddr).Log(level, "rejected webhook request")
 	w.Header().Set("Connection", "close") // The rest of the body is not read.
