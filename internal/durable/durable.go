@@ -37,13 +37,21 @@ func WriteFile(path string, data []byte) error { return WriteFileIf(path, data, 
 // WriteFileIf is like WriteFile, but aborts if check returns an error. The check may be nil. It runs between fsync(2)
 // and the rename, because fsync can take seconds on a busy disk.
 func WriteFileIf(path string, data []byte, check func() error) error {
+	return replaceFile(path, data, renameio.WithStaticPermissions(filePerm), nil, check)
+}
+
+// replaceFile implements WriteFileIf. setOwner and check may be nil.
+func replaceFile(path string, data []byte, permissions renameio.Option, setOwner func(*os.File), check func() error) error {
 	if err := injectFault(path); err != nil {
 		return err
 	}
 	dir := filepath.Dir(path)
-	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(dir), renameio.WithStaticPermissions(filePerm))
+	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(dir), permissions)
 	if err != nil {
 		return err
+	}
+	if setOwner != nil {
+		setOwner(file.File)
 	}
 	if _, err = file.Write(data); err == nil {
 		err = errors.Join(file.Sync(), file.Close())

@@ -4,11 +4,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
-	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // Repair rewrites the field paths that the first release generated in the component, so that they match whole names only.
@@ -49,5 +48,7 @@ func Repair(dir string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return changed, durable.WriteFile(filepath.Join(dir, filepath.FromSlash(componentFile)), []byte(text))
+	r := newRepository(tree, nodeselect.Node{})
+	r.putFile(componentFile, []byte(text))
+	return changed, r.Write(dir)
 }

@@ -15,9 +15,25 @@ import (
 )
 
 // Write writes the pending changes to dir and touches nothing outside it. Files are written in lexical order, so the fleet
-// file comes last: without it the directory is not a repository, and an overlay that it does not list has no effect. If a
-// step fails, the earlier steps are undone.
-func (r Repository) Write(dir string) (err error) {
+// file comes last: without it the directory is not a repository, and an overlay that it does not list has no effect. Each
+// file is replaced atomically. If a step fails, the earlier steps are undone.
+func (r Repository) Write(dir string) error {
+	created, err := createDirs(dir)
+	if err == nil {
+		err = r.writeFiles(dir)
+	}
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(created))
+	}
+	return nil
+}
+
+func (r Repository) writeFiles(dir string) (err error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
 	var undo []func() error
 	defer func() {
 		if err == nil {
@@ -34,31 +50,33 @@ func (r Repository) Write(dir string) (err error) {
 	}
 	removed := slices.Sorted(maps.Keys(r.tree.removed))
 	for _, name := range append(slices.Sorted(maps.Keys(r.tree.files)), removed...) {
+		// Reading through the root fails for a symbolic link that leaves the repository.
+		old, err := root.ReadFile(name)
+		isNew := errors.Is(err, fs.ErrNotExist)
+		if err != nil && !isNew {
+			return err
+		}
 		file := filepath.Join(dir, filepath.FromSlash(name))
 		created, err := createDirs(filepath.Dir(file))
 		undo = append(undo, func() error { return os.RemoveAll(created) })
-		if err != nil {
-			return err
+		switch {
+		case err != nil:
+		case r.tree.removed[name]:
+			err = durable.Remove(file)
+		case !isNew && bytes.Equal(old, r.tree.files[name]):
+			continue
+		default:
+			err = durable.ReplaceIn(root, name, r.tree.files[name])
 		}
-		old, err := os.ReadFile(file)
-		isNew := errors.Is(err, fs.ErrNotExist)
-		if err != nil && !isNew {
+		if err != nil {
 			return err
 		}
 		undo = append(undo, func() error {
 			if isNew {
 				return durable.Remove(file)
 			}
-			return os.WriteFile(file, old, 0o644) //nolint:gosec // Repository files contain no secrets.
+			return durable.ReplaceIn(root, name, old)
 		})
-		if r.tree.removed[name] {
-			err = durable.Remove(file)
-		} else if isNew || !bytes.Equal(old, r.tree.files[name]) {
-			err = os.WriteFile(file, r.tree.files[name], 0o644) //nolint:gosec // Repository files contain no secrets.
-		}
-		if err != nil {
-			return err
-		}
 	}
 	if err := durable.SyncDir(dir); err != nil {
 		return err

@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"context"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -179,5 +180,28 @@ func TestTheTreeIsWhatIsWritten(t *testing.T) {
 		if err != nil || string(data) != text {
 			t.Errorf("%s is %q in the tree, error %v", name, data, err)
 		}
+	}
+}
+
+func TestRepository_WriteReplacesFiles(t *testing.T) {
+	f := testFleet{t, t.TempDir()}
+	f.write("shared/fleet.yaml", "old")
+	link := filepath.Join(f.directory, nodeselect.File)
+	if err := os.Symlink("shared/fleet.yaml", link); err != nil {
+		t.Fatal(err)
+	}
+	opened, err := os.Open(link)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+	r := newRepository(os.DirFS(f.directory), nodeselect.Node{})
+	r.putFile(nodeselect.File, []byte("new"))
+	if err := r.Write(f.directory); err != nil {
+		t.Fatal(err)
+	}
+	f.wantText("shared/fleet.yaml", "new")
+	if data, err := io.ReadAll(opened); string(data) != "old" {
+		t.Errorf("the file was overwritten in place: content %q, error %v", data, err)
 	}
 }

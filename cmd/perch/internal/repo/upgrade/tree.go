@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"testing/fstest"
+
+	"github.com/perch-gitops/perch/internal/durable"
 )
 
 // editedTree layers edited files over a repository, and remembers which files have been read. Only those can affect a
@@ -77,7 +79,7 @@ func (edits Edits) Write(root *os.Root) error {
 	for i, edit := range edits {
 		if err := edit.write(root); err != nil {
 			for _, written := range edits[:i] {
-				err = errors.Join(err, root.WriteFile(written.File, []byte(written.Before), 0o644))
+				err = errors.Join(err, durable.ReplaceIn(root, written.File, []byte(written.Before)))
 			}
 			return err
 		}
@@ -93,12 +95,5 @@ func (e Edit) write(root *os.Root) error {
 	if string(data) != e.Before {
 		return fmt.Errorf("%s was modified by another process", e.File)
 	}
-	if err := root.WriteFile(e.File, []byte(e.After), 0o644); err != nil {
-		// The file may have been truncated.
-		if current, _ := root.ReadFile(e.File); string(current) != e.Before {
-			err = errors.Join(err, root.WriteFile(e.File, data, 0o644))
-		}
-		return err
-	}
-	return nil
+	return durable.ReplaceIn(root, e.File, []byte(e.After))
 }
