@@ -7,7 +7,6 @@ import (
 	"io/fs"
 
 	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -21,14 +20,6 @@ func RenderManifests(ctx context.Context, tree fs.FS, node nodeselect.Node) (ren
 type fleetFile struct {
 	data  []byte
 	fleet nodeselect.Fleet
-}
-
-// maintenanceWindows returns the windows in which a node may begin the commit that contains this fleet file.
-func (f *fleetFile) maintenanceWindows(node nodeselect.Node, urgent bool) (window.Windows, error) {
-	if urgent && f.fleet.AllowUrgent {
-		return window.Windows{}, nil
-	}
-	return f.fleet.Windows(node)
 }
 
 // Renderer renders overlays of a tree, as render.OverlaysWithVariables does.

@@ -241,7 +241,7 @@ func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state
 	if fileErr, ok := errors.AsType[strictyaml.FileError](renderErr); ok && fileErr.File == nodeselect.File {
 		renderErr = fmt.Errorf("invalid fleet file: %w", renderErr) // The agent configuration has the same file name.
 	}
-	windows, windowErr := p.fleetFile.maintenanceWindows(p.Node, commit.Urgent)
+	windows, windowErr := p.fleetFile.fleet.Windows(p.Node)
 	place, placeErr := p.fleetFile.fleet.Place(p.Node)
 	revision := state.Revision{
 		Origin:    state.Origin{Digest: manifests.Digest(), Commit: commit.Hash, Subject: commit.Subject, Author: commit.Author, Time: commit.Time},
@@ -250,6 +250,8 @@ func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state
 		Overrides: p.fleetFile.fleet.Overrides,
 		Windows:   windows,
 		Place:     place,
+
+		IgnoresWindows: commit.Urgent && p.fleetFile.fleet.AllowUrgent,
 	}
 	err := errors.Join(renderErr, windowErr, placeErr)
 	if err == nil {

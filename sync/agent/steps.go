@@ -119,6 +119,7 @@ func (p *Poller) renderStep(ctx context.Context, head *gitsrc.Commit, result Pol
 	}
 	result.Revision.Place = newest.Place
 	result.Revision.Windows = newest.Windows
+	result.Revision.IgnoresWindows = newest.IgnoresWindows
 	result.Revision.Overrides = slices.Concat(result.Revision.Overrides, slices.DeleteFunc(slices.Clone(newest.Overrides), containedIn(result.Revision.Overrides)))
 	result.Revision.LaterCommits = next.laterCommits
 	return result

@@ -55,8 +55,12 @@ func isReverted(change state.Change, confirmed, desired *state.Origin) bool {
 }
 
 // blockForTransaction returns the block for a change that is being rolled back or has left the node degraded. It
-// returns nil if the rollback was caused by an operator or by etcd's quorum.
+// returns nil if the rollback was caused by an operator or by etcd's quorum. A failed restart or drift repair says nothing
+// about its commit either, because the node has been healthy with that commit.
 func blockForTransaction(change state.Transaction) *rule.Block {
+	if change.Kind == state.KindRestart || change.Kind == state.KindDriftRepair {
+		return nil
+	}
 	block := &rule.Block{Commit: change.To.Commit, Digest: change.To.Digest, Reason: change.Problem(), Time: change.Started}
 	if change.Rollback != nil {
 		block.Time = change.Rollback.Time

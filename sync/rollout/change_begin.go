@@ -49,6 +49,8 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 		Baseline:  baseline,
 		Overrides: p.next.Overrides,
 		Trigger:   r.findTrigger(p),
+
+		WaitingDigest: r.findWaitingDigest(p),
 	}}
 	if p.replaces != nil {
 		r.replaceChange(&stored, *p.replaces, t)
@@ -81,6 +83,23 @@ func (r *Rollout) findTrigger(p *plan) state.Trigger {
 		return state.Trigger{Kind: state.TriggerRetry}
 	}
 	return state.Trigger{}
+}
+
+// findWaitingDigest returns the desired revision if a change leaves it waiting, as a restart or a drift repair may. A
+// change that replaces another one continues the same incident, so later commits still count as fixes.
+func (r *Rollout) findWaitingDigest(p *plan) string {
+	var waiting string
+	if p.replaces != nil {
+		waiting = p.replaces.WaitingDigest
+	} else if desired := r.Store.LastSync().Desired; desired != nil && p.next.Source != state.SourceGit {
+		waiting = desired.Digest
+	}
+	confirmed := r.Store.State().Confirmed
+	isConfirmed := confirmed != nil && confirmed.Digest == waiting
+	if isConfirmed || waiting == p.from.Digest || waiting == p.next.Digest {
+		return ""
+	}
+	return waiting
 }
 
 // unownedFiles returns the adopted files that perch does not own. An owned file is also adopted if it was upgraded

@@ -37,7 +37,7 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (
 	preview := Preview{Changes: r.volumes().attachVolumes(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
 	preview.InPlaceBlockers = r.findInPlaceBlockers(ctx, p)
 	preview.VolumeDrift = r.volumes().previewVolumeDrift(o)
-	preview.Outcome, preview.Err = r.checkReplaceable(next)
+	preview.Outcome, preview.Err = r.checkReplaceable(next, o)
 	for _, check := range r.preflightChecks() {
 		if check.hasSideEffects {
 			continue

@@ -198,10 +198,11 @@ func (i *RollbackInfo) HasManifest(manifest render.Manifest) bool {
 }
 
 // CanBeReplacedBy reports whether the rollback should be aborted in favor of a revision. The revision must differ from
-// both ends of the change, and must not be blocked, backing off or held. An operator's revision ignores the backoff.
+// both ends of the change, and must not be blocked, backing off, held or waiting from before the change. An operator's
+// revision ignores the backoff.
 func (i *RollbackInfo) CanBeReplacedBy(next state.Revision) bool {
 	isPartOfChange := next.Digest == i.Change.To.Digest || next.Digest == i.Change.From.Digest
-	if i.isHeld(next) || isPartOfChange {
+	if i.isHeld(next) || isPartOfChange || wasWaitingBefore(next, i.Change) {
 		return false
 	}
 	if i.State.Rejection(next.Digest) != nil {

@@ -128,7 +128,7 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (li
 	if err := errors.Join(r.restageRevision(next), r.LiftRehearsalBlock(next)); err != nil {
 		return lifecycle.Failed, err
 	}
-	if outcome, err := r.checkReplaceable(next); err != nil {
+	if outcome, err := r.checkReplaceable(next, o); err != nil {
 		return outcome, err
 	}
 	p := r.planChange(next, o)

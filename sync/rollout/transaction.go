@@ -127,12 +127,26 @@ func (r *Rollout) restageRevision(next state.Revision) error {
 	return r.Store.Stage(next)
 }
 
-// checkReplaceable returns an error if a revision cannot replace the change in progress. Only the revisions at the two
-// ends of a failed change cannot. Its target can once the backoff has expired, because it may not be at fault.
-func (r *Rollout) checkReplaceable(next state.Revision) (lifecycle.Outcome, error) {
+// wasWaitingBefore reports whether a commit was already waiting when a change began. It was not written to fix that change,
+// so it must not skip the pause, the window and the order of the groups as a fix does.
+func wasWaitingBefore(next state.Revision, change state.Transaction) bool {
+	return next.Source == state.SourceGit && next.Digest == change.WaitingDigest
+}
+
+// checkReplaceable returns an error if a revision cannot replace the change in progress. The revisions at the two ends of
+// a failed change cannot, and neither can one that was already waiting. The target of the change can once the backoff has
+// expired, because it may not be at fault.
+func (r *Rollout) checkReplaceable(next state.Revision, o Options) (lifecycle.Outcome, error) {
 	change := r.openChange()
 	if change == nil {
 		return "", nil
+	}
+	if wasWaitingBefore(next, *change) && !o.shouldSkipPeers() {
+		if change.Problem() == "" {
+			return lifecycle.Failed, fmt.Errorf("commit %s waits until the change to revision %s has finished", next.ShortCommit(), change.To.Short())
+		}
+		return lifecycle.Degraded, fmt.Errorf("the node is unhealthy, and commit %s is no fix because it was already waiting; repair the node, push a fix, "+
+			"or run `perch sync --alone` to apply the commit now. Cause: %s", next.ShortCommit(), change.Problem())
 	}
 	stored := r.Store.State()
 	isDegraded := change.Problem() != ""

@@ -10,7 +10,8 @@ import (
 
 // checkWindow delays a change until a maintenance window is open, if its policy requires one.
 func (r *Rollout) checkWindow(_ context.Context, p *plan) error {
-	if _, isOpen := p.next.Windows.OpenUntil(time.Now()); isOpen || !p.policy().needsWindow {
+	needsWindow := p.policy().needsWindow && !p.next.IgnoresWindows
+	if _, isOpen := p.next.Windows.OpenUntil(time.Now()); isOpen || !needsWindow {
 		return nil
 	}
 	opensAt := p.next.Windows.NextOpening(time.Now())

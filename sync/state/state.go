@@ -33,6 +33,8 @@ type Revision struct {
 	ContentID string
 	// Windows lists the maintenance windows in which this node may start a change to the revision.
 	Windows window.Windows
+	// IgnoresWindows is true for an urgent commit, if the fleet file allows those.
+	IgnoresWindows bool
 	// Place is this node's position in the rollout order.
 	Place nodeselect.Place
 	// LaterCommits lists the commits from the next barrier to the newest commit. It is empty if Commit is the newest.
@@ -130,6 +132,8 @@ type Transaction struct {
 	// PendingBlocks lists the replaced revisions whose rollback an operator interrupted. They are blocked once the node
 	// is healthy.
 	PendingBlocks []string `json:"blames,omitempty"`
+	// WaitingDigest is the desired revision that had not been applied when the change began. It is no fix for the change.
+	WaitingDigest string `json:"waitingDigest,omitempty"`
 	// RestartFiles lists the files whose Pods the change restarts although their content is the same.
 	RestartFiles []string `json:"restartFiles,omitempty"`
 	// StuckReason explains why the node is unhealthy if there is no revision to roll back to.

@@ -31,6 +31,7 @@ func (n *simNode) begins(p *process, file string) {
 	}
 	n.changing = key
 	p.bequeaths()
+	n.recordWaitingRevision(p, *inProgress)
 	heals, asked := inProgress.From.Digest == inProgress.To.Digest, inProgress.FromStore
 	holds := state.ReadHolds(n.state(), "")
 	if hold := holds.Node; hold != nil && !heals && hold.Revision != inProgress.To.Digest && hold.Since.Before(inProgress.Started) {
@@ -69,10 +70,28 @@ func (n *simNode) begins(p *process, file string) {
 	if accepted, err := p.store().LoadAccepted(fakes.MainRef); err == nil && !w.git.IsDescendant(accepted.Commit, inProgress.To.Commit) {
 		w.fault("accepted: node %s begins commit %s, and has accepted %s", n.name, inProgress.To.Commit, accepted.Commit)
 	}
-	if n.isPausedAt(inProgress.Started) && !replaces(stored, *inProgress) {
+	if n.isPausedAt(inProgress.Started) && !(replaces(stored, *inProgress) && n.isFix(*inProgress)) {
 		w.fault("paused: node %s begins revision %s although its group is paused", n.name, inProgress.To.Short())
 	}
 	n.isNext(*inProgress)
+}
+
+// recordWaitingRevision remembers the desired revision if a change that replaces no other change leaves it waiting.
+func (n *simNode) recordWaitingRevision(p *process, change state.Transaction) {
+	if len(change.ReplacedDigests) > 0 {
+		return
+	}
+	n.waitingDigest = ""
+	desired := p.store().LastSync().Desired
+	if desired != nil && change.FromStore && desired.Digest != change.From.Digest && desired.Digest != change.To.Digest {
+		n.waitingDigest = desired.Digest
+	}
+}
+
+// isFix reports whether a change may skip the slot, the order of the groups, the soak and a pause. It must replace another
+// change, with a revision that was not already waiting when that change began.
+func (n *simNode) isFix(change state.Transaction) bool {
+	return len(change.ReplacedDigests) > 0 && change.To.Digest != n.waitingDigest
 }
 
 // isPausedAt reports whether a pause forbids the node to begin anything at a given time. A node that had its rollout slot

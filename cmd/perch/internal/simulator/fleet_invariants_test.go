@@ -33,7 +33,7 @@ func (n *simNode) isNext(inProgress state.Transaction) {
 // holdsSlot sees that who begins a change has a rollout slot. What mends a node needs none, nor does the first revision of an empty one.
 func (n *simNode) holdsSlot(inProgress state.Transaction) {
 	w, empty := n.world, render.Manifests(nil).Digest()
-	if len(w.nodes) == 1 || len(inProgress.ReplacedDigests) > 0 || inProgress.From.Digest == empty || w.lost(n.name) || inProgress.Started.Before(n.unlockedAt().Add(time.Minute)) {
+	if len(w.nodes) == 1 || n.isFix(inProgress) || inProgress.From.Digest == empty || w.lost(n.name) || inProgress.Started.Before(n.unlockedAt().Add(time.Minute)) {
 		return
 	}
 	if !w.cluster.HoldsLease(n.name) {
@@ -49,7 +49,7 @@ func (n *simNode) besides(inProgress state.Transaction, other *simNode, theirs s
 		w.fault("warned: node %s begins revision %s, from which %s is just returning", n.name, inProgress.To.Short(), other.name)
 	}
 	repairsAlone := change != nil && len(change.ReplacedDigests) > 0 && !w.cluster.HoldsLease(other.name) // after a heal that has left it degraded
-	if change != nil && !repairsAlone && change.From.Digest != change.To.Digest && len(inProgress.ReplacedDigests) == 0 && !(w.begin.wide && w.groupOf(n.name) == "then") && !change.FromStore && !w.lost(other.name) && change.Started.After(other.unlockedAt()) && w.groupOf(other.name) == w.groupOf(n.name) {
+	if change != nil && !repairsAlone && change.From.Digest != change.To.Digest && !n.isFix(inProgress) && !(w.begin.wide && w.groupOf(n.name) == "then") && !change.FromStore && !w.lost(other.name) && change.Started.After(other.unlockedAt()) && w.groupOf(other.name) == w.groupOf(n.name) {
 		w.fault("at once: node %s begins while %s changes", n.name, other.name)
 	}
 	for _, r := range theirs.Rejected {
@@ -150,7 +150,7 @@ func (w *world) warned(n *simNode, until time.Time) bool {
 func (n *simNode) comes(inProgress state.Transaction) {
 	first := n.world.nodes[0]
 	stored, err := first.stores()
-	if n.world.begin.groups != oneFirst || n.name == "n1" || len(inProgress.ReplacedDigests) > 0 || err != nil {
+	if n.world.begin.groups != oneFirst || n.name == "n1" || n.isFix(inProgress) || err != nil {
 		return
 	}
 	tried := func(r state.Record) bool { // by this or another commit that makes the same of the node

@@ -31,6 +31,8 @@ type simNode struct {
 	lessened atomic.Int64 // when somebody last removed or spoiled a file by hand, in Unix seconds
 	patient  atomic.Bool  // for other nodes, and asks them seldom
 
+	waitingDigest string // waitingDigest is the desired revision that the node's last restart, repair or rollback left waiting.
+
 	wasWorking bool // wasWorking is true if the Pod of the last write was healthy before it.
 
 	sawUnreadyPeer atomic.Int64 // when a probe of another node's API server last failed, in Unix nanoseconds

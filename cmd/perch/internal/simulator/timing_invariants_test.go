@@ -100,7 +100,7 @@ func (n *simNode) soaks(inProgress state.Transaction) {
 	}
 	canary := n.world.nodes[1]
 	stored, err := canary.stores()
-	if n == canary || len(inProgress.ReplacedDigests) > 0 || err != nil {
+	if n == canary || n.isFix(inProgress) || err != nil {
 		return
 	}
 	canary.mutex.Lock()
