@@ -22,7 +22,8 @@ const (
 	ForeignFile Guard = "ForeignFile"
 	// LastControlPlanePod blocks a change that removes the node's control plane or the etcd that its API server uses.
 	LastControlPlanePod Guard = "LastControlPlanePod"
-	// EtcdQuorum blocks a change if etcd would lose quorum without this node's member.
+	// EtcdQuorum blocks a change if etcd would lose quorum without this node's member, or if that member would start a new
+	// cluster or lose its data.
 	EtcdQuorum Guard = "EtcdQuorum"
 )
 

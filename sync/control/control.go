@@ -225,6 +225,12 @@ func (n Node) FindRetriable(prefix string) (digest string, result CommandResult,
 			result.Retried = append(result.Retried, rejection.Digest)
 		}
 	}
+	// A retry accepts the cluster that the etcd member is in now, for example after a restore.
+	if change := stored.InProgress; change != nil && change.IsStuckWithEtcdCluster() {
+		if strings.HasPrefix(change.To.Digest, prefix) && !slices.Contains(result.Retried, change.To.Digest) {
+			result.Retried = append(result.Retried, change.To.Digest)
+		}
+	}
 	switch {
 	case len(result.Retried) == 0 && prefix == "":
 		result.Message = "nothing was rolled back on this node; failed image pulls will be retried"

@@ -35,23 +35,28 @@ func MayBootstrapCluster(pod *corev1.Pod) bool {
 	return !isWALDir(hostDir)
 }
 
-// containsWAL reports whether a volume, or one of its immediate subdirectories, is an etcd data directory.
-func containsWAL(volume corev1.Volume) bool {
+func containsWAL(volume corev1.Volume) bool { return findDataDir(volume) != "" }
+
+// findDataDir returns the etcd data directory that is a volume or one of its immediate subdirectories, or "".
+func findDataDir(volume corev1.Volume) string {
 	if volume.HostPath == nil {
-		return false
+		return ""
 	}
 	root := volume.HostPath.Path
 	if isWALDir(filepath.Join(root, "member", "wal")) {
-		return true
+		return root
 	}
 	entries, _ := os.ReadDir(root) // An unreadable directory is no evidence of data.
-	return slices.ContainsFunc(entries, func(entry os.DirEntry) bool {
-		return isWALDir(filepath.Join(root, entry.Name(), "member", "wal"))
-	})
+	for _, entry := range entries {
+		if dir := filepath.Join(root, entry.Name()); isWALDir(filepath.Join(dir, "member", "wal")) {
+			return dir
+		}
+	}
+	return ""
 }
 
 // isWALDir reports whether dir contains a write-ahead log. It mirrors Exist in etcd's server/storage/wal.
 func isWALDir(dir string) bool {
 	entries, _ := os.ReadDir(dir) // An unreadable directory is no evidence of data.
-	return slices.ContainsFunc(entries, func(entry os.DirEntry) bool { return filepath.Ext(entry.Name()) == ".wal" })
+	return slices.ContainsFunc(entries, isWALSegment)
 }

@@ -20,6 +20,9 @@ import (
 // dataLockTimeout is how long to wait for etcd to close its database. A crash-looping etcd holds it open only briefly.
 const dataLockTimeout = 5 * time.Second
 
+// errDatabaseInUse means that a running etcd has the database open.
+var errDatabaseInUse = errors.New("is in use")
+
 // readClusterVersion reads the cluster version from the database of a Pod's member without modifying it. It fails while
 // etcd has the database open. The file, bucket and key names are defined by etcd (server/storage/datadir/datadir.go and
 // server/storage/schema/bucket.go).
@@ -31,9 +34,6 @@ func readClusterVersion(pod *corev1.Pod) (*version.Version, error) {
 	}
 	file := path.Join(dataDir, "member", "snap", "db")
 	value, err := readKey(file, "cluster", "clusterVersion")
-	if errors.Is(err, bbolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("%s is in use", file)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +62,9 @@ func readKey(file, bucket, key string) (value string, err error) {
 	}()
 	db, err := bbolt.Open(file, 0, &bbolt.Options{ReadOnly: true, Timeout: dataLockTimeout,
 		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return opened, nil }})
+	if errors.Is(err, bbolterrors.ErrTimeout) {
+		return "", fmt.Errorf("%s %w", file, errDatabaseInUse)
+	}
 	if err != nil {
 		return "", fmt.Errorf("open %s: %w", file, err)
 	}

@@ -98,7 +98,7 @@ func (e *Client) CheckRestart(ctx context.Context, old, next *corev1.Pod) ([]gua
 		return nil, err
 	case c.leaderID() != 0:
 		successor, _ := controlplane.Find(next, controlplane.Etcd)
-		return c.checkRestart(successor.Version()), nil
+		return append(c.checkRestart(successor.Version()), c.checkForcedCluster(next)...), nil
 	case state == stateNoLeader:
 		log.Info("etcd has already lost its quorum")
 		return nil, nil

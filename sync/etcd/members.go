@@ -16,6 +16,8 @@ import (
 type Membership struct {
 	Local   uint64   `json:"local"`   // Local is the ID of the member on this node.
 	Members []Member `json:"members"` // Members is sorted by ID.
+
+	ClusterID uint64 `json:"-"`
 }
 
 // Member is one member of a cluster. A member that has never started has neither a name nor client URLs.
@@ -43,7 +45,7 @@ func (e *Client) Membership(ctx context.Context, pod *corev1.Pod) (Membership, e
 	if err != nil {
 		return Membership{}, fmt.Errorf("list etcd members: %w", err)
 	}
-	membership := Membership{Local: response.GetHeader().GetMemberId()}
+	membership := Membership{Local: response.GetHeader().GetMemberId(), ClusterID: response.GetHeader().GetClusterId()}
 	for _, m := range response.Members {
 		membership.Members = append(membership.Members, Member{ID: m.ID, Name: m.Name, ClientURLs: m.ClientURLs, PeerURLs: m.PeerURLs})
 	}

@@ -6,8 +6,10 @@ import (
 	"regexp"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/guard"
 )
@@ -26,6 +28,17 @@ func (c cluster) checkRestart(next *version.Version) []guard.Objection {
 		objections = newObjection("", "the member list could not be confirmed by a quorum in time (%v); check the members' disk and network latency", c.quorumErr)
 	}
 	return slices.Concat(objections, c.checkVersions(next), c.checkPatchVersions(next), c.checkAlarms(), c.checkQuorum())
+}
+
+// checkForcedCluster objects to starting a member with force-new-cluster while its cluster has a leader and other members.
+// The setting may have been left in the manifest after a recovery, and acts at every start.
+func (c cluster) checkForcedCluster(next *corev1.Pod) []guard.Objection {
+	member, found := controlplane.Find(next, controlplane.Etcd)
+	if !found || len(c.members) == 1 || !controlplane.FindEtcdStorage(next, member, readConfigFile).ForcesNewCluster {
+		return nil
+	}
+	return newObjection("", "the member would start with force-new-cluster, and permanently remove the %d other members from a working cluster; "+
+		"remove the setting", len(c.members)-1)
 }
 
 // checkHealth returns an objection for each learner and each unhealthy remote member.

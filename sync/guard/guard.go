@@ -20,6 +20,8 @@ import (
 type Change struct {
 	// Before holds all known Pods on the node, whether found in the manifest directory or confirmed.
 	Before render.Manifests
+	// Stopped holds the confirmed Pods whose manifests are missing from the node. Their data still counts.
+	Stopped render.Manifests
 	// After holds all Pods on the node after the change.
 	After render.Manifests
 	// KubeletVersion is the kubelet's version, such as "v1.37.2". If it is empty, the kubelet is not checked.
@@ -82,7 +84,7 @@ func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 func Check(c Change) []Objection {
 	introduced, _ := c.checkPods()
 	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkDowngradeLimit(c), checkMinCompatibility(c),
-		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkAPIServerFlags(c))
+		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkEtcdData(c), checkAPIServerFlags(c))
 }
 
 // KubeletNotReadyObjection returns the objection to a change that the kubelet would not apply.

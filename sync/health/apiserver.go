@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/version"
+	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
@@ -27,6 +29,29 @@ func (n *Node) checkAPIServer(ctx context.Context, desired DesiredState) error {
 		n.alert("cannot determine the API server's address, so its readiness is based only on the Pod's probes: %v; set health.apiServer in the agent configuration", locateErr)
 	}
 	return checkAPIServerReady(ctx, url)
+}
+
+// isAPIServerServing reports whether the API server of one of the manifests, rather than its predecessor, is ready. Its
+// own /readyz decides, because an API server with a mistyped probe serves like any other. The Pod's condition counts only
+// if that endpoint is unknown or needs credentials.
+func (n *Node) isAPIServerServing(ctx context.Context, manifests render.Manifests, healthy []runningPod, sandboxes []*criv1.PodSandbox) bool {
+	i := slices.IndexFunc(manifests, func(m render.Manifest) bool { return controlplane.HasComponent(m.Pod, controlplane.APIServer) })
+	if i < 0 {
+		return false
+	}
+	server := manifests[i]
+	own := n.filterSandboxes(server, sandboxes)
+	if len(own) != 1 || !isSandboxOf(own[0], server) {
+		return false
+	}
+	isPodReady := slices.ContainsFunc(healthy, func(pod runningPod) bool { return pod.manifest.File == server.File })
+	url, err := LocateAPIServer(render.Manifests{server})
+	if err != nil {
+		return isPodReady
+	}
+	status, _, err := kubelet.GetLocal(ctx, url+"/readyz")
+	needsCredentials := status == http.StatusUnauthorized || status == http.StatusForbidden
+	return err == nil && (status == http.StatusOK || (needsCredentials && isPodReady))
 }
 
 // apiServerURL returns the URL of the API server that this node depends on, or an empty string if it is unknown.

@@ -34,6 +34,10 @@ type DesiredState struct {
 	TerminationTimeout time.Duration
 	// Timeout is how long to wait for the Pods to become healthy. It defaults to Config.Deadline.
 	Timeout time.Duration
+
+	// OnAPIServerReady, if not nil, is called whenever the API server among Running is observed to be ready, even if other
+	// Pods are not.
+	OnAPIServerReady func()
 }
 
 // UnhealthyError is returned by Wait if the node was observed and did not reach the desired state. Other errors from
@@ -234,6 +238,9 @@ func (n *Node) observe(ctx context.Context, desired DesiredState, o *observer) (
 		n.handleStuckSandboxes(ctx, o, desired, sandboxes)
 	}
 	o.heartbeat()
+	if desired.OnAPIServerReady != nil && n.isAPIServerServing(ctx, desired.Running, healthy, sandboxes) {
+		desired.OnAPIServerReady()
+	}
 	// Check for a shutdown after the Pods, because it may be the cause of their problems.
 	if err := o.watch.ShutdownError(); err != nil {
 		return 0, err

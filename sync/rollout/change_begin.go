@@ -117,6 +117,8 @@ func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction,
 	}
 	t.PinnedRevision = replaced.PinnedRevision
 	t.Etcd = replaced.Etcd
+	t.EtcdCluster = replaced.EtcdCluster
+	t.ServedDigest = replaced.ServedDigest
 	hasFailed := replaced.IsRollingBack() && !replaced.Rollback.Blameless
 	isRetry := replaced.To.Digest == t.To.Digest
 	if hasFailed && !isRetry && !stored.Deferred.Has(replaced.To.Digest) {

@@ -51,6 +51,12 @@ type EtcdHooks struct {
 	WouldBootstrapCluster func(ctx context.Context, next render.Manifest) bool
 	// Baseline, if not nil, describes the member before its image changes.
 	Baseline func(ctx context.Context, old render.Manifest) state.EtcdBaseline
+	// IdentifyCluster, if not nil, returns the cluster of a member, or nil if it is unknown.
+	IdentifyCluster func(ctx context.Context, member render.Manifest) *state.EtcdCluster
+	// CheckSameCluster, if not nil, returns an error if a member has left a cluster or has evicted other members.
+	CheckSameCluster func(ctx context.Context, member render.Manifest, before state.EtcdCluster) error
+	// DatabaseSize, if not nil, returns the size that the member reports, or zero.
+	DatabaseSize func(ctx context.Context, member render.Manifest) int64
 	// CheckMigration reports whether the cluster has moved beyond the old version; see etcd.Client.CheckMigration. If it
 	// is nil, only the member's data is inspected.
 	CheckMigration func(ctx context.Context, old, next *corev1.Pod, oldVersion *version.Version, others []state.EtcdMember) etcd.Migration
@@ -59,13 +65,20 @@ type EtcdHooks struct {
 // checkEtcdBootstrap refuses an etcd member that would bootstrap a second cluster. Its API server would serve an empty
 // cluster to the clients of the load balancer.
 func (r *Rollout) checkEtcdBootstrap(ctx context.Context, p *plan) error {
-	if r.Etcd == nil || r.Etcd.WouldBootstrapCluster == nil {
-		return nil
+	wouldBootstrap := func(next render.Manifest) bool {
+		switch {
+		case r.Etcd == nil:
+			return false
+		case p.kind == state.KindDriftRepair: // The member has run before, so its data was moved away.
+			return etcd.WouldBootstrapCluster(next.Pod)
+		default:
+			return r.Etcd.WouldBootstrapCluster != nil && r.Etcd.WouldBootstrapCluster(ctx, next)
+		}
 	}
 	var objections []guard.Objection
 	for _, change := range p.changes {
 		isNewPod := change.Old == nil && change.New != nil
-		if isNewPod && r.Etcd.WouldBootstrapCluster(ctx, *change.New) {
+		if isNewPod && wouldBootstrap(*change.New) {
 			// The Of text is a released identifier. Do not change it.
 			objections = append(objections, guard.Objection{
 				Guard: nodeselect.EtcdQuorum,

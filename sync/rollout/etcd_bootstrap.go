@@ -29,7 +29,7 @@ func (r *Rollout) checkEtcdBootstrapAllowed(_ context.Context, p *plan) error {
 // FindBootstrappingMember returns the first of the incoming manifests that could bootstrap an etcd cluster on a node
 // with the installed manifests, or nil.
 func FindBootstrappingMember(installed, incoming render.Manifests) *render.Manifest {
-	runsEtcd := slices.ContainsFunc(installed, func(m render.Manifest) bool { return controlplane.HasComponent(m.Pod, controlplane.Etcd) })
+	hasMember := slices.ContainsFunc(installed, runsEtcd)
 	for i, manifest := range incoming {
 		if !etcd.MayBootstrapCluster(manifest.Pod) {
 			continue
@@ -41,7 +41,7 @@ func FindBootstrappingMember(installed, incoming render.Manifests) *render.Manif
 		}
 		// An additional Pod that runs a script in the etcd image is a client, such as a backup job.
 		member, _ := controlplane.Find(manifest.Pod, controlplane.Etcd)
-		if old == nil && runsEtcd && member.IncompleteReason != "" {
+		if old == nil && hasMember && member.IncompleteReason != "" {
 			continue
 		}
 		return &incoming[i]

@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -18,9 +17,6 @@ import (
 // This file keeps a rollback from starting an old etcd on data that a newer minor version has migrated. Whether that has
 // happened depends on the versions of the members rather than the health of the Pod, because an etcd with a mistyped
 // probe serves and migrates like any other.
-
-// errEtcdPinned restarts a rollback whose target has changed.
-var errEtcdPinned = errors.New("the rollback keeps the upgraded etcd")
 
 // recordEtcdBaseline records the state of the etcd member before a change gives it an image that may be a newer
 // minor version.
@@ -50,6 +46,9 @@ func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
 	scan, err := r.Dir.Scan()
 	if err != nil {
 		return false // No manifest can be written either.
+	}
+	if r.pinEtcdData(t, scan.Pods()) {
+		return true
 	}
 	for _, old := range t.from {
 		upgrades := slices.Concat(findEtcdUpgrades(old, t.to), findEtcdUpgrades(old, t.replaced))
@@ -117,7 +116,7 @@ func (r *Rollout) checkMigration(ctx context.Context, t *transaction, old, upgra
 }
 
 // keepEtcdProgram changes the target of a rollback, so that it keeps the image, command, environment and files of the
-// upgraded etcd. If the change consists of nothing else, nothing remains to roll back and the transaction moves forward.
+// upgraded etcd.
 func (r *Rollout) keepEtcdProgram(t *transaction, old, upgraded render.Manifest, reason string) {
 	log := r.logFor(t.To).WithField("pod", old.String())
 	merged, err := mergeEtcdProgram(old, upgraded)
@@ -126,16 +125,8 @@ func (r *Rollout) keepEtcdProgram(t *transaction, old, upgraded render.Manifest,
 		merged = upgraded
 		merged.File = old.File
 	}
-	kept := fmt.Sprintf("etcd keeps the image %s with its command, environment and files, because %s", findEtcd(upgraded).Container.Image, reason)
-	log.Warn(kept)
-	t.Rollback.Reason += "; " + kept
-	if union(render.Manifests{merged}, t.from).Digest() == t.target().Digest() {
-		t.StuckReason = t.Rollback.Reason
-		t.Rollback = nil
-	}
-	if err := r.pinManifest(t, merged); err != nil {
-		log.WithError(err).Error("failed to record the new rollback target; continuing the rollback")
-	}
+	r.keepInRollback(t, render.Manifests{merged},
+		fmt.Sprintf("etcd keeps the image %s with its command, environment and files, because %s", findEtcd(upgraded).Container.Image, reason))
 }
 
 // findEtcdUpgrades returns the manifests that replace an etcd with an image that is, or may be, of a newer minor version.

@@ -52,8 +52,9 @@ func (r *Rollout) checkGuards(ctx context.Context, p *plan) error {
 		r.Log.WithError(err).Debug("failed to get the kubelet version; skipping the version skew check")
 	}
 	change := guard.Change{
-		Before:          union(p.inPlace, filterStandIns(p.from.Manifests)),
-		After:           p.resultingManifests(),
+		Before:          r.withEtcdVolumes(union(p.inPlace, filterStandIns(p.from.Manifests))),
+		Stopped:         r.withEtcdVolumes(withoutFilesOf(p.from.Manifests, p.inPlace)),
+		After:           r.withEtcdVolumes(p.resultingManifests()),
 		KubeletVersion:  kubeletVersion,
 		HighestVersion:  r.highestKubernetes(p),
 		Node:            r.KubeletConfig,
@@ -64,7 +65,7 @@ func (r *Rollout) checkGuards(ctx context.Context, p *plan) error {
 	change.HighestMinCompatibility = r.highestMinCompatibility(p)
 	if p.replaces != nil {
 		untouched := withoutFilesOf(p.inPlace, union(r.loadManifestSets(*p.replaces)...))
-		change.Baseline = new(union(p.from.Manifests, untouched))
+		change.Baseline = new(r.withEtcdVolumes(union(r.findServedAPIServer(*p.replaces), p.from.Manifests, untouched)))
 	}
 	p.preexisting = guard.PreexistingObjections(change)
 	objections := slices.Concat(guard.Check(change), r.findPortConflicts(p), r.findStaticPodURLConflicts(ctx, p))

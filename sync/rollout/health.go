@@ -180,7 +180,11 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredStat
 	} else {
 		want.TerminationTimeout = longestGracePeriod(union(c.in.set, c.in.leftover))
 	}
+	want.OnAPIServerReady = c.r.watchEncryption(c.in.transaction)
 	healthErr := c.r.waitForHealth(ctx, want)
+	if healthErr == nil {
+		healthErr = c.r.checkEtcdCluster(ctx, c.in.transaction, want.Running)
+	}
 	if healthErr == nil {
 		c.in.hasTimedOut = false // The node has recovered.
 	}

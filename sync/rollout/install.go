@@ -134,19 +134,22 @@ func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *he
 }
 
 // prepareWrite returns nil once a change may be written. A rollback does not wait for other nodes, but it must not start
-// an old etcd on migrated data.
+// an old etcd on migrated or stale data, or an API server that cannot decrypt what its successor has written.
 func (r *Rollout) prepareWrite(ctx context.Context, t *transaction, change manifestdir.Change) error {
 	if !t.IsRollingBack() {
+		if err := r.checkEtcdDataBeforeWrite(change); err != nil {
+			return err
+		}
 		if err := r.recordEtcdBaseline(ctx, t, change); err != nil {
+			return err
+		}
+		if err := r.recordEtcdCluster(ctx, t, change); err != nil {
 			return err
 		}
 		return r.waitToWrite(ctx, t, change)
 	}
-	if !isEtcdChange(change) {
-		return nil
-	}
-	if r.pinUpgradedEtcd(ctx, t) {
-		return errEtcdPinned
+	if r.pinServedEncryption(ctx, t, change) || (isEtcdChange(change) && r.pinUpgradedEtcd(ctx, t)) {
+		return errPodPinned
 	}
 	return context.Cause(ctx) // The result of a canceled check is meaningless.
 }
@@ -251,8 +254,8 @@ func (r *Rollout) reportProgress(step string) {
 // it to delete etcd's mirror Pod before starting the new containers, and etcd waits 7 seconds for its connections to
 // close. An API server that is restarting causes neither delay.
 func (r *Rollout) interruptAPIServerForEtcd(ctx context.Context, change manifestdir.Change) {
-	replacesEtcd := change.Action == manifestdir.Replace && controlplane.HasComponent(change.New.Pod, controlplane.Etcd)
-	if !r.InterruptAPIServer || !replacesEtcd {
+	restartsEtcd := change.Action == manifestdir.Replace && runsEtcd(*change.New)
+	if !r.InterruptAPIServer || !restartsEtcd {
 		return
 	}
 	scan, err := r.Dir.Scan()

@@ -165,7 +165,7 @@ func (r *Rollout) adoptConcurrentUpgrades(t *transaction) {
 	var errs []error
 	for _, upgrade := range upgrades {
 		subject := fmt.Sprintf("%s (with Pod %s as it was found)", t.From.Subject, upgrade.manifest)
-		from, err := r.stageMergedRevision(t.From, t.from, upgrade.manifest, subject)
+		from, err := r.stageMergedRevision(t.From, t.from, render.Manifests{upgrade.manifest}, subject)
 		t.From = from.Origin
 		t.from = from.Manifests
 		t.Adopted = append(t.Adopted, upgrade.manifest.File)

@@ -84,6 +84,7 @@ func (r *Rollout) preflightChecks() []preflightCheck {
 		[]preflightCheck{
 			{run: r.checkKubelet, hasSideEffects: true},
 			{run: r.checkGuards},
+			{run: r.checkEtcdData},
 			{run: r.checkSecrets},
 			{run: r.checkStandIns},
 			{run: r.checkEtcdBootstrapAllowed},
@@ -156,6 +157,9 @@ func (r *Rollout) checkDigestNotBlocked(digest string) error {
 func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	r.pullBackoff.reset()
 	r.fleetRefusal = fleetRefusal{}
+	if err := r.forgetEtcdCluster(digests); err != nil {
+		return nil, err
+	}
 	stored := r.Store.State()
 	var unblocked []state.Origin
 	for _, digest := range digests {

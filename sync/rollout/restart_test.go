@@ -212,3 +212,16 @@ func TestRestart_RenewsTheRequestIfEtcdStopsIt(t *testing.T) {
 		}
 	})
 }
+
+func TestRestart_FailureLetsAWaitingCommitStartOnlyAlone(t *testing.T) {
+	m := newRestartMachine(t)
+	waiting := revision("c2", "etcd=etcd:3.6.1", "kube-apiserver=a:1", "web=w:2")
+	if err := m.Store.SaveLastSync(state.LastSync{Desired: &waiting.Origin}); err != nil {
+		t.Fatal(err)
+	}
+	m.judge = unhealthyWith("w:1")
+	m.restartPods(rollout.Restart{}, lifecycle.Degraded) //nolint:errcheck // The outcome is checked.
+	wantErrorText(t, m.apply(waiting, lifecycle.Degraded), "already waiting")
+	m.IsAlone = func() bool { return true }
+	m.apply(waiting, lifecycle.Confirmed)
+}

@@ -91,8 +91,8 @@ func (r *Rollout) RollBack(reason string) (bool, error) {
 	return true, r.saveChange(t)
 }
 
-// restoreOldRevision installs the old revision, but keeps concurrent manual upgrades and an etcd that may have migrated
-// its data. If that leaves nothing to roll back, the transaction is no longer marked for rollback.
+// restoreOldRevision installs the old revision, but keeps concurrent manual upgrades, an etcd whose data may have
+// been migrated or moved, and encryption that has served. If that leaves nothing to roll back, the transaction is no longer marked for rollback.
 func (r *Rollout) restoreOldRevision(ctx context.Context, t *transaction) error {
 	for {
 		r.adoptConcurrentUpgrades(t)
@@ -100,7 +100,7 @@ func (r *Rollout) restoreOldRevision(ctx context.Context, t *transaction) error 
 		if ctx.Err() != nil {
 			return err
 		}
-		isPinned := err != nil && (errors.Is(err, errEtcdPinned) || r.pinUpgradedEtcd(ctx, t))
+		isPinned := err != nil && (errors.Is(err, errPodPinned) || r.pinUpgradedEtcd(ctx, t))
 		if !t.IsRollingBack() {
 			return err
 		}

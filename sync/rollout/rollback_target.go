@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,13 +12,31 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
+// errPodPinned restarts a rollback whose target has changed.
+var errPodPinned = errors.New("the rollback keeps a part of the new revision")
+
+// keepInRollback changes the target of a rollback, and adds the explanation to its reason. If the change consists of nothing
+// else, nothing remains to roll back and the transaction moves forward.
+func (r *Rollout) keepInRollback(t *transaction, kept render.Manifests, explanation string) {
+	log := r.logFor(t.To).WithField("pod", kept[0].String())
+	log.Warn(explanation)
+	t.Rollback.Reason += "; " + explanation
+	if union(kept, t.from).Digest() == t.target().Digest() {
+		t.StuckReason = t.Rollback.Reason
+		t.Rollback = nil
+	}
+	if err := r.pinManifests(t, kept); err != nil {
+		log.WithError(err).Error("failed to record the new rollback target; continuing the rollback")
+	}
+}
+
 // pinHealthyEtcd is called with the Pods that have become healthy, before the next Pod changes. An etcd that has run a
 // newer minor version has migrated its data, which the older binary may reject or corrupt. From this point on, a
 // rollback therefore keeps the newer etcd.
 func (r *Rollout) pinHealthyEtcd(t *transaction, healthy render.Manifests) error {
 	for _, manifest := range healthy {
 		if t.isIrreversible(manifest) {
-			if err := r.pinManifest(t, *t.to.Of(manifest.File)); err != nil {
+			if err := r.pinManifests(t, render.Manifests{*t.to.Of(manifest.File)}); err != nil {
 				return err
 			}
 			r.logFor(t.To).WithField("pod", manifest.String()).
@@ -27,10 +46,12 @@ func (r *Rollout) pinHealthyEtcd(t *transaction, healthy render.Manifests) error
 	return nil
 }
 
-// pinManifest adds a manifest to the revision that a rollback restores, and to the revision that it then confirms.
-func (r *Rollout) pinManifest(t *transaction, manifest render.Manifest) error {
+// pinManifests adds manifests to the revision that a rollback restores, and to the revision that it then confirms. The first
+// one names the result.
+func (r *Rollout) pinManifests(t *transaction, pinned render.Manifests) error {
+	manifest := pinned[0]
 	subject := fmt.Sprintf("%s (with Pod %s of commit %s)", t.From.Subject, manifest, t.To.ShortCommit())
-	from, fromErr := r.stageMergedRevision(t.From, t.from, manifest, subject)
+	from, fromErr := r.stageMergedRevision(t.From, t.from, pinned, subject)
 	if from.Digest == t.To.Digest && t.OriginalFrom == "" {
 		t.OriginalFrom = t.From.Digest
 	}
@@ -38,10 +59,12 @@ func (r *Rollout) pinManifest(t *transaction, manifest render.Manifest) error {
 	t.from = from.Manifests
 	var confirmedErr error
 	if confirmed := r.Store.State().Confirmed; confirmed != nil && confirmed.Commit != "" {
-		set, err := r.loadRevision(confirmed.Digest)
-		if err == nil && set.Of(manifest.File) != nil { // An adopted file is not in the set, and must not become owned.
+		base := cmp.Or(t.PinnedRevision, confirmed)
+		set, err := r.loadRevision(base.Digest)
+		// An adopted or added file is not in the set, and must not become owned.
+		if owned := selectFiles(pinned, fileNames(set)); err == nil && len(owned) > 0 {
 			var merged state.Revision
-			merged, err = r.stageMergedRevision(*confirmed, set, manifest, subject)
+			merged, err = r.stageMergedRevision(*base, set, owned, subject)
 			t.PinnedRevision = &merged.Origin
 		}
 		confirmedErr = err
@@ -57,9 +80,9 @@ func (r *Rollout) pinManifest(t *transaction, manifest render.Manifest) error {
 	return nil
 }
 
-// stageMergedRevision stages a copy of a revision in which one manifest is replaced.
-func (r *Rollout) stageMergedRevision(origin state.Origin, set render.Manifests, manifest render.Manifest, subject string) (state.Revision, error) {
-	merged := state.Revision{Origin: origin, Manifests: union(render.Manifests{manifest}, set)}
+// stageMergedRevision stages a copy of a revision in which some manifests are replaced.
+func (r *Rollout) stageMergedRevision(origin state.Origin, set, replacements render.Manifests, subject string) (state.Revision, error) {
+	merged := state.Revision{Origin: origin, Manifests: union(replacements, set)}
 	merged.Digest = merged.Manifests.Digest()
 	merged.Subject = subject
 	err := r.Store.Stage(merged)

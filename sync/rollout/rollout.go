@@ -274,15 +274,15 @@ func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (
 		r.volumes().writeVolumesOfChange(t)
 	}
 	outcome, err := r.finishRollback(ctx, t)
-	if errors.Is(err, errEtcdPinned) {
+	if errors.Is(err, errPodPinned) {
 		t.Downtime = t.measureDowntime()
 		return r.finishChange(ctx, t, o)
 	}
 	return outcome, err
 }
 
-// finishRollback restores the old revision and records the result. It returns errEtcdPinned if keeping the upgraded etcd
-// leaves nothing to roll back.
+// finishRollback restores the old revision and records the result. It returns errPodPinned if keeping a part of the new
+// revision leaves nothing to roll back.
 func (r *Rollout) finishRollback(ctx context.Context, t *transaction) (lifecycle.Outcome, error) {
 	if t.options.OnRollback != nil {
 		defer t.options.OnRollback(ctx)()
@@ -292,7 +292,7 @@ func (r *Rollout) finishRollback(ctx context.Context, t *transaction) (lifecycle
 	err := r.restoreOldRevision(ctx, t)
 	switch {
 	case !t.IsRollingBack():
-		return lifecycle.Degraded, errEtcdPinned
+		return lifecycle.Degraded, errPodPinned
 	case err == nil:
 		return r.confirmRollback(t)
 	case ctx.Err() != nil:

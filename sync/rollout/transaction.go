@@ -32,7 +32,7 @@ type transaction struct {
 }
 
 // hasRollbackTarget reports whether the change has a revision to return to. A change that only upgrades etcd loses it
-// once etcd has migrated its data; see pinManifest.
+// once etcd has migrated its data; see pinManifests.
 func (t *transaction) hasRollbackTarget() bool {
 	return t.policy().canRollBack && t.From.Digest != t.To.Digest
 }

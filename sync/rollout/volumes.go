@@ -250,9 +250,7 @@ func (v volumeManager) attachVolumes(changes []manifestdir.Change) []manifestdir
 		if m == nil {
 			return nil
 		}
-		complete := *m
-		complete.Volumes = v.mountedVolumes(complete)
-		return &complete
+		return new(v.withVolumes(*m))
 	}
 	changes = slices.Clone(changes)
 	for i, change := range changes {
@@ -260,6 +258,12 @@ func (v volumeManager) attachVolumes(changes []manifestdir.Change) []manifestdir
 		changes[i].New = attach(change.New)
 	}
 	return changes
+}
+
+// withVolumes returns a manifest with its volumes, which one that was read from disk lacks.
+func (v volumeManager) withVolumes(m render.Manifest) render.Manifest {
+	m.Volumes = v.mountedVolumes(m)
+	return m
 }
 
 // pruneInterval is the time between removals of unused volumes.

@@ -12,6 +12,21 @@ type EtcdBaseline struct {
 	Others []EtcdMember `json:"others,omitempty"`
 }
 
+// EtcdCluster identifies the cluster of an etcd member just before a change replaces that member. It is never modified
+// once it is recorded.
+type EtcdCluster struct {
+	// File is the manifest of the member.
+	File string `json:"file"`
+	ID   uint64 `json:"id,string"`
+	// Others lists the other members. It is empty if the member was down.
+	Others []EtcdMember `json:"others,omitempty"`
+}
+
+// IsStuckWithEtcdCluster reports whether a change cannot be rolled back, and ends only once etcd is in the recorded cluster.
+func (t Transaction) IsStuckWithEtcdCluster() bool {
+	return t.StuckReason != "" && t.EtcdCluster != nil
+}
+
 // EtcdMember holds the identity and the client URLs of an etcd member.
 type EtcdMember struct {
 	ID         uint64   `json:"id,string"`

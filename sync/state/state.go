@@ -138,7 +138,7 @@ type Transaction struct {
 	RestartFiles []string `json:"restartFiles,omitempty"`
 	// StuckReason explains why the node is unhealthy if there is no revision to roll back to.
 	StuckReason string `json:"stuck,omitempty"`
-	// PinnedRevision is the revision that a rollback confirms instead of the old one, because etcd cannot be downgraded.
+	// PinnedRevision is the revision that a rollback confirms instead of the old one, because it keeps a part of the new one.
 	PinnedRevision *Origin `json:"keeps,omitempty"`
 	// Baseline holds the Pods that were unhealthy before the change.
 	Baseline UnhealthyPods `json:"before,omitempty"`
@@ -153,6 +153,10 @@ type Transaction struct {
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 	// Etcd describes the etcd member before it got an image that may be a newer minor version.
 	Etcd *EtcdBaseline `json:"etcd,omitempty"`
+	// EtcdCluster is the cluster in which the etcd member must still be after the change.
+	EtcdCluster *EtcdCluster `json:"etcdCluster,omitempty"`
+	// ServedDigest is the revision whose API server has been ready with another encryption configuration than that of From.
+	ServedDigest string `json:"servedDigest,omitempty"`
 }
 
 // UnhealthyPods maps the file name of each unhealthy Pod to the reason. A Pod that was unhealthy before a change that does

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 )
@@ -133,6 +134,12 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 }
 
 func (k *Kubelet) checkPods(want health.DesiredState) error {
+	for _, manifest := range want.Running {
+		isWatched := want.OnAPIServerReady != nil && controlplane.HasComponent(manifest.Pod, controlplane.APIServer)
+		if isWatched && k.checkPod(manifest) == nil {
+			want.OnAPIServerReady()
+		}
+	}
 	for _, manifest := range want.Running {
 		if err := k.checkPod(manifest); err != nil {
 			return err

@@ -195,6 +195,8 @@ type status struct {
 	InFlight  *struct {
 		To   struct{ Commit string }
 		Back *struct{ Reason string }
+
+		ServedDigest string
 	}
 	Rejected []struct {
 		Digest, Commit, Reason, Time string

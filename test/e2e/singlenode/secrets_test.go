@@ -39,6 +39,7 @@ func TestEncryptionAtRest(t *testing.T) {
 	r.sub("EncryptionComesByPush", encryptionComesByPush)
 	r.sub("AKeyIsRotatedByTwoPushes", aKeyIsRotatedByTwoPushes)
 	r.sub("ABrokenConfigurationIsRolledBack", aBrokenConfigurationIsRolledBack)
+	r.sub("AKeyThatHasServedOutlastsARollback", keepKeyThatHasServed)
 	r.sub("NothingElseIsInPlainText", func(r *rig) { nothingElseIsInPlainText(r, volumes) })
 }
 
@@ -47,7 +48,7 @@ func (r *rig) ageKey() string { return filepath.Join(r.n.Dir, "age.txt") }
 const encryptionFolder = "components/encryption-at-rest"
 
 // encryptionKeys are 32 bytes long, as secretbox wants them.
-var encryptionKeys = map[string]string{"first": "hunter2-first-key-of-32-bytes-00", "second": "hunter2-second-key-of-32-bytes-0", "broken": "hunter2-short"}
+var encryptionKeys = map[string]string{"first": "hunter2-first-key-of-32-bytes-00", "second": "hunter2-second-key-of-32-bytes-0", "third": "hunter2-third-key-of-32-bytes-00", "broken": "hunter2-short"}
 
 // encryptBy writes the configuration with these keys, of which the first one encrypts, as the repository has it.
 func (r *rig) encryptBy(names ...string) {
@@ -146,6 +147,23 @@ func aBrokenConfigurationIsRolledBack(r *rig) {
 	r.create("four", "second")
 	r.git.Revert()
 	r.until(time.Minute, "the revert is noted", func() bool { return r.status().LastSync.Outcome == "Unchanged" })
+}
+
+// keepKeyThatHasServed pushes a new key together with a scheduler that does not start.
+func keepKeyThatHasServed(r *rig) {
+	r.start()
+	r.encryptBy("third", "second", "first")
+	r.addFlag("base/kube-scheduler.yaml", "--leader-elect=true", "--no-such-flag")
+	commit := r.pushed("a third key and a broken scheduler")
+	r.until(5*time.Minute, "the new API server has been ready", func() bool {
+		change := r.status().InFlight
+		return change != nil && change.ServedDigest != ""
+	})
+	r.create("five", "third")
+	r.awaitRollback(5*time.Minute, commit)
+	r.apiServerIsBack()
+	r.reads("one", "three", "five")
+	r.create("six", "third")
 }
 
 // nothingElseIsInPlainText searches what perch has written. An encryption key is written in base64 in its file.

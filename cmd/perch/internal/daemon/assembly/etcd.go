@@ -57,6 +57,15 @@ func (n *Node) wireEtcd(r *rollout.Rollout) {
 			n.heartbeat()
 			return members.Baseline(ctx, old.Pod)
 		},
+		IdentifyCluster: func(ctx context.Context, member render.Manifest) *state.EtcdCluster {
+			n.heartbeat()
+			return members.IdentifyCluster(ctx, member)
+		},
+		CheckSameCluster: func(ctx context.Context, member render.Manifest, before state.EtcdCluster) error {
+			n.heartbeat()
+			return members.CheckSameCluster(ctx, member, before)
+		},
+		DatabaseSize:     members.DatabaseSize,
 		CheckMigration:   members.CheckMigration,
 		LastSnapshotTime: func(old render.Manifest) time.Time { return members.LastSnapshotTime(old.Pod) },
 		Snapshot: func(ctx context.Context, old render.Manifest) error {

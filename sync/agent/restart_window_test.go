@@ -1,0 +1,66 @@
+package agent_test
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+// writeCertificate writes a valid certificate that was last modified ten minutes ago.
+func writeCertificate(t *testing.T, file string) {
+	t.Helper()
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().AddDate(1, 0, 0)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chtimes(file, time.Time{}, time.Now().Add(-10*time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAgent_UrgentCommitOpensNoWindowForCertificateRestarts(t *testing.T) {
+	s := newSite(t)
+	pki := t.TempDir()
+	writeCertificate(t, filepath.Join(pki, "server.crt"))
+	s.RestartAfterRenewal = true
+	startedAt := time.Now().Add(-time.Hour)
+	s.PodStartTimes = func(context.Context, render.Manifests) (map[string]time.Time, error) {
+		return map[string]time.Time{"etcd.yaml": startedAt}, nil
+	}
+	s.fleet("allowUrgent: true\n")
+	s.put("pods/etcd.yaml", fmt.Sprintf(`apiVersion: v1
+kind: Pod
+metadata: {name: etcd, namespace: kube-system}
+spec:
+  containers: [{name: etcd, image: "etcd:3.6.11", command: [etcd, --cert-file=/pki/server.crt], volumeMounts: [{name: pki, mountPath: /pki}]}]
+  volumes: [{name: pki, hostPath: {path: %q}}]
+`, pki))
+	s.git(s.tree, "add", "-A")
+	s.git(s.tree, "commit", "-q", "-m", "Add etcd\n\nPriority: now")
+	s.git(s.tree, "push", "-q", "origin", "HEAD:main")
+
+	s.sync(lifecycle.Confirmed)
+	if restart := s.Store.LastSync().Restart; restart == nil || !strings.Contains(restart.Reason, "maintenance window") {
+		t.Errorf("the pending restart is %+v, want it to wait for the window", restart)
+	}
+}

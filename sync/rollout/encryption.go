@@ -1,0 +1,204 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// This file keeps a rollback from dropping an encryption configuration with which an API server has served. The objects
+// that it has written cannot be read without that configuration, and one such Secret keeps an API server from starting.
+
+// readinessTimeout limits the last look at a new API server before a write of a rollback.
+const readinessTimeout = 2 * time.Second
+
+// watchEncryption returns the callback that records that the new API server of a change is ready. It returns nil if the
+// change keeps the encryption configuration, or if that fact is already recorded.
+func (r *Rollout) watchEncryption(t *transaction) func() {
+	server := findAPIServer(t.to)
+	if t.IsRollingBack() || t.ServedDigest == t.To.Digest || !changesEncryption(findAPIServer(t.from), server) {
+		return nil
+	}
+	return func() {
+		r.writeLock.Lock()
+		defer r.writeLock.Unlock()
+		if t.ServedDigest == t.To.Digest {
+			return
+		}
+		t.ServedDigest = t.To.Digest
+		if err := r.saveChange(t); err != nil { // This process still knows it.
+			r.Log.WithError(err).Error("failed to record that the API server has served with its new encryption configuration")
+		}
+	}
+}
+
+// pinServedEncryption makes a rollback keep the encryption configuration of an API server that has been ready, and the KMS
+// plugins that it names. It reports whether the rollback target has changed. It is called before every write, because the
+// new API server may become ready only once an earlier Pod has been restored.
+func (r *Rollout) pinServedEncryption(ctx context.Context, t *transaction, change manifestdir.Change) bool {
+	old := findAPIServer(t.from)
+	scan, err := r.Dir.Scan()
+	if old == nil || err != nil {
+		return false // After an error, no manifest can be written either.
+	}
+	installed := findAPIServer(scan.Pods())
+	isNewInstalled := changesEncryption(old, installed) && containsManifest(t.to, *installed)
+	if isNewInstalled && t.ServedDigest != t.To.Digest && r.isAPIServerReady(ctx, *installed) {
+		t.ServedDigest = t.To.Digest
+	}
+	served := r.loadServedRevision(t.Transaction)
+	server := findAPIServer(served)
+	if !changesEncryption(old, server) {
+		if isNewInstalled && change.File == installed.File && ctx.Err() == nil {
+			r.reportDroppedEncryption(t, *installed)
+		}
+		return false
+	}
+	sockets := r.findKMSSockets(*old, *server)
+	merged, err := mergeEncryption(*old, *server, sockets)
+	if err != nil {
+		r.logFor(t.To).WithError(err).Warn("keeping the whole new manifest of the API server, because its encryption configuration cannot be separated from it")
+		merged = *server
+		merged.File = old.File
+	}
+	kept := render.Manifests{merged}
+	explanation := "the API server keeps its new encryption configuration"
+	for _, plugin := range findKMSPlugins(served, *server, sockets) {
+		isUntouched := len(t.ReplacedDigests) == 0 && !containsManifest(scan.Pods(), plugin)
+		if !isUntouched && !containsManifest(t.from, plugin) {
+			kept = append(kept, plugin)
+			explanation += " and the KMS plugin " + plugin.String()
+		}
+	}
+	t.ServedDigest = ""
+	r.keepInRollback(t, kept, explanation+", because it has been ready and may have written objects with it")
+	return true
+}
+
+// isAPIServerReady reports whether an installed API server is ready now. It does not wait for the soak.
+func (r *Rollout) isAPIServerReady(ctx context.Context, server render.Manifest) (isReady bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	err := r.waitForHealth(ctx, health.DesiredState{Running: render.Manifests{server}, Timeout: readinessTimeout, OnAPIServerReady: func() {
+		isReady = true
+		cancel()
+	}})
+	return isReady || err == nil
+}
+
+// reportDroppedEncryption adds to the reason of a rollback where the configuration is that it drops. An API server accepts
+// writes a moment before it is ready, and perch does not see it while the agent is down.
+func (r *Rollout) reportDroppedEncryption(t *transaction, server render.Manifest) {
+	config := locateEncryptionConfig(&server)
+	note := fmt.Sprintf("the new API server was never seen ready, so its encryption configuration is dropped; if objects turn out to be unreadable, "+
+		"their key is in %s on this node, as commit %s configures it", config, t.To.ShortCommit())
+	if config == "" || strings.Contains(t.Rollback.Reason, note) {
+		return
+	}
+	r.logFor(t.To).Warn(note)
+	t.Rollback.Reason += "; " + note
+	if err := r.saveChange(t); err != nil {
+		r.Log.WithError(err).Error("failed to record the location of the encryption key; continuing the rollback")
+	}
+}
+
+// loadServedRevision returns the revision whose API server has served with new encryption during a change, or nil.
+func (r *Rollout) loadServedRevision(change state.Transaction) render.Manifests {
+	if change.ServedDigest == "" {
+		return nil
+	}
+	served, _ := r.loadRevision(change.ServedDigest) // A lost revision must not prevent a rollback or a fix.
+	return served
+}
+
+// findServedAPIServer returns the API server of loadServedRevision. The guards protect its flags from a fix.
+func (r *Rollout) findServedAPIServer(change state.Transaction) render.Manifests {
+	served := r.loadServedRevision(change)
+	return selectFiles(served, []string{findAPIServerFile(served)})
+}
+
+func findAPIServer(set render.Manifests) *render.Manifest { return set.Of(findAPIServerFile(set)) }
+
+// changesEncryption reports whether two API servers read different encryption configurations. The host path of a Secret or
+// a ConfigMap is derived from its content.
+func changesEncryption(old, next *render.Manifest) bool {
+	return old != nil && next != nil && locateEncryptionConfig(old) != locateEncryptionConfig(next)
+}
+
+// locateEncryptionConfig returns the host path of an API server's encryption configuration or, if it has none, the path in
+// the container. It returns "" without the flag.
+func locateEncryptionConfig(m *render.Manifest) string {
+	server, _ := controlplane.Find(m.Pod, controlplane.APIServer)
+	file := server.Get(controlplane.EncryptionConfigFlag)
+	if hostFile, err := controlplane.HostFile(m.Pod, server.Container, file); err == nil {
+		return hostFile
+	}
+	return file
+}
+
+// findKMSSockets returns the paths in the new API server's container at which it reaches KMS plugins. If its configuration
+// cannot be read, every host directory that the old API server lacks may hold such a socket.
+func (r *Rollout) findKMSSockets(old, next render.Manifest) []string {
+	file := locateEncryptionConfig(&next)
+	if file == "" {
+		return nil
+	}
+	if relative, isVolume := strings.CutPrefix(file, configmap.Root+"/"); isVolume && r.Volumes.Dir != nil {
+		file = r.Volumes.Dir.Path(relative)
+	}
+	if data, err := os.ReadFile(file); err == nil {
+		if config, err := controlplane.ParseEncryptionConfig(data); err == nil {
+			return config.KMSSockets()
+		}
+	}
+	before, _ := controlplane.Find(old.Pod, controlplane.APIServer)
+	after, _ := controlplane.Find(next.Pod, controlplane.APIServer)
+	var paths []string
+	for _, mount := range after.Container.VolumeMounts {
+		oldPath, _ := controlplane.HostFile(old.Pod, before.Container, mount.MountPath)
+		newPath, _ := controlplane.HostFile(next.Pod, after.Container, mount.MountPath)
+		if newPath != oldPath && !strings.HasPrefix(newPath, configmap.Root+"/") {
+			paths = append(paths, mount.MountPath)
+		}
+	}
+	return paths
+}
+
+// findKMSPlugins returns the Pods that can listen on one of an API server's sockets.
+func findKMSPlugins(set render.Manifests, server render.Manifest, sockets []string) render.Manifests {
+	component, _ := controlplane.Find(server.Pod, controlplane.APIServer)
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
+		isPlugin := slices.ContainsFunc(sockets, func(socket string) bool {
+			if strings.HasPrefix(socket, "@") {
+				return strings.Contains(string(m.Data), socket)
+			}
+			hostSocket, err := controlplane.HostFile(server.Pod, component.Container, socket)
+			return err == nil && canWriteHostFile(m.Pod, hostSocket)
+		})
+		return !isPlugin || len(controlplane.Detect(m.Pod)) > 0
+	})
+}
+
+func canWriteHostFile(pod *corev1.Pod, file string) bool {
+	for _, container := range controlplane.LongRunningContainers(pod.Spec) {
+		for _, mount := range container.VolumeMounts {
+			dir, err := controlplane.HostFile(pod, container, mount.MountPath)
+			if err == nil && !mount.ReadOnly && strings.HasPrefix(file+"/", strings.TrimSuffix(dir, "/")+"/") {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,324 @@
+package rollout_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/control"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// dataNode is a node whose etcd has its data in oldDir. Each health check appends to the WAL of the installed member, as a
+// running etcd does.
+type dataNode struct {
+	*machine
+	oldDir, newDir string
+	first          state.Revision
+}
+
+func newDataNode(t *testing.T, flags ...string) *dataNode {
+	n := &dataNode{machine: newMachine(t), oldDir: t.TempDir(), newDir: t.TempDir()}
+	n.judge = func(ctx context.Context, want health.DesiredState) error {
+		if _, err := os.Stat(filepath.Join(n.dir, "etcd.yaml")); err == nil {
+			n.runEtcd(n.installedDir())
+		}
+		return unhealthyWith("bad")(ctx, want)
+	}
+	n.first = n.revision(n.oldDir, "web:1", flags...)
+	n.write("etcd.yaml", string(n.first.Manifests[0].Data))
+	n.apply(n.first, lifecycle.Confirmed)
+	return n
+}
+
+func (n *dataNode) runEtcd(dir string) {
+	n.t.Helper()
+	for _, file := range []string{"member/wal/0000000000000000-0000000000000000.wal", "member/snap/db"} {
+		path := filepath.Join(dir, file)
+		data, _ := os.ReadFile(path) // A new member has no files yet.
+		if len(data) == 0 {
+			data = make([]byte, 100)
+		}
+		data[0]++ // A segment is preallocated, so a write does not change its size.
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			n.t.Fatal(err)
+		}
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			n.t.Fatal(err)
+		}
+	}
+}
+
+// revision returns etcd and a web Pod, with overrides for everything that the guards say about etcd.
+func (n *dataNode) revision(dir, webImage string, flags ...string) state.Revision {
+	n.t.Helper()
+	member, err := render.Parse("etcd.yaml", fmt.Appendf(nil, `apiVersion: v1
+kind: Pod
+metadata: {name: etcd, namespace: kube-system}
+spec:
+  containers:
+  - {name: etcd, image: "etcd:3.6.11", command: [%s], volumeMounts: [{name: data, mountPath: /data}]}
+  volumes: [{name: data, hostPath: {path: %q}}]
+`, strings.Join(append([]string{"etcd", "--data-dir=/data"}, flags...), ", "), dir))
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	next := revision(filepath.Base(dir)+webImage+strings.Join(flags, ""), "web="+webImage)
+	next.Manifests = append(render.Manifests{member}, next.Manifests...)
+	next.Digest = next.Manifests.Digest()
+	next.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "kube-system/etcd 3.6.11 with its data in " + dir}}
+	return next
+}
+
+func (n *dataNode) installedDir() string {
+	return n.read("etcd.yaml").Pod.Spec.Volumes[0].HostPath.Path
+}
+
+func (n *dataNode) wantDir(want string) {
+	n.t.Helper()
+	if got := n.installedDir(); got != want {
+		n.t.Errorf("etcd has its data in %s, want %s", got, want)
+	}
+}
+
+func (n *dataNode) stopEtcd() {
+	n.t.Helper()
+	if err := os.Remove(filepath.Join(n.dir, "etcd.yaml")); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *dataNode) copyData() {
+	n.t.Helper()
+	if err := os.CopyFS(n.newDir, os.DirFS(n.oldDir)); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func wantErrorText(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("error = %v, want it to contain %q", err, want)
+	}
+}
+
+func TestRollout_RefusesAPlaceWithoutTheCurrentDataOfEtcd(t *testing.T) {
+	for name, test := range map[string]struct {
+		prepare func(*dataNode)
+		want    string
+	}{
+		"the place is empty":                     {func(*dataNode) {}, "there is no WAL"},
+		"the place is empty and etcd is stopped": {(*dataNode).stopEtcd, "there is no WAL"},
+		"etcd is still installed":                {(*dataNode).copyData, "still installed"},
+		"etcd has written since the copy": {func(n *dataNode) {
+			n.copyData()
+			n.runEtcd(n.oldDir)
+			n.stopEtcd()
+		}, "not an exact copy"},
+		"the copy of the database is incomplete": {func(n *dataNode) {
+			n.stopEtcd()
+			n.copyData()
+			if err := os.Truncate(filepath.Join(n.newDir, "member/snap/db"), 10); err != nil {
+				n.t.Fatal(err)
+			}
+		}, "not an exact copy"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newDataNode(t)
+			test.prepare(n)
+			_, err := n.Apply(t.Context(), n.revision(n.newDir, "web:1"))
+			wantErrorText(t, err, test.want)
+			n.wantDir(n.oldDir)
+		})
+	}
+}
+
+func TestRollout_MovesTheDataOfAStoppedEtcd(t *testing.T) {
+	prepare := func(t *testing.T) *dataNode {
+		n := newDataNode(t)
+		n.stopEtcd()
+		n.copyData()
+		return n
+	}
+	t.Run("the commit still needs its override", func(t *testing.T) {
+		n := prepare(t)
+		next := n.revision(n.newDir, "web:1")
+		next.Overrides = nil
+		_, err := n.Apply(t.Context(), next)
+		wantErrorText(t, err, "with its data in "+n.newDir)
+		n.wantDir(n.oldDir)
+	})
+	t.Run("neither a revert nor an operator's rollback returns to the old place", func(t *testing.T) {
+		n := prepare(t)
+		n.apply(n.revision(n.newDir, "web:1"), lifecycle.Confirmed)
+		for _, source := range []state.Source{state.SourceGit, state.SourceOperator} {
+			old := n.first
+			old.Source = source
+			n.apply(old, lifecycle.Refused)
+			n.stopEtcd()
+			_, err := n.Apply(t.Context(), old)
+			wantErrorText(t, err, "not an exact copy")
+			if _, err := n.Heal(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			n.wantDir(n.newDir)
+		}
+	})
+	t.Run("an automatic rollback keeps the new place, and so does the next drift repair", func(t *testing.T) {
+		n := prepare(t)
+		err := n.apply(n.revision(n.newDir, "bad"), lifecycle.RolledBack)
+		wantErrorText(t, err, "its data has moved to "+n.newDir)
+		n.wantDir(n.newDir)
+		n.stop()
+		n.start()
+		n.stopEtcd()
+		if outcome, err := n.Heal(t.Context()); outcome != lifecycle.Confirmed {
+			t.Fatalf("Heal() = %s, %v", outcome, err)
+		}
+		n.wantDir(n.newDir)
+	})
+	t.Run("a link to the same directory is no move", func(t *testing.T) {
+		n := newDataNode(t)
+		link := filepath.Join(n.newDir, "link")
+		if err := os.Symlink(n.oldDir, link); err != nil {
+			t.Fatal(err)
+		}
+		n.apply(n.revision(link, "web:1"), lifecycle.Confirmed)
+	})
+}
+
+func TestRepairDrift_KeepsEtcdOnTheDataThatItUses(t *testing.T) {
+	t.Run("an edit to a place where etcd has run is kept until it is committed", func(t *testing.T) {
+		n := newDataNode(t)
+		edited := n.revision(n.newDir, "web:1")
+		n.write("etcd.yaml", string(edited.Manifests[0].Data))
+		n.runEtcd(n.newDir)
+		_, err := n.Heal(t.Context())
+		wantErrorText(t, err, "to keep the manual edit, commit it")
+		n.wantDir(n.newDir)
+		n.apply(n.revision(n.newDir, "bad"), lifecycle.RolledBack)
+		n.wantDir(n.newDir)
+	})
+	t.Run("an edit to a place where etcd has not run is undone", func(t *testing.T) {
+		n := newDataNode(t)
+		n.write("etcd.yaml", string(n.revision(n.newDir, "web:1").Manifests[0].Data))
+		if outcome, err := n.Heal(t.Context()); outcome != lifecycle.Confirmed {
+			t.Fatalf("Heal() = %s, %v", outcome, err)
+		}
+		n.wantDir(n.oldDir)
+	})
+	t.Run("an edit on a degraded node is kept", func(t *testing.T) {
+		n := newDataNode(t)
+		n.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "down"} }
+		n.restartPods(rollout.Restart{}, lifecycle.Degraded) //nolint:errcheck // The outcome is checked.
+		n.write("etcd.yaml", string(n.revision(n.newDir, "web:1").Manifests[0].Data))
+		n.runEtcd(n.newDir)
+		_, err := n.Resume(t.Context())
+		wantErrorText(t, err, "now has its data in "+n.newDir)
+		n.wantDir(n.newDir)
+	})
+	t.Run("a removed manifest is not restored while its data is gone", func(t *testing.T) {
+		n := newDataNode(t)
+		n.Etcd = quietEtcdHooks()
+		n.stopEtcd()
+		if err := os.Rename(filepath.Join(n.oldDir, "member"), filepath.Join(n.newDir, "member")); err != nil {
+			t.Fatal(err)
+		}
+		_, err := n.Heal(t.Context())
+		wantErrorText(t, err, "would bootstrap a new cluster")
+	})
+}
+
+func TestRollback_DoesNotForceANewEtcdClusterAgain(t *testing.T) {
+	n := newDataNode(t, "--force-new-cluster")
+	n.apply(n.revision(n.oldDir, "bad"), lifecycle.RolledBack)
+	if member := n.read("etcd.yaml"); strings.Contains(string(member.Data), "force") {
+		t.Errorf("the rollback has restored the flag:\n%s", member.Data)
+	}
+}
+
+func TestRollout_RefusesAQuotaBelowTheDatabase(t *testing.T) {
+	for name, test := range map[string]struct {
+		before, after string
+		reportedSize  int64
+		want          lifecycle.Outcome
+	}{
+		"a quota below the file":               {before: "0", after: "99", want: lifecycle.Refused},
+		"a first limit":                        {before: "-1", after: "99", want: lifecycle.Refused},
+		"a quota above the file":               {before: "0", after: "100", want: lifecycle.Confirmed},
+		"a quota above the size that etcd has": {before: "0", after: "99", reportedSize: 50, want: lifecycle.Confirmed},
+		"a higher quota for a full database":   {before: "50", after: "60", want: lifecycle.Confirmed},
+		"no limit":                             {before: "0", after: "-1", want: lifecycle.Confirmed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newDataNode(t, "--quota-backend-bytes="+test.before)
+			n.Etcd = quietEtcdHooks()
+			n.Etcd.DatabaseSize = func(context.Context, render.Manifest) int64 { return test.reportedSize }
+			n.apply(n.revision(n.oldDir, "web:1", "--quota-backend-bytes="+test.after), test.want)
+		})
+	}
+}
+
+// quietEtcdHooks returns the hooks of a cluster that can always spare its member.
+func quietEtcdHooks() *rollout.EtcdHooks {
+	return &rollout.EtcdHooks{
+		CheckRestart:     func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) { return nil, nil },
+		LastSnapshotTime: func(render.Manifest) time.Time { return time.Now() },
+		Snapshot:         func(context.Context, render.Manifest) error { return nil },
+		TimeSliceDelay:   func(context.Context, render.Manifest) time.Duration { return 0 },
+	}
+}
+
+func TestRollout_RequiresEtcdToStayInItsCluster(t *testing.T) {
+	// The member of this node founds another cluster whenever it is replaced.
+	prepare := func(t *testing.T) *dataNode {
+		n := newDataNode(t)
+		var clusterID uint64
+		n.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
+			clusterID++
+			return false, write()
+		}
+		n.Etcd = quietEtcdHooks()
+		n.Etcd.IdentifyCluster = func(context.Context, render.Manifest) *state.EtcdCluster { return &state.EtcdCluster{ID: clusterID} }
+		n.Etcd.CheckSameCluster = func(_ context.Context, _ render.Manifest, before state.EtcdCluster) error {
+			if before.ID != clusterID {
+				return &health.UnhealthyError{Reason: "another cluster"}
+			}
+			return nil
+		}
+		return n
+	}
+	t.Run("a commit is rolled back and blocked", func(t *testing.T) {
+		n := prepare(t)
+		next := n.revision(n.oldDir, "web:1", "--log-level=debug")
+		wantErrorText(t, n.apply(next, lifecycle.RolledBack), "another cluster")
+		wantErrorText(t, n.apply(next, lifecycle.Refused), "is blocked")
+	})
+	t.Run("a restart leaves the node degraded until an operator retries it", func(t *testing.T) {
+		n := prepare(t)
+		wantErrorText(t, n.restartPods(rollout.Restart{}, lifecycle.Degraded), "another cluster")
+		if outcome, err := n.Resume(t.Context()); outcome != lifecycle.Degraded {
+			t.Fatalf("Resume() = %s, %v", outcome, err)
+		}
+		result, err := control.Node{Dir: n.state}.Retry("")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.Retry(result.Retried); err != nil {
+			t.Fatal(err)
+		}
+		if outcome, err := n.Resume(t.Context()); outcome != lifecycle.Confirmed {
+			t.Fatalf("Resume() after the retry = %s, %v", outcome, err)
+		}
+	})
+}
