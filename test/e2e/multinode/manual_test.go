@@ -120,11 +120,6 @@ func (d *disaster) shell(ctx context.Context, commands string, m *cluster.Member
 	if err != nil {
 		return err
 	}
-	if strings.Contains(commands, "/var/lib/etcd.old") { // of an earlier time, which the page has removed when all is healthy
-		if err := os.RemoveAll(m.EtcdDataDir + ".old"); err != nil {
-			return err
-		}
-	}
 	perch := m.Agent().Command()
 	own := fmt.Sprintf("PATH=%s/etcd-3.7:$PATH\nperch() { %s \"$@\" %s; }\n", components, perch[0], strings.Join(perch[1:], " "))
 	said, err := m.Do(ctx, "bash", "-euc", own+strings.NewReplacer(
@@ -201,5 +196,6 @@ func onlyFirst(d *disaster, block string) string {
 	if !is.MatchString(block) {
 		d.t.Fatalf("the block names no members:\n%s", block)
 	}
-	return is.ReplaceAllString(block, "MEMBERS=$1")
+	// The page asks for a suffix, because the test may already have restored a snapshot on this day.
+	return strings.Replace(is.ReplaceAllString(block, "MEMBERS=$1"), "%d)", "%d)-2", 1)
 }

@@ -40,6 +40,7 @@ var toured = map[string]map[string]string{
 	"docs/upgrade.md":  {"Upgrade a kubeadm cluster": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
 	"docs/rollouts.md": {"Set up": "TestEnroll_RunsAsDocumented", "Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
 	"docs/disaster.md": { // which needs three nodes, and so is in test/e2e/multinode
+		"Move etcd's data":   "TestEtcdData_SurvivesOneLineChanges",
 		"Quorum is lost":     "TestDisasterRecoveryAsItIsWritten",
 		"Restore a snapshot": "TestDisasterRecoveryAsItIsWritten",
 	},
