@@ -1,6 +1,7 @@
 package renewal
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/rsa"
 	"crypto/x509"
@@ -74,27 +75,44 @@ func listChanges(before, after version) (changes []string) {
 }
 
 // describeLifetimeChange returns an empty string if the lifetimes differ by no more than backdating or a leap day does.
-func describeLifetimeChange(before, after, ca *x509.Certificate) string {
-	old := findLifetime(before, ca)
-	current := findLifetime(after, ca)
-	if (current - old).Abs() <= max(time.Hour, old/100) {
+func (t *target) describeLifetimeChange(after *x509.Certificate) string {
+	current := estimateLifetime(after, t.authority, nil)
+	if (current - t.lifetime).Abs() <= max(time.Hour, t.lifetime/100) {
 		return ""
 	}
-	return fmt.Sprintf("the lifetime has changed from %s to %s", formatLifetime(old), formatLifetime(current))
+	return fmt.Sprintf("the lifetime has changed from %s to %s", formatLifetime(t.lifetime), formatLifetime(current))
 }
 
-// findLifetime returns the period for which a certificate was issued.
-//
-// Unless it is given a start, kubeadm lets a certificate start when its CA did (NewSignedCert in its package pkiutil), and
-// releases without certificateValidityPeriod always issued for a year. Such a certificate seems to have an arbitrary
-// lifetime of more than a year, whereas a configured one is a whole number of hours.
-func findLifetime(c, ca *x509.Certificate) time.Duration {
-	lifetime := c.NotAfter.Sub(c.NotBefore)
-	isWholeHours := lifetime%time.Hour == 0 || lifetime%time.Hour == backdateDuration
-	if c.NotBefore.Equal(ca.NotBefore) && lifetime > defaultLifetime && !isWholeHours {
-		return defaultLifetime
+func setLifetimes(targets []*target) {
+	for _, t := range targets {
+		t.lifetime = estimateLifetime(t.before.leaf, t.authority, targets)
 	}
-	return lifetime
+}
+
+// estimateLifetime returns the period for which a certificate was issued. If its dates do not show that, the period is that of
+// the node's certificate that expires nearest to it, or else kubeadm's default.
+func estimateLifetime(c, ca *x509.Certificate, others []*target) time.Duration {
+	validity := c.NotAfter.Sub(c.NotBefore)
+	if !isBackdatedToCA(c, ca) {
+		return validity
+	}
+	others = slices.DeleteFunc(slices.Clone(others), func(t *target) bool {
+		return t.hasOtherIssuer() || isBackdatedToCA(t.before.leaf, t.authority)
+	})
+	if len(others) == 0 {
+		return min(validity, defaultLifetime)
+	}
+	distance := func(t *target) time.Duration { return t.before.leaf.NotAfter.Sub(c.NotAfter).Abs() }
+	nearest := slices.MinFunc(others, func(a, b *target) int { return cmp.Compare(distance(a), distance(b)) }).before.leaf
+	return min(validity, nearest.NotAfter.Sub(nearest.NotBefore))
+}
+
+// isBackdatedToCA reports whether a certificate starts when its CA did, although it was issued later. kubeadm does that unless
+// it is given a start (NewSignedCert in its package pkiutil), as for the kubeconfigs of kubeadm init and join. A certificate
+// that was created together with its CA is valid for a whole number of hours.
+func isBackdatedToCA(c, ca *x509.Certificate) bool {
+	remainder := c.NotAfter.Sub(c.NotBefore) % time.Hour
+	return c.NotBefore.Equal(ca.NotBefore) && remainder != 0 && remainder != backdateDuration
 }
 
 func formatLifetime(lifetime time.Duration) string {

@@ -116,6 +116,8 @@ type target struct {
 	authority *x509.Certificate
 	// before is the version in the backup, and current is the last one that was verified.
 	before, current version
+	// lifetime is the period for which the version in the backup was issued.
+	lifetime time.Duration
 }
 
 func (t *target) isRenewed() bool { return !t.current.leaf.Equal(t.before.leaf) }
@@ -178,6 +180,7 @@ func (r *runner) loadTargets() (targets []*target) {
 		}
 		targets = append(targets, t)
 	}
+	setLifetimes(targets)
 	return targets
 }
 
@@ -251,7 +254,7 @@ func (r *runner) keepOrRestore(t *target, usedDefaults bool) error {
 			return err
 		}
 		r.setProblem(t.file, certificates.RenewalRejected, err.Error())
-		return nil
+		return nil //nolint:nilerr // The problem contains the error.
 	}
 	if isRestored, err := t.restoreTrust(t.before, after); err != nil {
 		return err
@@ -277,7 +280,7 @@ func (t *target) verify(after version, usedDefaults bool) (changes []string, err
 	changes = listChanges(t.before, after)
 	isAcceptable := len(changes) == 0
 	// The dates may change, so a lifetime from the cluster's configuration is only reported.
-	if change := describeLifetimeChange(t.before.leaf, after.leaf, t.authority); change != "" {
+	if change := t.describeLifetimeChange(after.leaf); change != "" {
 		changes = append(changes, change)
 		isAcceptable = isAcceptable && !usedDefaults
 	}

@@ -97,13 +97,23 @@ func TestRun_ComparesLifetimes(t *testing.T) {
 			r.NotAfter = r.NotBefore.Add(lifetime)
 		}
 	}
-	t.Run("a certificate that an old kubeadm has backdated to its CA counts as valid for a year", func(t *testing.T) {
+	t.Run("a certificate that kubeadm has backdated to its CA counts as valid for a year", func(t *testing.T) {
 		n := newTestNode(t)
 		n.install("apiserver", startWithCA(n, 1040*day+17*time.Minute))
 		n.prepare("apiserver")
 		n.write("apiserver.sh", printFallback)
 		n.run("")
 		n.wantWarning("")
+	})
+	t.Run("a backdated kubeconfig has the lifetime of the node's other certificates", func(t *testing.T) {
+		n := newTestNode(t)
+		n.install("apiserver", withValidity(90*day, 14*day+time.Hour))
+		n.prepare("apiserver", withValidity(90*day, 90*day))
+		old := n.install("admin.conf", startWithCA(n, 1014*day+77*time.Minute))
+		n.prepare("admin.conf")
+		n.write("admin.conf.sh", printFallback)
+		n.run("from 90 days to 365 days")
+		n.wantCertificate("admin.conf", old)
 	})
 	t.Run("a long-lived certificate that was created with its CA keeps its lifetime", func(t *testing.T) {
 		n := newTestNode(t)

@@ -16,6 +16,7 @@ func (r *runner) repairInterrupted() error {
 	} else if err != nil {
 		return err
 	}
+	var targets []*target
 	for _, c := range r.credentials {
 		before, err := c.loadFrom(listCopies(r.backup.pendingDir(), c))
 		if errors.Is(err, os.ErrNotExist) {
@@ -23,38 +24,45 @@ func (r *runner) repairInterrupted() error {
 		} else if err != nil {
 			return fmt.Errorf("read the copy of %s: %w", c.file, err)
 		}
-		if err := r.repairCredential(c, before, pending.ModTime().Add(kubeadmTimeout)); err != nil {
+		if _, err := c.load(); err != nil {
+			if err := c.write(before); err != nil {
+				return err
+			}
+			r.result.Restored = append(r.result.Restored, c.listFiles()...)
+		}
+		// loadTargets reports an unreadable CA.
+		if authority, err := c.readCA(); err == nil {
+			targets = append(targets, &target{credential: c, authority: authority, before: before, current: before})
+		}
+	}
+	setLifetimes(targets)
+	for _, t := range targets {
+		if err := r.verifyInterrupted(t, pending.ModTime().Add(kubeadmTimeout)); err != nil {
 			return err
 		}
 	}
 	return r.backup.finish(r.credentials)
 }
 
-// repairCredential repairs one credential after a run that must have ended by the deadline.
-func (r *runner) repairCredential(c credential, before version, deadline time.Time) error {
-	after, err := c.load()
-	if err != nil {
-		if err := c.write(before); err != nil {
-			return err
-		}
-		r.result.Restored = append(r.result.Restored, c.listFiles()...)
+// verifyInterrupted keeps or restores a credential if it was renewed by a run that must have ended by the deadline.
+func (r *runner) verifyInterrupted(t *target, deadline time.Time) error {
+	after, loadErr := t.load()
+	info, statErr := os.Stat(t.file)
+	if err := errors.Join(loadErr, statErr); err != nil {
+		return err
+	}
+	hasSameIdentity := t.verifyIdentity(t.before.leaf, after.leaf, t.authority) == nil
+	isRenewedByRun := hasSameIdentity && !after.leaf.Equal(t.before.leaf) && info.ModTime().Before(deadline)
+	if !isRenewedByRun {
 		return nil
 	}
-	info, statErr := os.Stat(c.file)
-	authority, caErr := c.readCA()
-	isRenewedByRun := statErr == nil && caErr == nil && info.ModTime().Before(deadline) &&
-		!after.leaf.Equal(before.leaf) && c.verifyIdentity(before.leaf, after.leaf, authority) == nil
-	if !isRenewedByRun {
-		return nil //nolint:nilerr // The file is usable, and loadTargets reports an unreadable CA.
-	}
 	// kubeadm's output is lost, so another lifetime is taken for its default.
-	t := &target{credential: c, authority: authority, before: before, current: before}
-	if err := r.keepOrRestore(t, describeLifetimeChange(before.leaf, after.leaf, authority) != ""); err != nil {
+	if err := r.keepOrRestore(t, t.describeLifetimeChange(after.leaf) != ""); err != nil {
 		return err
 	}
 	if !t.isRenewed() {
-		r.clearProblem(c.file) // The file is as it was, and this run renews it if it is due.
-		r.result.Restored = append(r.result.Restored, c.listFiles()...)
+		r.clearProblem(t.file) // The file is as it was, and this run renews it if it is due.
+		r.result.Restored = append(r.result.Restored, t.listFiles()...)
 	}
 	return nil
 }
