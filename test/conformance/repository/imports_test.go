@@ -88,7 +88,8 @@ var floor = map[string]int{
 	"cmd/perch/internal/dashboard/fleetview": 7,
 	"cmd/perch/internal/dashboard/fleetpage": 3,
 	"cmd/perch/internal/repo/inventory":      6,
-	"cmd/perch/internal/repo/upgrade":        6,
+	"cmd/perch/internal/repo/review":         7,
+	"cmd/perch/internal/repo/upgrade":        8,
 }
 
 type listed struct {

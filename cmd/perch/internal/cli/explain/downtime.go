@@ -3,6 +3,7 @@ package explain
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
@@ -84,6 +86,15 @@ func EstimateNodeDowntimes(changes []manifestdir.Change, inPlaceBlockers map[str
 		}
 	}
 	return downtimes
+}
+
+// FindReducibleDowntimes returns the restart downtimes that a setting could reduce.
+func FindReducibleDowntimes(set render.Manifests) []Downtime {
+	var changes []manifestdir.Change
+	for i, m := range set {
+		changes = append(changes, manifestdir.Change{Action: manifestdir.Replace, File: m.File, Old: &set[i], New: &set[i]})
+	}
+	return slices.DeleteFunc(EstimateDowntimes(changes), func(d Downtime) bool { return d.SuggestedFlag == "" })
 }
 
 // shutdownEstimators maps a server name to a function that returns the maximum number of seconds between the moment

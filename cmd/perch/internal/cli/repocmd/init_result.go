@@ -89,7 +89,7 @@ func (i *initOptions) newResult(dir, digest string, repository scaffold.Reposito
 		NewVariables:       repository.NewVariables,
 		SkippedFiles:       append([]scaffold.SkippedFile{}, source.scanned.SkippedFiles...),
 		CommentedFiles:     append([]string{}, source.scanned.CommentedFiles...),
-		Downtimes:          findReducibleDowntimes(source.scanned.Manifests),
+		Downtimes:          explain.FindReducibleDowntimes(source.scanned.Manifests),
 		MountedFiles:       mounted,
 		ConflictingFiles:   scaffold.FindConflictingFiles(repository.Tree(), mounted),
 

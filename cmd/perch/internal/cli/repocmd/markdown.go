@@ -1,17 +1,20 @@
 package repocmd
 
 import (
+	"fmt"
 	"html"
 	"io"
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
 // No more findings, table rows or diffs are added once the comment exceeds the respective size, because GitHub limits
 // comments to 65,536 characters.
 const (
 	maxFindingsBytes = 20_000
+	maxCaveatsBytes  = 25_000
 	maxTableBytes    = 30_000
 	maxWarningsBytes = 40_000
 	maxCommentBytes  = 60_000
@@ -31,47 +34,59 @@ func (c Comparison) printMarkdown(out io.Writer) error {
 	if len(c.Refusals) > 0 {
 		w.Printf("\n%s\n", escapeMarkdown(c.summary()))
 	}
-	rows := groupIntoRows(c.Changes)
-	c.printMarkdownTable(&text, rows)
+	c.printMarkdownFindings(&text, "Cannot be undone", c.Irreversible, maxCaveatsBytes)
+	c.printMarkdownFindings(&text, "Overrides", c.Overridden, maxCaveatsBytes)
+	c.printMarkdownTable(&text, groupChanges(c.Pods, describeSubjects))
 	c.printMarkdownFindings(&text, "Warnings", c.Warnings, maxWarningsBytes)
 	c.printMarkdownFindings(&text, "Downtime", downtimeFindings(c.Downtimes), maxWarningsBytes)
 	if len(c.Skipped) > 0 {
 		w.Printf("\n%s\n", escapeMarkdown(strings.TrimSpace(describeSkippedNodes(c.Skipped))))
 	}
-	for _, row := range rows {
-		change := row[0] // The diffs of the other nodes change the same fields.
-		if text.Len()+len(change.Diff) > maxCommentBytes {
-			w.Printf("\nThe remaining diffs are omitted to fit the comment size limit.\n")
-			break
-		}
-		fence := "```"
-		for strings.Contains(change.Diff, fence) {
-			fence += "`"
-		}
-		w.Printf("\n<details><summary>%s, %s</summary>\n\n%sdiff\n%s%s\n\n</details>\n", html.EscapeString(change.File), html.EscapeString(describeNodes(change.Nodes, c.Nodes)),
-			fence, strings.TrimSuffix(change.Diff, "\n")+"\n", fence)
-	}
+	c.printMarkdownDiffs(&text)
 	_, err := io.WriteString(out, text.String())
 	return err
 }
 
-func (c Comparison) printMarkdownTable(text *strings.Builder, rows []summaryRow) {
+func (c Comparison) printMarkdownDiffs(text *strings.Builder) {
+	w := &terminal.Writer{Out: text}
+	var omitted []string
+	for _, group := range groupChanges(c.Pods, describeEffect) {
+		diff := group.mergeDiffs()
+		fence := "```"
+		for strings.Contains(diff, fence) {
+			fence += "`"
+		}
+		title := html.EscapeString(group[0].File + ", " + describeNodes(group.listNodes(), c.Nodes))
+		block := fmt.Sprintf("\n<details><summary>%s</summary>\n\n%sdiff\n%s\n%s\n\n</details>\n", title, fence, strings.TrimSuffix(diff, "\n"), fence)
+		if text.Len()+len(block) > maxCommentBytes {
+			omitted = append(omitted, group[0].File)
+			continue
+		}
+		text.WriteString(block)
+	}
+	if len(omitted) > 0 {
+		w.Printf("\nThe changes to %s are omitted to fit the comment size limit; run `perch diff` to see them.\n", escapeMarkdown(formatNamedList("file", omitted)))
+	}
+}
+
+func (c Comparison) printMarkdownTable(text *strings.Builder, rows []changeGroup) {
 	if len(rows) == 0 {
 		return
 	}
 	w := &terminal.Writer{Out: text}
 	w.Printf("\n| Pod | Effect | Change | Downtime per node |\n|---|---|---|---|\n")
 	for i, row := range rows {
-		if text.Len() > maxTableBytes {
+		effect := row[0].Effect() + " " + escapeMarkdown(describeNodes(row.listNodes(), c.Nodes))
+		line := fmt.Sprintf("| %s | %s | %s | %s |\n", formatCodeSpan(row[0].Pod), effect, row.formatDetails(), row.formatDowntime())
+		if text.Len() > maxTableBytes || text.Len()+len(line) > maxWarningsBytes {
 			w.Printf("\n%d more omitted.\n", len(rows)-i)
 			break
 		}
-		effect := row[0].Effect() + " " + escapeMarkdown(describeNodes(row.listNodes(), c.Nodes))
-		w.Printf("| %s | %s | %s | %s |\n", formatCodeSpan(row[0].Pod), effect, row.formatDetails(), row.formatDowntime())
+		text.WriteString(line)
 	}
 }
 
-func (c Comparison) printMarkdownFindings(text *strings.Builder, title string, list []finding, maxBytes int) {
+func (c Comparison) printMarkdownFindings(text *strings.Builder, title string, list []review.Finding, maxBytes int) {
 	if len(list) == 0 {
 		return
 	}
@@ -83,7 +98,7 @@ func (c Comparison) printMarkdownFindings(text *strings.Builder, title string, l
 			break
 		}
 		w.Printf("- %s", formatCodeSpan(f.String()))
-		if scope := f.describeScope(c.Nodes); scope != "" {
+		if scope := describeScope(f, c.Nodes); scope != "" {
 			w.Printf(" %s", escapeMarkdown(scope))
 		}
 		w.Printf("\n")

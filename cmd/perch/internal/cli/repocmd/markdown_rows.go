@@ -1,70 +1,50 @@
 package repocmd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 const (
 	// maxRowDetails, maxRowValues and maxValueBytes keep a row readable. The diff has the rest.
 	maxRowDetails = 12
-	maxRowValues  = 2
+	maxRowValues  = 7
 	maxValueBytes = 120
 )
 
-// summaryRow holds the changes to one Pod that affect the same images, flags and fields. Their values may differ by node.
-type summaryRow []comparedChange
-
-// groupIntoRows merges the changes that differ only in values, such as the address of each node.
-func groupIntoRows(changes []comparedChange) (rows []summaryRow) {
-	indexByKey := map[string]int{}
-	for _, change := range changes {
-		parts := []string{change.File, change.Pod, change.Effect()}
-		for _, detail := range change.details {
-			parts = append(parts, fmt.Sprint(detail.Subject, detail.Old == nil, detail.New == nil))
-		}
-		key := strings.Join(parts, "\n")
-		if _, exists := indexByKey[key]; !exists {
-			indexByKey[key] = len(rows)
-			rows = append(rows, nil)
-		}
-		rows[indexByKey[key]] = append(rows[indexByKey[key]], change)
+// describeSubjects returns the key of a table row. A row holds the changes to one Pod that affect the same images, flags
+// and fields. Their values may differ by node.
+func describeSubjects(change review.PodChange) string {
+	parts := []string{describeEffect(change)}
+	for _, detail := range change.Details {
+		parts = append(parts, fmt.Sprint(detail.Subject, detail.Old == nil, detail.New == nil))
 	}
-	return rows
-}
-
-func (r summaryRow) listNodes() (nodes []string) {
-	for _, change := range r {
-		nodes = append(nodes, change.Nodes...)
-	}
-	return nodes
+	return strings.Join(parts, "\n")
 }
 
 // formatDetails returns the content of a table cell, with one line for each detail.
-func (r summaryRow) formatDetails() string {
-	details := r[0].details
+func (g changeGroup) formatDetails() string {
+	details := g[0].Details
 	if len(details) == 0 {
-		return escapeMarkdown(r[0].Reason)
+		return escapeMarkdown(g[0].Reason)
 	}
 	var lines []string
 	for i, detail := range details[:min(len(details), maxRowDetails)] {
-		subject := formatCodeSpan(sanitize.Message(detail.Subject, maxValueBytes))
-		before := r.formatValues(i, func(d explain.Detail) *string { return d.Old })
-		after := r.formatValues(i, func(d explain.Detail) *string { return d.New })
+		line := formatValue(detail.Subject)
 		switch {
-		case detail.Old == nil && detail.New == nil:
-			lines = append(lines, subject)
-		case detail.Old == nil:
-			lines = append(lines, strings.TrimSpace("adds "+subject+" "+after))
-		case detail.New == nil:
-			lines = append(lines, strings.TrimSpace("removes "+subject+" "+before))
-		default:
-			lines = append(lines, subject+" "+before+" → "+after)
+		case detail.Old == nil && detail.New != nil:
+			line = "adds " + line
+		case detail.Old != nil && detail.New == nil:
+			line = "removes " + line
 		}
+		lines = append(lines, strings.TrimSpace(line+" "+g.formatValuesByNode(i)))
 	}
 	if omitted := len(details) - maxRowDetails; omitted > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more", omitted))
@@ -72,29 +52,59 @@ func (r summaryRow) formatDetails() string {
 	return strings.Join(lines, "<br>")
 }
 
-// formatValues lists the distinct values that one side of a detail has on the nodes of the row.
-func (r summaryRow) formatValues(index int, side func(explain.Detail) *string) string {
-	var values []string
-	for _, change := range r {
-		value := side(change.details[index])
-		if value == nil || *value == "" {
-			continue
-		}
-		if span := formatCodeSpan(sanitize.Message(*value, maxValueBytes)); !slices.Contains(values, span) {
-			values = append(values, span)
-		}
-		if len(values) > maxRowValues {
-			return values[0] + " (varies by node)"
-		}
+// formatValuesByNode lists the values of a detail, with their nodes if they differ. If there are too many, the rarest are
+// listed, because a mistake tends to be among them.
+func (g changeGroup) formatValuesByNode(index int) string {
+	variants := groupChanges(g, func(change review.PodChange) string {
+		detail := change.Details[index]
+		return fmt.Sprintf("%q %q", valueOf(detail.Old), valueOf(detail.New))
+	})
+	if len(variants) == 1 {
+		return formatValues(g[0].Details[index])
 	}
-	return strings.Join(values, " or ")
+	if len(variants) > maxRowValues {
+		slices.SortStableFunc(variants, func(a, b changeGroup) int { return cmp.Compare(len(a.listNodes()), len(b.listNodes())) })
+	}
+	var parts []string
+	for _, variant := range variants[:min(len(variants), maxRowValues)] {
+		values := cmp.Or(formatValues(variant[0].Details[index]), "without a value")
+		parts = append(parts, values+" on "+escapeMarkdown(abbreviateList(variant.listNodes())))
+	}
+	if omitted := len(variants) - maxRowValues; omitted > 0 {
+		parts = append(parts, "and "+terminal.FormatCount(omitted, "other value")+" in the diff")
+	}
+	return strings.Join(parts, "; ")
+}
+
+// formatValues returns the old and the new value of a detail, as far as it has them.
+func formatValues(detail explain.Detail) string {
+	before := formatValue(valueOf(detail.Old))
+	after := formatValue(valueOf(detail.New))
+	if detail.Old != nil && detail.New != nil {
+		return before + " → " + after
+	}
+	return before + after
+}
+
+func valueOf(side *string) string {
+	if side == nil {
+		return ""
+	}
+	return *side
+}
+
+func formatValue(value string) string {
+	if value == "" {
+		return ""
+	}
+	return formatCodeSpan(sanitize.Message(value, maxValueBytes))
 }
 
 // formatDowntime returns the longest downtime on any node of the row.
-func (r summaryRow) formatDowntime() string {
+func (g changeGroup) formatDowntime() string {
 	var seconds []int64
-	for _, change := range r {
-		for _, downtime := range change.downtimes {
+	for _, change := range g {
+		for _, downtime := range change.Downtimes {
 			seconds = append(seconds, downtime.Seconds)
 		}
 	}

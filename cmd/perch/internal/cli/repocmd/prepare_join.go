@@ -17,6 +17,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/internal/strictyaml"
@@ -148,7 +149,7 @@ func (o *prepareJoinOptions) renderControlPlane(ctx context.Context, repository 
 		return nil, err
 	}
 	defer tree.Close() //nolint:errcheck // The root is only read.
-	manifests, err := agent.RenderManifests(ctx, newCheckout(tree), o.node)
+	manifests, err := agent.RenderManifests(ctx, review.NewCheckout(tree), o.node)
 	if err != nil {
 		return nil, err
 	}

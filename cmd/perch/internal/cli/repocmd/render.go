@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -65,11 +66,11 @@ a ClusterConfiguration cannot express, such as those that use ConfigMaps or Secr
 				return cli.WrapFailure(err)
 			}
 			defer tree.Close() //nolint:errcheck // The root is only read.
-			files := newCheckout(tree)
-			if entry, isListed := readFleetFile(files).FindNode(node.Name); isListed && !cmd.Flags().Changed("label") {
+			files := review.NewCheckout(tree)
+			if entry, isListed := review.ReadFleetFile(files).FindNode(node.Name); isListed && !cmd.Flags().Changed("label") {
 				node.Labels = entry.Labels
 			}
-			manifests, err := agent.RenderManifests(cmd.Context(), files, samples.applyTo(node))
+			manifests, err := agent.RenderManifests(cmd.Context(), files, review.ApplySamples(node, nodeselect.Vars(samples)))
 			if err != nil {
 				return cli.WrapFailure(err)
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
-	"github.com/perch-gitops/perch/gitsrc"
 )
 
 type upgradeFlags struct {
@@ -128,8 +128,12 @@ func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags 
 		return UpgradeResult{}, err
 	}
 	defer root.Close() //nolint:errcheck // Each file is closed when it has been written.
-	tree := newCheckout(root)
-	renderFleet := newUpgradeRenderer(tree, flags.inventory)
+	tree := review.NewCheckout(root)
+	engine, err := review.NewEngine(flags.inventory.toOptions())
+	if err != nil {
+		return UpgradeResult{}, err
+	}
+	renderFleet := newUpgradeRenderer(engine)
 	current, err := renderFleet(ctx, tree)
 	if err != nil {
 		return UpgradeResult{}, err
@@ -163,15 +167,11 @@ func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags 
 
 // renderHead renders the commit that is checked out in dir.
 func renderHead(ctx context.Context, dir string, renderFleet upgrade.Renderer) (upgrade.Fleet, error) {
-	repository, err := gitsrc.OpenRepository(dir, fleetLimits)
+	head, err := review.OpenRevision(dir, "HEAD")
 	if err != nil {
 		return upgrade.Fleet{}, err
 	}
-	head, err := repository.Commit("HEAD")
-	if err != nil {
-		return upgrade.Fleet{}, err
-	}
-	fleet, err := renderFleet(ctx, head.FS())
+	fleet, err := renderFleet(ctx, head.Files)
 	if err != nil {
 		return fleet, errors.New("HEAD is invalid")
 	}

@@ -2,20 +2,15 @@
 package repocmd
 
 import (
-	"cmp"
-	"context"
+	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
-	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
 // Validation is the output of perch validate without an inventory.
@@ -25,12 +20,13 @@ type Validation struct {
 	Error    string          `json:"error,omitempty"`
 	Overlays []overlayResult `json:"overlays"`
 	// Refusals lists the changes since the --since revision that the nodes would refuse.
-	Refusals []finding `json:"refusals"`
-	Warnings []finding `json:"warnings"`
+	Refusals []review.Finding `json:"refusals"`
+	Warnings []review.Finding `json:"warnings"`
 
 	// Downtimes lists the downtimes caused by the changes since the --since revision. Without --since, it lists the
 	// downtimes that a setting could reduce.
-	Downtimes []sharedDowntime `json:"downtimes,omitempty"`
+	Downtimes []review.Downtime `json:"downtimes,omitempty"`
+	Caveats
 }
 
 type overlayResult struct {
@@ -39,17 +35,21 @@ type overlayResult struct {
 	Error string   `json:"error,omitempty"`
 }
 
+type validateFlags struct {
+	node, since string
+	inventory   inventoryFlags
+	kubelet     kubeletVersion
+}
+
 // NewValidate returns the validate command.
 func NewValidate(o *cli.Options) *cobra.Command {
-	var node, sinceRevision string
-	var inventory inventoryFlags
-	var kubelet kubeletVersion
+	var flags validateFlags
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
-		Use:   "validate DIR",
+		Use:   "validate [DIR]",
 		Short: "Validate the overlays of a fleet repository",
 		Long: `Render and validate every overlay listed in the fleet file (perch.yaml) in DIR, regardless of the nodes that it
 selects. The command needs no agent configuration or node, so it can run before a merge. It exits with code 1 if it finds
-errors.
+errors. DIR defaults to the repository that contains the current directory.
 
 Whether overlays conflict depends on which of them a node combines. If there is an inventory, the complete set of
 manifests is rendered and validated for each of its nodes, and an error that affects many nodes is reported once. The
@@ -72,8 +72,10 @@ errors before a merge.
 
 With --since, the command also reports the changes since that revision that nodes would refuse, such as an etcd
 downgrade; two revisions can each be valid while the change between them is not. It also estimates the API server and
-etcd downtime that the changes cause. Without --since, it lists the settings that would reduce such downtime.`,
-		Example: `  perch validate examples/fleet
+etcd downtime that the changes cause, and lists those that cannot be undone or that an override allows. Without --since,
+it lists the settings that would reduce such downtime.`,
+		Example: `  perch validate
+  perch validate examples/fleet
 
   # Validate the nodes of an inventory file instead of those in the fleet file
   perch validate . --nodes nodes.yaml
@@ -89,108 +91,100 @@ etcd downtime that the changes cause. Without --since, it lists the settings tha
 
   # List the nodes affected by each error
   perch validate . --nodes nodes.yaml -o json | jq -r '.errors[] | .message, .nodes[]'`,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			tree, err := os.OpenRoot(args[0])
+			dir, isFound := findRepositoryDir()
+			if len(args) > 0 {
+				dir = args[0]
+			} else if !isFound {
+				return errNotInRepository // An error without an exit code is a usage error.
+			}
+			report, err := runValidate(cmd, dir, flags)
 			if err != nil {
 				return cli.WrapFailure(err)
 			}
-			defer tree.Close() //nolint:errcheck // The root is only read.
-			before, err := openSinceRevision(sinceRevision, args[0])
-			if err != nil {
-				return cli.WrapFailure(err)
+			var result interface{ printText(io.Writer) error } = newFleetValidation(report)
+			if report.Nodes == 0 {
+				result = newValidation(report)
 			}
-			files := newCheckout(tree)
-			usesListedNodes := !cmd.Flags().Changed("node") && len(readFleetFile(files).Nodes) > 0
-			if inventory.path != "" || usesListedNodes {
-				v, err := validateFleet(cmd.Context(), files, before, inventory, kubelet, cmd.ErrOrStderr())
-				if err != nil {
-					return cli.WrapFailure(err)
-				}
-				v.Warnings = append(v.Warnings, files.largeFileWarnings()...)
-				return printValidation(o, cmd, v, v.printText, v.Valid)
+			err = o.Print(cmd.OutOrStdout(), result, result.printText)
+			if err == nil && !report.IsValid() {
+				return &cli.ExitError{Code: cli.ExitFailed}
 			}
-			v, err := validateTree(cmd.Context(), files, before, node, inventory.samples, kubelet)
-			if err != nil {
-				return cli.WrapFailure(err)
-			}
-			v.Warnings = append(v.Warnings, files.largeFileWarnings()...)
-			return printValidation(o, cmd, v, v.printText, v.Valid)
+			return cli.WrapFailure(err)
 		},
 	})
-	cmd.Flags().StringVar(&node, "node", placeholderNodeName, "node `name` to render each overlay with, instead of using an inventory")
-	cmd.Flags().StringVar(&inventory.path, "nodes", "", "inventory `file` that lists the nodes (default: the nodes in the fleet file)")
-	inventory.samples.addFlag(cmd)
-	cmd.Flags().StringVar(&sinceRevision, "since", "", "also report the changes since this `revision` that nodes would refuse")
-	cmd.Flags().Var(&kubelet, "kubelet", "kubelet `version` to validate against (default: the newest supported version)")
+	cmd.Flags().StringVar(&flags.node, "node", review.PlaceholderNodeName, "node `name` to render each overlay with, instead of using an inventory")
+	flags.inventory.addFlags(cmd)
+	cmd.Flags().StringVar(&flags.since, "since", "", "also report the changes since this `revision` that nodes would refuse")
+	cmd.Flags().Var(&flags.kubelet, "kubelet", "kubelet `version` to validate against (default: the newest supported version)")
 	cmd.MarkFlagsMutuallyExclusive("node", "nodes")
 	return cmd
 }
 
-// printValidation prints the result, and returns an error with exit code 1 if the repository is invalid.
-func printValidation(o *cli.Options, cmd *cobra.Command, data any, printText func(io.Writer) error, valid bool) error {
-	err := o.Print(cmd.OutOrStdout(), data, printText)
-	if err == nil && !valid {
-		return &cli.ExitError{Code: cli.ExitFailed}
+var errNotInRepository = errors.New("the current directory is not in a fleet repository; change to one, or pass its directory as DIR")
+
+func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (review.Report, error) {
+	after, err := review.OpenRevision(dir, review.WorkTree)
+	if err != nil {
+		return review.Report{}, err
 	}
-	return cli.WrapFailure(err)
+	var before *review.Revision
+	if flags.since != "" {
+		since, err := review.OpenRevision(dir, flags.since)
+		if err != nil {
+			return review.Report{}, fmt.Errorf("--since: %w", err)
+		}
+		before = &since
+	}
+	options := flags.inventory.toOptions()
+	options.KubeletVersion = string(flags.kubelet)
+	// The form of the output depends on the inventory, so it must not change with the nodes of the earlier revision.
+	usesListedNodes := !cmd.Flags().Changed("node") && len(review.ReadFleetFile(after.Files).Nodes) > 0
+	options.OverlaysOnly = options.InventoryFile == "" && !usesListedNodes
+	if flags.node != review.PlaceholderNodeName {
+		options.NodeName = flags.node
+	}
+	report, err := runReview(cmd, options, before, after)
+	report.Warnings = append(report.Warnings, setRevision(flags.since, report.DescribeNotCompared())...)
+	return report, err
 }
 
-func validateTree(ctx context.Context, tree fs.FS, before revisionTree, node string, samples sampleVars, kubelet kubeletVersion) (v Validation, err error) {
-	v = Validation{Valid: true, Overlays: []overlayResult{}, Refusals: []finding{}, Warnings: []finding{}}
-	data, err := fs.ReadFile(tree, nodeselect.File)
+// runReview checks a revision, and shows the progress on a terminal.
+func runReview(cmd *cobra.Command, options review.Options, before *review.Revision, after review.Revision) (review.Report, error) {
+	meter := terminal.NewMeter(cmd.ErrOrStderr(), "rendered %d of %d sets of manifests", 0)
+	defer meter.Clear()
+	options.OnProgress = meter.Set
+	engine, err := review.NewEngine(options)
 	if err != nil {
-		v.Error = fmt.Sprintf("read the fleet file at the root of the repository: %v", err)
-		v.Valid = false
-		return v, nil
+		return review.Report{}, err
 	}
-	fleet, err := nodeselect.Parse(data)
-	if err != nil {
-		v.Error = err.Error()
-		v.Valid = false
-		return v, nil //nolint:nilerr // The result carries the error.
+	return engine.Review(cmd.Context(), before, after)
+}
+
+func newValidation(report review.Report) Validation {
+	v := Validation{
+		Valid:     report.IsValid(),
+		Overlays:  []overlayResult{},
+		Refusals:  report.Refusals,
+		Warnings:  report.Warnings,
+		Downtimes: report.Downtimes,
+		Caveats:   newCaveats(report),
 	}
-	if err := scaffold.CheckBase(tree); err != nil {
-		v.Error = err.Error()
-		v.Valid = false
+	if report.RepositoryErr != nil {
+		v.Error = report.RepositoryErr.Error()
 	}
-	sets := map[string]render.Manifests{}
-	for _, overlay := range fleet.Overlays {
-		result := overlayResult{Path: overlay.Path, Pods: []string{}}
-		name := chooseNodeName(node, overlay)
-		manifests, err := render.OverlaysWithVariables(ctx, tree, []string{overlay.Path}, name, samples.variablesFor(fleet, name))
-		if err == nil {
-			err = cmp.Or(kubelet.checkPods(manifests), scaffold.CheckPods(tree, manifests))
+	for _, result := range report.Results {
+		overlay := overlayResult{Path: result.Overlay, Pods: []string{}}
+		if result.Err != nil {
+			overlay.Error = result.Err.Error()
 		}
-		if err != nil {
-			result.Error = suggestSampleVars(err).Error()
-			v.Valid = false
-		} else {
-			sets[overlay.Path] = manifests
+		for _, manifest := range result.Manifests {
+			overlay.Pods = append(overlay.Pods, manifest.String())
 		}
-		for _, manifest := range manifests {
-			result.Pods = append(result.Pods, manifest.String())
-		}
-		v.Overlays = append(v.Overlays, result)
+		v.Overlays = append(v.Overlays, overlay)
 	}
-	var warnings findingSet
-	(&unmatchedChecker{tree: tree}).collectWarnings(fleet, sets, &warnings)
-	v.Warnings = append(warnings.list(), collectGuardWarningsByOverlay(fleet, sets)...)
-	v.Warnings = append(v.Warnings, collectGracefulWarningsByOverlay(fleet, sets)...)
-	var old map[string]render.Manifests
-	if before.tree != nil {
-		var uncheckedOverlays []finding
-		if old, uncheckedOverlays, err = renderByOverlay(ctx, before, fleet, node, samples); err != nil {
-			return v, err
-		}
-		v.Warnings = append(v.Warnings, uncheckedOverlays...)
-		v.Refusals = findRefusalsByOverlay(old, sets, fleet, kubelet)
-		v.Valid = v.Valid && len(v.Refusals) == 0
-	}
-	for _, overlay := range fleet.Overlays {
-		v.Downtimes = addDowntimes(v.Downtimes, "", estimateDowntimes(old, overlay.Path, sets[overlay.Path]))
-	}
-	return v, nil
+	return v
 }
 
 func (v Validation) printText(out io.Writer) error {
@@ -206,6 +200,7 @@ func (v Validation) printText(out io.Writer) error {
 		w.Printf("%s: valid, %d Pods\n", overlay.Path, len(overlay.Pods))
 	}
 	printFindings(w, "", v.Refusals, 0)
+	v.printFindings(w, 0)
 	printFindings(w, "warning: ", v.Warnings, 0)
 	printFindings(w, "", downtimeFindings(v.Downtimes), 0)
 	return w.Err

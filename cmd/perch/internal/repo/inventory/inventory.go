@@ -40,6 +40,8 @@ type Inventory struct {
 	// Workers holds the names of the nodes in kubectl output that may not run perch: they do not have the control-plane
 	// role, and no agent has published its state on them.
 	Workers map[string]bool
+	// KubeletVersions holds the versions that the nodes in kubectl output report, by node name.
+	KubeletVersions map[string]string
 }
 
 // maxFileBytes limits the size of an inventory. Each node takes 10 to 40 KB in kubectl output.

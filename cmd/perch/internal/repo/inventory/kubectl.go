@@ -25,6 +25,19 @@ func isKubectlOutput(data []byte) bool {
 	return true
 }
 
+// nodeList holds the fields of a list of Nodes that an inventory uses.
+type nodeList struct {
+	metav1.TypeMeta `json:",inline"`
+	Items           []struct {
+		metav1.PartialObjectMetadata `json:",inline"`
+		Status                       struct {
+			NodeInfo struct {
+				KubeletVersion string `json:"kubeletVersion"`
+			} `json:"nodeInfo"`
+		} `json:"status"`
+	} `json:"items"`
+}
+
 // parseNodeList parses the output of "kubectl get nodes", which is a List or a NodeList.
 func parseNodeList(data []byte) (Inventory, error) {
 	if len(data) < strictyaml.MaxBytes {
@@ -32,11 +45,12 @@ func parseNodeList(data []byte) (Inventory, error) {
 			return Inventory{}, err
 		}
 	}
-	var list metav1.PartialObjectMetadataList
+	var list nodeList
 	if err := yaml.Unmarshal(data, &list); err != nil {
 		return Inventory{}, strictyaml.Problems{{Message: "invalid node list: " + strings.ReplaceAll(err.Error(), "\n", " ")}}
 	}
 	v := validator{listField: "items", nameField: "metadata.name", labelsField: "metadata.labels", workers: map[string]bool{}}
+	v.kubeletVersions = map[string]string{}
 	v.requireValue("apiVersion", list.APIVersion, "v1")
 	switch list.Kind {
 	case "List", "NodeList":
@@ -56,6 +70,9 @@ func parseNodeList(data []byte) (Inventory, error) {
 		if n.Kind == "Node" || n.Kind == "" {
 			v.addNode(i, nodeselect.Node{Name: n.Name, Labels: n.Labels})
 			v.workers[n.Name] = isWorker(n.ObjectMeta)
+			if version := n.Status.NodeInfo.KubeletVersion; version != "" {
+				v.kubeletVersions[n.Name] = version
+			}
 		}
 	}
 	return v.finish(data)

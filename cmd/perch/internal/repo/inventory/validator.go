@@ -15,9 +15,10 @@ type validator struct {
 	// These field paths differ between an Inventory and kubectl output.
 	listField, nameField, labelsField string
 
-	nodes       []nodeselect.Node
-	workers     map[string]bool
-	indexByName map[string]int
+	nodes           []nodeselect.Node
+	workers         map[string]bool
+	kubeletVersions map[string]string
+	indexByName     map[string]int
 	// decodeProblems were found while decoding. No further problems are reported for their fields.
 	decodeProblems strictyaml.Problems
 	problems       strictyaml.Problems
@@ -73,5 +74,5 @@ func (v *validator) finish(data []byte) (Inventory, error) {
 	if len(problems) > 0 {
 		return Inventory{}, problems
 	}
-	return Inventory{Nodes: v.nodes, Workers: v.workers}, nil
+	return Inventory{Nodes: v.nodes, Workers: v.workers, KubeletVersions: v.kubeletVersions}, nil
 }

@@ -1,9 +1,10 @@
-package repocmd
+package review
 
 import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path"
 	"slices"
 
@@ -19,7 +20,8 @@ type checkout struct {
 	largeFiles map[string]int64
 }
 
-func newCheckout(root interface{ FS() fs.FS }) *checkout {
+// NewCheckout returns the files of a working tree as nodes would receive them.
+func NewCheckout(root *os.Root) fs.FS {
 	return &checkout{FS: root.FS(), largeFiles: map[string]int64{}}
 }
 
@@ -55,12 +57,16 @@ type submoduleEntry struct{ fs.DirEntry }
 func (submoduleEntry) IsDir() bool       { return false }
 func (submoduleEntry) Type() fs.FileMode { return fs.ModeIrregular }
 
-// largeFileWarnings returns a warning for each file that nodes reject unless their size limit is raised.
-func (c *checkout) largeFileWarnings() (warnings []finding) {
-	for _, name := range slices.Sorted(maps.Keys(c.largeFiles)) {
-		message := fmt.Sprintf("size of %d bytes exceeds the default limit of %d; "+
-			"reduce the file's size, or raise source.limits.fileBytes on the nodes first", c.largeFiles[name], gitsrc.DefaultFileBytes)
-		warnings = append(warnings, finding{Nodes: []string{}, File: name, Message: message})
+// warnAboutLargeFiles warns about each file of a working tree that nodes reject unless their size limit is raised. The
+// files of a commit are read with that limit, so they cause errors instead.
+func warnAboutLargeFiles(c *comparison) {
+	tree, isCheckout := c.after.revision.Files.(*checkout)
+	if !isCheckout {
+		return
 	}
-	return warnings
+	for _, name := range slices.Sorted(maps.Keys(tree.largeFiles)) {
+		message := fmt.Sprintf("size of %d bytes exceeds the default limit of %d; "+
+			"reduce the file's size, or raise source.limits.fileBytes on the nodes first", tree.largeFiles[name], gitsrc.DefaultFileBytes)
+		c.warnings.add(Finding{File: name, Message: message})
+	}
 }

@@ -1,4 +1,4 @@
-package repocmd
+package review
 
 import (
 	"strings"
@@ -27,9 +27,9 @@ func TestOnlyPatchesWithoutEffectAreWarnedOf(t *testing.T) {
 		} {
 			tree[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		v, err := validateTree(t.Context(), tree, revisionTree{}, placeholderNodeName, nil, "")
-		if err != nil || !v.Valid || len(v.Warnings) > 0 != warns {
-			t.Errorf("%s: %v, %+v", patch, err, v)
+		v := reviewFiles(t, Options{}, nil, tree)
+		if !v.IsValid() || len(v.Warnings) > 0 != warns {
+			t.Errorf("%s: %+v", patch, v)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package repocmd
+package review
 
 import (
 	"cmp"
@@ -13,7 +13,6 @@ import (
 	"sigs.k8s.io/kustomize/api/types"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -25,23 +24,30 @@ type unmatchedChecker struct {
 }
 
 type kustomizationEntry struct {
-	finding
+	Finding
 	matched bool // The entry has an effect in at least one overlay that includes its file.
 }
 
-// collectWarnings checks the overlays that rendered successfully, whose manifests are in sets, and adds to warnings.
-func (u *unmatchedChecker) collectWarnings(fleet nodeselect.Fleet, sets map[string]render.Manifests, warnings *findingSet) {
-	for _, overlay := range fleet.Overlays {
+// warnAboutIneffectiveEntries reports the warnings of rendering, and the kustomization entries that match nothing.
+func warnAboutIneffectiveEntries(c *comparison) {
+	sets := map[string]render.Manifests{}
+	for _, result := range c.after.listValidResults() {
+		for _, m := range result.Manifests {
+			sets[m.Overlay] = append(sets[m.Overlay], m)
+		}
+	}
+	u := &unmatchedChecker{tree: c.after.revision.Files}
+	for _, overlay := range c.after.File.Overlays {
 		if set, isRendered := sets[overlay.Path]; isRendered {
 			u.checkKustomization(overlay.Path, set, nil, false)
 			for _, warning := range set.Warnings() {
-				warnings.add("", "", finding{File: warning.File, Line: warning.Line, Field: warning.Field, Message: warning.Message})
+				c.warnings.add(Finding{File: warning.File, Line: warning.Line, Field: warning.Field, Message: warning.Message})
 			}
 		}
 	}
 	for _, entry := range u.entries {
 		if !entry.matched {
-			warnings.add("", "", entry.finding)
+			c.warnings.add(entry.Finding)
 		}
 	}
 }
@@ -82,7 +88,7 @@ func (u *unmatchedChecker) recordEntry(file string, doc strictyaml.Document, fie
 	i := slices.IndexFunc(u.entries, func(e *kustomizationEntry) bool { return e.File == file && e.Field == field })
 	if i < 0 {
 		i = len(u.entries)
-		u.entries = append(u.entries, &kustomizationEntry{finding: finding{File: file, Line: doc.NearestLine(field), Field: field, Message: fmt.Sprintf(format, args...)}})
+		u.entries = append(u.entries, &kustomizationEntry{Finding: Finding{File: file, Line: doc.NearestLine(field), Field: field, Message: fmt.Sprintf(format, args...)}})
 	}
 	u.entries[i].matched = u.entries[i].matched || matched
 }

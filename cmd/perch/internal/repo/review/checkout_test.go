@@ -1,6 +1,7 @@
-package repocmd
+package review
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -58,23 +59,11 @@ func TestFilesOnTheDiskAreJudgedAsNodesGetThem(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		disk := newCheckout(root)
-		onDisk, err := validateTree(t.Context(), disk, revisionTree{}, placeholderNodeName, nil, "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		inGit, err := validateTree(t.Context(), commit.FS(), revisionTree{}, placeholderNodeName, nil, "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		onDisk.Warnings = append(onDisk.Warnings, disk.largeFileWarnings()...)
-		for where, v := range map[string]Validation{"on the disk": onDisk, "in Git": inGit} {
-			var text strings.Builder
-			if err := v.printText(&text); err != nil {
-				t.Fatal(err)
-			}
-			if said := strings.Contains(text.String(), c.says); !said || (c.says == "") != (v.Valid && len(v.Warnings) == 0) {
-				t.Errorf("%s, %s:\n%s", name, where, text.String())
+		for where, files := range map[string]fs.FS{"on the disk": NewCheckout(root), "in Git": commit.FS()} {
+			report := reviewFiles(t, Options{}, nil, files)
+			text := describeFindings(append(report.Errors, report.Warnings...))
+			if said := strings.Contains(text, c.says); !said || (c.says == "") != (report.IsValid() && len(report.Warnings) == 0) {
+				t.Errorf("%s, %s:\n%s", name, where, text)
 			}
 		}
 	}

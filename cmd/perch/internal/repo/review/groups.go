@@ -1,4 +1,4 @@
-package repocmd
+package review
 
 import (
 	"slices"
@@ -6,8 +6,8 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// fleetGroup is a rollout group with its nodes.
-type fleetGroup struct {
+// Group is a rollout group with its nodes.
+type Group struct {
 	Name          string   `json:"name"`
 	MaxConcurrent int      `json:"atOnce"`
 	Nodes         []string `json:"nodes"`
@@ -15,14 +15,14 @@ type fleetGroup struct {
 
 // assignGroups assigns the nodes to rollout groups and returns the groups in rollout order, including empty ones. The
 // default group, which holds the nodes that match no other group, comes last and is omitted if it is empty.
-func assignGroups(fleet nodeselect.Fleet, nodes []nodeselect.Node) ([]fleetGroup, error) {
+func assignGroups(fleet nodeselect.Fleet, nodes []nodeselect.Node) ([]Group, error) {
 	if fleet.Rollout == nil {
 		return nil, nil
 	}
 	rules := append(slices.Clone(fleet.Rollout.Groups), nodeselect.Group{Name: nodeselect.DefaultGroup})
-	groups := make([]fleetGroup, len(rules))
+	groups := make([]Group, len(rules))
 	for i, rule := range rules {
-		groups[i] = fleetGroup{Name: rule.Name, Nodes: []string{}}
+		groups[i] = Group{Name: rule.Name, Nodes: []string{}}
 	}
 	for _, node := range nodes {
 		place, err := fleet.Place(node)

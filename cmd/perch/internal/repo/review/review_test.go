@@ -1,7 +1,6 @@
-package repocmd
+package review
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,24 +38,18 @@ func TestValidateSaysWhatItCannotCompare(t *testing.T) {
 	for _, c := range []struct{ dir, revision, refuses, warns, fails string }{
 		{dir: r.Dir, revision: whole, refuses: "EtcdVersion"},
 		{dir: r.Dir, revision: broken, warns: "is invalid at this revision"},
-		{dir: partial, revision: whole, fails: "--since: "},
+		{dir: partial, revision: whole, fails: "at " + whole + ": "},
 	} {
-		before, err := openSinceRevision(c.revision, c.dir)
-		if err != nil {
-			t.Fatal(err)
+		for _, options := range []Options{{}, {InventoryFile: nodes}} {
+			report, err := reviewSince(t, c.dir, c.revision, options)
+			said(t, report.Refusals, c.refuses)
+			said(t, append(report.Warnings, report.DescribeNotCompared()...), c.warns)
+			failed(t, err, c.fails)
 		}
-		byOverlay, err := validateTree(t.Context(), os.DirFS(c.dir), before, placeholderNodeName, nil, "")
-		said(t, byOverlay.Refusals, c.refuses)
-		said(t, byOverlay.Warnings, c.warns)
-		failed(t, err, c.fails)
-		byNode, err := validateFleet(t.Context(), os.DirFS(c.dir), before, inventoryFlags{path: nodes}, "", io.Discard)
-		said(t, byNode.Refusals, c.refuses)
-		said(t, byNode.Warnings, c.warns)
-		failed(t, err, c.fails)
 	}
 }
 
-func said(t *testing.T, list []finding, want string) {
+func said(t *testing.T, list []Finding, want string) {
 	t.Helper()
 	if want == "" && len(list) > 0 || want != "" && (len(list) != 1 || !strings.Contains(list[0].String(), want)) {
 		t.Errorf("%v, want %q", list, want)

@@ -1,0 +1,99 @@
+package review
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+)
+
+// Changes describes how the Pods of the nodes differ between two revisions.
+type Changes struct {
+	ChangedNodes int `json:"changedNodes"`
+	// Restarts, Starts and Stops count Pods across all nodes.
+	Restarts int `json:"restarts"`
+	Starts   int `json:"starts"`
+	Stops    int `json:"stops"`
+	// Pods is in the order in which a node applies the changes: by wave, with removals last.
+	Pods []PodChange `json:"changes"`
+}
+
+// PodChange is a change to one Pod, with the nodes on which the change is identical.
+type PodChange struct {
+	explain.Change
+	Nodes []string `json:"nodes"`
+
+	Details   []explain.Detail   `json:"-"`
+	Downtimes []explain.Downtime `json:"-"`
+}
+
+// DescribeChanges returns the changes to the Pods of each node that could be compared.
+func (r Report) DescribeChanges() Changes {
+	c := Changes{Pods: []PodChange{}}
+	indexByKey := map[string]int{}
+	for _, t := range r.transitions {
+		if !t.IsNode() {
+			continue
+		}
+		c.ChangedNodes++
+		for _, change := range diffManifests(t.before, t.after) {
+			c.addChange(t.Node.Name, change, indexByKey)
+		}
+	}
+	rank := map[manifestdir.Action]int{manifestdir.Remove: 1}
+	slices.SortStableFunc(c.Pods, func(a, b PodChange) int {
+		return cmp.Or(cmp.Compare(rank[a.Action], rank[b.Action]), cmp.Compare(a.Wave, b.Wave), cmp.Compare(a.File, b.File))
+	})
+	return c
+}
+
+// diffManifests returns the changes that turn before into after. They are not in the order in which a node applies them.
+func diffManifests(before, after render.Manifests) (changes []manifestdir.Change) {
+	for i, m := range after {
+		switch old := before.Of(m.File); {
+		case old == nil:
+			changes = append(changes, manifestdir.Change{Action: manifestdir.Add, File: m.File, New: &after[i]})
+		case old.Digest != m.Digest:
+			changes = append(changes, manifestdir.Change{Action: manifestdir.Replace, File: m.File, Old: old, New: &after[i]})
+		}
+	}
+	for i, m := range before {
+		if after.Of(m.File) == nil {
+			changes = append(changes, manifestdir.Change{Action: manifestdir.Remove, File: m.File, Old: &before[i]})
+		}
+	}
+	return changes
+}
+
+// addChange records a change on one node and merges it with identical changes on other nodes. indexByKey holds the index
+// in c.Pods of each change recorded so far.
+func (c *Changes) addChange(node string, change manifestdir.Change, indexByKey map[string]int) {
+	switch change.Action {
+	case manifestdir.Add:
+		c.Starts++
+	case manifestdir.Replace:
+		c.Restarts++
+	case manifestdir.Remove:
+		c.Stops++
+	}
+	key := change.File
+	for _, m := range []*render.Manifest{change.Old, change.New} {
+		key += "\n"
+		if m != nil {
+			key += m.Digest
+		}
+	}
+	i, ok := indexByKey[key]
+	if !ok {
+		i = len(c.Pods)
+		indexByKey[key] = i
+		c.Pods = append(c.Pods, PodChange{
+			Change:    explain.DescribeChange(change),
+			Details:   explain.ListDetails(change),
+			Downtimes: explain.EstimateDowntimes([]manifestdir.Change{change}),
+		})
+	}
+	c.Pods[i].Nodes = append(c.Pods[i].Nodes, node)
+}

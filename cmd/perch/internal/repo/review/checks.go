@@ -1,0 +1,170 @@
+package review
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/strictyaml"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/render/podcheck"
+	"github.com/perch-gitops/perch/sync/guard"
+)
+
+// check adds findings to a comparison.
+type check struct {
+	run func(*comparison)
+	// isAdvice is true if the check only adds warnings that do not bear on the safety of a change.
+	isAdvice bool
+}
+
+// checks lists all checks, in the order in which their findings are reported.
+var checks = []check{
+	{run: checkRendering},
+	{run: checkLegacyBase},
+	{run: checkPods},
+	{run: checkGuards},
+	{run: checkClusterSkew},
+	{run: checkAddedOverrides},
+	{run: checkIrreversibleSteps},
+	{run: warnAboutUnusedOverlays, isAdvice: true},
+	{run: warnAboutIneffectiveEntries, isAdvice: true},
+	{run: warnAboutIneffectiveGuards},
+	{run: warnAboutEtcdIdentities},
+	{run: warnAboutGracefulSettings, isAdvice: true},
+	{run: warnAboutRemovedNodes},
+	{run: warnAboutLargeFiles},
+}
+
+// checkRendering reports the errors in the fleet file and the targets that did not render.
+func checkRendering(c *comparison) {
+	if c.after.FileErr != nil {
+		c.addRepositoryError(c.after.FileErr)
+	}
+	overlaysLine := sync.OnceValue(func() int { return strictyaml.FindLine(c.after.fileData, "overlays") })
+	for _, result := range c.after.Results {
+		if noMatch, ok := errors.AsType[*nodeselect.NoMatchError](result.Err); ok {
+			c.errors.addNoMatch(noMatch, overlaysLine())
+		} else if result.Err != nil && (c.after.FileErr == nil || !result.IsNode()) {
+			c.addError(result.Target, result.Err)
+		}
+	}
+}
+
+func checkLegacyBase(c *comparison) {
+	if c.after.FileErr != nil {
+		return
+	}
+	if err := scaffold.CheckBase(c.after.revision.Files); err != nil {
+		c.addRepositoryError(err)
+	}
+}
+
+// checkPods reports the Pods that the oldest kubelet rejects, or that still hold a placeholder of the legacy layout.
+func checkPods(c *comparison) {
+	errByDigest := map[string]error{} // Results are cached because many nodes have the same manifests.
+	for _, result := range c.after.listValidResults() {
+		key := result.Overlay + result.Manifests.Digest()
+		if _, isCached := errByDigest[key]; !isCached {
+			errByDigest[key] = cmp.Or(
+				checkKubeletFields(result.Manifests, c.after.options.KubeletVersion),
+				scaffold.CheckPods(c.after.revision.Files, result.Manifests),
+			)
+		}
+		if err := errByDigest[key]; err != nil {
+			c.addError(result.Target, err)
+		}
+	}
+}
+
+// checkKubeletFields returns render.Problems for the fields that a kubelet would reject or ignore. An empty version means
+// the newest kubelet, whose rules were already checked during rendering.
+func checkKubeletFields(set render.Manifests, version string) error {
+	if version == "" {
+		return nil
+	}
+	var problems render.Problems
+	for _, m := range set {
+		for _, p := range (podcheck.Kubelet{Version: version}).Validate(m.Data) {
+			message := fmt.Sprintf("%s (kubelet %s)", p.Message, version)
+			problems = append(problems, render.Problem{Overlay: m.Overlay, Pod: m.String(), Field: p.Field, Message: message})
+		}
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	return problems
+}
+
+func warnAboutUnusedOverlays(c *comparison) {
+	nodes := c.after.selection.nodes
+	if len(nodes) == 0 {
+		return
+	}
+	isUsed := findUsedOverlays(c.after.File, nodes)
+	for i, overlay := range c.after.File.Overlays {
+		if isUsed[overlay.Path] {
+			continue
+		}
+		field := fmt.Sprintf("overlays[%d]", i)
+		c.warnings.add(Finding{File: nodeselect.File, Line: strictyaml.FindLine(c.after.fileData, field), Field: field,
+			Message: fmt.Sprintf("overlay %s matches no node in the inventory", overlay.Path)})
+	}
+}
+
+// warnAboutIneffectiveGuards warns about overly broad overrides and images without a version, and about hazards of
+// emulation that the guards cannot be sure of.
+func warnAboutIneffectiveGuards(c *comparison) {
+	byDigest := map[string][]string{} // Warnings are cached because many nodes have the same manifests.
+	for _, result := range c.after.listValidResults() {
+		set := result.Manifests
+		digest := set.Digest()
+		if _, isCached := byDigest[digest]; !isCached {
+			byDigest[digest] = slices.Concat(guard.OverrideWarnings(c.after.File.Overrides, set), guard.VersionWarnings(set), guard.EmulationWarnings(set))
+		}
+		for _, message := range byDigest[digest] {
+			c.warnings.addFor(result.Target, Finding{Message: message})
+		}
+	}
+}
+
+// warnAboutGracefulSettings warns about the settings that expose restarts to clients.
+func warnAboutGracefulSettings(c *comparison) {
+	results := c.after.listValidResults()
+	var podsByNode [][]*corev1.Pod
+	for _, result := range results {
+		for range result.knownNodes {
+			podsByNode = append(podsByNode, scaffold.RunningPods(result.Manifests))
+		}
+	}
+	topology := controlplane.InferTopology(podsByNode)
+	for _, result := range results {
+		for _, problem := range controlplane.CheckGracefulSettings(scaffold.RunningPods(result.Manifests), topology) {
+			c.warnings.addFor(result.Target, Finding{Pod: problem.Pod, Message: problem.Message + "; " + problem.Fix})
+		}
+	}
+}
+
+// warnAboutRemovedNodes warns about the nodes that are not checked because only the earlier revision lists them.
+func warnAboutRemovedNodes(c *comparison) {
+	if c.before == nil || c.after.FileErr != nil || c.after.options.InventoryFile != "" {
+		return
+	}
+	isKnown := map[string]bool{}
+	for _, node := range slices.Concat(c.after.File.Nodes, c.after.selection.nodes) {
+		isKnown[node.Name] = true
+	}
+	for _, entry := range c.before.File.Nodes {
+		if !isKnown[entry.Name] {
+			c.warnings.addFor(Target{Node: entry}, Finding{File: nodeselect.File, Field: "nodes",
+				Message: "changes to nodes that are no longer listed are not checked; if such a node still runs perch, check it with --nodes"})
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package review
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/standin"
+)
+
+// This file predicts how the nodes' guards judge a change, so that CI can report it before a merge.
+
+// checkGuards passes each transition to the guards, as Rollout.checkGuards does on a node.
+func checkGuards(c *comparison) {
+	byChange := map[string][]guard.Objection{} // Objections are cached because many nodes have the same change.
+	for _, t := range c.transitions {
+		change := guard.Change{Before: t.before, After: t.after, KubeletVersion: t.kubeletVersion}
+		if slices.ContainsFunc(t.after, hasNodeAffinity) {
+			change.Node.Name = t.Node.Name
+		}
+		key := t.key + " " + change.KubeletVersion + " " + change.Node.Name
+		if _, isCached := byChange[key]; !isCached {
+			byChange[key] = guard.Check(change)
+		}
+		for _, o := range byChange[key] {
+			switch {
+			case o.Guard == nodeselect.LastControlPlanePod && !t.IsNode():
+				// The Pod may have moved to another overlay of the same nodes.
+			case c.suppress(t.Target, o):
+			case dependsOnKubeletLabels(o, t.after):
+				c.warnings.addFor(t.Target, Finding{Message: "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + o.String()})
+			default:
+				c.refusals.addFor(t.Target, Finding{Message: "nodes would refuse this change: " + describeWithOverride(o), Objection: &o})
+			}
+		}
+	}
+}
+
+// checkClusterSkew warns about an API server that would be too far from the kubelet of another node. That is no refusal:
+// a node with rollout slots waits until the kubelet has been upgraded, and other nodes do not notice.
+func checkClusterSkew(c *comparison) {
+	versions := c.after.selection.kubeletVersions
+	var cluster []guard.ClusterNode
+	for _, name := range slices.Sorted(maps.Keys(versions)) {
+		cluster = append(cluster, guard.ClusterNode{Name: name, IsReady: true, KubeletVersion: versions[name]})
+	}
+	for _, t := range c.transitions {
+		// An overlay that no node of the inventory uses may belong to another cluster.
+		if !t.IsNode() || len(cluster) == 0 {
+			continue
+		}
+		change := guard.ClusterChange{Before: describeVersions(t.before), After: describeVersions(t.after)}
+		if change.After.IsZero() || change.After.Equal(change.Before) {
+			continue
+		}
+		change.Others = slices.DeleteFunc(slices.Clone(cluster), func(node guard.ClusterNode) bool { return node.Name == t.Node.Name })
+		for _, o := range guard.CheckCluster(change).Delays {
+			if !c.suppress(t.Target, o) {
+				c.warnings.addFor(t.Target, Finding{Message: "nodes with rollout slots would wait until the kubelets are updated: " + describeWithOverride(o)})
+			}
+		}
+	}
+}
+
+// suppress reports whether the fleet file overrides an objection, and records it if so.
+func (c *comparison) suppress(target Target, o guard.Objection) bool {
+	if !isOverridden(o, c.after.File.Overrides...) {
+		return false
+	}
+	if !slices.Contains(c.suppressed, o) {
+		c.suppressed = append(c.suppressed, o)
+	}
+	c.overridden.addFor(target, Finding{Message: "an override suppresses this refusal: " + o.String()})
+	return true
+}
+
+// checkAddedOverrides reports the new overrides that no predicted objection explains, such as one that skips a rehearsal.
+func checkAddedOverrides(c *comparison) {
+	if c.before == nil || c.before.FileErr != nil {
+		return
+	}
+	for _, override := range c.after.File.Overrides {
+		isExplained := slices.ContainsFunc(c.suppressed, func(o guard.Objection) bool { return isOverridden(o, override) })
+		if !isExplained && !slices.Contains(c.before.File.Overrides, override) {
+			c.overridden.add(Finding{Message: fmt.Sprintf("the new override {guard: %s, of: %q} may suppress a refusal "+
+				"that depends on an earlier commit or on the state of a node", override.Guard, override.Of)})
+		}
+	}
+}
+
+func checkIrreversibleSteps(c *comparison) {
+	byChange := map[string][]string{} // Steps are cached because many nodes have the same change.
+	for _, t := range c.transitions {
+		if _, isCached := byChange[t.key]; !isCached {
+			byChange[t.key] = guard.ListIrreversibleSteps(guard.Change{Before: t.before, After: t.after})
+		}
+		for _, message := range byChange[t.key] {
+			c.irreversible.addFor(t.Target, Finding{Message: message})
+		}
+	}
+}
+
+func isOverridden(o guard.Objection, overrides ...nodeselect.Override) bool {
+	return len(guard.RemoveOverridden([]guard.Objection{o}, overrides)) == 0
+}
+
+func describeWithOverride(o guard.Objection) string {
+	return fmt.Sprintf("%s; to force it, add this override to the fleet file (%s): {guard: %s, of: %q}", o, nodeselect.File, o.Guard, o.Of)
+}
+
+func describeVersions(set render.Manifests) guard.Versions {
+	return guard.DescribeVersions(withoutStandIns(set), "", nil)
+}
+
+// withoutStandIns omits the Pods that run only while their regular Pod cannot.
+func withoutStandIns(set render.Manifests) render.Manifests {
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
+		_, isStandIn := standin.RuleFor(m.Pod)
+		return isStandIn
+	})
+}
