@@ -133,7 +133,7 @@ func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags 
 	if err != nil {
 		return UpgradeResult{}, err
 	}
-	renderFleet := newUpgradeRenderer(engine)
+	renderFleet := upgrade.NewRenderer(engine)
 	current, err := renderFleet(ctx, tree)
 	if err != nil {
 		return UpgradeResult{}, err

@@ -18,9 +18,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/guard"
 )
 
 // Options describes the requested upgrade.
@@ -41,6 +41,8 @@ type Fleet struct {
 	// Sets holds the manifests by a description of their recipient, such as "node cp-1" or "overlay base".
 	Sets      map[string]render.Manifests
 	Overrides []nodeselect.Override
+
+	rendered *review.Fleet
 }
 
 // Renderer renders a repository. It must read all files of the repository through tree.
@@ -122,12 +124,13 @@ func (w *workspace) applyStep(ctx context.Context, step Step) (warnings []string
 }
 
 func checkGuards(before, after Fleet) error {
+	report, err := review.Compare(before.rendered, after.rendered)
+	if err != nil {
+		return err
+	}
 	var reasons []string
-	for _, recipient := range slices.Sorted(maps.Keys(after.Sets)) {
-		objections := guard.Check(guard.Change{Before: before.Sets[recipient], After: after.Sets[recipient]})
-		for _, objection := range guard.RemoveOverridden(objections, after.Overrides) {
-			reasons = appendUnique(reasons, objection.String())
-		}
+	for _, refusal := range report.Refusals {
+		reasons = appendUnique(reasons, refusal.Objection.String())
 	}
 	if len(reasons) == 0 {
 		return nil

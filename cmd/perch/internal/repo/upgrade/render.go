@@ -1,4 +1,4 @@
-package repocmd
+package upgrade
 
 import (
 	"context"
@@ -6,21 +6,20 @@ import (
 	"io/fs"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
 	"github.com/perch-gitops/perch/render"
 )
 
-// newUpgradeRenderer returns a function that renders the same targets as perch validate.
-func newUpgradeRenderer(engine *review.Engine) upgrade.Renderer {
-	return func(ctx context.Context, tree fs.FS) (upgrade.Fleet, error) {
+// NewRenderer returns a function that renders the same targets as perch validate.
+func NewRenderer(engine *review.Engine) Renderer {
+	return func(ctx context.Context, tree fs.FS) (Fleet, error) {
 		rendered, err := engine.Render(ctx, review.Revision{Files: tree})
 		if err != nil {
-			return upgrade.Fleet{}, err
+			return Fleet{}, err
 		}
 		if rendered.FileErr != nil {
-			return upgrade.Fleet{}, newInvalidRepositoryError(rendered.FileErr)
+			return Fleet{}, newInvalidRepositoryError(rendered.FileErr)
 		}
-		fleet := upgrade.Fleet{Sets: map[string]render.Manifests{}, Overrides: rendered.File.Overrides}
+		fleet := Fleet{Sets: map[string]render.Manifests{}, Overrides: rendered.File.Overrides, rendered: rendered}
 		for _, result := range rendered.Results {
 			if result.Err != nil {
 				return fleet, newInvalidRepositoryError(result.Err)
