@@ -310,8 +310,8 @@ func cpuShards() []Shard {
 			},
 			{
 				Name: "scaffold-variables", module: ".", packages: []string{"cmd/perch/internal/repo/scaffold"},
-				tests: []string{"TestImport_AnyFlagInBaseReachesEveryNode", "TestImport_AnyPods", "TestConvert_AnyGeneratedRepository"},
-				full:  variant{args: "-imported-fleets=30"},
+				tests: []string{"TestImport_AnyFlagInBaseReachesEveryNode", "TestImport_AnyPods", "TestConvert_AnyGeneratedRepository", "TestAnyOtherNodeCanBeAdded"},
+				full:  variant{args: "-imported-fleets=30 -added-nodes=15"},
 				smoke: variant{args: "-imported-fleets=1"},
 			},
 			{

@@ -9,21 +9,49 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
+// upgradeBase calls tryUpgradeBase after all nodes are imported into tree, and returns the resulting tree. An attempt renders
+// the whole fleet, so only the last of the nodes that patch the same Pods makes one.
+func upgradeBase(ctx context.Context, tree layeredFS, results []Repository) layeredFS {
+	attempted := map[string]bool{}
+	for i := range slices.Backward(results) {
+		r := &results[i]
+		if r.upgrade == nil || attempted[r.upgrade.formatPatchedPods()] {
+			continue
+		}
+		attempted[r.upgrade.formatPatchedPods()] = true
+		r.tree = tree
+		r.tryUpgradeBase(ctx)
+		tree = r.tree
+	}
+	return tree
+}
+
+// formatPatchedPods lists the running Pods that need a patch.
+func (v podVersions) formatPatchedPods() string {
+	var names []string
+	for _, m := range v.running {
+		if unpatched := v.unpatched.Of(m.File); unpatched != nil && unpatched.Digest != m.Digest {
+			names = append(names, m.String())
+		}
+	}
+	return strings.Join(names, " ")
+}
+
 // tryUpgradeBase moves the fields that an upgrade has added or removed from the node's patches to the shared Pods. It does
 // so once patching the remaining nodes takes fewer changes, so no such patch is left after the last node's upgrade.
-func (i *importer) tryUpgradeBase(ctx context.Context, o *overlay, pods podVersions) {
-	fleet, err := readFleet(i.tree)
-	if err != nil {
+func (r *Repository) tryUpgradeBase(ctx context.Context) {
+	fleet, err := readFleet(r.tree)
+	if err != nil || r.upgrade == nil {
 		return
 	}
-	shared := slices.DeleteFunc(o.readSources().pods, func(pod sourcePod) bool {
-		return strings.HasPrefix(pod.file, o.directory+"/") || hasUnlistedUsers(i.tree, fleet, pod.file)
+	shared := slices.DeleteFunc(readSources(r.tree, selectOverlays(fleet, r.Node)...).pods, func(pod sourcePod) bool {
+		return strings.HasPrefix(pod.file, ownOverlay(r.Node.Name)+"/") || hasUnlistedUsers(r.tree, fleet, pod.file)
 	})
-	upgraded := i.clone()
-	if !upgraded.upgradePods(shared, i.node.Name, pods) {
+	upgraded := r.clone()
+	if !upgraded.upgradePods(shared, r.Node.Name, *r.upgrade) {
 		return
 	}
-	before, err := i.renderFleet(ctx)
+	before, err := r.renderFleet(ctx)
 	if err != nil {
 		return
 	}
@@ -32,16 +60,16 @@ func (i *importer) tryUpgradeBase(ctx context.Context, o *overlay, pods podVersi
 		if !isRendered {
 			return
 		}
-		if node.Name == i.node.Name {
-			node = i.node
+		if node.Name == r.Node.Name {
+			node = r.Node
 		}
-		if err := i.rebaseNode(ctx, &upgraded, fleet, node, set); err != nil {
+		if err := r.rebaseNode(ctx, &upgraded, fleet, node, set); err != nil {
 			return
 		}
 	}
-	if upgraded.countPatchChanges(fleet) < i.countPatchChanges(fleet) && upgraded.preserves(ctx, before) {
-		i.tree = upgraded.tree
-		i.BaseUpgraded = true
+	if upgraded.countPatchChanges(fleet) < r.countPatchChanges(fleet) && upgraded.preserves(ctx, before) {
+		r.tree = upgraded.tree
+		r.BaseUpgraded = true
 	}
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// Importing a fleet takes about ten seconds, so the shard scaffold-variables runs most of the seeds.
-var importedFleets = flag.Int("imported-fleets", 2, "number of random fleets to import with node variables")
+// Importing a fleet takes seconds, so the shard scaffold-variables runs most of the seeds.
+var importedFleets = flag.Int("imported-fleets", 1, "number of random fleets to import with node variables")
 
 // The nodes of each fleet differ in their flags, volumes and Pods, and some are imported a second time after a change.
 func TestImport_AnyFlagInBaseReachesEveryNode(t *testing.T) {

@@ -21,7 +21,7 @@ func readFleet(tree fs.FS) (nodeselect.Fleet, error) {
 	if err != nil {
 		return nodeselect.Fleet{}, err
 	}
-	return nodeselect.Parse(data)
+	return findCache(tree).parseFleet(data)
 }
 
 // renderOverlays renders overlays for a node, with the variables that the fleet file in tree has for it.
@@ -30,7 +30,7 @@ func renderOverlays(ctx context.Context, tree fs.FS, overlays []string, node nod
 	if err != nil {
 		return nil, err
 	}
-	return render.OverlaysWithVariables(ctx, tree, overlays, node.Name, fleet.Variables(node))
+	return findCache(tree).render(ctx, tree, overlays, node.Name, fleet.Variables(node))
 }
 
 // findEntry returns the fleet file's entry for an overlay, or nil.
@@ -86,10 +86,9 @@ func (r *Repository) renderFleet(ctx context.Context) (renderedFleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	batch := render.NewBatch(r.tree)
 	rendered := renderedFleet{}
 	add := func(key string, node nodeselect.Node, overlays []string) {
-		if set, err := batch.OverlaysWithVariables(ctx, overlays, node.Name, fleet.Variables(node)); err == nil {
+		if set, err := r.tree.cache.render(ctx, r.tree, overlays, node.Name, fleet.Variables(node)); err == nil {
 			rendered[key] = set
 		}
 	}

@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -84,6 +85,9 @@ func cutReplaced(comment string) (rest, value string, found bool) {
 
 // readReplacedValues returns the recorded values that a node's variables still replace.
 func readReplacedValues(tree fs.FS, node string) (nodeselect.Vars, error) {
+	if data, err := fs.ReadFile(tree, nodeselect.File); err != nil || !bytes.Contains(data, []byte(replacesPrefix)) {
+		return nil, err
+	}
 	file, err := readYAMLFile(tree, nodeselect.File)
 	if err != nil {
 		return nil, err

@@ -14,9 +14,19 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
+// sharedCache serves all tests, most of which start from the same few repositories. They therefore cannot run in parallel.
+var sharedCache = newRenderCache()
+
+// withSharedCache returns a tree that is rendered through sharedCache. tree is nil for a new repository.
+func withSharedCache(tree fs.FS) layeredFS {
+	layer := newLayer(tree)
+	layer.cache = sharedCache
+	return layer
+}
+
 // importOne imports one node. existing is nil for a new repository.
 func importOne(ctx context.Context, existing fs.FS, node string, manifests render.Manifests) (Repository, error) {
-	results, err := Import(ctx, existing, []Node{{Node: nodeselect.Node{Name: node}, Manifests: manifests}})
+	results, err := importNodes(ctx, withSharedCache(existing), []Node{{Node: nodeselect.Node{Name: node}, Manifests: manifests}})
 	if err != nil {
 		return Repository{}, err
 	}
@@ -169,7 +179,7 @@ func rendered(t *testing.T, folder, node string) render.Manifests {
 	if err != nil {
 		t.Fatal(err)
 	}
-	set, err := render.OverlaysWithVariables(t.Context(), tree, overlays, node, fleet.Variables(nodeselect.Node{Name: node}))
+	set, err := sharedCache.render(t.Context(), tree, overlays, node, fleet.Variables(nodeselect.Node{Name: node}))
 	if err != nil {
 		t.Fatal(err)
 	}

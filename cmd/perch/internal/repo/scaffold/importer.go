@@ -38,7 +38,8 @@ func newImporter(r *Repository, node Node) *importer {
 }
 
 // run expresses each difference between the repository and the node in the simplest way: by the value of an existing
-// variable, by a new variable, or by a patch. It then moves to the base whatever the nodes have come to agree on.
+// variable, by a new variable, or by a patch. It then moves to the base the values that the nodes have come to agree on.
+// The caller must call tryUpgradeBase to do the same for patches.
 func (i *importer) run(ctx context.Context) error {
 	o, err := i.openNode()
 	if err != nil {
@@ -75,7 +76,7 @@ func (i *importer) run(ctx context.Context) error {
 		return err
 	}
 	if previous != nil && o.countChanges() > 0 {
-		i.tryUpgradeBase(ctx, o, podVersions{previous: previous, unpatched: unpatched, running: adopted})
+		i.upgrade = &podVersions{previous: previous, unpatched: unpatched, running: adopted}
 	}
 	return nil
 }
@@ -238,7 +239,7 @@ func (i *importer) recordReplaced(ctx context.Context, adopted render.Manifests)
 	}
 	vars := fleet.Variables(i.node)
 	maps.Copy(vars, replaced)
-	if restored, err := render.OverlaysWithVariables(ctx, i.tree, selectOverlays(fleet, i.node), i.node.Name, vars); err == nil {
+	if restored, err := i.tree.cache.render(ctx, i.tree, selectOverlays(fleet, i.node), i.node.Name, vars); err == nil {
 		i.addMissing(restored, adopted)
 	}
 	return nil

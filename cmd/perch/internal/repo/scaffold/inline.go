@@ -62,6 +62,16 @@ func (in *inliner) inline(r *Repository, source string, pod render.Manifest) err
 	if err != nil {
 		return err
 	}
+	hasCandidate := false
+	walkStrings(file.root, site{pod: pod}, nil, func(node *kyaml.Node, at site, _ []any) {
+		for _, item := range stringNodes(node) {
+			_, isShared := in.findSharedText(parseTemplate(item.Value), at)
+			hasCandidate = hasCandidate || isShared
+		}
+	})
+	if !hasCandidate {
+		return nil // Editing the fleet file is slow for many nodes.
+	}
 	err = r.editFleet(func(f fleetEditor) error {
 		walkStrings(file.root, site{pod: pod}, nil, func(node *kyaml.Node, at site, _ []any) {
 			for _, item := range slices.Clone(stringNodes(node)) {

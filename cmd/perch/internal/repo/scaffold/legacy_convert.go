@@ -192,6 +192,7 @@ func (c *converter) convert(ctx context.Context) error {
 		if err := i.run(ctx); err != nil {
 			return fmt.Errorf("convert %s: %w", ownOverlay(node.Name), err)
 		}
+		scratch.tryUpgradeBase(ctx)
 		c.tree = scratch.tree
 	}
 	return c.addMembershipVariable(ctx)

@@ -28,7 +28,7 @@ func (f testFleet) convert(nodes ...string) Conversion {
 	for _, node := range nodes {
 		before[node] = f.render(node).Digest()
 	}
-	c, err := Convert(f.Context(), os.DirFS(f.directory))
+	c, err := Convert(f.Context(), withSharedCache(os.DirFS(f.directory)))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -153,7 +153,7 @@ func TestConvert_Refuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := copyFixture(t, "335d436/1.37")
 			test.edit(f)
-			if _, err := Convert(t.Context(), os.DirFS(f.directory)); err == nil || !strings.Contains(err.Error(), test.want) {
+			if _, err := Convert(t.Context(), withSharedCache(os.DirFS(f.directory))); err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("error %v, want %q", err, test.want)
 			}
 		})

@@ -18,7 +18,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-var fleets = flag.Int("fleets", 5, "how many random fleets to make and edit")
+var fleets = flag.Int("fleets", 2, "how many random fleets to make and edit")
 
 type object = map[string]any
 

@@ -30,7 +30,7 @@ func growLegacy(t *testing.T, dir, node string, manifests render.Manifests) Repo
 	if _, err := os.Stat(dir); err == nil {
 		return grow(t, dir, node, manifests)
 	}
-	r := newRepository(nil, nodeselect.Node{Name: node})
+	r := newRepository(withSharedCache(nil), nodeselect.Node{Name: node})
 	files, all, err := newLegacyBase(r.Node, manifests)
 	if err != nil {
 		t.Fatal(err)

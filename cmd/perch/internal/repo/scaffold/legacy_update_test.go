@@ -18,7 +18,6 @@ import (
 // Three nodes are upgraded one after the other, and the repository is updated after each. This must change no Pod of any node, and leave no
 // patch at the end.
 func TestAFleetIsUpgradedNodeByNode(t *testing.T) {
-	t.Parallel()
 	folder, runs := filepath.Join(t.TempDir(), "fleet"), map[string]string{}
 	for _, node := range nodes() {
 		runs[node] = filepath.Join("testdata/kubeadm/1.36", node)

@@ -162,7 +162,7 @@ func (r *Repository) AddFiles(ctx context.Context, mounted []MountedFile) error 
 		return err
 	}
 	r.tree.files[path.Join(filesDir, kustomizationFile)] = append([]byte(filesHeader), text...)
-	withComponent := layeredFS{lower: r.tree, files: map[string][]byte{baseFile: append(slices.Clone(r.tree.files[baseFile]), filesComponentEntry+"\n"...)}}
+	withComponent := r.tree.withFile(baseFile, append(slices.Clone(r.tree.files[baseFile]), filesComponentEntry+"\n"...))
 	if _, err := renderOverlays(ctx, withComponent, []string{r.Overlay}, r.Node); err != nil {
 		return fmt.Errorf("convert mounted files to ConfigMaps: %w", err)
 	}

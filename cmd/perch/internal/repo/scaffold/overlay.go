@@ -171,7 +171,7 @@ func (o *overlay) render(ctx context.Context, patches []patchEntry) (render.Mani
 	if err != nil {
 		return nil, err
 	}
-	tree := layeredFS{lower: o.repository.tree, files: map[string][]byte{o.kustomization.name: data}}
+	tree := o.repository.tree.withFile(o.kustomization.name, data)
 	if o.isEmpty() {
 		return renderOverlays(ctx, tree, o.siblings, o.node)
 	}

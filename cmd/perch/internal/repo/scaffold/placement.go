@@ -84,13 +84,13 @@ func (i *importer) openOwnOverlay(fleet nodeselect.Fleet) (*overlay, error) {
 	}
 	o.siblings = siblings
 	// An overlay that a person created without content is not init's to remove.
-	i.mayRemoveOverlay = i.mayRemoveOverlay || i.home != own || len(o.patches) > 0
+	i.mayRemoveOverlay = i.mayRemoveOverlay || len(o.patches) > 0
 	return o.in(i.Repository), nil
 }
 
 // readSources returns the inputs of the overlay and its siblings, even if the overlay is not saved yet.
 func (o *overlay) readSources() sources {
-	tree := layeredFS{lower: o.repository.tree, files: map[string][]byte{o.kustomization.name: o.kustomization.original}}
+	tree := o.repository.tree.withFile(o.kustomization.name, o.kustomization.original)
 	return readSources(tree, append([]string{o.directory}, o.siblings...)...)
 }
 
@@ -104,26 +104,26 @@ func (i *importer) placeNode(o *overlay) error {
 	target := o.directory
 	if o.isEmpty() && i.home == "" {
 		target = ""
-	} else if parent := o.findSoleParent(fleet); parent != "" && i.mayRemoveOverlay && i.canUse(fleet, parent) {
+	} else if parent := o.findSoleParent(); parent != "" && i.canRemoveOverlay(fleet) && i.canUse(fleet, parent) {
 		target = parent
 	}
 	if target != o.directory {
 		i.removeFile(o.kustomization.name)
 	}
+	if target == i.home {
+		return nil
+	}
 	return i.editFleet(func(f fleetEditor) error {
-		switch i.home {
-		case target:
-			return nil
-		case "":
+		if i.home == "" {
 			return f.addEntry(target, i.node.Name, newSelectorNode(i.selector))
 		}
 		return f.moveEntry(i.home, target, i.node.Name)
 	})
 }
 
-// findSoleParent returns the overlay that this one refers to, provided that it consists of nothing else, has no comment,
-// and is used by no other node or overlay. Otherwise, it returns "".
-func (o *overlay) findSoleParent(fleet nodeselect.Fleet) string {
+// findSoleParent returns the overlay that this one refers to, provided that it consists of nothing else and has no
+// comment. Otherwise, it returns "".
+func (o *overlay) findSoleParent() string {
 	if len(o.patches) > 0 || len(o.resources) != 1 || len(o.kustomization.comments) > 0 {
 		return ""
 	}
@@ -136,16 +136,22 @@ func (o *overlay) findSoleParent(fleet nodeselect.Fleet) string {
 	if entries, err := fs.ReadDir(tree, o.directory); err != nil || len(entries) != 1 {
 		return ""
 	}
-	for _, entry := range fleet.Overlays {
-		isOwn := entry.Path == o.directory && isOwnEntry(entry)
-		if !isOwn && slices.Contains(readSources(tree, entry.Path).directories, o.directory) {
-			return ""
-		}
-	}
 	if parent := path.Join(o.directory, o.resources[0].Value); o.repository.hasFile(findKustomization(tree, parent)) {
 		return parent
 	}
 	return ""
+}
+
+// canRemoveOverlay reports whether the node's own overlay is init's to remove, and is used by no other node or overlay.
+func (i *importer) canRemoveOverlay(fleet nodeselect.Fleet) bool {
+	own := ownOverlay(i.node.Name)
+	if i.home != own {
+		return true // The overlay did not exist before the import.
+	}
+	return i.mayRemoveOverlay && !slices.ContainsFunc(fleet.Overlays, func(entry nodeselect.Overlay) bool {
+		isOwn := entry.Path == own && isOwnEntry(entry)
+		return !isOwn && slices.Contains(readSources(i.tree, entry.Path).directories, own)
+	})
 }
 
 // canUse reports whether the node can be named in the entry of a shared overlay. The fleet file lists an overlay only once,

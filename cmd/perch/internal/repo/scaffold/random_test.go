@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -12,20 +13,20 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
+// The shard scaffold-variables runs the full size.
+var addedNodes = flag.Int("added-nodes", 2, "number of random nodes to add to one repository")
+
 // Whatever the Pods of a further node are, its overlay renders exactly those.
 func TestAnyOtherNodeCanBeAdded(t *testing.T) {
-	// An import that edits the base renders all nodes. Seven rounds reach the limit on the number of variables.
-	t.Run("with node variables", func(t *testing.T) { testAddingRandomNodes(t, 7, grow) })
-	t.Run("in the legacy layout", func(t *testing.T) { testAddingRandomNodes(t, 15, growLegacy) })
+	// Seven nodes reach the limit on the number of variables.
+	t.Run("with node variables", func(t *testing.T) { testAddingRandomNodes(t, min(*addedNodes, 7), grow) })
+	t.Run("in the legacy layout", func(t *testing.T) { testAddingRandomNodes(t, *addedNodes, growLegacy) })
 }
 
 func testAddingRandomNodes(t *testing.T, rounds int, grow func(*testing.T, string, string, render.Manifests) Repository) {
 	random := rand.New(rand.NewPCG(1, 2))
 	folder := filepath.Join(t.TempDir(), "fleet")
 	grow(t, folder, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37-ipv6/cp-1", "cp-1"))
-	if testing.Short() {
-		rounds = 5
-	}
 	for round := range rounds {
 		node := fmt.Sprintf("cp-%d", round+2)
 		files := map[string]string{}

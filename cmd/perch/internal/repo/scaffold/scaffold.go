@@ -85,17 +85,24 @@ type Repository struct {
 
 	tree     layeredFS // tree is the existing repository with the pending changes layered on top.
 	newPaths []string  // newPaths lists the files and directories that must not exist before Write.
+	// upgrade is set if the import has updated the node and left it with generated patches.
+	upgrade *podVersions
 }
 
 // Import adds nodes to the repository in existing, or updates those that are already there. If existing is nil, it
 // generates a new repository. The Pods of other nodes do not change. Import returns one result per node; each has the
 // changes for all nodes, so only one of them must be written.
 func Import(ctx context.Context, existing fs.FS, nodes []Node) ([]Repository, error) {
+	return importNodes(ctx, newLayer(existing), nodes)
+}
+
+// importNodes implements Import. The lower tree of existing is nil for a new repository.
+func importNodes(ctx context.Context, existing layeredFS, nodes []Node) ([]Repository, error) {
 	results := make([]Repository, len(nodes))
 	var last Repository
 	current := existing
 	for i, node := range nodes {
-		r, err := importNode(ctx, current, node)
+		r, err := importNode(ctx, current, node, existing.lower == nil)
 		if err != nil && len(nodes) > 1 {
 			err = fmt.Errorf("node %s: %w", node.Name, err)
 		}
@@ -109,6 +116,7 @@ func Import(ctx context.Context, existing fs.FS, nodes []Node) ([]Repository, er
 		last = r
 		current = r.tree
 	}
+	last.tree = upgradeBase(ctx, last.tree, results)
 	if err := last.addExtras(ctx, existing); err != nil {
 		return nil, err
 	}
@@ -123,9 +131,9 @@ func Import(ctx context.Context, existing fs.FS, nodes []Node) ([]Repository, er
 	return results, nil
 }
 
-func importNode(ctx context.Context, existing fs.FS, node Node) (Repository, error) {
+func importNode(ctx context.Context, existing layeredFS, node Node, isNewRepository bool) (Repository, error) {
 	r := newRepository(existing, node.Node)
-	if existing == nil {
+	if isNewRepository && len(existing.files) == 0 {
 		if err := r.generate(node); err != nil {
 			return r, err
 		}
@@ -139,10 +147,10 @@ func importNode(ctx context.Context, existing fs.FS, node Node) (Repository, err
 	return r, err
 }
 
-// addExtras adds or updates the files that change no Pod. existing is nil for a new repository.
-func (r *Repository) addExtras(ctx context.Context, existing fs.FS) error {
+// addExtras adds or updates the files that change no Pod.
+func (r *Repository) addExtras(ctx context.Context, existing layeredFS) error {
 	switch {
-	case existing == nil:
+	case existing.lower == nil:
 		r.putFile(renovateFile, []byte(renovateConfig))
 		r.newPaths = append(r.newPaths, renovateFile, path.Dir(GracefulDir))
 		return r.addComponents(ctx)

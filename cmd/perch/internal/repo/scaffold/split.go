@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
@@ -24,11 +25,14 @@ func (i *importer) splitPods(ctx context.Context, o *overlay, sources sources, d
 	if len(different) == 0 {
 		return nil
 	}
-	all, err := i.renderFleet(ctx)
-	if err != nil {
-		return err
-	}
-	others := all.without(i.node.Name)
+	// Most nodes only set variables that exist, which cannot affect other nodes, so those are rendered only on demand.
+	var renderErr error
+	before := i.clone()
+	others := sync.OnceValue(func() renderedFleet {
+		var all renderedFleet
+		all, renderErr = before.renderFleet(ctx)
+		return all.without(i.node.Name)
+	})
 	tryTogether(different, func(pods []render.Manifest) bool {
 		attempt := i.clone()
 		changed := map[string]string{}
@@ -52,14 +56,18 @@ func (i *importer) splitPods(ctx context.Context, o *overlay, sources sources, d
 		hasNoEffect := func(old render.Manifest) bool {
 			return set.Of(old.File) == nil || set.Of(old.File).Digest == old.Digest
 		}
-		if err != nil || slices.ContainsFunc(edited, hasNoEffect) || !attempt.preserves(ctx, others) {
+		if err != nil || slices.ContainsFunc(edited, hasNoEffect) {
+			return false
+		}
+		hasEditedSource := len(attempt.NewVariables) > len(i.NewVariables)
+		if hasEditedSource && !attempt.preserves(ctx, others()) {
 			return false
 		}
 		*i.Repository = attempt
 		maps.Copy(i.changedVariables, changed)
 		return true
 	})
-	return nil
+	return renderErr
 }
 
 // tryTogether calls try with all items, and if that fails, with each item alone. Checking an edit renders every node, so
@@ -78,8 +86,9 @@ type splitter struct {
 	node      string
 	isNewNode bool
 	vars      nodeselect.Vars
-	// others lists the other nodes that run the Pod, with all their variables.
-	others           []nodeselect.Node
+	listed    []nodeselect.Node // listed holds the entries of the fleet file.
+	// others returns the other nodes that run the Pod, with all their variables.
+	others           func() []nodeselect.Node
 	hasUnlistedUsers bool
 	references       map[string]int
 	definedKeys      map[string]bool
@@ -90,7 +99,7 @@ type splitter struct {
 	err     error
 }
 
-func (i *importer) newSplitter(tree fs.FS, file string, pod render.Manifest, rendered renderedFleet) (*splitter, error) {
+func (i *importer) newSplitter(tree fs.FS, file string, pod render.Manifest, rendered func() renderedFleet) (*splitter, error) {
 	fleet, err := readFleet(tree)
 	if err != nil {
 		return nil, err
@@ -99,6 +108,7 @@ func (i *importer) newSplitter(tree fs.FS, file string, pod render.Manifest, ren
 		node:             i.node.Name,
 		isNewNode:        !i.IsUpdate,
 		vars:             fleet.Variables(i.node),
+		listed:           fleet.Nodes,
 		hasUnlistedUsers: hasUnlistedUsers(tree, fleet, file),
 		references:       countReferences(tree),
 		definedKeys:      map[string]bool{},
@@ -108,12 +118,17 @@ func (i *importer) newSplitter(tree fs.FS, file string, pod render.Manifest, ren
 		for key := range node.Vars {
 			s.definedKeys[key] = true
 		}
-		set, isRendered := rendered[node.Name]
-		isExcluded := isRendered && set.Of(pod.File) == nil
-		if node.Name != s.node && !isExcluded && readSources(tree, selectOverlays(fleet, node)...).hasFile(file) {
-			s.others = append(s.others, nodeselect.Node{Name: node.Name, Vars: fleet.Variables(node)})
-		}
 	}
+	s.others = sync.OnceValue(func() (others []nodeselect.Node) {
+		for _, node := range fleet.Nodes {
+			set, isRendered := rendered()[node.Name]
+			isExcluded := isRendered && set.Of(pod.File) == nil
+			if node.Name != s.node && !isExcluded && readSources(tree, selectOverlays(fleet, node)...).hasFile(file) {
+				others = append(others, nodeselect.Node{Name: node.Name, Vars: fleet.Variables(node)})
+			}
+		}
+		return others
+	})
 	return s, nil
 }
 
@@ -217,7 +232,7 @@ func (s *splitter) scoreMatch(item tracedItem, at site, running string) int {
 
 // scoreDroppedMatch rates a running argument as the value of an optional item that is empty for this node.
 func (s *splitter) scoreDroppedMatch(key string, at site, running string) int {
-	hasSameFlag := slices.ContainsFunc(s.others, func(other nodeselect.Node) bool {
+	hasSameFlag := slices.ContainsFunc(s.listed, func(other nodeselect.Node) bool {
 		return other.Vars[key] == running || (flagName(running) != "" && flagName(other.Vars[key]) == flagName(running))
 	})
 	if hasSameFlag || at.isGeneratedName(key, running) {
@@ -255,7 +270,7 @@ func (s *splitter) splitString(node *kyaml.Node, at site, desired, running strin
 		return
 	}
 	// The other nodes keep their values, so those must be known.
-	for _, other := range s.others {
+	for _, other := range s.others() {
 		if _, isDefined := t.expand(other.Vars); !isDefined {
 			return
 		}
@@ -279,7 +294,7 @@ func (s *splitter) defineVariable(node *kyaml.Node, name, prefix string, old tem
 	previous, _ := old.expand(s.vars)
 	s.changed[key] = strings.TrimPrefix(previous, prefix)
 	s.setVariable(s.node, key, value, replaced)
-	for _, other := range s.others {
+	for _, other := range s.others() {
 		text, _ := old.expand(other.Vars)
 		s.setVariable(other.Name, key, strings.TrimPrefix(text, prefix), "")
 	}

@@ -17,26 +17,41 @@ type layeredFS struct {
 	lower   fs.FS             // lower is nil for a new repository.
 	files   map[string][]byte // files holds the contents to write, by path.
 	removed map[string]bool   // removed holds the files of lower that are to be removed.
+	cache   *renderCache
 }
 
-// pendingFS returns the pending files as a file system.
-func (l layeredFS) pendingFS() fstest.MapFS {
+// newLayer returns a tree without pending changes. It shares the cache of lower, which may be nil.
+func newLayer(lower fs.FS) layeredFS {
+	return layeredFS{lower: lower, files: map[string][]byte{}, removed: map[string]bool{}, cache: findCache(lower)}
+}
+
+// withFile returns a view of the tree in which one file has other content.
+func (l layeredFS) withFile(name string, data []byte) layeredFS {
+	view := newLayer(l)
+	view.files[name] = data
+	return view
+}
+
+// pendingFS returns the pending files whose paths start with dir, as a file system.
+func (l layeredFS) pendingFS(dir string) fstest.MapFS {
 	tree := fstest.MapFS{}
 	for name, data := range l.files {
-		tree[name] = &fstest.MapFile{Data: data, Mode: 0o644}
+		if dir == "." || strings.HasPrefix(name, dir) {
+			tree[name] = &fstest.MapFile{Data: data, Mode: 0o644}
+		}
 	}
 	return tree
 }
 
 func (l layeredFS) Open(name string) (fs.File, error) {
-	if file, err := l.pendingFS().Open(name); err == nil || l.lower == nil || l.removed[name] {
+	if file, err := l.pendingFS(name).Open(name); err == nil || l.lower == nil || l.removed[name] {
 		return file, err
 	}
 	return l.lower.Open(name)
 }
 
 func (l layeredFS) ReadDir(name string) ([]fs.DirEntry, error) {
-	all, err := l.pendingFS().ReadDir(name)
+	all, err := l.pendingFS(name).ReadDir(name)
 	if l.lower == nil {
 		return all, err
 	}
@@ -56,8 +71,7 @@ func (l layeredFS) ReadDir(name string) ([]fs.DirEntry, error) {
 
 // newRepository returns a Repository for changes to one node. existing is nil for a new repository.
 func newRepository(existing fs.FS, node nodeselect.Node) Repository {
-	tree := layeredFS{lower: existing, files: map[string][]byte{}, removed: map[string]bool{}}
-	return Repository{Node: node, Overlay: ownOverlay(node.Name), tree: tree}
+	return Repository{Node: node, Overlay: ownOverlay(node.Name), tree: newLayer(existing)}
 }
 
 // clone returns a copy of r whose files can be changed independently.

@@ -75,8 +75,10 @@ func (f *yamlFile) encode(root *kyaml.Node) ([]byte, error) {
 		return nil, fmt.Errorf("%s has more than one YAML document, so init cannot edit it; keep one document in the file, and run init again", f.name)
 	}
 	missing := findMissingComments(f.comments, text)
-	if restored := restoreLayout(normalizeText(f.original), text, missing); hasSameContent(restored, text) {
-		text = restored
+	if hasOwnLayout := f.unedited != normalizeText(f.original); hasOwnLayout || len(missing) > 0 {
+		if restored := restoreLayout(normalizeText(f.original), text, missing); restored != text && hasSameContent(restored, text) {
+			text = restored
+		}
 	}
 	for _, comment := range findMissingComments(f.comments, text) {
 		text += comment + "\n"
