@@ -12,7 +12,6 @@ import (
 	"sigs.k8s.io/kustomize/api/types"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/kustomize/kyaml/openapi"
-	"sigs.k8s.io/kustomize/kyaml/yaml"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
@@ -60,6 +59,10 @@ type runFunc func(filesys.FileSystem, string) (resmap.ResMap, error)
 func runKustomize(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
 	// Reset the schema, because one left by an earlier build would affect how lists are merged.
 	openapi.ResetOpenAPI()
+	return buildObjects(memory, dir)
+}
+
+func buildObjects(memory filesys.FileSystem, dir string) (resmap.ResMap, error) {
 	objects, err := krusty.MakeKustomizer(&krusty.Options{
 		Reorder:          krusty.ReorderOptionNone,
 		LoadRestrictions: types.LoadRestrictionsRootOnly,
@@ -69,8 +72,7 @@ func runKustomize(memory filesys.FileSystem, dir string) (resmap.ResMap, error) 
 		return nil, err
 	}
 	for _, object := range objects.Resources() {
-		// The object is serialized and parsed again; see checkFile.
-		object.YNode().Style = yaml.FlowStyle
+		makeEncodable(object)
 	}
 	return objects, nil
 }

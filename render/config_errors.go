@@ -135,10 +135,7 @@ func (w *walker) explainDuplicate(kind, name, where string) (at location, messag
 // findFailedGenerator returns the generator that caused an error. It prefers one in the kustomization that kustomize
 // was building.
 func (w *walker) findFailedGenerator(errText, kind, name string, modifiesExisting bool) *generator {
-	dir := w.overlay
-	for _, match := range includedDirectoryPattern.FindAllStringSubmatch(errText, -1) {
-		dir = match[1]
-	}
+	dir := w.findFailedDirectory(errText)
 	var fallback *generator
 	for _, g := range slices.Backward(w.generators) {
 		if g.kind != kind || g.name != name || g.modifiesExisting() != modifiesExisting {

@@ -3,6 +3,7 @@ package render
 //lint:file-ignore SA1019 Repositories may use deprecated fields, whose paths must also be checked.
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"path"
@@ -11,7 +12,6 @@ import (
 	"strings"
 
 	"sigs.k8s.io/kustomize/api/types"
-	yaml "sigs.k8s.io/yaml/goyaml.v3"
 
 	"github.com/perch-gitops/perch/internal/sops"
 	"github.com/perch-gitops/perch/internal/strictyaml"
@@ -51,6 +51,7 @@ func (w *walker) followReference(dir string, at location, ref reference, chain [
 		wantKind := types.KustomizationKind
 		if ref.role == roleComponent {
 			wantKind = types.ComponentKind
+			w.components = append(w.components, target)
 		}
 		return w.walkDirectory(target, at, chain, wantKind)
 	}
@@ -163,7 +164,8 @@ func (w *walker) checkInline(at location, text string, role fileRole) (forKustom
 // It returns the content to pass to kustomize.
 //
 // kustomize serializes and reparses its input (kyaml/yaml/rnode.go, MarshalJSON), which adds blank lines to folded
-// strings and a time to unquoted dates. Converting the file to flow style preserves such values.
+// strings and a time to unquoted dates. Converting the file to flow style preserves such values. Comments are removed,
+// because the serializer misplaces them in flow style, which a patch can mix with block style.
 func (w *walker) checkFile(file string, content []byte, role fileRole) (forKustomize []byte) {
 	if role == roleData {
 		return content
@@ -191,7 +193,12 @@ func (w *walker) checkFile(file string, content []byte, role fileRole) (forKusto
 	if len(w.problems) > before {
 		return nil // The build will not run.
 	}
-	return strictyaml.ToFlowStyle(content, docs, role != roleResource)
+	forKustomize = strictyaml.ToFlowStyle(content, docs, role != roleResource)
+	// kustomize splits a file at this sequence, and reads one document from each part (kyaml/kio/byteio_reader.go).
+	if len(docs) > 1 && !bytes.Contains(forKustomize, []byte("\n---")) {
+		w.addWarningAt(location{file: file, line: docs[1].StartLine()}, "kustomize ignores this document and all later ones: save the file as UTF-8 with LF or CRLF line endings")
+	}
+	return forKustomize
 }
 
 // checkObject checks that a document is a Kubernetes object that kustomize can process.
@@ -222,7 +229,7 @@ func (w *walker) checkObject(file string, doc strictyaml.Document) {
 		w.addProblem(file, line, want, "%s", msg)
 	}
 	for _, key := range doc.Keys("metadata.annotations") {
-		if (&yaml.Node{Kind: yaml.ScalarNode, Value: key}).ShortTag() != "!!str" {
+		if needsQuotes(key) {
 			field := "metadata.annotations[" + key + "]"
 			w.addProblem(file, doc.Line(field), field, "kustomize does not support annotation keys that are numbers, dates, booleans or null")
 		}

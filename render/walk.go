@@ -1,10 +1,13 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/kustomize/api/konfig"
@@ -37,6 +40,8 @@ type walker struct {
 	// resources and patches list the possible sources of a rendered field, in traversal order.
 	resources []string
 	patches   []patchSource
+	// components lists the directories that are included as components.
+	components []string
 	// encryptedFiles maps the content of each sops-encrypted file to its path.
 	encryptedFiles map[string]string
 
@@ -185,10 +190,14 @@ func (w *walker) decodeKustomization(file string, content []byte, k *types.Kusto
 		w.addYAMLProblems(file, err)
 		return doc, false
 	}
+	// Unlike Keys, Line also finds the fields that come from a merge key ("<<").
+	for _, key := range slices.Sorted(maps.Keys(unsupportedFields)) {
+		if line := doc.Line(key); line > 0 {
+			w.addProblem(file, line, key, "%s", unsupportedFields[key])
+		}
+	}
 	for _, key := range doc.Keys("") {
-		if reason, isUnsupported := unsupportedFields[key]; isUnsupported {
-			w.addProblem(file, doc.Line(key), key, "%s", reason)
-		} else if !supportedFields[key] {
+		if _, isUnsupported := unsupportedFields[key]; !isUnsupported && !supportedFields[key] {
 			w.addProblem(file, doc.Line(key), key, "is not supported")
 		}
 	}
@@ -228,6 +237,11 @@ func (w *walker) saveKustomization(file string, k *types.Kustomization, isTopLev
 	if isTopLevel {
 		k.BuildMetadata = []string{types.OriginAnnotations}
 	}
+	if k.CheckEmpty() != nil {
+		w.addProblem(file, 0, "", "is empty, which kustomize rejects: add `resources: []`, or remove the directory from the kustomization that includes it")
+	}
+	// Encoding omits empty lists, which would make a kustomization with only "patches: []" empty.
+	k.MetaData = cmp.Or(k.MetaData, &types.ObjectMeta{})
 	content, err := toYAML(k)
 	if err != nil {
 		return fmt.Errorf("write %q for kustomize: %w", file, err)

@@ -10,7 +10,8 @@ import (
 )
 
 // ToFlowStyle rewrites docs in YAML flow style with double-quoted strings if they contain anything that would not
-// survive a round trip through other programs. Otherwise it returns data, the source of docs. Rewriting drops comments.
+// survive a round trip through other programs. Otherwise it returns data, the source of docs. Either way, it drops
+// the comments of objects.
 //
 // In a patch, null deletes a field. Elsewhere a null annotation becomes an empty string, as it does for the kubelet.
 func ToFlowStyle(data []byte, docs []Document, isPatch bool) []byte {
@@ -18,8 +19,13 @@ func ToFlowStyle(data []byte, docs []Document, isPatch bool) []byte {
 	for _, d := range docs {
 		needsRewrite = normalizeNode(d.node(), "", false, !isPatch) || needsRewrite
 	}
-	if !needsRewrite {
-		return data
+	isList := len(docs) > 0 && docs[0].node().Kind == yaml.SequenceNode
+	isMistakenForJSON := isList && bytes.HasPrefix(bytes.TrimSpace(data), []byte("[")) && !json.Valid(data)
+	if !needsRewrite && !isMistakenForJSON {
+		if isList {
+			return data // A leading comment may be all that keeps the list from being treated as JSON.
+		}
+		return removeComments(data, docs)
 	}
 	var out bytes.Buffer
 	for i, d := range docs {
@@ -53,7 +59,7 @@ func normalizeNode(n *yaml.Node, parentKey string, forceString, nullAsEmpty bool
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			key, value := n.Content[i], n.Content[i+1]
 			needsRewrite = normalizeNode(key, "", !isMergeKey(key), false) || needsRewrite
-			isAnnotations := parentKey == "metadata" && key.Value == "annotations"
+			isAnnotations := parentKey == "metadata" && key.Value == "annotations" && value.ShortTag() != "!!null"
 			valueIsString := forceString || isAnnotations || isAnnotationPatchValue(n, key)
 			needsRewrite = normalizeNode(value, key.Value, valueIsString, nullAsEmpty) || needsRewrite
 		}
