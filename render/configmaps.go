@@ -95,8 +95,10 @@ func (c *configObjects) get(kind, name string) *configmap.Object {
 		problems.Add("", "%v", err)
 	} else if kind == "Secret" {
 		problems = c.readSecret(res, text, object)
+		c.warnAboutSecretReferences(res, object.BinaryData)
 	} else {
 		object.ConfigMap, problems = c.readConfigMap(res, text)
+		c.warnAboutEncodedReferences(res, object.ConfigMap)
 		object.Unusable = c.findCiphertext(name, object.ConfigMap)
 	}
 	for _, p := range problems {
@@ -107,7 +109,7 @@ func (c *configObjects) get(kind, name string) *configmap.Object {
 
 // readConfigMap substitutes the node variables in a ConfigMap, whose JSON form is text, and then decodes and validates it.
 func (c *configObjects) readConfigMap(res *resource.Resource, text []byte) (*corev1.ConfigMap, strictyaml.Problems) {
-	if !bytes.Contains(text, []byte("${")) {
+	if !bytes.Contains(text, []byte("${")) && !nearMissPattern.Match(text) {
 		return podcheck.DecodeConfigMap(text)
 	}
 	doc, err := toUnstructured(res)

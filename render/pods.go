@@ -86,8 +86,9 @@ func (w *walker) renderObject(object *resource.Resource, nodeName string, config
 		return Manifest{}, false, err
 	}
 	origin := w.takeOrigin(object, doc)
+	earlierWarnings := len(w.warnings)
 	m, ok := w.renderPod(doc, origin, nodeName, configs)
-	hasFindings := len(w.problems) > 0 || len(configs.podWarnings) > 0
+	hasFindings := len(w.problems) > 0 || len(w.warnings) > earlierWarnings
 	if canShare && !hasFindings && !configs.podUsesVariables {
 		w.sharedPods[key] = m
 	}
@@ -176,6 +177,12 @@ func (w *walker) renderPod(doc map[string]any, origin, nodeName string, configs 
 	for _, p := range podcheck.FindUnmountedFiles(m.Pod) {
 		w.addWarningAt(w.locate(text, name, p.Field, origin), "Pod %s: %s", pod, p.Message)
 	}
+	w.warnAboutOverriddenFlags(m.Pod, pod, func(field, word string) location {
+		if ref, found := s.findReference(field); found {
+			return w.locateReference(ref, locateInSource(ref.source))
+		}
+		return w.locateText(word, w.locate(text, name, field, origin))
+	})
 	m.Overlay = w.overlay
 	m.origin = origin
 	return m, true

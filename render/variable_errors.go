@@ -28,6 +28,7 @@ func (w *walker) finishSubstitution(s *substitution, pod string, locateField fun
 		ref := s.firstReferences[0]
 		w.addWarningAt(w.locateReference(ref, locateField(ref.source)), "%s %s", ref, disabledSubstitutionMessage)
 	}
+	w.warnAboutNearMisses(s, locateField)
 	for _, ref := range s.invalidReferences {
 		if len(w.problems) >= maxInvalidReferences {
 			break

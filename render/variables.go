@@ -42,6 +42,8 @@ type substitution struct {
 	firstReferences []variableReference
 	// invalidReferences holds the references that are malformed or whose variable is undefined.
 	invalidReferences []variableReference
+	// nearMisses holds the text that only resembles a reference.
+	nearMisses []nearMiss
 }
 
 // variableReference is one occurrence of ${node.KEY} in a string value.
@@ -67,13 +69,22 @@ func (p fieldPath) child(key string) fieldPath {
 	return fieldPath{p.source + segment, p.rendered + segment}
 }
 
+func (p fieldPath) item(sourceIndex, renderedIndex int) fieldPath {
+	return fieldPath{fmt.Sprintf("%s[%d]", p.source, sourceIndex), fmt.Sprintf("%s[%d]", p.rendered, renderedIndex)}
+}
+
 // substituteFields returns a copy of object in which the named fields are substituted. prefix is the path of object,
 // including a final dot.
 func (s *substitution) substituteFields(object map[string]any, prefix string, fields ...string) map[string]any {
 	object = maps.Clone(object)
 	for _, field := range fields {
-		if value := object[field]; hasVariableSyntax(value) {
-			object[field] = s.substitute(value, fieldPath{prefix + field, prefix + field})
+		value := object[field]
+		path := fieldPath{prefix + field, prefix + field}
+		if s.vars != nil {
+			s.findNearMisses(value, path)
+		}
+		if hasVariableSyntax(value) {
+			object[field] = s.substitute(value, path)
 		}
 	}
 	return object
@@ -104,7 +115,7 @@ func (s *substitution) substitute(value any, path fieldPath) any {
 	case []any:
 		list := make([]any, 0, len(value))
 		for i, item := range value {
-			itemPath := fieldPath{fmt.Sprintf("%s[%d]", path.source, i), fmt.Sprintf("%s[%d]", path.rendered, len(list))}
+			itemPath := path.item(i, len(list))
 			if s.isEmptyReference(item) {
 				// The reference is recorded without a rendered path, which now belongs to the next item.
 				s.substitute(item, fieldPath{source: itemPath.source})
