@@ -63,6 +63,8 @@ type Settings struct {
 	ReportDrift bool
 	// RestartAfterRenewal restarts the Pods that started before their certificates were replaced.
 	RestartAfterRenewal bool
+	// RenewalDir is where perch renew-certificates stores its problems. If it is empty, they are not reported.
+	RenewalDir string
 	// ChecksHealth is false if health.mode is none.
 	ChecksHealth bool
 	// Alarms are the limits beyond which the newest commit counts as stale.

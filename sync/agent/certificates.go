@@ -76,8 +76,14 @@ func (a *Agent) restartsAutomatically(pod string) bool {
 	return a.RestartAfterRenewal && a.Rollout.OwnsPod(pod)
 }
 
-// certificateWarnings returns a warning for each outdated Pod that only an operator will restart.
+// certificateWarnings returns the problems of recent renewals, and a warning for each outdated Pod that only an operator will
+// restart.
 func (a *Agent) certificateWarnings() (warnings []state.Warning) {
+	if a.RenewalDir != "" {
+		for _, message := range certificates.ReadRenewalProblems(a.RenewalDir, time.Now()).Messages() {
+			warnings = append(warnings, state.Warning{Kind: state.WarningCertificates, Message: message})
+		}
+	}
 	for _, outdated := range a.certificates.outdated {
 		if a.restartsAutomatically(outdated.Pod) {
 			continue

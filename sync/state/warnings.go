@@ -22,7 +22,7 @@ const (
 	WarningVolumes      WarningKind = "volumes"      // Files that a Pod mounts cannot be restored.
 	WarningImages       WarningKind = "images"       // A stand-in or a rollback depends on a registry.
 	WarningRehearsal    WarningKind = "rehearsal"    // A recent rehearsal was inconclusive.
-	WarningCertificates WarningKind = "certificates" // A Pod started before its certificates were renewed.
+	WarningCertificates WarningKind = "certificates" // A renewal had a problem, or a Pod started before it.
 )
 
 // WarningKinds lists all kinds of warnings.

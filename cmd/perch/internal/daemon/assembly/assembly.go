@@ -19,6 +19,7 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -135,6 +136,7 @@ func (n *Node) assemble() (err error) {
 			MaxPollDuration:     fetchTimeout + renderTimeout,
 			ReportDrift:         c.Drift == config.DriftReport,
 			RestartAfterRenewal: c.Certificates.Restart,
+			RenewalDir:          certificates.RenewalDir,
 			ChecksHealth:        c.Health.Mode != config.HealthNone,
 			Alarms:              agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
 		},

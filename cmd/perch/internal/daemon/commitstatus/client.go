@@ -169,7 +169,7 @@ func (c *Client) readToken() (string, error) {
 	if c.Token != "" {
 		return c.Token, nil
 	}
-	token, err := secretfile.Read(c.Target.BearerTokenFile)
+	token, err := secretfile.ReadToken(c.Target.BearerTokenFile)
 	if err != nil {
 		return "", fmt.Errorf("bearerTokenFile: %w", err)
 	}
