@@ -66,8 +66,6 @@ var floor = map[string]int{
 	"internal/controlplane":                  -1,
 	"examples/cluster":                       -1,
 	"packaging":                              -1,
-	"internal/kubeapi":                       0,
-	"internal/kubeconfig":                    -2,
 	"internal/durable":                       -1,
 	"internal/sanitize":                      -3,
 	"internal/wait":                          -2,
