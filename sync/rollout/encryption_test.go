@@ -26,32 +26,32 @@ type encryptionNode struct {
 }
 
 func newEncryptionNode(t *testing.T, firstKey string) *encryptionNode {
-	n := &encryptionNode{machine: newMachine(t), keysDir: t.TempDir()}
-	n.observe()
-	n.apply(n.revision(firstKey, "--v=1", "web=web:1"), lifecycle.Confirmed)
-	return n
+	m := &encryptionNode{machine: newMachine(t), keysDir: t.TempDir()}
+	m.observe()
+	m.apply(m.revision(firstKey, "--v=1", "web=web:1"), lifecycle.Confirmed)
+	return m
 }
 
-func (n *encryptionNode) observe() {
-	n.UnhealthyPods = func(_ context.Context, set render.Manifests) (map[string]string, error) {
+func (m *encryptionNode) observe() {
+	m.UnhealthyPods = func(_ context.Context, set render.Manifests) (map[string]string, error) {
 		unhealthy := map[string]string{}
-		for _, m := range set {
-			text := string(m.Data)
-			if image(m) == "bad" || strings.Contains(text, "/broken") || (n.hasCrashed && strings.Contains(text, "--crash")) {
-				unhealthy[m.File] = "not ready"
+		for _, pod := range set {
+			text := string(pod.Data)
+			if image(pod) == "bad" || strings.Contains(text, "/broken") || (m.hasCrashed && strings.Contains(text, "--crash")) {
+				unhealthy[pod.File] = "not ready"
 			}
 		}
 		return unhealthy, nil
 	}
-	n.judge = func(ctx context.Context, want health.DesiredState) error {
-		unhealthy, _ := n.UnhealthyPods(ctx, want.Running)
+	m.judge = func(ctx context.Context, want health.DesiredState) error {
+		unhealthy, _ := m.UnhealthyPods(ctx, want.Running)
 		if server := want.Running.Of("kube-apiserver.yaml"); server != nil && unhealthy[server.File] == "" {
 			if want.OnAPIServerReady != nil {
 				want.OnAPIServerReady()
 			}
-			n.hasCrashed = n.hasCrashed || strings.Contains(string(server.Data), "--crash")
+			m.hasCrashed = m.hasCrashed || strings.Contains(string(server.Data), "--crash")
 		}
-		if unhealthy, _ = n.UnhealthyPods(ctx, want.Running); len(unhealthy) > 0 {
+		if unhealthy, _ = m.UnhealthyPods(ctx, want.Running); len(unhealthy) > 0 {
 			return &health.UnhealthyError{Reason: fmt.Sprint(unhealthy)}
 		}
 		return nil
@@ -59,36 +59,36 @@ func (n *encryptionNode) observe() {
 }
 
 // revision returns an API server with a flag and the configuration of a key, and other Pods. The key "kms" names a plugin.
-func (n *encryptionNode) revision(key, flag string, pods ...string) state.Revision {
-	n.t.Helper()
+func (m *encryptionNode) revision(key, flag string, pods ...string) state.Revision {
+	m.t.Helper()
 	var encryption, mounts, volumes string
 	if key != "" {
 		provider := "secretbox: {}"
 		encryption = ", --encryption-provider-config, /etc/config/encryption.yaml"
 		mounts = "{name: config, mountPath: /etc/config}"
-		volumes = fmt.Sprintf("{name: config, hostPath: {path: %s}}", filepath.Dir(n.configFile(key)))
+		volumes = fmt.Sprintf("{name: config, hostPath: {path: %s}}", filepath.Dir(m.configFile(key)))
 		if key == "kms" {
 			provider = "kms: {endpoint: 'unix:///run/kms/socket'}"
 			mounts += ", {name: kms, mountPath: /run/kms}"
 			volumes += ", {name: kms, hostPath: {path: /var/run/kms}}"
 		}
-		if err := os.MkdirAll(filepath.Dir(n.configFile(key)), 0o700); err != nil {
-			n.t.Fatal(err)
+		if err := os.MkdirAll(filepath.Dir(m.configFile(key)), 0o700); err != nil {
+			m.t.Fatal(err)
 		}
-		if err := os.WriteFile(n.configFile(key), []byte("resources: [{providers: [{"+provider+"}]}]"), 0o600); err != nil {
-			n.t.Fatal(err)
+		if err := os.WriteFile(m.configFile(key), []byte("resources: [{providers: [{"+provider+"}]}]"), 0o600); err != nil {
+			m.t.Fatal(err)
 		}
 	}
 	next := revision(key+flag+strings.Join(pods, ""), pods...)
-	n.addPod(&next, "kube-apiserver", fmt.Sprintf("command: [kube-apiserver%s, %s], volumeMounts: [%s]", encryption, flag, mounts), volumes)
+	m.addPod(&next, "kube-apiserver", fmt.Sprintf("command: [kube-apiserver%s, %s], volumeMounts: [%s]", encryption, flag, mounts), volumes)
 	if key == "kms" {
-		n.addPod(&next, "kms", "volumeMounts: [{name: kms, mountPath: /socket}]", "{name: kms, hostPath: {path: /var/run/kms}}")
+		m.addPod(&next, "kms", "volumeMounts: [{name: kms, mountPath: /socket}]", "{name: kms, hostPath: {path: /var/run/kms}}")
 	}
 	return next
 }
 
-func (n *encryptionNode) addPod(r *state.Revision, name, container, volumes string) {
-	n.t.Helper()
+func (m *encryptionNode) addPod(r *state.Revision, name, container, volumes string) {
+	m.t.Helper()
 	wave := map[string]int{"kms": 5, "kube-apiserver": 10}[name]
 	manifest, err := render.Parse(name+".yaml", fmt.Appendf(nil, `apiVersion: v1
 kind: Pod
@@ -96,29 +96,29 @@ metadata: {name: %[1]s, namespace: kube-system, annotations: {perch/wave: "%[2]d
 spec: {containers: [{name: main, image: "%[1]s:v1.37.2", %[3]s}], volumes: [%[4]s]}
 `, name, wave, container, volumes))
 	if err != nil {
-		n.t.Fatal(err)
+		m.t.Fatal(err)
 	}
 	r.Manifests = append(r.Manifests, manifest)
 	r.Manifests.Sort()
 	r.Digest = r.Manifests.Digest()
 }
 
-func (n *encryptionNode) configFile(key string) string {
-	return filepath.Join(n.keysDir, key, "encryption.yaml")
+func (m *encryptionNode) configFile(key string) string {
+	return filepath.Join(m.keysDir, key, "encryption.yaml")
 }
 
 // wantServer checks that the API server is valid, has its first flag back, and reads the configuration of a key.
-func (n *encryptionNode) wantServer(key string) controlplane.Component {
-	n.t.Helper()
-	manifest := n.read("kube-apiserver.yaml")
+func (m *encryptionNode) wantServer(key string) controlplane.Component {
+	m.t.Helper()
+	manifest := m.read("kube-apiserver.yaml")
 	if _, err := podcheck.Check(manifest.Content(), "n"); err != nil {
-		n.t.Errorf("the kubelet would reject the API server: %v", err)
+		m.t.Errorf("the kubelet would reject the API server: %v", err)
 	}
 	server, _ := controlplane.Find(manifest.Pod, controlplane.APIServer)
 	got, _ := controlplane.HostFile(manifest.Pod, server.Container, server.Get(controlplane.EncryptionConfigFlag))
 	hasOneConfig := len(server.Values(controlplane.EncryptionConfigFlag)) == 1
-	if got != n.configFile(key) || !hasOneConfig || !slices.Equal(server.Flags(), []string{controlplane.EncryptionConfigFlag, "v"}) || server.Get("v") != "1" {
-		n.t.Errorf("want the old flags and the configuration %s, got:\n%s", n.configFile(key), manifest.Data)
+	if got != m.configFile(key) || !hasOneConfig || !slices.Equal(server.Flags(), []string{controlplane.EncryptionConfigFlag, "v"}) || server.Get("v") != "1" {
+		m.t.Errorf("want the old flags and the configuration %s, got:\n%s", m.configFile(key), manifest.Data)
 	}
 	return server
 }
@@ -126,86 +126,86 @@ func (n *encryptionNode) wantServer(key string) controlplane.Component {
 func TestRollback_KeepsEncryptionThatHasServed(t *testing.T) {
 	for name, firstKey := range map[string]string{"encryption is enabled": "", "the key is rotated": "old"} {
 		t.Run(name+" and another Pod fails", func(t *testing.T) {
-			n := newEncryptionNode(t, firstKey)
-			bad := n.revision("new", "--v=2", "web=bad")
-			wantErrorText(t, n.apply(bad, lifecycle.RolledBack), "keeps its new encryption configuration")
-			n.wantServer("new")
-			n.apply(bad, lifecycle.Refused)
+			m := newEncryptionNode(t, firstKey)
+			bad := m.revision("new", "--v=2", "web=bad")
+			wantErrorText(t, m.apply(bad, lifecycle.RolledBack), "keeps its new encryption configuration")
+			m.wantServer("new")
+			m.apply(bad, lifecycle.Refused)
 
-			n.write("kube-apiserver.yaml", "edited")
-			if outcome, err := n.Heal(t.Context()); outcome != lifecycle.Confirmed {
+			m.write("kube-apiserver.yaml", "edited")
+			if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed {
 				t.Fatalf("Heal() = %s, %v", outcome, err)
 			}
-			n.wantServer("new")
-			n.apply(n.revision("newer", "--v=2", "web=bad"), lifecycle.RolledBack)
-			n.wantServer("newer")
+			m.wantServer("new")
+			m.apply(m.revision("newer", "--v=2", "web=bad"), lifecycle.RolledBack)
+			m.wantServer("newer")
 		})
 		t.Run(name+" and the API server crashes after it was ready", func(t *testing.T) {
-			n := newEncryptionNode(t, firstKey)
-			n.apply(n.revision("new", "--crash", "web=web:1"), lifecycle.RolledBack)
-			n.wantServer("new")
+			m := newEncryptionNode(t, firstKey)
+			m.apply(m.revision("new", "--crash", "web=web:1"), lifecycle.RolledBack)
+			m.wantServer("new")
 		})
 	}
 	t.Run("the KMS plugin and its socket stay, but not another new Pod", func(t *testing.T) {
-		n := newEncryptionNode(t, "")
-		n.apply(n.revision("kms", "--v=2", "web=web:1", "other=bad"), lifecycle.RolledBack)
-		server := n.wantServer("kms")
-		if socket, err := controlplane.HostFile(n.read("kube-apiserver.yaml").Pod, server.Container, "/run/kms/socket"); socket != "/var/run/kms/socket" {
+		m := newEncryptionNode(t, "")
+		m.apply(m.revision("kms", "--v=2", "web=web:1", "other=bad"), lifecycle.RolledBack)
+		server := m.wantServer("kms")
+		if socket, err := controlplane.HostFile(m.read("kube-apiserver.yaml").Pod, server.Container, "/run/kms/socket"); socket != "/var/run/kms/socket" {
 			t.Errorf("the socket is %q on the host (%v)", socket, err)
 		}
-		if got, want := n.files(), "kms.yaml=kms:v1.37.2 kube-apiserver.yaml=kube-apiserver:v1.37.2 web.yaml=web:1"; got != want {
+		if got, want := m.files(), "kms.yaml=kms:v1.37.2 kube-apiserver.yaml=kube-apiserver:v1.37.2 web.yaml=web:1"; got != want {
 			t.Errorf("files = %s, want %s", got, want)
 		}
-		n.apply(n.revision("kms", "--v=2", "web=web:1"), lifecycle.Confirmed)
+		m.apply(m.revision("kms", "--v=2", "web=web:1"), lifecycle.Confirmed)
 	})
 
 	// interrupt stops the agent during the first check of the new API server.
-	interrupt := func(n *encryptionNode, next state.Revision, isObserved bool) {
-		ctx, cancel := context.WithCancel(n.t.Context())
-		judge := n.judge
-		n.judge = func(ctx context.Context, want health.DesiredState) error {
+	interrupt := func(m *encryptionNode, next state.Revision, isObserved bool) {
+		ctx, cancel := context.WithCancel(m.t.Context())
+		judge := m.judge
+		m.judge = func(ctx context.Context, want health.DesiredState) error {
 			if isObserved {
 				_ = judge(ctx, want) // The result is lost with the agent.
 			}
 			cancel()
 			return context.Cause(ctx)
 		}
-		if outcome, err := n.Apply(ctx, next); outcome != lifecycle.Interrupted {
-			n.t.Fatalf("Apply() = %s, %v", outcome, err)
+		if outcome, err := m.Apply(ctx, next); outcome != lifecycle.Interrupted {
+			m.t.Fatalf("Apply() = %s, %v", outcome, err)
 		}
-		n.stop()
-		n.start()
-		n.observe()
+		m.stop()
+		m.start()
+		m.observe()
 	}
 	t.Run("the next agent knows that the API server was ready", func(t *testing.T) {
-		n := newEncryptionNode(t, "old")
-		interrupt(n, n.revision("new", "--crash", "web=web:1"), true)
-		if outcome, err := n.Resume(t.Context()); outcome != lifecycle.RolledBack {
+		m := newEncryptionNode(t, "old")
+		interrupt(m, m.revision("new", "--crash", "web=web:1"), true)
+		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 			t.Fatalf("Resume() = %s, %v", outcome, err)
 		}
-		n.wantServer("new")
+		m.wantServer("new")
 	})
 	t.Run("an API server that became ready without the agent counts in an operator's rollback", func(t *testing.T) {
-		n := newEncryptionNode(t, "old")
-		interrupt(n, n.revision("new", "--v=2", "web=web:1"), false)
-		if _, err := n.RollBack("an operator asked"); err != nil {
+		m := newEncryptionNode(t, "old")
+		interrupt(m, m.revision("new", "--v=2", "web=web:1"), false)
+		if _, err := m.RollBack("an operator asked"); err != nil {
 			t.Fatal(err)
 		}
-		if outcome, err := n.Resume(t.Context()); outcome != lifecycle.RolledBack {
+		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.RolledBack {
 			t.Fatalf("Resume() = %s, %v", outcome, err)
 		}
-		n.wantServer("new")
+		m.wantServer("new")
 	})
 	t.Run("a fix may not drop it either", func(t *testing.T) {
-		n := newEncryptionNode(t, "")
-		interrupt(n, n.revision("new", "--v=2", "web=bad"), true)
-		wantErrorText(t, n.apply(n.revision("", "--v=3", "web=web:1"), lifecycle.Refused), "without --encryption-provider-config")
+		m := newEncryptionNode(t, "")
+		interrupt(m, m.revision("new", "--v=2", "web=bad"), true)
+		wantErrorText(t, m.apply(m.revision("", "--v=3", "web=web:1"), lifecycle.Refused), "without --encryption-provider-config")
 	})
 }
 
 func TestRollback_RestoresEncryptionIfTheAPIServerWasNeverReady(t *testing.T) {
-	n := newEncryptionNode(t, "old")
-	err := n.apply(n.revision("broken", "--v=2", "web=web:1"), lifecycle.RolledBack)
-	wantErrorText(t, err, "their key is in "+n.configFile("broken"))
-	n.wantServer("old")
+	m := newEncryptionNode(t, "old")
+	err := m.apply(m.revision("broken", "--v=2", "web=web:1"), lifecycle.RolledBack)
+	wantErrorText(t, err, "their key is in "+m.configFile("broken"))
+	m.wantServer("old")
 }

@@ -28,21 +28,21 @@ type dataNode struct {
 }
 
 func newDataNode(t *testing.T, flags ...string) *dataNode {
-	n := &dataNode{machine: newMachine(t), oldDir: t.TempDir(), newDir: t.TempDir()}
-	n.judge = func(ctx context.Context, want health.DesiredState) error {
-		if _, err := os.Stat(filepath.Join(n.dir, "etcd.yaml")); err == nil {
-			n.runEtcd(n.installedDir())
+	m := &dataNode{machine: newMachine(t), oldDir: t.TempDir(), newDir: t.TempDir()}
+	m.judge = func(ctx context.Context, want health.DesiredState) error {
+		if _, err := os.Stat(filepath.Join(m.dir, "etcd.yaml")); err == nil {
+			m.runEtcd(m.installedDir())
 		}
 		return unhealthyWith("bad")(ctx, want)
 	}
-	n.first = n.revision(n.oldDir, "web:1", flags...)
-	n.write("etcd.yaml", string(n.first.Manifests[0].Data))
-	n.apply(n.first, lifecycle.Confirmed)
-	return n
+	m.first = m.revision(m.oldDir, "web:1", flags...)
+	m.write("etcd.yaml", string(m.first.Manifests[0].Data))
+	m.apply(m.first, lifecycle.Confirmed)
+	return m
 }
 
-func (n *dataNode) runEtcd(dir string) {
-	n.t.Helper()
+func (m *dataNode) runEtcd(dir string) {
+	m.t.Helper()
 	for _, file := range []string{"member/wal/0000000000000000-0000000000000000.wal", "member/snap/db"} {
 		path := filepath.Join(dir, file)
 		data, _ := os.ReadFile(path) // A new member has no files yet.
@@ -51,17 +51,17 @@ func (n *dataNode) runEtcd(dir string) {
 		}
 		data[0]++ // A segment is preallocated, so a write does not change its size.
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-			n.t.Fatal(err)
+			m.t.Fatal(err)
 		}
 		if err := os.WriteFile(path, data, 0o600); err != nil {
-			n.t.Fatal(err)
+			m.t.Fatal(err)
 		}
 	}
 }
 
 // revision returns etcd and a web Pod, with overrides for everything that the guards say about etcd.
-func (n *dataNode) revision(dir, webImage string, flags ...string) state.Revision {
-	n.t.Helper()
+func (m *dataNode) revision(dir, webImage string, flags ...string) state.Revision {
+	m.t.Helper()
 	member, err := render.Parse("etcd.yaml", fmt.Appendf(nil, `apiVersion: v1
 kind: Pod
 metadata: {name: etcd, namespace: kube-system}
@@ -71,7 +71,7 @@ spec:
   volumes: [{name: data, hostPath: {path: %q}}]
 `, strings.Join(append([]string{"etcd", "--data-dir=/data"}, flags...), ", "), dir))
 	if err != nil {
-		n.t.Fatal(err)
+		m.t.Fatal(err)
 	}
 	next := revision(filepath.Base(dir)+webImage+strings.Join(flags, ""), "web="+webImage)
 	next.Manifests = append(render.Manifests{member}, next.Manifests...)
@@ -80,28 +80,28 @@ spec:
 	return next
 }
 
-func (n *dataNode) installedDir() string {
-	return n.read("etcd.yaml").Pod.Spec.Volumes[0].HostPath.Path
+func (m *dataNode) installedDir() string {
+	return m.read("etcd.yaml").Pod.Spec.Volumes[0].HostPath.Path
 }
 
-func (n *dataNode) wantDir(want string) {
-	n.t.Helper()
-	if got := n.installedDir(); got != want {
-		n.t.Errorf("etcd has its data in %s, want %s", got, want)
+func (m *dataNode) wantDir(want string) {
+	m.t.Helper()
+	if got := m.installedDir(); got != want {
+		m.t.Errorf("etcd has its data in %s, want %s", got, want)
 	}
 }
 
-func (n *dataNode) stopEtcd() {
-	n.t.Helper()
-	if err := os.Remove(filepath.Join(n.dir, "etcd.yaml")); err != nil {
-		n.t.Fatal(err)
+func (m *dataNode) stopEtcd() {
+	m.t.Helper()
+	if err := os.Remove(filepath.Join(m.dir, "etcd.yaml")); err != nil {
+		m.t.Fatal(err)
 	}
 }
 
-func (n *dataNode) copyData() {
-	n.t.Helper()
-	if err := os.CopyFS(n.newDir, os.DirFS(n.oldDir)); err != nil {
-		n.t.Fatal(err)
+func (m *dataNode) copyData() {
+	m.t.Helper()
+	if err := os.CopyFS(m.newDir, os.DirFS(m.oldDir)); err != nil {
+		m.t.Fatal(err)
 	}
 }
 
@@ -120,129 +120,129 @@ func TestRollout_RefusesAPlaceWithoutTheCurrentDataOfEtcd(t *testing.T) {
 		"the place is empty":                     {func(*dataNode) {}, "there is no WAL"},
 		"the place is empty and etcd is stopped": {(*dataNode).stopEtcd, "there is no WAL"},
 		"etcd is still installed":                {(*dataNode).copyData, "still installed"},
-		"etcd has written since the copy": {func(n *dataNode) {
-			n.copyData()
-			n.runEtcd(n.oldDir)
-			n.stopEtcd()
+		"etcd has written since the copy": {func(m *dataNode) {
+			m.copyData()
+			m.runEtcd(m.oldDir)
+			m.stopEtcd()
 		}, "not an exact copy"},
-		"the copy of the database is incomplete": {func(n *dataNode) {
-			n.stopEtcd()
-			n.copyData()
-			if err := os.Truncate(filepath.Join(n.newDir, "member/snap/db"), 10); err != nil {
-				n.t.Fatal(err)
+		"the copy of the database is incomplete": {func(m *dataNode) {
+			m.stopEtcd()
+			m.copyData()
+			if err := os.Truncate(filepath.Join(m.newDir, "member/snap/db"), 10); err != nil {
+				m.t.Fatal(err)
 			}
 		}, "not an exact copy"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := newDataNode(t)
-			test.prepare(n)
-			_, err := n.Apply(t.Context(), n.revision(n.newDir, "web:1"))
+			m := newDataNode(t)
+			test.prepare(m)
+			_, err := m.Apply(t.Context(), m.revision(m.newDir, "web:1"))
 			wantErrorText(t, err, test.want)
-			n.wantDir(n.oldDir)
+			m.wantDir(m.oldDir)
 		})
 	}
 }
 
 func TestRollout_MovesTheDataOfAStoppedEtcd(t *testing.T) {
 	prepare := func(t *testing.T) *dataNode {
-		n := newDataNode(t)
-		n.stopEtcd()
-		n.copyData()
-		return n
+		m := newDataNode(t)
+		m.stopEtcd()
+		m.copyData()
+		return m
 	}
 	t.Run("the commit still needs its override", func(t *testing.T) {
-		n := prepare(t)
-		next := n.revision(n.newDir, "web:1")
+		m := prepare(t)
+		next := m.revision(m.newDir, "web:1")
 		next.Overrides = nil
-		_, err := n.Apply(t.Context(), next)
-		wantErrorText(t, err, "with its data in "+n.newDir)
-		n.wantDir(n.oldDir)
+		_, err := m.Apply(t.Context(), next)
+		wantErrorText(t, err, "with its data in "+m.newDir)
+		m.wantDir(m.oldDir)
 	})
 	t.Run("neither a revert nor an operator's rollback returns to the old place", func(t *testing.T) {
-		n := prepare(t)
-		n.apply(n.revision(n.newDir, "web:1"), lifecycle.Confirmed)
+		m := prepare(t)
+		m.apply(m.revision(m.newDir, "web:1"), lifecycle.Confirmed)
 		for _, source := range []state.Source{state.SourceGit, state.SourceOperator} {
-			old := n.first
+			old := m.first
 			old.Source = source
-			n.apply(old, lifecycle.Refused)
-			n.stopEtcd()
-			_, err := n.Apply(t.Context(), old)
+			m.apply(old, lifecycle.Refused)
+			m.stopEtcd()
+			_, err := m.Apply(t.Context(), old)
 			wantErrorText(t, err, "not an exact copy")
-			if _, err := n.Heal(t.Context()); err != nil {
+			if _, err := m.Heal(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			n.wantDir(n.newDir)
+			m.wantDir(m.newDir)
 		}
 	})
 	t.Run("an automatic rollback keeps the new place, and so does the next drift repair", func(t *testing.T) {
-		n := prepare(t)
-		err := n.apply(n.revision(n.newDir, "bad"), lifecycle.RolledBack)
-		wantErrorText(t, err, "its data has moved to "+n.newDir)
-		n.wantDir(n.newDir)
-		n.stop()
-		n.start()
-		n.stopEtcd()
-		if outcome, err := n.Heal(t.Context()); outcome != lifecycle.Confirmed {
+		m := prepare(t)
+		err := m.apply(m.revision(m.newDir, "bad"), lifecycle.RolledBack)
+		wantErrorText(t, err, "its data has moved to "+m.newDir)
+		m.wantDir(m.newDir)
+		m.stop()
+		m.start()
+		m.stopEtcd()
+		if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed {
 			t.Fatalf("Heal() = %s, %v", outcome, err)
 		}
-		n.wantDir(n.newDir)
+		m.wantDir(m.newDir)
 	})
 	t.Run("a link to the same directory is no move", func(t *testing.T) {
-		n := newDataNode(t)
-		link := filepath.Join(n.newDir, "link")
-		if err := os.Symlink(n.oldDir, link); err != nil {
+		m := newDataNode(t)
+		link := filepath.Join(m.newDir, "link")
+		if err := os.Symlink(m.oldDir, link); err != nil {
 			t.Fatal(err)
 		}
-		n.apply(n.revision(link, "web:1"), lifecycle.Confirmed)
+		m.apply(m.revision(link, "web:1"), lifecycle.Confirmed)
 	})
 }
 
 func TestRepairDrift_KeepsEtcdOnTheDataThatItUses(t *testing.T) {
 	t.Run("an edit to a place where etcd has run is kept until it is committed", func(t *testing.T) {
-		n := newDataNode(t)
-		edited := n.revision(n.newDir, "web:1")
-		n.write("etcd.yaml", string(edited.Manifests[0].Data))
-		n.runEtcd(n.newDir)
-		_, err := n.Heal(t.Context())
+		m := newDataNode(t)
+		edited := m.revision(m.newDir, "web:1")
+		m.write("etcd.yaml", string(edited.Manifests[0].Data))
+		m.runEtcd(m.newDir)
+		_, err := m.Heal(t.Context())
 		wantErrorText(t, err, "to keep the manual edit, commit it")
-		n.wantDir(n.newDir)
-		n.apply(n.revision(n.newDir, "bad"), lifecycle.RolledBack)
-		n.wantDir(n.newDir)
+		m.wantDir(m.newDir)
+		m.apply(m.revision(m.newDir, "bad"), lifecycle.RolledBack)
+		m.wantDir(m.newDir)
 	})
 	t.Run("an edit to a place where etcd has not run is undone", func(t *testing.T) {
-		n := newDataNode(t)
-		n.write("etcd.yaml", string(n.revision(n.newDir, "web:1").Manifests[0].Data))
-		if outcome, err := n.Heal(t.Context()); outcome != lifecycle.Confirmed {
+		m := newDataNode(t)
+		m.write("etcd.yaml", string(m.revision(m.newDir, "web:1").Manifests[0].Data))
+		if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed {
 			t.Fatalf("Heal() = %s, %v", outcome, err)
 		}
-		n.wantDir(n.oldDir)
+		m.wantDir(m.oldDir)
 	})
 	t.Run("an edit on a degraded node is kept", func(t *testing.T) {
-		n := newDataNode(t)
-		n.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "down"} }
-		n.restartPods(rollout.Restart{}, lifecycle.Degraded) //nolint:errcheck // The outcome is checked.
-		n.write("etcd.yaml", string(n.revision(n.newDir, "web:1").Manifests[0].Data))
-		n.runEtcd(n.newDir)
-		_, err := n.Resume(t.Context())
-		wantErrorText(t, err, "now has its data in "+n.newDir)
-		n.wantDir(n.newDir)
+		m := newDataNode(t)
+		m.judge = func(context.Context, health.DesiredState) error { return &health.UnhealthyError{Reason: "down"} }
+		m.restartPods(rollout.Restart{}, lifecycle.Degraded) //nolint:errcheck // The outcome is checked.
+		m.write("etcd.yaml", string(m.revision(m.newDir, "web:1").Manifests[0].Data))
+		m.runEtcd(m.newDir)
+		_, err := m.Resume(t.Context())
+		wantErrorText(t, err, "now has its data in "+m.newDir)
+		m.wantDir(m.newDir)
 	})
 	t.Run("a removed manifest is not restored while its data is gone", func(t *testing.T) {
-		n := newDataNode(t)
-		n.Etcd = quietEtcdHooks()
-		n.stopEtcd()
-		if err := os.Rename(filepath.Join(n.oldDir, "member"), filepath.Join(n.newDir, "member")); err != nil {
+		m := newDataNode(t)
+		m.Etcd = quietEtcdHooks()
+		m.stopEtcd()
+		if err := os.Rename(filepath.Join(m.oldDir, "member"), filepath.Join(m.newDir, "member")); err != nil {
 			t.Fatal(err)
 		}
-		_, err := n.Heal(t.Context())
+		_, err := m.Heal(t.Context())
 		wantErrorText(t, err, "would bootstrap a new cluster")
 	})
 }
 
 func TestRollback_DoesNotForceANewEtcdClusterAgain(t *testing.T) {
-	n := newDataNode(t, "--force-new-cluster")
-	n.apply(n.revision(n.oldDir, "bad"), lifecycle.RolledBack)
-	if member := n.read("etcd.yaml"); strings.Contains(string(member.Data), "force") {
+	m := newDataNode(t, "--force-new-cluster")
+	m.apply(m.revision(m.oldDir, "bad"), lifecycle.RolledBack)
+	if member := m.read("etcd.yaml"); strings.Contains(string(member.Data), "force") {
 		t.Errorf("the rollback has restored the flag:\n%s", member.Data)
 	}
 }
@@ -261,10 +261,10 @@ func TestRollout_RefusesAQuotaBelowTheDatabase(t *testing.T) {
 		"no limit":                             {before: "0", after: "-1", want: lifecycle.Confirmed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := newDataNode(t, "--quota-backend-bytes="+test.before)
-			n.Etcd = quietEtcdHooks()
-			n.Etcd.DatabaseSize = func(context.Context, render.Manifest) int64 { return test.reportedSize }
-			n.apply(n.revision(n.oldDir, "web:1", "--quota-backend-bytes="+test.after), test.want)
+			m := newDataNode(t, "--quota-backend-bytes="+test.before)
+			m.Etcd = quietEtcdHooks()
+			m.Etcd.DatabaseSize = func(context.Context, render.Manifest) int64 { return test.reportedSize }
+			m.apply(m.revision(m.oldDir, "web:1", "--quota-backend-bytes="+test.after), test.want)
 		})
 	}
 }
@@ -282,42 +282,42 @@ func quietEtcdHooks() *rollout.EtcdHooks {
 func TestRollout_RequiresEtcdToStayInItsCluster(t *testing.T) {
 	// The member of this node founds another cluster whenever it is replaced.
 	prepare := func(t *testing.T) *dataNode {
-		n := newDataNode(t)
+		m := newDataNode(t)
 		var clusterID uint64
-		n.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
+		m.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
 			clusterID++
 			return false, write()
 		}
-		n.Etcd = quietEtcdHooks()
-		n.Etcd.IdentifyCluster = func(context.Context, render.Manifest) *state.EtcdCluster { return &state.EtcdCluster{ID: clusterID} }
-		n.Etcd.CheckSameCluster = func(_ context.Context, _ render.Manifest, before state.EtcdCluster) error {
+		m.Etcd = quietEtcdHooks()
+		m.Etcd.IdentifyCluster = func(context.Context, render.Manifest) *state.EtcdCluster { return &state.EtcdCluster{ID: clusterID} }
+		m.Etcd.CheckSameCluster = func(_ context.Context, _ render.Manifest, before state.EtcdCluster) error {
 			if before.ID != clusterID {
 				return &health.UnhealthyError{Reason: "another cluster"}
 			}
 			return nil
 		}
-		return n
+		return m
 	}
 	t.Run("a commit is rolled back and blocked", func(t *testing.T) {
-		n := prepare(t)
-		next := n.revision(n.oldDir, "web:1", "--log-level=debug")
-		wantErrorText(t, n.apply(next, lifecycle.RolledBack), "another cluster")
-		wantErrorText(t, n.apply(next, lifecycle.Refused), "is blocked")
+		m := prepare(t)
+		next := m.revision(m.oldDir, "web:1", "--log-level=debug")
+		wantErrorText(t, m.apply(next, lifecycle.RolledBack), "another cluster")
+		wantErrorText(t, m.apply(next, lifecycle.Refused), "is blocked")
 	})
 	t.Run("a restart leaves the node degraded until an operator retries it", func(t *testing.T) {
-		n := prepare(t)
-		wantErrorText(t, n.restartPods(rollout.Restart{}, lifecycle.Degraded), "another cluster")
-		if outcome, err := n.Resume(t.Context()); outcome != lifecycle.Degraded {
+		m := prepare(t)
+		wantErrorText(t, m.restartPods(rollout.Restart{}, lifecycle.Degraded), "another cluster")
+		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 			t.Fatalf("Resume() = %s, %v", outcome, err)
 		}
-		result, err := control.Node{Dir: n.state}.Retry("")
+		result, err := control.Node{Dir: m.state}.Retry("")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.Retry(result.Retried); err != nil {
+		if _, err := m.Retry(result.Retried); err != nil {
 			t.Fatal(err)
 		}
-		if outcome, err := n.Resume(t.Context()); outcome != lifecycle.Confirmed {
+		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 			t.Fatalf("Resume() after the retry = %s, %v", outcome, err)
 		}
 	})
