@@ -31,15 +31,89 @@ func (c *Commit) BarrierParent(ctx context.Context, barrier, base string) (commi
 	if err := c.checkContainsBase(ctx, parent, base); err != nil {
 		return nil, err
 	}
-	if s := c.source; s != nil {
-		if err := s.verifyBarrier(ctx, plumbing.NewHash(barrier), parent); err != nil {
-			return nil, err
+	if err := c.VerifyAncestor(ctx, parent.String(), barrier); err != nil {
+		return nil, err
+	}
+	return c.Ancestor(ctx, parent.String())
+}
+
+// VerifyAncestor applies the trust policy to a commit in the history of this one. It returns a *Refusal if the ancestor is
+// older than Config.MinimumCommit, or if a branch requires signatures and neither the ancestor nor one of the vouchers
+// has a valid one. A voucher must be a commit with the trailer "Barrier: true" whose first parent is the ancestor.
+//
+// A signed tag vouches for its whole history. A signed commit on a branch does not, because it may be the revert of
+// commits that the nodes have refused.
+func (c *Commit) VerifyAncestor(ctx context.Context, ancestor string, vouchers ...string) (err error) {
+	defer recoverPanic(&err)
+	s := c.source
+	if s == nil {
+		return nil
+	}
+	if minimum := s.cfg.MinimumCommit; minimum != "" {
+		isDescendant, err := s.isDescendant(ctx, plumbing.NewHash(ancestor), plumbing.NewHash(minimum))
+		if err != nil && !errors.Is(err, errTooShallow) {
+			return err
 		}
-		if err := s.ensureTree(ctx, c.from, parent); err != nil {
+		if !isDescendant {
+			return &Refusal{ReasonBelowMinimum, ancestor, "it precedes a barrier, but is not a descendant of source.minimumCommit " + minimum}
+		}
+	}
+	if s.target.isTagBased() {
+		return nil
+	}
+	for _, commit := range append([]string{ancestor}, vouchers...) {
+		if _, err = s.verifySignature(peeledRef{commit: plumbing.NewHash(commit)}, remote.Ref{}); !isRefusal(err) {
+			return err
+		}
+	}
+	if refusal, ok := errors.AsType[*Refusal](err); ok {
+		refusal.Text = "a barrier or its parent must be signed: " + refusal.Text
+	}
+	return err
+}
+
+// Contains reports whether the fetched history of this commit includes another commit.
+func (c *Commit) Contains(ctx context.Context, commit string) (found bool, err error) {
+	defer recoverPanic(&err)
+	head, ancestor := plumbing.NewHash(c.Hash), plumbing.NewHash(commit)
+	if isPresent, err := c.cache.hasObject(ancestor); err != nil || !isPresent {
+		return false, err
+	}
+	if c.source != nil {
+		found, err = c.source.isDescendant(ctx, head, ancestor)
+	} else {
+		found, err = c.cache.isReachable(ctx, head, ancestor, func(plumbing.Hash) bool { return false })
+	}
+	if errors.Is(err, errTooShallow) {
+		return false, nil
+	}
+	return found, err
+}
+
+// HasFiles reports whether Ancestor can return a commit without a download.
+func (c *Commit) HasFiles(ancestor string) (hasFiles bool, err error) {
+	defer recoverPanic(&err)
+	if c.source == nil {
+		return c.cache.hasObject(plumbing.NewHash(ancestor))
+	}
+	return c.cache.hasCommitWithTree(plumbing.NewHash(ancestor))
+}
+
+// Ancestor returns a commit in the history of this one, without verifying it; see VerifyAncestor. It fetches the files
+// if necessary, and must be called before the next Source.Fetch. The Accepted field of the result is not set.
+func (c *Commit) Ancestor(ctx context.Context, hash string) (commit *Commit, err error) {
+	defer recoverPanic(&err)
+	if s := c.source; s != nil {
+		if err := s.ensureTree(ctx, c.from, plumbing.NewHash(hash)); err != nil {
 			return nil, s.wrapFetchError(c.from, err)
 		}
 	}
-	o, err := object.GetCommit(c.cache.store, parent)
+	return c.readAncestor(hash)
+}
+
+// readAncestor returns a commit in the cache, which may lack its files.
+func (c *Commit) readAncestor(hash string) (*Commit, error) {
+	o, err := object.GetCommit(c.cache.store, plumbing.NewHash(hash))
 	if err != nil {
 		return nil, c.cache.markDamaged(err)
 	}
@@ -52,45 +126,13 @@ func (c *Commit) checkContainsBase(ctx context.Context, parent plumbing.Hash, ba
 	if base == "" {
 		return nil
 	}
-	containsBase := func(commit plumbing.Hash) (bool, error) {
-		found, err := c.cache.isReachable(ctx, commit, plumbing.NewHash(base), func(plumbing.Hash) bool { return false })
-		if errors.Is(err, errTooShallow) {
-			return false, nil
-		}
-		return found, err
-	}
-	if found, err := containsBase(parent); found || err != nil {
+	if found, err := c.cache.isInHistory(ctx, parent.String(), base); found || err != nil {
 		return err
 	}
-	if found, err := containsBase(plumbing.NewHash(c.Hash)); !found || err != nil {
+	if found, err := c.cache.isInHistory(ctx, c.Hash, base); !found || err != nil {
 		return err
 	}
 	return &Refusal{ReasonDiverged, parent.String(), fmt.Sprintf("it precedes a barrier, but lacks commit %.12s, which this node runs and which was merged later", base)}
-}
-
-// verifyBarrier applies the trust policy to a barrier's parent. A signed tag vouches for its whole history. A signed
-// commit on a branch does not, because it may be the revert of commits that the nodes have refused.
-func (s *Source) verifyBarrier(ctx context.Context, barrier, parent plumbing.Hash) error {
-	if minimum := s.cfg.MinimumCommit; minimum != "" {
-		isDescendant, err := s.isDescendant(ctx, parent, plumbing.NewHash(minimum))
-		if err != nil && !errors.Is(err, errTooShallow) {
-			return err
-		}
-		if !isDescendant {
-			return &Refusal{ReasonBelowMinimum, parent.String(), "it precedes a barrier, but is not a descendant of source.minimumCommit " + minimum}
-		}
-	}
-	if s.target.isTagBased() {
-		return nil
-	}
-	if _, err := s.verifySignature(peeledRef{commit: parent}, remote.Ref{}); !isRefusal(err) {
-		return err
-	}
-	_, err := s.verifySignature(peeledRef{commit: barrier}, remote.Ref{})
-	if refusal, ok := errors.AsType[*Refusal](err); ok {
-		refusal.Text = "a barrier or its parent must be signed: " + refusal.Text
-	}
-	return err
 }
 
 // ensureTree downloads the files of an ancestor if a shallow cache has only its commit object.

@@ -12,7 +12,6 @@ import (
 	"github.com/go-git/go-billy/v5/osfs"
 	"github.com/go-git/go-git/v5/plumbing"
 	objcache "github.com/go-git/go-git/v5/plumbing/cache"
-	"github.com/go-git/go-git/v5/storage/filesystem"
 
 	"github.com/perch-gitops/perch/internal/durable"
 )
@@ -47,7 +46,7 @@ var cacheDirs = []string{".", "refs/perch", packDir}
 // cache is the on-disk repository as of the last time it was loaded.
 type cache struct {
 	dir   string
-	store *filesystem.Storage
+	store *objectStore
 	// lastFingerprint is the fingerprint of the files after this process last wrote to them.
 	lastFingerprint string
 	// shallow is the set of commits whose parents were not fetched. It is nil if the history is complete.
@@ -71,11 +70,7 @@ func loadCache(dir string) *cache {
 
 // reload discards the in-memory state and reads it from disk again.
 func (c *cache) reload() {
-	c.store = filesystem.NewStorageWithOptions(
-		osfs.New(c.dir, osfs.WithBoundOS()),
-		objcache.NewObjectLRU(objectCacheBytes),
-		filesystem.Options{},
-	)
+	c.store = newObjectStore(osfs.New(c.dir, osfs.WithBoundOS()))
 	c.shallow = readShallow(c.dir)
 	c.lastFingerprint = computeFingerprint(c.dir)
 }

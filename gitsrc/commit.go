@@ -50,11 +50,10 @@ type Commit struct {
 }
 
 func newCommit(follows string, o *object.Commit, c *cache, limits Limits) *Commit {
-	subject, _, _ := strings.Cut(strings.TrimLeft(o.Message, "\r\n\t "), "\n")
 	return &Commit{
 		Hash:       o.Hash.String(),
 		Author:     sanitize.Text(o.Author.Name+" <"+o.Author.Email+">", maxAuthorBytes),
-		Subject:    sanitize.Text(subject, maxSubjectBytes),
+		Subject:    parseSubject(o.Message),
 		Time:       o.Committer.When,
 		Urgent:     isUrgent(o.Message),
 		targetName: follows,
@@ -62,6 +61,11 @@ func newCommit(follows string, o *object.Commit, c *cache, limits Limits) *Commi
 		cache:      c,
 		limits:     limits,
 	}
+}
+
+func parseSubject(message string) string {
+	subject, _, _ := strings.Cut(strings.TrimLeft(message, "\r\n\t "), "\n")
+	return sanitize.Text(subject, maxSubjectBytes)
 }
 
 // String returns the commit in the format used in logs, for example "main@sha1:0123456789ab".

@@ -19,7 +19,8 @@ const DefaultTimeout = 2 * time.Minute
 
 // Config specifies the repository, the ref to track and the location of the cache.
 type Config struct {
-	// URL is an https, http, ssh or file URL, an scp-like address (git@host:path), or an absolute local path.
+	// URL is an https, http, ssh or file URL, an scp-like address (git@host:path), or an absolute local path. A local path
+	// may be that of a full Git bundle.
 	URL string
 	// Auth configures authentication for URL. The files that it references are read on every use.
 	Auth access.Config
@@ -62,10 +63,10 @@ type Mirror struct {
 func (c Config) allRemotes() []Mirror { return append([]Mirror{{c.URL, c.Auth}}, c.Mirrors...) }
 
 // LongestFetch returns an upper bound on the duration of a Fetch, regardless of how the servers behave. Each URL takes
-// at most seven steps (when a fresh clone fails and the old cache is updated instead), and the whole fetch is repeated
-// once if the cache is damaged.
+// at most nine steps (when a compaction and a fresh clone fail, and the old cache is updated instead), and the whole
+// fetch is repeated once if the cache is damaged.
 func (c Config) LongestFetch() time.Duration {
-	return 2 * 7 * time.Duration(len(c.allRemotes())) * cmp.Or(c.Timeout, DefaultTimeout)
+	return 2 * 9 * time.Duration(len(c.allRemotes())) * cmp.Or(c.Timeout, DefaultTimeout)
 }
 
 // Validate returns all errors that can be detected without network access.

@@ -16,8 +16,8 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-// A cache is cloned again once it has accumulated between minPacks and maxPacks packs, because packs are never merged
-// and each one costs an in-memory index and a lookup on every read. Each Source picks a random threshold so that nodes
+// A cache is compacted or cloned again once it has accumulated between minPacks and maxPacks packs, because each one
+// costs an in-memory index and a lookup on every read. Each Source picks a random threshold so that nodes
 // that were installed together do not all clone at the same commit.
 const (
 	minPacks = 60
@@ -36,11 +36,17 @@ func (s *Source) isCacheFull() bool {
 // ensureTip makes a commit or tag the tip of the cache, downloading it if necessary, unless its download is backing
 // off.
 func (s *Source) ensureTip(ctx context.Context, from *endpoint, tip plumbing.Hash) error {
+	if file, isFile := from.upstream.(*fileUpstream); isFile && file.hasNewBundle() {
+		from.backoff = tipBackoff{} // The last attempt may have read the file while it was being copied.
+	}
 	if err := from.backoff.check(tip); err != nil {
 		return err
 	}
 	s.clonedFrom = nil
 	err := s.updateCache(ctx, from, tip)
+	if errors.As(err, new(*LimitError)) {
+		err = s.nameLargeFiles(ctx, from, tip, err)
+	}
 	from.backoff.recordFailure(tip, err)
 	return err
 }
@@ -88,7 +94,7 @@ func (s *Source) updateCache(ctx context.Context, from *endpoint, tip plumbing.H
 			return fmt.Errorf("cache exceeds %d times source.limits.fetchBytes and must be cloned again: %w", maxCacheSizeFactor, err)
 		}
 		return nil
-	case s.cache.countPacks() >= s.reclonePacks && s.tryReclone(ctx, from, tip):
+	case s.cache.countPacks() >= s.reclonePacks && !s.compactIfLarge(ctx) && s.tryReclone(ctx, from, tip):
 		return nil
 	default:
 		haves, err := s.cache.selectHaves(ctx, current)

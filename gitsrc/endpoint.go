@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/remote"
 )
 
-// upstream is a source of commits, either a Git server or a local repository.
+// upstream is a source of commits, which is a Git server, a local repository or a bundle.
 type upstream interface {
 	// Refs returns the refs whose names start with prefix.
 	Refs(ctx context.Context, prefix string) ([]remote.Ref, error)
@@ -59,7 +59,8 @@ func newEndpoint(m Mirror, c Config) (*endpoint, error) {
 	}
 	// Individual network timeouts are slightly longer than the step timeout, whose error is more informative.
 	auth := access.New(m.Auth, address.Scheme, address.Host, c.Timeout+time.Second)
-	e := &endpoint{upstream: &localUpstream{dir: address.Path}, displayURL: address.String(), access: auth}
+	local := &fileUpstream{localUpstream: localUpstream{dir: address.Path}, maxHeaderBytes: c.Limits.RefListBytes}
+	e := &endpoint{upstream: local, displayURL: address.String(), access: auth}
 	if address.Scheme != "local" {
 		e.upstream = remoteUpstream{remote.New(address, remote.Options{
 			HTTP:            auth.HTTPClient,

@@ -3,6 +3,7 @@ package gitsrc
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 
 	"github.com/go-git/go-git/v5/plumbing"
@@ -51,13 +52,25 @@ func (e *unreadableRepositoryError) Unwrap() error        { return e.err }
 // wrapDamaged marks err as ErrDamagedCache, unless it is a resource or permission error that would affect a new cache
 // as well.
 func wrapDamaged(err error) error {
-	for _, other := range []error{ErrDamagedCache, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EACCES, syscall.EPERM} {
-		if errors.Is(err, other) {
-			return err
-		}
+	if errors.Is(err, ErrDamagedCache) || isResourceError(err) {
+		return err
 	}
 	return &damagedCacheError{err}
 }
+
+// isResourceError reports whether the machine lacks a resource or a permission.
+func isResourceError(err error) bool {
+	causes := []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EACCES, syscall.EPERM}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// malformedTreeError reports a directory that cannot be parsed.
+type malformedTreeError struct {
+	dir string
+	err error
+}
+
+func (e *malformedTreeError) Error() string { return fmt.Sprintf("directory %q: %v", e.dir, e.err) }
 
 // recoverPanic converts a panic in go-git into an error, so that malicious or corrupt data cannot crash the agent. It
 // must be called with defer.

@@ -42,6 +42,11 @@ func newTreeFS(c *cache, o *object.Commit, limits Limits) *treeFS {
 	}
 }
 
+// clone returns the same files with limits of their own.
+func (t *treeFS) clone() *treeFS {
+	return &treeFS{cache: t.cache, root: t.root, modTime: t.modTime, limits: t.limits, dirs: map[plumbing.Hash][]treeEntry{}, countedFiles: map[string]bool{}}
+}
+
 // Open opens a file or directory. The content of a file is read immediately.
 func (t *treeFS) Open(name string) (fs.File, error) {
 	return readEntry(t, "open", name, func(e treeEntry) (fs.File, error) {

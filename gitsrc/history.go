@@ -36,6 +36,9 @@ type Accepted struct {
 	// Versions lists the accepted versions and their commits. It applies to every target, so the caller must keep it
 	// when the target changes.
 	Versions string `json:"versions,omitempty"`
+
+	// Change is set by Scope.LastChange.
+	Change Change `json:"change,omitzero"`
 }
 
 // Refusal is the error returned when the node rejects the commit that the tracked ref points to. The node stays at the

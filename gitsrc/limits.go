@@ -26,7 +26,8 @@ type Limits struct {
 	FetchBytes int64 `json:"fetchBytes,omitempty"`
 	// Objects is the maximum number of objects in a download.
 	Objects int64 `json:"objects,omitempty"`
-	// ObjectBytes is the maximum size of a single downloaded object, which may be held in memory.
+	// ObjectBytes is the maximum size of a downloaded object that may be held in memory. A file that exceeds FileBytes
+	// is never read, so it may have up to FetchBytes.
 	ObjectBytes int64 `json:"objectBytes,omitempty"`
 	// UnfoldedBytes is the maximum total size of the objects in a download after decompression. Without it, a few
 	// kilobytes could expand into days of work.

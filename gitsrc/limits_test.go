@@ -143,7 +143,7 @@ func TestObjectsThatUnfoldTooFarAreRefused(t *testing.T) {
 	r.Commit("bomb.yaml", strings.Repeat("\x00", 5_000_000)) // 5 kB of zlib
 	for url, where := range map[string]string{serve(t, r).url(): "over HTTP", r.Dir: "from a folder"} {
 		t.Run(where, func(t *testing.T) {
-			s, _ := source(t, url, func(c *gitsrc.Config) { c.Limits.ObjectBytes = 1_000_000 })
+			s, _ := source(t, url, func(c *gitsrc.Config) { c.Limits = gitsrc.Limits{ObjectBytes: 1_000_000, FileBytes: 5_000_000} })
 			wantLimit(t, fetchError(t, s), gitsrc.LimitError{What: "bytes in one object", Limit: 1_000_000})
 		})
 	}

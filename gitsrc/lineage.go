@@ -42,21 +42,29 @@ type LineageCommit struct {
 // ErrShallowHistory if that is not enough. It must be called before the next Source.Fetch.
 func (c *Commit) Lineage(ctx context.Context, base string) (lineage Lineage, err error) {
 	defer recoverPanic(&err)
-	head := plumbing.NewHash(c.Hash)
-	lineage, err = c.cache.readLineage(ctx, head, base)
+	err = c.readWithDeepening(ctx, func() (err error) {
+		lineage, err = c.cache.readLineage(ctx, plumbing.NewHash(c.Hash), base)
+		return err
+	})
+	return lineage, err
+}
+
+// readWithDeepening calls read, and fetches more of the commit's history for as long as it returns ErrShallowHistory.
+func (c *Commit) readWithDeepening(ctx context.Context, read func() error) error {
+	err := read()
 	for depth := defaultShallowDepth; errors.Is(err, ErrShallowHistory) && c.source != nil; depth *= deepenFactor {
 		err = c.source.runStep(ctx, "download history", func(ctx context.Context) error {
-			return c.source.downloadHistory(ctx, c.from, head, depth)
+			return c.source.downloadHistory(ctx, c.from, plumbing.NewHash(c.Hash), depth)
 		})
 		if isContentError(err) {
-			return Lineage{}, fmt.Errorf("%w: %v", ErrShallowHistory, c.source.wrapFetchError(c.from, err))
+			return fmt.Errorf("%w: %v", ErrShallowHistory, c.source.wrapFetchError(c.from, err))
 		}
 		if err != nil {
-			return Lineage{}, c.source.wrapFetchError(c.from, err)
+			return c.source.wrapFetchError(c.from, err)
 		}
-		lineage, err = c.cache.readLineage(ctx, head, base)
+		err = read()
 	}
-	return lineage, err
+	return err
 }
 
 // readLineage follows the first parents of head and of base in turn until they meet, so that its cost depends on their

@@ -13,7 +13,6 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/object"
 	"github.com/go-git/go-git/v5/plumbing/storer"
-	"github.com/go-git/go-git/v5/storage/filesystem"
 )
 
 // collectMissingObjects collects the objects that are reachable from want but not from haves: the commits that are not
@@ -163,9 +162,15 @@ func readObjectContent(from storer.EncodedObjectStorer, t plumbing.ObjectType, h
 	return io.ReadAll(r)
 }
 
+// packSource is a local repository or the cache.
+type packSource interface {
+	storer.EncodedObjectStorer
+	storer.DeltaObjectStorer
+}
+
 // writePack writes the collected objects as a version 2 pack (gitformat-pack). It holds only one object in memory at a
 // time.
-func writePack(ctx context.Context, from *filesystem.Storage, objects *objectWalker, out io.Writer) error {
+func writePack(ctx context.Context, from packSource, objects *objectWalker, out io.Writer) error {
 	sum := sha1.New()
 	// The output is a pipe and most writes are only a few bytes long, so they are buffered.
 	w := bufio.NewWriterSize(io.MultiWriter(out, sum), 64<<10)
@@ -199,7 +204,7 @@ func writePack(ctx context.Context, from *filesystem.Storage, objects *objectWal
 
 // writePackObject writes one object. An object that is stored as a delta is written as a delta only if its base has
 // already been written, because two source packs may each contain the base of a delta in the other.
-func writePackObject(from *filesystem.Storage, h plumbing.Hash, written map[plumbing.Hash]bool, w io.Writer, z *zlib.Writer) error {
+func writePackObject(from packSource, h plumbing.Hash, written map[plumbing.Hash]bool, w io.Writer, z *zlib.Writer) error {
 	o, err := from.DeltaObject(plumbing.AnyObject, h)
 	var base plumbing.Hash
 	if delta, ok := o.(plumbing.DeltaObject); ok && err == nil {

@@ -73,7 +73,7 @@ func (t *treeFS) readTree(name string, h plumbing.Hash) ([]treeEntry, error) {
 		return nil, tooMany
 	}
 	if err != nil {
-		return nil, fmt.Errorf("directory %q: %w", name, err)
+		return nil, &malformedTreeError{dir: name, err: err}
 	}
 	t.dirs[h] = entries
 	return entries, nil

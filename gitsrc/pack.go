@@ -18,6 +18,7 @@ func (l Limits) packLimits() pack.Limits {
 		MaxBytes:         l.FetchBytes,
 		MaxObjects:       l.Objects,
 		MaxObjectBytes:   l.ObjectBytes,
+		MaxReadBlobBytes: l.FileBytes,
 		MaxInflatedBytes: l.UnfoldedBytes,
 		MaxDeltaDepth:    int(l.DeltaDepth),
 	}
@@ -50,7 +51,8 @@ func (c *cache) addPack(ctx context.Context, limits pack.Limits, produce func(io
 	if err := os.Rename(f.Name(), base+".pack"); err != nil {
 		return nil, err
 	}
-	c.reload()
+	c.store.addPack(received.Hash)
+	c.lastFingerprint = computeFingerprint(c.dir)
 	return received, durable.SyncDir(dir)
 }
 

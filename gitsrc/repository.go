@@ -41,7 +41,7 @@ func OpenRepository(dir string, limits Limits) (*Repository, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", gitDir, err)
 	}
-	return &Repository{cache: &cache{dir: gitDir, store: store, isUnmanaged: true}, limits: limits.withDefaults(), isShallow: isShallow}, nil
+	return &Repository{cache: &cache{dir: gitDir, store: &objectStore{Storage: store}, isUnmanaged: true}, limits: limits.withDefaults(), isShallow: isShallow}, nil
 }
 
 // resolveGitDirs returns the Git directory for dir. For a linked worktree, it also returns the common directory that
@@ -67,7 +67,7 @@ func resolveGitDirs(dir string) (gitDir, commonDir string, err error) {
 	}
 	for parent := filepath.Dir(dir); parent != filepath.Dir(parent); parent = filepath.Dir(parent) {
 		if _, statErr := os.Stat(filepath.Join(parent, ".git")); statErr == nil {
-			return "", "", fmt.Errorf("%w, but %s is; specify the repository root, which is where the fleet file must be", err, parent)
+			return "", "", fmt.Errorf("%w, but %s is; specify the repository root", err, parent)
 		}
 	}
 	return "", "", err

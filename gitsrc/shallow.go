@@ -44,6 +44,8 @@ type fetchOptions struct {
 	depth int
 	// commitsOnly omits trees and blobs.
 	commitsOnly bool
+	// omittedBlobBytes, if not zero, omits the blobs of at least this size. Only servers support it.
+	omittedBlobBytes int64
 	// shallow lists the cached commits that are missing at least one parent.
 	shallow []plumbing.Hash
 }
@@ -58,6 +60,9 @@ func (o fetchOptions) requestLines() (lines []string) {
 	}
 	if o.commitsOnly {
 		lines = append(lines, "filter tree:0\n")
+	}
+	if o.omittedBlobBytes > 0 {
+		lines = append(lines, fmt.Sprintf("filter blob:limit=%d\n", o.omittedBlobBytes))
 	}
 	return lines
 }

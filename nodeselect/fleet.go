@@ -1,7 +1,7 @@
 // Package nodeselect selects the overlays for a node and determines when, and after which other nodes, it may change.
 // It performs no I/O.
 //
-// It parses the fleet file, which is perch.yaml at the root of the repository:
+// It parses the fleet file, which is perch.yaml at the root of the repository or in the directory of a cluster:
 //
 //	apiVersion: perch/v1alpha1
 //	kind: Fleet
@@ -56,7 +56,7 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// File is the name of the fleet file, at the root of the repository.
+// File is the name of the fleet file.
 const File = "perch.yaml"
 
 // APIVersion and Kind identify a fleet file.
@@ -93,9 +93,17 @@ type Fleet struct {
 
 // Overlay is a kustomization directory and the nodes that it applies to.
 type Overlay struct {
-	// Path is slash-separated and relative to the repository root.
+	// Path is slash-separated and relative to the directory of the fleet file.
 	Path string `json:"path"`
 	Nodes
+}
+
+// OverlayPaths returns the paths of all overlays, in file order.
+func (f Fleet) OverlayPaths() (paths []string) {
+	for _, o := range f.Overlays {
+		paths = append(paths, o.Path)
+	}
+	return paths
 }
 
 // Parse parses and validates a fleet file. The error is of type strictyaml.FileError and lists every problem with its

@@ -95,10 +95,10 @@ func TestParseSaysLineAndFieldOfEverythingThatIsWrong(t *testing.T) {
 		"no selector":                {overlay("- path: a\n"), "perch.yaml line 4: overlays[0]: must set nodeSelector or nodeNames; use nodeSelector: {} to match every node"},
 		"an empty list of names":     {overlay("- path: a\n  nodeNames: []\n"), "perch.yaml line 4: overlays[0]: must set nodeSelector or nodeNames; use nodeSelector: {} to match every node"},
 		"no path":                    {overlay("- nodeSelector: {}\n"), "perch.yaml line 4: overlays[0].path: is required"},
-		"an absolute path":           {overlay("- path: /etc\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "/etc" must be relative to the repository root`},
-		"a path out of the tree":     {overlay("- path: a/../../b\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "a/../../b" is outside the repository`},
-		"the parent":                 {overlay("- path: ..\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: ".." is outside the repository`},
-		"the parent, in other words": {overlay("- path: a/../..\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "a/../.." is outside the repository`},
+		"an absolute path":           {overlay("- path: /etc\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "/etc" must be relative to the directory of the fleet file`},
+		"a path out of the tree":     {overlay("- path: a/../../b\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "a/../../b" is outside the directory of the fleet file: only a kustomization can refer to other directories`},
+		"the parent":                 {overlay("- path: ..\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: ".." is outside the directory of the fleet file: only a kustomization can refer to other directories`},
+		"the parent, in other words": {overlay("- path: a/../..\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "a/../.." is outside the directory of the fleet file: only a kustomization can refer to other directories`},
 		"a path that is not clean":   {overlay("- path: ./a/\n  nodeSelector: {}\n"), `perch.yaml line 4: overlays[0].path: "./a/" must be written as "a"`},
 		"the same path twice":        {overlay("- path: a\n  nodeSelector: {}\n- path: a\n  nodeNames: [x]\n"), `perch.yaml line 6: overlays[1].path: "a" is already listed in overlays[0]: use a single entry with a selector that matches all of its nodes`},
 		"a bad pattern":              {overlay("- path: a\n  nodeNames: [x, \"[\"]\n"), `perch.yaml line 5: overlays[0].nodeNames[1]: invalid pattern "[": syntax error in pattern`},
@@ -111,7 +111,7 @@ func TestParseSaysLineAndFieldOfEverythingThatIsWrong(t *testing.T) {
 		"a field in the wrong case":  {overlay("- path: a\n  nodeselector: {}\n  nodeNames: [x]\n"), "perch.yaml line 5: overlays[0].nodeselector: unknown field; did you mean nodeSelector?"},
 		"a pointer of Git LFS":       {"version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n", "perch.yaml: is a Git LFS pointer, and LFS objects are not fetched: commit the file itself with git lfs untrack FILE, then git add --renormalize FILE"},
 		"a syntax error only":        {"kind: 'x\n", "perch.yaml line 2: invalid YAML: found unexpected end of stream: the quote that opens on this line is not closed"},
-		"two errors at once":         {header + "foo: 1\noverlays:\n- path: /a\n  nodeSelector: {}\n", "perch.yaml line 3: foo: unknown field\nperch.yaml line 5: overlays[0].path: \"/a\" must be relative to the repository root"},
+		"two errors at once":         {header + "foo: 1\noverlays:\n- path: /a\n  nodeSelector: {}\n", "perch.yaml line 3: foo: unknown field\nperch.yaml line 5: overlays[0].path: \"/a\" must be relative to the directory of the fleet file"},
 		"a wrong type said once":     {"apiVersion: 1\nkind: Fleet\n", "perch.yaml line 1: apiVersion: must be a string, got a number"},
 	} {
 		t.Run(name, func(t *testing.T) {

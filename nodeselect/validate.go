@@ -69,9 +69,9 @@ func describeInvalidPath(p string) string {
 	case p == "":
 		return "is required"
 	case path.IsAbs(p):
-		return fmt.Sprintf("%q must be relative to the repository root", p)
+		return fmt.Sprintf("%q must be relative to the directory of the fleet file", p)
 	case strings.HasPrefix(path.Clean(p)+"/", "../"):
-		return fmt.Sprintf("%q is outside the repository", p)
+		return fmt.Sprintf("%q is outside the directory of the fleet file: only a kustomization can refer to other directories", p)
 	case strings.Contains(p, "\\"):
 		return fmt.Sprintf("%q must use forward slashes", p)
 	case path.Clean(p) != p || !fs.ValidPath(p):

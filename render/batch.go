@@ -102,7 +102,7 @@ func (b *Batch) buildOverlay(ctx context.Context, overlay string) (builtOverlay,
 	if err != nil {
 		return part, err
 	}
-	// Release the file system, which holds a copy of every file.
+	// Release the copies of the files.
 	part.walker.memory = nil
 	part.walker.sharedPods = map[sharedPodKey]Manifest{}
 	part.variableKeys = sync.OnceValue(part.findVariableKeys)

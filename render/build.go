@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"strings"
 
 	"sigs.k8s.io/kustomize/api/krusty"
 	"sigs.k8s.io/kustomize/api/resmap"
@@ -24,7 +23,7 @@ var buildSemaphore = make(chan struct{}, 1)
 // kustomize takes no context and cannot be canceled. If ctx is done first, the goroutine keeps running. It touches only
 // its own memory and keeps holding buildSemaphore, so there is never a second one. Until it finishes, each later build
 // fails when its own context is done. The input limits make this unlikely.
-func runBuild(ctx context.Context, memory filesys.FileSystem, overlay string, run runFunc) (resmap.ResMap, error) {
+func runBuild(ctx context.Context, memory memoryTree, overlay string, run runFunc) (resmap.ResMap, error) {
 	select {
 	case buildSemaphore <- struct{}{}:
 	case <-ctx.Done():
@@ -78,16 +77,16 @@ func buildObjects(memory filesys.FileSystem, dir string) (resmap.ResMap, error) 
 }
 
 // runWithRecover calls run and turns a panic into an error, because kustomize panics on some unexpected input.
-func runWithRecover(memory filesys.FileSystem, overlay string, run runFunc) (objects resmap.ResMap, err error) {
+func runWithRecover(memory memoryTree, overlay string, run runFunc) (objects resmap.ResMap, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("kustomize panicked: %v", r)
 		}
 	}()
-	objects, err = run(memory, path.Join(memoryRoot, toMemoryPath(overlay)))
+	objects, err = run(memory.files, path.Join(memory.root, toMemoryPath(overlay)))
 	if err != nil && !errors.As(err, new(transientError)) {
 		// Reduce the message to one line and restore the repository paths.
-		err = fmt.Errorf("kustomize: %s", sanitize.TruncateMiddle(restoreTreePaths(strings.ReplaceAll(sanitize.OneLine(err.Error()), memoryRoot+"/", "")), maxErrorBytes))
+		err = fmt.Errorf("kustomize: %s", sanitize.TruncateMiddle(memory.restorePaths(sanitize.OneLine(err.Error())), maxErrorBytes))
 	}
 	return objects, err
 }

@@ -134,6 +134,15 @@ func (ms Manifests) Sort() {
 	slices.SortFunc(ms, func(a, b Manifest) int { return strings.Compare(a.File, b.File) })
 }
 
+// ListPods returns the Pod of each manifest.
+func (ms Manifests) ListPods() []*corev1.Pod {
+	var pods []*corev1.Pod
+	for _, m := range ms {
+		pods = append(pods, m.Pod)
+	}
+	return pods
+}
+
 // Of returns the manifest with the given file name, or nil if there is none.
 func (ms Manifests) Of(file string) *Manifest {
 	for i := range ms {

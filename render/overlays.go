@@ -25,6 +25,9 @@ import (
 // (the tree is unreadable, ctx is done, or the 30-second timeout expires) implies nothing about the repository. No
 // manifests are returned with an error.
 //
+// A kustomization may refer to a directory outside the tree only if the tree can open names that start with "..". A file
+// system that follows the rules of package fs cannot.
+//
 // Overlays does not substitute node variables. Use OverlaysWithVariables for a repository whose fleet file may list nodes.
 func Overlays(ctx context.Context, tree fs.FS, overlays []string, nodeName string) (Manifests, error) {
 	return newRenderer().renderOverlays(ctx, tree, overlays, nodeName)
@@ -102,7 +105,11 @@ func (r renderer) build(ctx context.Context, src *treeReader, overlay string) (b
 	if err := w.walkDirectory(overlay, location{}, nil, types.KustomizationKind); err != nil || len(w.problems) > 0 {
 		return builtOverlay{walker: w}, err
 	}
-	objects, err := runBuild(ctx, w.memory, overlay, r.run)
+	memory, err := newMemoryTree(w.memory)
+	if err != nil {
+		return builtOverlay{walker: w}, err
+	}
+	objects, err := runBuild(ctx, memory, overlay, r.run)
 	if errors.As(err, new(transientError)) {
 		return builtOverlay{walker: w}, err
 	} else if err != nil {

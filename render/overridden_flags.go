@@ -22,7 +22,8 @@ func (w *walker) warnAboutOverriddenFlags(pod *corev1.Pod, podName string, locat
 		if earlier.file == last.file || !w.isInComponent(last.file) {
 			continue
 		}
-		w.addWarningAt(earlier, "Pod %s: --%s=%s is overridden by --%[2]s=%[4]s, which a component appends (%s line %d): set the value in only one of the two places",
+		w.addWarningAt(earlier, "Pod %s: --%s=%s is followed by --%[2]s=%[4]s, which a component appends (%s line %d): "+
+			"unless this flag may be repeated, only the last value counts, so set it in only one of the two places",
 			podName, override.Name, override.Earlier.Value, override.Last.Value, last.file, last.line)
 	}
 }

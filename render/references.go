@@ -5,6 +5,7 @@ package render
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -20,7 +21,7 @@ import (
 // followReference validates the target of a reference, copies it into memory or walks it, and rewrites the reference as
 // a local path.
 func (w *walker) followReference(dir string, at location, ref reference, chain []string) error {
-	if (ref.role == rolePatchOrInline || ref.role == roleTransformer) && isInline(ref.value) {
+	if ref.isInline() {
 		return w.extractInline(dir, at, ref)
 	}
 	if reason := describeInvalidPath(ref.value); reason != "" && !w.guards.skipPathCheck {
@@ -34,11 +35,11 @@ func (w *walker) followReference(dir string, at location, ref reference, chain [
 		return err
 	}
 	target := path.Join(dir, ref.value)
-	if target == ".." || strings.HasPrefix(target, "../") {
-		w.addProblem(at.file, at.line, at.field, "%q is outside the repository", ref.value)
+	mode, err := w.src.fileType(target)
+	if errors.Is(err, errOutsideRepository) {
+		w.addProblem(at.file, at.line, at.field, "%q %v", ref.value, err)
 		return nil
 	}
-	mode, err := w.src.fileType(target)
 	if err != nil {
 		if w.guards.skipPathCheck {
 			// Tests use this to observe how kustomize handles the path.
@@ -55,7 +56,7 @@ func (w *walker) followReference(dir string, at location, ref reference, chain [
 		}
 		return w.walkDirectory(target, at, chain, wantKind)
 	}
-	if dir != "." && !strings.HasPrefix(target, dir+"/") {
+	if !isInside(target, dir) {
 		w.addProblem(at.file, at.line, at.field, "%q is outside this kustomization's directory: kustomize can include only directories from other locations; add a kustomization.yaml next to the file and refer to its directory", ref.value)
 		return nil
 	}
@@ -89,9 +90,14 @@ func (w *walker) followReference(dir string, at location, ref reference, chain [
 		if ref.role == roleResource || isPatch {
 			check = w.checkManifests
 		}
-		return w.writeFile(ref.role.memoryPath(target), check(target, content, ref.role))
+		w.memory[ref.role.memoryPath(target)] = check(target, content, ref.role)
 	}
 	return nil
+}
+
+// isInline reports whether the reference holds YAML instead of a path.
+func (r reference) isInline() bool {
+	return (r.role == rolePatchOrInline || r.role == roleTransformer) && isInline(r.value)
 }
 
 // isInline reports whether an entry is inline YAML instead of a path.
@@ -126,7 +132,8 @@ func (w *walker) extractInline(dir string, at location, ref reference) error {
 		return nil
 	}
 	ref.setPath("./" + name)
-	return w.writeFile(toMemoryPath(path.Join(dir, name)), content)
+	w.memory[toMemoryPath(path.Join(dir, name))] = content
+	return nil
 }
 
 // checkInlinePatches validates the inline patches in the patches and patchesJson6902 fields.

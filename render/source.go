@@ -2,10 +2,12 @@ package render
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"path"
+	"strings"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -48,7 +50,10 @@ func (s *treeReader) fileType(name string) (fs.FileMode, error) {
 	if name == "." {
 		return fs.ModeDir, nil
 	}
-	if !fs.ValidPath(name) {
+	if path.Base(name) == ".." {
+		return fs.ModeDir, s.checkParentDirectory(name)
+	}
+	if _, rest := cutParents(name); !fs.ValidPath(rest) {
 		return 0, inputError(fmt.Sprintf("%q is not a valid path inside the repository", name))
 	}
 	dir := path.Dir(name)
@@ -71,6 +76,33 @@ func (s *treeReader) fileType(name string) (fs.FileMode, error) {
 	default:
 		return mode, nil
 	}
+}
+
+// errOutsideRepository is returned for a name that leaves both the tree and its repository.
+const errOutsideRepository = inputError("is outside the repository")
+
+// checkParentDirectory returns an error unless the tree provides a directory above its root, such as "../..".
+func (s *treeReader) checkParentDirectory(dir string) error {
+	_, err := s.listDirectory(dir)
+	if errors.Is(err, fs.ErrInvalid) || errors.Is(err, fs.ErrNotExist) {
+		return errOutsideRepository
+	}
+	return err
+}
+
+// cutParents splits a clean path into the number of its leading ".." elements and the rest.
+func cutParents(name string) (levels int, rest string) {
+	for ; name == ".." || strings.HasPrefix(name, "../"); levels++ {
+		name = path.Clean("./" + name[len(".."):])
+	}
+	return levels, name
+}
+
+// isInside reports whether a clean path is below a directory.
+func isInside(name, dir string) bool {
+	rest, hasPrefix := strings.CutPrefix(name, dir+"/")
+	levels, _ := cutParents(rest)
+	return (hasPrefix || dir == ".") && levels == 0
 }
 
 // listDirectory returns the types of a directory's entries by name.

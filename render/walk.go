@@ -6,13 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/kustomize/api/konfig"
 	"sigs.k8s.io/kustomize/api/types"
-	"sigs.k8s.io/kustomize/kyaml/filesys"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -26,8 +23,9 @@ import (
 // outside the tree. Second, kustomize receives only rewritten kustomizations in which every path is local; see
 // toLocalPath and saveKustomization.
 type walker struct {
-	src           *treeReader
-	memory        filesys.FileSystem
+	src *treeReader
+	// memory holds the files for kustomize by their encoded paths.
+	memory        map[string][]byte
 	overlay       string
 	guards        networkGuards
 	visits        int
@@ -67,16 +65,13 @@ type fileVisit struct {
 	role fileRole
 }
 
-// memoryRoot is the location of the tree in the in-memory file system. kustomize cannot build at a file system root.
-const memoryRoot = "/tree"
-
 // networkGuards controls the two safeguards against network access. Tests disable one to verify the other.
 type networkGuards struct{ skipPathCheck, skipPathRewrite bool }
 
 func newWalker(src *treeReader, overlay string, g networkGuards) *walker {
 	return &walker{
 		src:                 src,
-		memory:              filesys.MakeFsInMemory(),
+		memory:              map[string][]byte{},
 		overlay:             overlay,
 		guards:              g,
 		savedKustomizations: map[string]bool{},
@@ -113,7 +108,7 @@ func (w *walker) handleReadError(at location, name string, err error, suffix str
 // tree cannot be read.
 func (w *walker) walkDirectory(dir string, at location, chain []string, wantKind string) error {
 	for _, includer := range chain {
-		isCycle := includer == dir || dir == "." || strings.HasPrefix(includer, dir+"/")
+		isCycle := includer == dir || isInside(includer, dir)
 		if isCycle {
 			w.addProblem(at.file, at.line, at.field, "%q includes itself: %s", dir, strings.Join(append(chain, dir), " → "))
 			return nil
@@ -161,8 +156,7 @@ func (w *walker) findKustomization(dir string, at location) (string, error) {
 		return "", nil
 	}
 	var found []string
-	for _, name := range konfig.RecognizedKustomizationFileNames() {
-		file := path.Join(dir, name)
+	for _, file := range listKustomizationFiles(dir) {
 		if _, err := w.src.fileType(file); errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
@@ -246,13 +240,6 @@ func (w *walker) saveKustomization(file string, k *types.Kustomization, isTopLev
 	if err != nil {
 		return fmt.Errorf("write %q for kustomize: %w", file, err)
 	}
-	return w.writeFile(toMemoryPath(file), content)
-}
-
-// writeFile adds a file to kustomize's in-memory file system.
-func (w *walker) writeFile(file string, content []byte) error {
-	if err := w.memory.WriteFile(path.Join(memoryRoot, file), content); err != nil {
-		return fmt.Errorf("copy %q for kustomize: %w", restoreTreePaths(file), err)
-	}
+	w.memory[toMemoryPath(file)] = content
 	return nil
 }

@@ -118,7 +118,9 @@ func TestOverlays_WarnsAboutOverriddenFlags(t *testing.T) {
 		"the same value":                    {"kube-apiserver", "--profiling", "--profiling=true", false},
 		"another feature gate":              {"kube-apiserver", "--feature-gates=A=true", "--feature-gates=B=true", false},
 		"a list that grows":                 {"kube-apiserver", "--enable-admission-plugins=A", "--enable-admission-plugins=B", false},
-		"a second issuer":                   {"kube-apiserver", "--service-account-issuer=a", "--service-account-issuer=b", false},
+		"another file":                      {"kube-apiserver", "--audit-policy-file=a", "--audit-policy-file=b", true},
+		"another API":                       {"kube-apiserver", "--runtime-config=a/v1", "--runtime-config=b/v1=true", false},
+		"another feature gate of etcd":      {"etcd", "--feature-gates=A=true", "--feature-gates=B=true", false},
 		"a repetition within the base":      {"kube-apiserver", "--v=1 --v=2", "--profiling", false},
 		"a program whose rules are unknown": {"haproxy", "--f=a", "--f=b", false},
 	} {
@@ -133,7 +135,7 @@ func TestOverlays_WarnsAboutOverriddenFlags(t *testing.T) {
 		})
 	}
 	t.Run("the message has both values", func(t *testing.T) {
-		checkWarnings(t, mustRenderWithVariables(t, newTree("etcd", "--name=a", "--name=b", "components"), vars), "Pod kube-system/p: --name=a is overridden by --name=b, which")
+		checkWarnings(t, mustRenderWithVariables(t, newTree("etcd", "--name=a", "--name=b", "components"), vars), "Pod kube-system/p: --name=a is followed by --name=b, which")
 	})
 	t.Run("an overlay may override its base", func(t *testing.T) {
 		tree := strings.Replace(newTree("etcd", "--name=a", "--name=b", "patches"), "patches:", "components: [../c]\npatches:", 1)

@@ -2,6 +2,7 @@ package pack
 
 import (
 	"bytes"
+	"io"
 	"slices"
 )
 
@@ -12,7 +13,9 @@ type chainLink struct {
 	data []byte
 	// deltaBytes is the total size of the deltas that produce the object.
 	deltaBytes int64
-	children   childDeltas
+	// maxBytes is the size of the largest object in the chain up to this one.
+	maxBytes int64
+	children childDeltas
 }
 
 // maxCachedBaseBytes limits the memory used to keep bases for later deltas. The current base is kept regardless of its
@@ -40,7 +43,7 @@ func (r *resolver) releaseUnusedBase() {
 }
 
 func (r *resolver) releaseBase(i int) {
-	r.bases.put(r.chain[i].data)
+	r.freeBase(r.chain[i].data)
 	r.bases.usedBytes -= len(r.chain[i].data)
 	r.chain[i].data = nil
 }
@@ -60,19 +63,21 @@ func (r *resolver) loadLastBase() ([]byte, error) {
 	if last.data != nil {
 		return last.data, nil
 	}
-	data, err := r.readEntry(r.chain[0].object, r.bases.get)
+	data, err := r.readBase(r.chain[0].object)
 	if err == nil {
 		err = r.reserveInflatedBytes(int64(len(data)))
 	}
 	if err != nil {
+		r.freeBase(data)
 		return nil, err
 	}
 	for _, l := range r.chain[1:] {
 		base := data
-		if data, err = r.rebuildObject(l.object, base); err != nil {
+		data, err = r.rebuildObject(l.object, base)
+		r.freeBase(base)
+		if err != nil {
 			return nil, err
 		}
-		r.bases.put(base)
 	}
 	last.data = data
 	r.bases.usedBytes += len(data)
@@ -94,28 +99,29 @@ func (r *resolver) rebuildObject(delta int32, base []byte) ([]byte, error) {
 // readDelta reads a delta from the file and returns its result size and instructions, which are valid until the next
 // call.
 func (r *resolver) readDelta(delta int32, base []byte) (size int64, ops []byte, err error) {
-	r.delta, err = r.readEntry(delta, func(size int64) []byte { return slices.Grow(r.delta[:0], int(size)) })
+	head, err := r.seekObject(delta)
 	if err != nil {
 		return 0, nil, err
 	}
+	buf := bytes.NewBuffer(slices.Grow(r.delta[:0], int(head.size)))
+	if err := r.inflater.inflate(buf, r.reader, head.size); err != nil {
+		return 0, nil, err
+	}
+	r.delta = buf.Bytes()
 	return parseDelta(r.delta, base)
 }
 
 // buildObject applies a delta to its base. The object must already have been hashed, so that size is known to be
 // correct.
 func (r *resolver) buildObject(base, ops []byte, size int64) ([]byte, error) {
-	buf := bytes.NewBuffer(r.bases.get(size))
-	err := applyDelta(buf, base, ops, size)
-	return buf.Bytes(), err
+	return r.storeBase(size, func(w io.Writer) error { return applyDelta(w, base, ops, size) })
 }
 
-// readEntry inflates the object or delta at index i into a buffer obtained from allocate.
-func (r *resolver) readEntry(i int32, allocate func(size int64) []byte) ([]byte, error) {
+// readBase inflates the object at index i, which must not be a delta.
+func (r *resolver) readBase(i int32) ([]byte, error) {
 	head, err := r.seekObject(i)
 	if err != nil {
 		return nil, err
 	}
-	buf := bytes.NewBuffer(allocate(head.size))
-	err = r.inflater.inflate(buf, r.reader, head.size)
-	return buf.Bytes(), err
+	return r.storeBase(head.size, func(w io.Writer) error { return r.inflater.inflate(w, r.reader, head.size) })
 }

@@ -28,6 +28,9 @@ type Limits struct {
 	MaxObjects int64
 	// MaxObjectBytes is the maximum inflated size of an object, and also of all the deltas in its chain combined.
 	MaxObjectBytes int64
+	// MaxReadBlobBytes, if not zero, is the size of the largest blob that the caller will read. Larger blobs are never held
+	// in memory, so they may have up to MaxBytes instead of MaxObjectBytes.
+	MaxReadBlobBytes int64
 	// MaxInflatedBytes is the maximum total inflated size of all objects and deltas, which limits processing time. Data
 	// that is inflated repeatedly counts each time.
 	MaxInflatedBytes int64
@@ -120,7 +123,7 @@ func (p *Pack) receiveObject(s *stream, in *inflater, hash *objectHasher) error 
 		return err
 	}
 	o.kind = head.kind
-	if err := p.reserveObject(head.size); err != nil {
+	if err := p.reserveObject(head.size, head.kind == plumbing.BlobObject); err != nil {
 		return err
 	}
 	switch head.kind {
@@ -159,15 +162,27 @@ func (p *Pack) receiveDelta(s *stream, in *inflater, size int64) error {
 		return err
 	}
 	p.numDeltas++
-	return p.reserveObject(result)
+	return p.reserveObject(result, true) // The type is checked when the delta is resolved.
 }
 
 // reserveObject checks the size of an object against the limits before it is inflated.
-func (p *Pack) reserveObject(size int64) error {
-	if size > p.limits.MaxObjectBytes {
-		return &limit.Error{What: "bytes in one object", Limit: p.limits.MaxObjectBytes}
+func (p *Pack) reserveObject(size int64, isBlob bool) error {
+	maxBytes := p.limits.MaxObjectBytes
+	if p.isNeverRead(size, isBlob) {
+		maxBytes = max(maxBytes, p.limits.MaxBytes)
+	}
+	if size > maxBytes {
+		return newObjectSizeError(maxBytes)
 	}
 	return p.reserveInflatedBytes(size)
+}
+
+func (p *Pack) isNeverRead(size int64, isBlob bool) bool {
+	return isBlob && p.limits.MaxReadBlobBytes > 0 && size > p.limits.MaxReadBlobBytes
+}
+
+func newObjectSizeError(maxBytes int64) error {
+	return &limit.Error{What: "bytes in one object", Limit: maxBytes}
 }
 
 // reserveInflatedBytes counts size bytes toward MaxInflatedBytes.

@@ -43,6 +43,11 @@ func (p *Pack) resolveDeltas(ctx context.Context, f *os.File) error {
 		inflater: inflater{ctx: ctx},
 		hasher:   newObjectHasher(),
 	}
+	defer func() {
+		for len(r.chain) > 0 {
+			r.pop()
+		}
+	}()
 	r.sortDeltas()
 	for i := range int32(p.objects.n) {
 		if o := p.objects.at(i); !o.kind.IsDelta() && !o.resolved {
@@ -118,11 +123,11 @@ func (r *resolver) resolveDescendants(root int32) error {
 	if c.isEmpty() {
 		return nil
 	}
-	data, err := r.readEntry(root, r.bases.get)
+	data, err := r.readBase(root)
 	if err != nil {
 		return r.wrapError(root, err)
 	}
-	r.push(chainLink{object: root, data: data, children: c})
+	r.push(chainLink{object: root, data: data, maxBytes: int64(len(data)), children: c})
 	for len(r.chain) > 0 {
 		if r.chain[len(r.chain)-1].children.isEmpty() {
 			r.pop()
@@ -160,8 +165,13 @@ func (r *resolver) resolveDelta(delta int32) error {
 	if chainBytes > r.limits.MaxObjectBytes {
 		return &limit.Error{What: "bytes in a delta chain", Limit: r.limits.MaxObjectBytes}
 	}
-	// Most deltas are not the base of another delta, so stream the result into the hash and build it only if necessary.
+	// It also holds each base, so an object that may be read must not depend on a large one.
 	kind := r.objects.at(r.chain[0].object).kind
+	maxBytes := max(r.chain[len(r.chain)-1].maxBytes, size)
+	if maxBytes > r.limits.MaxObjectBytes && !r.isNeverRead(size, kind == plumbing.BlobObject) {
+		return newObjectSizeError(r.limits.MaxObjectBytes)
+	}
+	// Most deltas are not the base of another delta, so stream the result into the hash and build it only if necessary.
 	r.hasher.start(kind, size)
 	if err := applyDelta(r.hasher, base, ops, size); err != nil {
 		return err
@@ -182,7 +192,7 @@ func (r *resolver) resolveDelta(delta int32) error {
 		return err
 	}
 	r.releaseUnusedBase()
-	r.push(chainLink{object: delta, data: data, deltaBytes: chainBytes, children: c})
+	r.push(chainLink{object: delta, data: data, deltaBytes: chainBytes, maxBytes: maxBytes, children: c})
 	return nil
 }
 

@@ -3,6 +3,7 @@ package remote
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -21,6 +22,11 @@ type advertisement struct {
 func (adv *advertisement) hasCapability(capability string) bool {
 	_, ok := adv.capabilities[capability]
 	return ok
+}
+
+// canFilter reports whether a request may have a filter line. For version 0, it would also have to select that capability.
+func (adv *advertisement) canFilter() bool {
+	return adv.version == 2 && slices.Contains(strings.Fields(adv.capabilities["fetch"]), "filter")
 }
 
 // readAdvertisement reads the initial response of a server. For a version 0 server, it also returns the advertised refs

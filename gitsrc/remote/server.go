@@ -90,6 +90,12 @@ func (s *Server) CanFetchAnyCommit() bool {
 	return adv != nil && (adv.version == 2 || adv.hasCapability("allow-reachable-sha1-in-want"))
 }
 
+// CanFilter reports whether the server supports partial clones. It returns false until Refs or Fetch has been called.
+func (s *Server) CanFilter() bool {
+	adv := s.transport.lastAdvertisement()
+	return adv != nil && adv.canFilter()
+}
+
 // Close closes the connections that are kept between calls. The Server remains usable.
 func (s *Server) Close() { s.transport.close() }
 

@@ -9,6 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/kubeconfig"
 )
 
 // maxClientFileBytes limits the size of a kubeconfig or scheduler configuration that is read.
@@ -17,48 +19,51 @@ const maxClientFileBytes = 1 << 20
 // ReadClientServer returns the URL of the API server that a controller manager or scheduler uses, or an empty string if
 // it cannot be determined. It reads the component's kubeconfig on the host.
 func ReadClientServer(pod *corev1.Pod, client Component) string {
-	if master := client.Get("master"); master != "" {
-		return master
-	}
-	var config struct {
-		ClientConnection struct{ Kubeconfig string }
-	}
-	readContainerFile(pod, client, client.Get("config"), &config)
-	var kubeconfig struct {
-		CurrentContext string `json:"current-context"`
-		Contexts       []struct {
-			Name    string
-			Context struct{ Cluster string }
-		}
-		Clusters []struct {
-			Name    string
-			Cluster struct{ Server string }
-		}
-	}
-	readContainerFile(pod, client, cmp.Or(config.ClientConnection.Kubeconfig, client.Get("kubeconfig")), &kubeconfig)
-	for _, context := range kubeconfig.Contexts {
-		for _, cluster := range kubeconfig.Clusters {
-			if context.Name == kubeconfig.CurrentContext && cluster.Name == context.Context.Cluster {
-				return cluster.Cluster.Server
-			}
-		}
-	}
-	return ""
+	server, _ := FindClientServer(client, func(file string) []byte { return readContainerFile(pod, client, file) })
+	return server
 }
 
-// readContainerFile decodes a YAML file that a component mounts from the host. It leaves out unchanged if it cannot.
-func readContainerFile(pod *corev1.Pod, c Component, file string, out any) {
+// FindClientServer is like ReadClientServer, but gets the files of the container from readFile, which returns nil for an
+// unknown one. It also returns the path of the kubeconfig, unless a flag names the server.
+func FindClientServer(client Component, readFile func(file string) []byte) (server, kubeconfigFile string) {
+	if master := client.Get("master"); master != "" {
+		return master, ""
+	}
+	kubeconfigFile = client.Get("kubeconfig")
+	// The scheduler ignores --kubeconfig if it has a configuration file (ApplyTo in k8s.io/kubernetes/cmd/kube-scheduler/app/options).
+	if file := client.Get("config"); file != "" {
+		var config struct{ ClientConnection struct{ Kubeconfig string } }
+		if yaml.Unmarshal(readFile(file), &config) != nil {
+			return "", ""
+		}
+		kubeconfigFile = config.ClientConnection.Kubeconfig
+	}
+	config, err := kubeconfig.Parse(readFile(kubeconfigFile))
+	if err != nil {
+		return "", kubeconfigFile
+	}
+	cluster, _, err := config.Current()
+	if err != nil {
+		return "", kubeconfigFile
+	}
+	return cluster.Server, kubeconfigFile
+}
+
+// readContainerFile returns the content of a file that a component mounts from the host, or nil if it is unreadable.
+func readContainerFile(pod *corev1.Pod, c Component, file string) []byte {
 	path, err := HostFile(pod, c.Container, file)
 	if err != nil {
-		return
+		return nil
 	}
 	// The path comes from Git, and may name a device or a pipe.
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > maxClientFileBytes {
-		return
+		return nil
 	}
-	if data, err := os.ReadFile(path); err == nil {
-		_ = yaml.Unmarshal(data, out)
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil
 	}
+	return data
 }
 
 // IsRemoteServer reports whether a URL is known to lead somewhere other than to the API server of the same node, such as

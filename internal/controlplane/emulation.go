@@ -1,7 +1,6 @@
 package controlplane
 
 import (
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -45,15 +44,14 @@ func (s Settings) EnabledBetaAPIs() []string {
 // EnabledKeys returns the sorted keys that are true in a flag of the form KEY=BOOL,KEY=BOOL. The last setting of a key
 // counts, and a key without a value is true.
 func (s Settings) EnabledKeys(flag string) []string {
-	enabled := map[string]bool{}
-	for entry := range strings.SplitSeq(strings.Join(s.values[flag], ","), ",") {
-		key, value, _ := strings.Cut(strings.ReplaceAll(entry, " ", ""), "=")
-		isTrue, _ := strconv.ParseBool(value)
-		// A feature gate may be qualified with its component.
-		enabled[strings.TrimPrefix(key, "kube:")] = isTrue || value == ""
+	var enabled []string
+	for key, value := range s.kubeValues(flag) {
+		if isTrue, _ := strconv.ParseBool(value); isTrue || value == "" {
+			enabled = append(enabled, key)
+		}
 	}
-	maps.DeleteFunc(enabled, func(key string, isEnabled bool) bool { return key == "" || !isEnabled })
-	return slices.Sorted(maps.Keys(enabled))
+	slices.Sort(enabled)
+	return enabled
 }
 
 // EmulatedVersion returns the Kubernetes minor version in --emulated-version, or nil if there is none.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
 )
 
@@ -14,12 +15,41 @@ const EncryptionConfigFlag = "encryption-provider-config"
 // (k8s.io/apiserver/pkg/apis/apiserver/v1/types_encryption.go).
 type EncryptionConfig struct {
 	Resources []struct {
-		Providers []struct {
-			KMS *struct {
-				Endpoint string `json:"endpoint"`
-			} `json:"kms"`
-		} `json:"providers"`
+		Resources []string             `json:"resources"`
+		Providers []encryptionProvider `json:"providers"`
 	} `json:"resources"`
+}
+
+type encryptionProvider struct {
+	AESCBC    keyList   `json:"aescbc"`
+	AESGCM    keyList   `json:"aesgcm"`
+	Secretbox keyList   `json:"secretbox"`
+	Identity  *struct{} `json:"identity"`
+	KMS       *struct {
+		APIVersion string `json:"apiVersion"`
+		Name       string `json:"name"`
+		Endpoint   string `json:"endpoint"`
+	} `json:"kms"`
+}
+
+type keyList struct {
+	Keys []struct {
+		Name   string `json:"name"`
+		Secret string `json:"secret"`
+	} `json:"keys"`
+}
+
+// EncryptedPrefix starts every value that an API server has encrypted.
+const EncryptedPrefix = "k8s:enc:"
+
+// EncryptionKey is a key or a KMS plugin. The zero value is the identity provider, which stores plaintext.
+type EncryptionKey struct {
+	// Prefix starts the values that the key has encrypted, such as "k8s:enc:aesgcm:v1:key1:".
+	Prefix string
+	// Secret is empty for a KMS plugin. It must never be displayed.
+	Secret string
+	// Endpoint is the socket of a KMS plugin.
+	Endpoint string
 }
 
 // ParseEncryptionConfig parses an EncryptionConfiguration. Its error never quotes the text, which holds keys.
@@ -29,6 +59,41 @@ func ParseEncryptionConfig(data []byte) (EncryptionConfig, error) {
 		return EncryptionConfig{}, errors.New("the encryption configuration is malformed")
 	}
 	return config, nil
+}
+
+// Keys returns the keys for each resource or wildcard, such as "secrets", "*.apps" or "*" for the core group. The first
+// key encrypts (k8s.io/apiserver/pkg/server/options/encryptionconfig, getTransformerOverridesAndKMSPluginProbes).
+func (c EncryptionConfig) Keys() map[string][]EncryptionKey {
+	keys := map[string][]EncryptionKey{}
+	for _, rule := range c.Resources {
+		for _, resource := range rule.Resources {
+			name := schema.ParseGroupResource(resource).String()
+			for _, provider := range rule.Providers {
+				keys[name] = append(keys[name], provider.keys()...)
+			}
+		}
+	}
+	return keys
+}
+
+func (p encryptionProvider) keys() (keys []EncryptionKey) {
+	switch {
+	case p.Identity != nil:
+		return []EncryptionKey{{}}
+	case p.KMS != nil && p.KMS.APIVersion == "v2":
+		return []EncryptionKey{{Prefix: EncryptedPrefix + "kms:v2:" + p.KMS.Name + ":", Endpoint: p.KMS.Endpoint}}
+	case p.KMS != nil:
+		return []EncryptionKey{{Prefix: EncryptedPrefix + "kms:v1:" + p.KMS.Name + ":", Endpoint: p.KMS.Endpoint}}
+	}
+	add := func(provider string, list keyList) {
+		for _, key := range list.Keys {
+			keys = append(keys, EncryptionKey{Prefix: EncryptedPrefix + provider + ":v1:" + key.Name + ":", Secret: key.Secret})
+		}
+	}
+	add("aescbc", p.AESCBC)
+	add("aesgcm", p.AESGCM)
+	add("secretbox", p.Secretbox)
+	return keys
 }
 
 // KMSSockets returns the sockets of the KMS plugins, as paths in the container. An abstract socket starts with "@"

@@ -36,7 +36,7 @@ type ShutdownFlag struct {
 
 func (f ShutdownFlag) String() string { return "--" + f.Name + "=" + f.Value }
 
-// ShutdownFlags holds the recommended flags. docs/graceful-upgrades.md has the load balancer timings that match them.
+// ShutdownFlags holds the recommended flags. docs/upgrade.md has the load balancer timings that match them.
 // retryAfterFlag is not among them, because its responses make client-go wait for five seconds
 // (k8s.io/apiserver/pkg/server/filters/with_retry_after.go).
 var ShutdownFlags = []ShutdownFlag{
@@ -185,14 +185,4 @@ func checkReleaseLeaseGate(manager Component) *SettingProblem {
 		return &SettingProblem{Message: fmt.Sprintf("the alpha feature gate %s is unsupported with --emulated-version=%s", ReleaseLeaseGate, emulated), Fix: fix}
 	}
 	return nil
-}
-
-// kubeValues returns the key=value pairs of a repeatable flag, without their optional "kube:" prefix.
-func (c Component) kubeValues(flag string) map[string]string {
-	pairs := map[string]string{}
-	for pair := range strings.SplitSeq(strings.Join(c.Values(flag), ","), ",") {
-		key, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(pair), "kube:"), "=")
-		pairs[strings.TrimSpace(key)] = strings.TrimSpace(value)
-	}
-	return pairs
 }

@@ -35,6 +35,14 @@ func (s Settings) List(flag string) []string {
 	return strings.FieldsFunc(s.Get(flag), func(r rune) bool { return r == ',' || r == ' ' })
 }
 
+// kubeValues returns the KEY=VALUE pairs of a repeatable flag, without the optional "kube:" that qualifies a feature gate
+// with its component.
+func (s Settings) kubeValues(flag string) map[string]string {
+	return ParsePairs(kubePrefixPattern.ReplaceAllString(strings.Join(s.values[flag], ","), "$1"))
+}
+
+var kubePrefixPattern = regexp.MustCompile(`(^|,)\s*kube\s*:`)
+
 // Flags returns the sorted names of the flags that are set, without leading dashes.
 func (s Settings) Flags() []string { return slices.Sorted(maps.Keys(s.flags)) }
 
@@ -52,30 +60,16 @@ func (s Settings) All() map[string]string {
 // ParseSettings returns the settings of a container's program, whether or not it is a control-plane component.
 func ParseSettings(c corev1.Container) Settings { return detectProgram(c).settings() }
 
-// newSettings parses flags in every form that the components accept: --flag=value, --flag value, and a bare --flag for
-// true. The components take no positional arguments, so a non-flag word after a flag is that flag's value.
 func newSettings(words []string, env map[string]string) Settings {
 	s := Settings{flags: map[string]string{}, env: env, values: map[string][]string{}}
-	for i := 0; i < len(words); i++ {
-		flag, isFlag := strings.CutPrefix(words[i], "-")
-		if !isFlag {
-			if !IsResolved(words[i]) {
-				s.IncompleteReason = "it takes flags from " + words[i] + ", which can only be resolved on the node"
-			}
-			continue
+	for _, flag := range ParseFlags(words) {
+		s.flags[flag.Name] = flag.Value
+		s.values[flag.Name] = append(s.values[flag.Name], flag.Value)
+	}
+	for _, word := range RemoveFlags(words, func(Flag) bool { return true }) {
+		if !IsResolved(word) {
+			s.IncompleteReason = "it takes flags from " + word + ", which can only be resolved on the node"
 		}
-		name, value, hasValue := strings.Cut(strings.TrimPrefix(flag, "-"), "=")
-		if !hasValue {
-			value = "true"
-			if i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
-				i++
-				value = words[i]
-			}
-		}
-		// This matches WordSepNormalizeFunc in k8s.io/component-base/cli/flag.
-		name = strings.ReplaceAll(name, "_", "-")
-		s.flags[name] = value
-		s.values[name] = append(s.values[name], value)
 	}
 	return s
 }

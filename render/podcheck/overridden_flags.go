@@ -5,14 +5,13 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
-// OverriddenFlag is a flag whose earlier value has no effect, because the command line sets it again.
+// OverriddenFlag is a flag whose earlier value probably has no effect, because the command line sets it again.
 type OverriddenFlag struct {
 	Name    string
 	Earlier FlagOccurrence
@@ -27,19 +26,29 @@ type FlagOccurrence struct {
 	Value string
 }
 
-// listFlagPattern matches the names of the Kubernetes flags that collect all their values (pflag's StringSlice and
-// StringArray). Nearly all are plurals; the others are in k8s.io/kubernetes/pkg/kubeapiserver/options and
-// k8s.io/apiserver/pkg/server/options.
-var listFlagPattern = regexp.MustCompile(`[^s]s$|-headers-prefix$|^(authorization-mode|oidc-required-claim|service-account-(issuer|key-file)|tls-sni-cert-key)$`)
+// maxOccurrences limits how often a flag may be repeated and still be examined, because
+// each occurrence is searched for in the source files.
+const maxOccurrences = 10
 
 // FindOverriddenFlags returns the flags of a Pod's control plane components that are repeated with another value, unless
-// the values add up.
+// the values appear to add up. It ignores the flags that a script or a variable sets.
 func FindOverriddenFlags(pod *corev1.Pod) (overridden []OverriddenFlag) {
 	for _, component := range controlplane.Detect(pod) {
+		index := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == component.Container.Name })
 		for _, name := range component.Flags() {
-			occurrences := findOccurrences(pod, component, name)
+			count := len(component.Values(name))
+			if count < 2 || count > maxOccurrences || index < 0 {
+				continue
+			}
+			occurrences := findOccurrences(component.Container, fmt.Sprintf("spec.containers[%d]", index), name)
+			if len(occurrences) != count {
+				continue
+			}
+			for i, value := range component.Values(name) {
+				occurrences[i].Value = value
+			}
 			for _, earlier := range occurrences {
-				if last := occurrences[len(occurrences)-1]; isOverride(component.Name, name, earlier.Value, last.Value) {
+				if last := occurrences[count-1]; isOverride(component.Name, name, earlier.Value, last.Value) {
 					overridden = append(overridden, OverriddenFlag{name, earlier, last})
 				}
 			}
@@ -48,62 +57,54 @@ func FindOverriddenFlags(pod *corev1.Pod) (overridden []OverriddenFlag) {
 	return overridden
 }
 
-// maxOccurrences limits how often a flag may be repeated and still be examined, because
-// each occurrence is searched for in the source files.
-const maxOccurrences = 10
-
-// findOccurrences returns the list items that set a repeated flag. It returns nil if a script or a variable sets the flag.
-func findOccurrences(pod *corev1.Pod, component controlplane.Component, name string) (occurrences []FlagOccurrence) {
-	values := component.Values(name)
-	index := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == component.Container.Name })
-	if len(values) < 2 || len(values) > maxOccurrences || index < 0 {
-		return nil
-	}
-	collect := func(list string, words []string) {
-		for i, word := range words {
-			if strings.HasPrefix(word, "-") && len(controlplane.ParseSettings(corev1.Container{Args: []string{word}}).Values(name)) > 0 {
-				occurrences = append(occurrences, FlagOccurrence{Field: fmt.Sprintf("spec.containers[%d].%s[%d]", index, list, i), Word: word})
-			}
+// findOccurrences returns the list items that set a flag, without their values. field is the path of the container.
+func findOccurrences(container corev1.Container, field, name string) (occurrences []FlagOccurrence) {
+	words := slices.Concat(container.Command, container.Args)
+	for _, flag := range controlplane.ParseFlags(words) {
+		if flag.Name == name {
+			occurrences = append(occurrences, FlagOccurrence{Field: formatWordField(container, field, flag.Start), Word: words[flag.Start]})
 		}
-	}
-	collect("command", component.Container.Command)
-	collect("args", component.Container.Args)
-	if len(occurrences) != len(values) {
-		return nil
-	}
-	for i, value := range values {
-		occurrences[i].Value = value
 	}
 	return occurrences
 }
 
-// isOverride reports whether a later value of a flag discards an earlier one, or a part of it.
+// formatWordField returns the path of a word of the command line, which consists of the command and the arguments.
+func formatWordField(container corev1.Container, field string, index int) string {
+	if index < len(container.Command) {
+		return fmt.Sprintf("%s.command[%d]", field, index)
+	}
+	return fmt.Sprintf("%s.args[%d]", field, index-len(container.Command))
+}
+
+var (
+	// switchesPattern matches a list of KEY=BOOL pairs, such as feature gates.
+	switchesPattern = regexp.MustCompile(`=\s*(true|false)\s*(,|$)`)
+	// pluralPattern matches the names that Kubernetes gives to nearly all flags that collect their values.
+	pluralPattern = regexp.MustCompile(`[^s]s$`)
+)
+
+// isOverride reports whether a later value of a flag appears to discard an earlier one, or a part of it. Only the program
+// knows which of its flags may be repeated, so this judges by the form of the name and the values.
 func isOverride(program, flag, earlier, later string) bool {
-	if earlier == later {
+	switch {
+	case earlier == later:
 		return false
-	}
-	// Each flag of etcd replaces its value, even a list of URLs (go.etcd.io/etcd/pkg/flags), except for its feature gates.
-	if program == controlplane.Etcd && flag != "feature-gates" {
-		return true
-	}
-	if flag == "feature-gates" || flag == "runtime-config" {
+	case switchesPattern.MatchString(earlier) || switchesPattern.MatchString(later):
 		return hasConflictingPair(earlier, later)
+	case program == controlplane.Etcd:
+		// Each other flag of etcd replaces its value, even a list of URLs (go.etcd.io/etcd/pkg/flags).
+		return true
 	}
 	_, numberErr := strconv.ParseFloat(later, 64)
 	isScalar := numberErr == nil || later == "true" || later == "false"
-	return isScalar || !listFlagPattern.MatchString(flag)
+	return isScalar || !pluralPattern.MatchString(flag)
 }
 
 // hasConflictingPair reports whether two lists of KEY=VALUE pairs give a key different values. Such flags merge their pairs
 // (featuregate.Set and flag.ConfigurationMap in k8s.io/component-base).
 func hasConflictingPair(earlier, later string) bool {
-	values := map[string]string{}
-	for pair := range strings.SplitSeq(earlier, ",") {
-		key, value, _ := strings.Cut(strings.TrimSpace(pair), "=")
-		values[key] = value
-	}
-	for pair := range strings.SplitSeq(later, ",") {
-		key, value, _ := strings.Cut(strings.TrimSpace(pair), "=")
+	values := controlplane.ParsePairs(earlier)
+	for key, value := range controlplane.ParsePairs(later) {
 		if previous, exists := values[key]; exists && previous != value {
 			return true
 		}

@@ -41,12 +41,13 @@ func findFlagField(pod *corev1.Pod, container corev1.Container, flag string) str
 		return "spec.initContainers"
 	}
 	field := fmt.Sprintf("spec.containers[%d]", index)
-	setsFlag := func(word string) bool { return word == "--"+flag || strings.Contains(word, "--"+flag+"=") }
-	if i := slices.IndexFunc(container.Args, setsFlag); i >= 0 {
-		return fmt.Sprintf("%s.args[%d]", field, i)
+	if occurrences := findOccurrences(container, field, flag); len(occurrences) > 0 {
+		return occurrences[len(occurrences)-1].Field
 	}
-	if i := slices.IndexFunc(container.Command, setsFlag); i >= 0 {
-		return fmt.Sprintf("%s.command[%d]", field, i)
+	// The flag may be part of a script.
+	mentionsFlag := func(word string) bool { return strings.Contains(word, "--"+flag) }
+	if i := slices.IndexFunc(slices.Concat(container.Command, container.Args), mentionsFlag); i >= 0 {
+		return formatWordField(container, field, i)
 	}
 	return field
 }

@@ -92,7 +92,34 @@ func (g *Git) Merge(subject string, files map[string]string) string {
 	return g.createCommit(subject, files, parents)
 }
 
+// Commit adds a commit with the given parents without moving main, and returns its hash.
+func (g *Git) Commit(message string, files map[string]string, parents ...string) string {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	return g.storeCommit(message, files, parents)
+}
+
+// SetMain moves main to a commit.
+func (g *Git) SetMain(commit string) {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	g.main = commit
+}
+
+// MarkCopy records that a commit replaces another in a rewritten history. IsDescendant then treats it as a descendant of the
+// original, and clients accept it as they do if source.history is warn.
+func (g *Git) MarkCopy(commit, original string) {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	g.parents[commit] = append(slices.Clone(g.parents[commit]), original)
+}
+
 func (g *Git) createCommit(subject string, content map[string]string, parents []string) string {
+	g.main = g.storeCommit(subject, content, parents)
+	return g.main
+}
+
+func (g *Git) storeCommit(subject string, content map[string]string, parents []string) string {
 	parentLines := ""
 	for _, parent := range parents {
 		parentLines += "parent " + parent + "\n"
@@ -100,7 +127,6 @@ func (g *Git) createCommit(subject string, content map[string]string, parents []
 	signature := fmt.Sprintf("Ada <ada@example.com> %d +0000\n", time.Now().Unix())
 	root, subtrees := g.store.storeTree(content)
 	hash := g.store.repo.StoreObject("commit", "tree "+root+"\n"+parentLines+"author "+signature+"committer "+signature+"\n"+subject+"\n")
-	g.main = hash
 	g.parents[hash] = parents
 	g.trees[hash] = subtrees
 	return hash
@@ -114,7 +140,16 @@ func (g *Git) IsDescendant(commit, ancestor string) bool {
 }
 
 func (g *Git) isDescendant(commit, ancestor string) bool {
-	return commit == ancestor || slices.ContainsFunc(g.parents[commit], func(parent string) bool { return g.isDescendant(parent, ancestor) })
+	seen := map[string]bool{commit: true}
+	for pending := []string{commit}; len(pending) > 0 && !seen[ancestor]; pending = pending[1:] {
+		for _, parent := range g.parents[pending[0]] {
+			if !seen[parent] {
+				seen[parent] = true
+				pending = append(pending, parent)
+			}
+		}
+	}
+	return seen[ancestor]
 }
 
 // storeTree stores files, keyed by path, as Git trees. It returns the hashes of the root and of its subdirectories.
@@ -272,12 +307,15 @@ func (s *Source) Render(ctx context.Context, files fs.FS, overlays []string, nod
 	last := s.lastCommit
 	trees := s.git.trees[last.Hash]
 	s.git.mutex.Unlock()
-	if last.FS() != files || vars != nil {
+	if vars != nil {
 		return render.OverlaysWithVariables(ctx, files, overlays, node, vars)
 	}
 	var all render.Manifests
 	for _, overlay := range overlays {
 		key := trees[overlay] + node
+		if last.FS() != files {
+			key = listFiles(files, overlay) + node
+		}
 		cached, ok := renderCache.Load(key)
 		if !ok {
 			manifests, err := render.Overlays(ctx, files, []string{overlay}, node)
@@ -290,4 +328,16 @@ func (s *Source) Render(ctx context.Context, files fs.FS, overlays []string, nod
 	}
 	all.Sort()
 	return all, nil
+}
+
+// listFiles returns the names and contents of the files in a directory, to identify an overlay of an earlier commit.
+func listFiles(files fs.FS, dir string) string {
+	var listing strings.Builder
+	entries, err := fs.ReadDir(files, dir)
+	fmt.Fprintln(&listing, dir, err)
+	for _, entry := range entries {
+		data, err := fs.ReadFile(files, dir+"/"+entry.Name())
+		fmt.Fprintln(&listing, entry.Name(), string(data), err)
+	}
+	return listing.String()
 }

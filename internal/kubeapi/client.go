@@ -1,0 +1,118 @@
+// Package kubeapi sends single requests to an API server with net/http. It lets a node examine an API server during a change
+// without depending on an API client, which would retry, cache and run credential plugins.
+package kubeapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
+)
+
+const (
+	requestTimeout   = 5 * time.Second
+	maxResponseBytes = 4 << 20
+	maxMessageBytes  = 300
+)
+
+// Client sends requests to one server. Every request has its own connection, and uses no proxy.
+type Client struct {
+	URL   string
+	TLS   *tls.Config
+	Token string
+	// Accept replaces the default media type, which is JSON.
+	Accept string
+}
+
+// StatusError is a response with a status other than 2xx.
+type StatusError struct {
+	Code int
+	// Message is the server's explanation. It is safe to display.
+	Message string
+}
+
+func (e *StatusError) Error() string {
+	status := fmt.Sprintf("%d %s", e.Code, http.StatusText(e.Code))
+	if e.Message == "" || e.Message == http.StatusText(e.Code) {
+		return status
+	}
+	return status + ": " + e.Message
+}
+
+// StatusCode returns the status of the response that caused an error, or zero if there was none.
+func StatusCode(err error) int {
+	if statusErr, ok := errors.AsType[*StatusError](err); ok {
+		return statusErr.Code
+	}
+	return 0
+}
+
+// IsUntrusted reports whether the client has rejected the server's certificate.
+func IsUntrusted(err error) bool { return errors.As(err, new(*tls.CertificateVerificationError)) }
+
+// IsDenied reports whether the server has rejected the client's credential or request.
+func IsDenied(err error) bool {
+	return StatusCode(err) == http.StatusUnauthorized || StatusCode(err) == http.StatusForbidden
+}
+
+// Get reads an object into out, unless out is nil.
+func (c Client) Get(ctx context.Context, path string, out any) error {
+	return c.do(ctx, http.MethodGet, path, nil, out)
+}
+
+// Post sends an object, and reads the response into out, unless out is nil.
+func (c Client) Post(ctx context.Context, path string, object, out any) error {
+	body, err := json.Marshal(object)
+	if err != nil {
+		return err
+	}
+	return c.do(ctx, http.MethodPost, path, body, out)
+}
+
+func (c Client) do(ctx context.Context, method, path string, body []byte, out any) error {
+	request, err := http.NewRequestWithContext(ctx, method, c.URL+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Accept", cmp.Or(c.Accept, "application/json, */*"))
+	request.Header.Set("User-Agent", "perch")
+	if body != nil {
+		request.Header.Set("Content-Type", "application/json")
+	}
+	if c.Token != "" {
+		request.Header.Set("Authorization", "Bearer "+c.Token)
+	}
+	client := http.Client{
+		Timeout:       requestTimeout,
+		Transport:     &http.Transport{TLSClientConfig: c.TLS, DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	response, err := client.Do(request)
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		return urlErr.Err
+	} else if err != nil {
+		return err
+	}
+	defer response.Body.Close() //nolint:errcheck // The body is only read.
+	content := json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes))
+	if response.StatusCode/100 != 2 {
+		var status struct {
+			Message string `json:"message"`
+		}
+		_ = content.Decode(&status) // The code is meaningful without a message.
+		return &StatusError{Code: response.StatusCode, Message: sanitize.Message(status.Message, maxMessageBytes)}
+	}
+	if out == nil {
+		return nil
+	}
+	return content.Decode(out)
+}

@@ -1,0 +1,105 @@
+package kubeapi
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/kubeconfig"
+)
+
+// FromKubeconfig returns a client with the credential and the trust of a kubeconfig. If serverURL is not empty, the client
+// connects there instead, but still expects a certificate for the name in the kubeconfig. An error means that the
+// credential is missing, has expired or comes from a plugin, or that the kubeconfig does not verify its server.
+func FromKubeconfig(file, serverURL string) (Client, error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return Client{}, err
+	}
+	client, err := parseClient(data, filepath.Dir(file), serverURL)
+	if err != nil {
+		return Client{}, fmt.Errorf("%s: %w", file, err)
+	}
+	return client, nil
+}
+
+func parseClient(data []byte, dir, serverURL string) (Client, error) {
+	config, err := kubeconfig.Parse(data)
+	if err != nil {
+		return Client{}, err
+	}
+	config.ResolvePaths(dir)
+	cluster, user, err := config.Current()
+	if err != nil {
+		return Client{}, err
+	}
+	if cluster.InsecureSkipTLSVerify {
+		return Client{}, errors.New("it would send its credential to any server")
+	}
+	if serverURL == "" && cluster.ProxyURL != "" {
+		return Client{}, errors.New("its server is behind a proxy")
+	}
+	client := Client{
+		URL: cmp.Or(serverURL, strings.TrimSuffix(cluster.Server, "/")),
+		TLS: &tls.Config{ServerName: ServerName(cluster)},
+	}
+	authority, err := readInlineOrFile(cluster.CertificateAuthorityData, cluster.CertificateAuthority)
+	if err != nil {
+		return Client{}, err
+	}
+	if len(authority) > 0 {
+		client.TLS.RootCAs = x509.NewCertPool()
+		client.TLS.RootCAs.AppendCertsFromPEM(authority)
+	}
+	err = client.setCredential(user)
+	return client, err
+}
+
+// ServerName returns the name for which the server of a cluster must have a certificate.
+func ServerName(cluster kubeconfig.Cluster) string {
+	server, err := url.Parse(cluster.Server)
+	if err != nil {
+		return cluster.TLSServerName
+	}
+	return cmp.Or(cluster.TLSServerName, server.Hostname())
+}
+
+func (c *Client) setCredential(user kubeconfig.User) error {
+	token, tokenErr := readInlineOrFile([]byte(user.Token), user.TokenFile)
+	certificate, certificateErr := readInlineOrFile(user.ClientCertificateData, user.ClientCertificate)
+	key, keyErr := readInlineOrFile(user.ClientKeyData, user.ClientKey)
+	if err := errors.Join(tokenErr, certificateErr, keyErr); err != nil {
+		return err
+	}
+	c.Token = strings.TrimSpace(string(token))
+	if len(certificate) == 0 {
+		if c.Token == "" {
+			return errors.New("it has neither a client certificate nor a token")
+		}
+		return nil
+	}
+	pair, err := tls.X509KeyPair(certificate, key)
+	if err != nil {
+		return err
+	}
+	if time.Now().After(pair.Leaf.NotAfter) {
+		return errors.New("its client certificate has expired")
+	}
+	// Like client-go, this sends the certificate even if the server does not list its issuer.
+	c.TLS.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	return nil
+}
+
+func readInlineOrFile(inline []byte, file string) ([]byte, error) {
+	if len(inline) > 0 || file == "" {
+		return inline, nil
+	}
+	return os.ReadFile(file)
+}
